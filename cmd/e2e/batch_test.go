@@ -143,6 +143,15 @@ func TestStepsAndRestartsOfAgents(t *testing.T) {
 		until test -e ready; do sleep 0.1; done`, "")
 	restartAgents(syscall.SIGTERM, `touch next; until test -e rows-late; do sleep 0.1; done`)
 	sh(`troupe batch wait 3; sort rows-late | xargs`, "0 1")
+
+	// A step that begins without a master waits for the next one.
+	sh(`rm ready next; touch go-leaderless
+		sbatch -Q -N2 --wrap='srun true; touch ready; until test -e next; do sleep 0.1; done; srun task leaderless'
+		until test -e ready; do sleep 0.1; done`, "")
+	master.kill(syscall.SIGKILL)
+	sh(`touch next; until test -e rows-leaderless -o -s slurm-4.out; do sleep 0.1; done`, "")
+	master.restart()
+	sh(`troupe batch wait 4; sort rows-leaderless | xargs; cat slurm-4.out`, "0 1")
 }
 
 func TestBatchWebUI(t *testing.T) {

@@ -50,14 +50,14 @@ terminal. troupe exec exits with the status of the command, and stops the comman
 		}
 		leader, err := master.Leader(command.Context(), way)
 		if err != nil {
-			return err
+			return sandbox.LookupFailure{Err: err}
 		}
 		if *all {
 			return execInAll(command, leader, framework, id, program)
 		}
 		agent, container, err := containerOf(command.Context(), leader, framework, id)
 		if err != nil {
-			return err
+			return sandbox.LookupFailure{Err: err}
 		}
 		session := newExecSession(agent, container)
 		if *interactive {

@@ -9,3 +9,9 @@ type AgentOutage struct {
 
 func (o AgentOutage) Error() string { return o.Err.Error() }
 func (o AgentOutage) Unwrap() error { return o.Err }
+
+// LookupFailure is the error of a command that has not run, because the masters didn't locate its container.
+type LookupFailure struct{ Err error }
+
+func (f LookupFailure) Error() string { return f.Err.Error() }
+func (f LookupFailure) Unwrap() error { return f.Err }

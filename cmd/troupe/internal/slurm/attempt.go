@@ -36,8 +36,9 @@ var attemptVariables = []string{"TROUPE_BATCH_FRAMEWORK", "TROUPE_BATCH_JOB", "T
 
 const (
 	pollInterval = 50 * time.Millisecond
-	// startTimeout is how long a command waits for a task that has been launched.
-	startTimeout = time.Minute
+	// startTimeout is how long a command waits for a task that has been launched, and for its agent and a leading master. A job that
+	// has lost one of these is stopped earlier, so its script doesn't continue after a failed step.
+	startTimeout = 5 * time.Minute
 )
 
 func attemptOf(status *pb.Status, item *pb.Item) attempt {
@@ -66,7 +67,7 @@ func (a attempt) shell(ctx context.Context, call invocation, node int, terminal 
 	words := []string{"/bin/sh", "-c", script}
 	if !a.isLocal(node) {
 		self, err := os.Executable()
-		if err = cmp.Or(err, a.awaitTask(ctx, call, node)); err != nil {
+		if err = cmp.Or(err, awaitTask(ctx, call.client, a.framework, a.taskID(node))); err != nil {
 			return nil, err
 		}
 		// With the ID of the framework, no other framework's task can receive the script.
@@ -77,25 +78,36 @@ func (a attempt) shell(ctx context.Context, call invocation, node int, terminal 
 	return process, nil
 }
 
-// awaitTask waits until the task of a node runs. The script can start before the other tasks.
-func (a attempt) awaitTask(ctx context.Context, call invocation, node int) error {
-	c, err := call.client()
-	if err != nil {
-		return err
-	}
+// awaitTask waits until a task runs, and the leading master knows it. The script can start before the other tasks, and continues
+// during a failover.
+func awaitTask(ctx context.Context, findLeader func() (batchjobs.Client, error), framework, task string) error {
 	for began := time.Now(); ; {
-		found, err := c.Leader.FindTasks(ctx, a.framework, a.taskID(node))
-		switch {
-		case err != nil && !cli.IsNotFound(err):
+		c, err := findLeader()
+		if err != nil && cli.StatusOf(cli.ForScripts(err)) != cli.StatusUnreachable {
 			return err
-		case err == nil && found[0].Ended():
-			return fmt.Errorf("task %s has ended", a.taskID(node))
-		case err == nil && found[0].State != mesos.TaskState_TASK_STAGING.String() && found[0].State != mesos.TaskState_TASK_STARTING.String():
+		}
+		var found []cli.TaskState
+		if err == nil {
+			found, err = c.Leader.FindTasks(ctx, framework, task)
+		}
+		switch {
+		case isRefusal(err):
+			return err
+		case err != nil:
+		case found[0].Ended():
+			return fmt.Errorf("task %s has ended", task)
+		case found[0].State != mesos.TaskState_TASK_STAGING.String() && found[0].State != mesos.TaskState_TASK_STARTING.String():
 			return nil
-		case time.Since(began) > startTimeout || !sleep.For(ctx, pollInterval):
-			return fmt.Errorf("task %s has not started", a.taskID(node))
+		}
+		if time.Since(began) > startTimeout || !sleep.For(ctx, min(max(time.Since(began)/10, pollInterval), time.Second)) {
+			return cmp.Or(ctx.Err(), err, fmt.Errorf("task %s has not started", task))
 		}
 	}
+}
+
+// isRefusal reports whether a master has refused the credential. Without a leader, it can't verify all of them.
+func isRefusal(err error) bool {
+	return cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused && !strings.Contains(err.Error(), "no leading master")
 }
 
 // output runs a script on a node, and returns its standard output.

@@ -28,7 +28,8 @@ const (
 	requeueTimeout = 10 * time.Minute
 )
 
-// newSessionCommand returns a `troupe exec` that stays connected during the grace period of the job in which it runs.
+// newSessionCommand returns a `troupe exec` that stays connected during the grace period of the job in which it runs, and
+// waits for a failover before it starts. Its arguments are --tty=BOOL FRAMEWORK TASK -- COMMAND.
 func newSessionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: sessionCommand, Short: "Run a command in a task for srun", Hidden: true, DisableFlagParsing: true,
@@ -37,6 +38,13 @@ func newSessionCommand() *cobra.Command {
 			for began := time.Now(); ; {
 				err := runSession(command.Context(), line)
 				switch outage, is := errors.AsType[sandbox.AgentOutage](err); {
+				case errors.As(err, new(sandbox.LookupFailure)) && len(line) > 2 && time.Since(began) < startTimeout:
+					if !sleep.For(command.Context(), time.Second) {
+						return err
+					}
+					if err := awaitTask(command.Context(), invocation{Command: command}.client, line[1], line[2]); err != nil {
+						return err
+					}
 				case !is || os.Getenv(stepSessionVariable) == "":
 					return err
 				case outage.Started:
