@@ -92,6 +92,9 @@ func TestSlurmCommands(t *testing.T) {
 	sh(`sbatch -Q -W --wrap='trap : TERM; test -e requeued || { scontrol requeue $SLURM_JOB_ID; echo $? > requeued; sleep 1; }'; cat requeued`, "0")
 	sh(`umask 027; sbatch -Q -W -N2 -o masked --wrap='umask; umask 077; srun sh -c umask'; cat masked; stat -c %a masked`, "0027\n0077\n0077\n640")
 	sh(`sbatch -Q -W --wrap='echo ran >> runs; exit 200'; echo $?; cat runs; srun -Q sh -c 'exit 200' 2> /dev/null; echo $?`, "200\nran\n200")
+	sh(`srun -Q -K -N2 sh -c 'test $SLURM_PROCID = 1 || exec sleep 1000; exit 3'; echo $?`, "srun: error: 127.0.0.1: task 1: Exited with exit code 3\n3")
+	sh(`sbatch -Q -N2 -W -o aborted --wrap='srun -K sh -c "test \$SLURM_PROCID = 0 || exec sleep 1000; exit 3"'; echo $?; cat aborted`,
+		"3\nsrun: error: 127.0.0.1: task 0: Exited with exit code 3")
 }
 
 // The tasks of a step end with their srun, on all nodes.

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -106,7 +107,7 @@ func (s *step) runInJob(call invocation) (int, error) {
 	return s.run(ctx, call)
 }
 
-// run runs the step in the current attempt, and returns the highest exit status of its tasks.
+// run runs the step in the current attempt, and returns the highest exit status of its tasks, or that of the task that has aborted it.
 func (s *step) run(ctx context.Context, call invocation) (int, error) {
 	hosts := strings.Split(os.Getenv("SLURM_JOB_NODELIST"), ",")
 	l, err := s.plan(hosts)
@@ -135,10 +136,16 @@ func (s *step) run(ctx context.Context, call invocation) (int, error) {
 	go forwardSignals(ctx, call, l)
 	statuses := make([]int, len(all))
 	var running sync.WaitGroup
+	var aborted atomic.Bool // The tasks that end afterwards were stopped by srun, and their statuses say nothing.
 	for i, t := range all {
 		running.Go(func() {
 			var err error
 			if statuses[i], err = s.runTask(ctx, call, t); statuses[i] == 0 {
+				return
+			}
+			aborts := s.killOnBadExit || err != nil // The others may wait for a task that has never started.
+			if aborted.Load() || aborts && aborted.Swap(true) {
+				statuses[i] = 0
 				return
 			}
 			problem := fmt.Sprint("Exited with exit code ", statuses[i])
@@ -146,7 +153,7 @@ func (s *step) run(ctx context.Context, call invocation) (int, error) {
 				problem = err.Error()
 			}
 			fmt.Fprintf(call.ErrOrStderr(), "srun: error: %s: task %d: %s\n", t.env["SLURMD_NODENAME"], i, problem)
-			if s.killOnBadExit || err != nil { // The others may wait for a task that has never started.
+			if aborts {
 				cancel()
 			}
 		})
