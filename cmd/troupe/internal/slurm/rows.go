@@ -26,9 +26,9 @@ type row struct {
 // stateCodes contains the short forms of Slurm's states.
 var stateCodes = map[string]string{
 	"PENDING": "PD", "RUNNING": "R", "COMPLETING": "CG", "COMPLETED": "CD", "CANCELLED": "CA", "FAILED": "F", "TIMEOUT": "TO",
-	"OUT_OF_MEMORY": "OOM", "NODE_FAIL": "NF",
+	"OUT_OF_MEMORY": "OOM", "NODE_FAIL": "NF", "PREEMPTED": "PR",
 	// No job has these states, but scripts ask for them.
-	"SUSPENDED": "S", "CONFIGURING": "CF", "PREEMPTED": "PR", "REQUEUED": "RQ", "BOOT_FAIL": "BF", "DEADLINE": "DL",
+	"SUSPENDED": "S", "CONFIGURING": "CF", "REQUEUED": "RQ", "BOOT_FAIL": "BF", "DEADLINE": "DL",
 }
 
 func (r row) id() string {
@@ -99,6 +99,8 @@ func (r row) state() string {
 		return "CANCELLED"
 	case outcome == pb.Outcome_TIMEOUT, outcome == pb.Outcome_OUT_OF_MEMORY:
 		return outcome.String()
+	case outcome == pb.Outcome_INTERRUPTION && r.item.Message == pb.StoppedMessage:
+		return "PREEMPTED"
 	case outcome == pb.Outcome_INTERRUPTION:
 		return "NODE_FAIL"
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	pb "github.com/troupe-project/troupe/messages/batch"
 )
 
 func TestManualListsAllOptions(t *testing.T) {
@@ -79,6 +81,14 @@ func TestSizeFollowsServices(t *testing.T) {
 		err := cmp.Or(parse(set, strings.Fields(options)), r.allocate(hosts))
 		if got := fmt.Sprint(r.job.Tasks, r.job.Cpus, r.job.Mem); err != nil || got != want {
 			t.Errorf("%s: got nodes, CPUs and memory %s, %v; want %s", options, got, err, want)
+		}
+	}
+}
+
+func TestStateOfInterruptedJob(t *testing.T) {
+	for message, want := range map[string]string{pb.StoppedMessage: "PREEMPTED", "lost with the host a": "NODE_FAIL"} {
+		if got := (row{item: &pb.Item{State: pb.State_FAILED, Outcome: pb.Outcome_INTERRUPTION, Message: message}}).state(); got != want {
+			t.Errorf("%s: got %s, want %s", message, got, want)
 		}
 	}
 }
