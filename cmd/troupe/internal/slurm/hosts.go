@@ -74,7 +74,28 @@ func findHosts(ctx context.Context, c batchjobs.Client) (hosts []host, err error
 		}
 		hosts = append(hosts, h)
 	}
-	slices.SortFunc(hosts, func(a, b host) int { return cli.Natural(a.name, b.name) })
+	slices.SortFunc(hosts, byName)
+	return hosts, err
+}
+
+func byName(a, b host) int { return cli.Natural(a.name, b.name) }
+
+// allHosts also returns the hosts of unreachable agents, whose sizes are unknown.
+func allHosts(ctx context.Context, c batchjobs.Client) ([]host, error) {
+	var answer struct {
+		Lost []struct{ ID, Hostname string } `json:"lost_slaves"`
+	}
+	// These are read first, so that an agent that registers between the requests is in both lists instead of none.
+	if err := c.Leader.Get(ctx, "/slaves?impeded=true", &answer); err != nil {
+		return nil, err
+	}
+	hosts, err := findHosts(ctx, c)
+	for _, lost := range answer.Lost {
+		if lost.Hostname != "" && !slices.ContainsFunc(hosts, func(h host) bool { return h.name == lost.Hostname }) {
+			hosts = append(hosts, host{id: lost.ID, name: lost.Hostname, outage: "down"})
+		}
+	}
+	slices.SortStableFunc(hosts, byName)
 	return hosts, err
 }
 

@@ -109,7 +109,7 @@ func (call invocation) hosts() ([]host, error) {
 	if err != nil {
 		return nil, err
 	}
-	return findHosts(call.Context(), c)
+	return allHosts(call.Context(), c)
 }
 
 func (l *hostListing) defaultFormat(hosts []host) string {
