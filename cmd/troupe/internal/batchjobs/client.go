@@ -102,9 +102,15 @@ func (c Client) Submit(ctx context.Context, job *pb.Job) (*pb.Status, error) {
 			return nil, fmt.Errorf("the variable %q is not text in UTF-8; unset or convert it", name)
 		}
 	}
+	number := 0
+	for line := range strings.Lines(job.Script) {
+		if number++; !utf8.ValidString(line) {
+			return nil, fmt.Errorf("line %d of the script is not text in UTF-8; convert the file, for example with iconv", number)
+		}
+	}
 	body, err := protojson.Marshal(job)
-	if err != nil {
-		return nil, fmt.Errorf("the command and the script must be text in UTF-8: %w", err)
+	if err != nil { // Its text names internal fields.
+		return nil, errors.New("the command, the paths and the other options of a job must be text in UTF-8")
 	}
 	status := &pb.Status{}
 	if err = c.call(ctx, http.MethodPost, "?key="+rand.Text(), body, true, status); isOutage(err) && !errors.Is(err, errAbsent) {

@@ -61,3 +61,10 @@ func TestSubmitNamesInvalidVariable(t *testing.T) {
 		t.Errorf("got %v, want the name of the variable", err)
 	}
 }
+
+func TestSubmitNamesInvalidLine(t *testing.T) {
+	_, err := Client{}.Submit(t.Context(), &pb.Job{Script: "#!/bin/sh\necho K\xf6ln\n"})
+	if err == nil || !strings.HasPrefix(err.Error(), "line 2 of the script") {
+		t.Errorf("got %v, want the number of the line", err)
+	}
+}
