@@ -95,6 +95,7 @@ func TestSlurmCommands(t *testing.T) {
 	sh(`srun -Q -K -N2 sh -c 'test $SLURM_PROCID = 1 || exec sleep 1000; exit 3'; echo $?`, "srun: error: 127.0.0.1: task 1: Exited with exit code 3\n3")
 	sh(`sbatch -Q -N2 -W -o aborted --wrap='srun -K sh -c "test \$SLURM_PROCID = 0 || exec sleep 1000; exit 3"'; echo $?; cat aborted`,
 		"3\nsrun: error: 127.0.0.1: task 0: Exited with exit code 3")
+	sh(`troupe batch retry 4 3 && scancel 3`, "job 3: …job 4: 1 waiting")
 }
 
 // The tasks of a step end with their srun, on all nodes.

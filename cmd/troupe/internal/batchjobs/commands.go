@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -46,6 +47,9 @@ func newChangeCommand(name, short string, action pb.ChangeJob_Action) *cobra.Com
 
 // ChangeEach changes the jobs or items with the IDs, and prints their states. It continues after an error.
 func (c Client) ChangeEach(ctx context.Context, out io.Writer, ids []string, action pb.ChangeJob_Action) (all error) {
+	if action == pb.ChangeJob_RETRY { // A job can only be retried after the earlier ones on which it depends.
+		ids = slices.SortedStableFunc(slices.Values(ids), cli.Natural)
+	}
 	for _, id := range ids {
 		selection, err := ParseSelection(id)
 		if err == nil {
