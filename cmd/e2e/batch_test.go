@@ -53,6 +53,8 @@ func TestBatchCommands(t *testing.T) {
 	sh(`troupe batch submit --directory=missing --wait true`, "3\n…has no accessible directory…")
 	sh(`troupe batch submit --time=1m --warn=USR1@58s --wait -- sh -c 'trap "echo warned; exit 0" USR1; sleep 100 & wait'; troupe batch logs 4`, "4\nwarned")
 	sh(`troupe batch submit --cpus=100000 true; troupe batch show 5; echo $?`, "…can never start: no agent has…no batch job 5…\n3")
+	sh(`for cpus in 0.2 0.1; do troupe quota set small --limit=cpus:$cpus > /dev/null; troupe batch submit --group=/small --cpus=0.5 true; done`,
+		"…has a limit of 0.2…has a limit of 0.1…")
 	sh(`troupe backup state > /dev/null 2>&1 && troupe move troupe-batch --from=state --to=$PWD/moved`, "moved … entries of troupe-batch")
 	sh(`until troupe trouble | grep "batch job 3"; do sleep 0.2; done`, "…has failed in 1 of 1 items")
 	sh(`curl -s $MESOS_MASTER/services/troupe-batch/metrics | grep ^batch_jobs_submitted`, "batch_jobs_submitted 4")

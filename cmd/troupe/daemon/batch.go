@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -87,6 +88,9 @@ func (f *batchFlags) start(ctx context.Context, log zerolog.Logger, tell func(ad
 	s, err := f.begin(log, "Troupe-Batch-Via")
 	if err != nil {
 		return err
+	}
+	s.needsQuotas = func(r *http.Request) bool {
+		return r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/v1/jobs")
 	}
 	defer s.serve(s.front, log)()
 	tell(s.address)

@@ -126,6 +126,8 @@ type service struct {
 	log      zerolog.Logger
 	// term ends when this instance stops leading. It is set before the scheduler starts.
 	term context.Context
+	// needsQuotas selects the requests before which the scheduler gets the current quotas; it can be nil.
+	needsQuotas func(*http.Request) bool
 }
 
 // begin opens the listener. Requests forwarded between instances have the header via.
@@ -179,7 +181,7 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 	front.TLS = at.peers
 	f.derive(at)
 	f.options.HTTP.Masters, f.options.HTTP.Client, f.options.HTTP.Scheme = cli.MastersOverHTTP(*f.master.Value), access.Client, access.Scheme
-	s := &service{f, at, api, instance, front, log, nil}
+	s := &service{f, at, api, instance, front, log, nil, nil}
 	s.api.Master = func() rest.Client {
 		masters := s.secrets()
 		return rest.Client{HTTP: masters.HTTP, Leader: masters.Leader}

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -22,6 +23,8 @@ const (
 	versionsInterval = 2 * time.Second
 	// firstVersionsWait is how long after the start of a scheduler changes wait for the first answer.
 	firstVersionsWait = 3 * time.Second
+	// freshVersionsWait is how long a request waits for the current quotas, which are a part of the versions.
+	freshVersionsWait = 500 * time.Millisecond
 )
 
 // followVersions sends the versions in the cluster to a scheduler whenever they change, until ctx ends. The last answer
@@ -34,6 +37,24 @@ func (s *service) followVersions(ctx context.Context, messenger actors.Messenger
 	config.Masters, _ = election.Listed(s.options.Leader)
 	masters := client.NewInstances(config, s.options.Info.GetName(), nil)
 	context.AfterFunc(ctx, masters.Close)
+	var mu sync.Mutex // for known
+	fetch := func(digest string) (next string, isComplete bool) {
+		versions, next, err := masters.VersionsAfter(digest)
+		if err != nil || len(versions.GetServers()) == 0 {
+			return "", false
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if versions.UsualVersion == "" { // A master of an earlier version doesn't report the agents.
+			versions.UsualVersion, versions.UsualAgents, versions.OtherAgents = known.UsualVersion, known.UsualAgents, known.OtherAgents
+		}
+		if !proto.Equal(versions, known) {
+			known = versions
+			messenger.Send(scheduler, known)
+		}
+		answered()
+		return next, true
+	}
 	go func() {
 		defer answered()
 		defer detector.Watch(s.options.Leader, zerolog.Nop(), func(_ context.Context, now election.Status, _ bool) {
@@ -42,18 +63,7 @@ func (s *service) followVersions(ctx context.Context, messenger actors.Messenger
 			}
 		})()
 		for began, digest := time.Now(), ""; ; {
-			versions, next, err := masters.VersionsAfter(digest)
-			isComplete := err == nil && len(versions.GetServers()) > 0
-			if isComplete {
-				if versions.UsualVersion == "" { // A master of an earlier version doesn't report the agents.
-					versions.UsualVersion, versions.UsualAgents, versions.OtherAgents = known.UsualVersion, known.UsualAgents, known.OtherAgents
-				}
-				if !proto.Equal(versions, known) {
-					known = versions
-					messenger.Send(scheduler, known)
-				}
-				answered()
-			}
+			next, isComplete := fetch(digest)
 			pause := actors.StartPause(time.Since(began), versionsInterval)
 			if digest = ""; isComplete && pause == versionsInterval { // The master wouldn't notice changes any sooner.
 				digest = next
@@ -66,6 +76,14 @@ func (s *service) followVersions(ctx context.Context, messenger actors.Messenger
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
 			<-first.Done()
+		}
+		if s.needsQuotas != nil && s.needsQuotas(r) {
+			fresh, fetched := context.WithTimeout(r.Context(), freshVersionsWait)
+			go func() {
+				defer fetched()
+				fetch("")
+			}()
+			<-fresh.Done()
 		}
 		api.ServeHTTP(w, r)
 	})
