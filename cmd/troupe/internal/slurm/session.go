@@ -1,6 +1,7 @@
 package slurm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -45,6 +47,8 @@ func newSessionCommand() *cobra.Command {
 					if err := awaitTask(command.Context(), invocation{Command: command}.client, line[1], line[2]); err != nil {
 						return err
 					}
+				case err != nil && strings.HasSuffix(err.Error(), "' cannot be found"): // the agent's response for a container that has ended
+					return fmt.Errorf("the job was stopped on this host; `troupe batch show %s` names the reason", cmp.Or(os.Getenv("TROUPE_BATCH_JOB"), "ID"))
 				case !is || os.Getenv(stepSessionVariable) == "":
 					return err
 				case outage.Started:
