@@ -16,6 +16,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -135,6 +136,7 @@ func plantedBugs() map[string]bug {
 		"may be running":        {queue: mistaking(mesos.TaskState_TASK_GONE, mesos.TaskState_TASK_UNREACHABLE), seed: 5},
 		"3 tasks has succeeded": {queue: mistaking(mesos.TaskState_TASK_FINISHED, mesos.TaskState_TASK_KILLING)},
 		"has not succeeded":     {queue: mistaking(mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_FINISHED)},
+		"but its item is":       {queue: mistaking(mesos.TaskState_TASK_KILLED, mesos.TaskState_TASK_FINISHED)},
 		"jobs exist":            {reads: each(func(s *pb.Submit) { s.Key = "same" })},
 		"exceeds its cap":       {reads: each(func(s *pb.Submit) { s.Job.Array, _, _ = strings.Cut(s.Job.Array, "%") })},
 		"before its dependency": {reads: each(func(s *pb.Submit) { s.Job.After = nil })},
@@ -143,6 +145,11 @@ func plantedBugs() map[string]bug {
 			for _, task := range launch.TaskInfos {
 				isGang := func(label *mesos.Label) bool { return label.GetKey() == demands.GangLabel }
 				task.Labels = &mesos.Labels{Labels: slices.DeleteFunc(task.Labels.GetLabels(), isGang)}
+			}
+		})},
+		"exited by itself": {writes: each(func(call *executorv1.Call) {
+			if status := call.GetUpdate().GetStatus(); status.GetState() == mesos.TaskState_TASK_FINISHED && status.ContainerStatus.GetExecutorPid() == 0 {
+				status.State = mesos.TaskState_TASK_KILLED.Enum()
 			}
 		})},
 		"more than 30 seconds": {writes: each(func(kill *wire.KillTask) { kill.KillPolicy = nil })},

@@ -67,8 +67,8 @@ func (p *promises) Record(life actors.Life) actors.Tape {
 	switch life.Kind {
 	case Kind:
 		return plantedTape{&queueTape{promises: p, storing: map[uint64][]string{}, gangs: map[string]int{}, running: map[uint32]map[int]bool{}, notified: map[string]bool{}}, &p.planted}
-	case "executor":
-		return newExecutorTape(p, life.Config.(*local.ExecutorConfig))
+	case "command-executor":
+		return plantedTape{newExecutorTape(p, life.Config.(*local.ExecutorConfig)), &p.planted}
 	case "master":
 		return plantedTape{newMasterTape(p), &p.planted}
 	}
@@ -175,7 +175,7 @@ func (q *queueTape) storeItem(id uint32, item *pb.Item) {
 
 // requireSuccess checks that an attempt doesn't end otherwise if this queue was notified that all its tasks have finished.
 func (q *queueTape) requireSuccess(id uint32, item *pb.Item) {
-	allFinished := len(item.Tasks) > 0
+	allFinished := len(item.Tasks) > 0 && item.State != pb.State_RUNNING
 	for rank := range item.Tasks {
 		allFinished = allFinished && q.notified[pb.TaskID(pb.AttemptID(id, item), rank)]
 	}
