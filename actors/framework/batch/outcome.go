@@ -35,6 +35,9 @@ func stoppedBefore(task, other *pb.Task) bool {
 // deadline returns the times of a task that the queue stops at the time limit.
 func (a attempt) deadline() *pb.Task {
 	started := a.item().Started
+	if tasks := a.item().Tasks; len(tasks) == 1 { // Its start is that of the attempt, so only the clock of its host matters.
+		started = cmp.Or(tasks[0].Started, started)
+	}
 	return &pb.Task{Started: started, Stopped: started + float64(a.job.spec().TimeSeconds)}
 }
 

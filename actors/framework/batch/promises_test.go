@@ -126,7 +126,7 @@ func (q *queueTape) Sent(_ actors.PID, msg actors.Message) {
 				continue
 			}
 			item, name := &pb.Item{}, fmt.Sprintf("batch-%d-%d", id, index)
-			q.require(journal.Read(entry, item) == nil && item.Failures <= q.failures[name], "an interruption has cost %s a retry", name)
+			q.require(journal.Read(entry, item) == nil && item.Failures <= q.failures[name], "an interruption has cost %s a retry: %v", name, item)
 			if q.storeItem(uint32(id), item); item.State == pb.State_SUCCEEDED {
 				q.storing[msg.Correlation] = append(q.storing[msg.Correlation], name)
 			}
