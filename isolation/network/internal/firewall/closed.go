@@ -1,6 +1,7 @@
 package firewall
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 	"strings"
@@ -12,29 +13,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Many firewalls accept by policy, and end with a rule such as `iifname eth0 drop` or `ct state new reject`. This file
-// recognizes rules that reject new TCP connections whatever their addresses and ports are.
+// Many firewalls accept by policy, and end with a rule such as `iifname eth0 drop` or `ct state new reject`. This file finds
+// such rules by applying them to a probe: the first packet of a TCP connection from a stranger to a port that Troupe could
+// choose. The probe arrives at every interface. Exceptions for it don't count, since they may open only this port.
 
-// rejectsAllPorts reports whether a chain, or one to which it leads, has such a rule.
+const probePort = 31234
+
+// probeHeaders contains the beginning of the probe's headers. Its source is 203.0.113.7, and its destination is unknown.
+var probeHeaders = map[expr.PayloadBase][]byte{
+	expr.PayloadBaseNetworkHeader:   {0: 0x45, 8: 64, 9: unix.IPPROTO_TCP, 12: 203, 13: 0, 14: 113, 15: 7},
+	expr.PayloadBaseTransportHeader: {0: 0xc0, 2: probePort >> 8, 3: probePort & 0xff, 12: 0x50, 13: tcpSYN},
+}
+
+// rejectsAllPorts reports whether a chain, or one to which it leads, has a rule that rejects the probe.
 func rejectsAllPorts(conn *nftables.Conn, rules []*nftables.Rule, depth int) bool {
 	for _, r := range rules {
-		action, conditional := generalAction(r.Exprs)
-		switch action := action.(type) {
-		case *expr.Reject:
-			return true
-		case *expr.Target:
-			if action.Name == "REJECT" {
+		verdicts, conditional := applyToProbe(conn, r)
+		for _, verdict := range verdicts {
+			switch {
+			case verdict.Kind == expr.VerdictDrop:
 				return true
-			}
-		case *expr.Lookup:
-			if slices.ContainsFunc(verdictsOf(conn, r.Table, action), func(v *expr.Verdict) bool { return rejects(conn, r.Table, v, depth) }) {
-				return true
-			}
-		case *expr.Verdict:
-			if rejects(conn, r.Table, action, depth) {
-				return true
-			}
-			if action.Chain == "" && !conditional {
+			case verdict.Chain != "" && depth < maxChainDepth:
+				if nested, _ := conn.GetRules(r.Table, &nftables.Chain{Name: verdict.Chain}); rejectsAllPorts(conn, nested, depth+1) {
+					return true
+				}
+			case !conditional:
 				return false // Later rules are never reached.
 			}
 		}
@@ -42,18 +45,102 @@ func rejectsAllPorts(conn *nftables.Conn, rules []*nftables.Rule, depth int) boo
 	return false
 }
 
-// rejects reports whether a verdict drops packets, or leads to a chain that rejects all ports.
-func rejects(conn *nftables.Conn, table *nftables.Table, verdict *expr.Verdict, depth int) bool {
-	if verdict.Chain == "" || depth == maxChainDepth {
-		return verdict.Kind == expr.VerdictDrop
+// applyToProbe returns what a rule does with the probe at different interfaces; nothing if it has an unknown condition.
+func applyToProbe(conn *nftables.Conn, r *nftables.Rule) (verdicts []*expr.Verdict, conditional bool) {
+	drop := []*expr.Verdict{{Kind: expr.VerdictDrop}}
+	var value []byte // of the last load; nil for the interface
+	for _, e := range r.Exprs {
+		holds := true
+		switch e := e.(type) {
+		case *expr.Counter, *expr.Log:
+			continue
+		case *expr.Verdict:
+			return []*expr.Verdict{e}, conditional
+		case *expr.Reject:
+			return drop, conditional
+		case *expr.Target:
+			if e.Name == "REJECT" {
+				return drop, conditional
+			}
+			holds = false
+		case *expr.Meta, *expr.Payload, *expr.Ct, *expr.Fib:
+			value, holds = loadFromProbe(e)
+		case *expr.Bitwise:
+			value = slices.Clone(value)
+			for i := range min(len(value), len(e.Mask), len(e.Xor)) {
+				value[i] = value[i]&e.Mask[i] ^ e.Xor[i]
+			}
+		case *expr.Cmp:
+			order := bytes.Compare(value, e.Data)
+			holds = value == nil || map[expr.CmpOp]bool{
+				expr.CmpOpEq: order == 0, expr.CmpOpNeq: order != 0, expr.CmpOpLt: order < 0, expr.CmpOpLte: order <= 0, expr.CmpOpGt: order > 0, expr.CmpOpGte: order >= 0,
+			}[e.Op]
+		case *expr.Range:
+			holds = (bytes.Compare(value, e.FromData) >= 0 && bytes.Compare(value, e.ToData) <= 0) == (e.Op == expr.CmpOpEq)
+		case *expr.Lookup:
+			found := elementsWith(conn, &nftables.Set{Table: r.Table, Name: e.SetName}, value)
+			if e.IsDestRegSet && e.DestRegister == unix.NFT_REG_VERDICT {
+				return verdictsOf(found), true
+			}
+			holds = !e.IsDestRegSet && (value == nil || len(found) > 0 != e.Invert)
+		case *expr.Match:
+			if e.Name == "comment" {
+				continue
+			}
+			holds = matchesProbe(e.Info)
+		default:
+			holds = false
+		}
+		if conditional = true; !holds {
+			break
+		}
 	}
-	nested, _ := conn.GetRules(table, &nftables.Chain{Name: verdict.Chain})
-	return rejectsAllPorts(conn, nested, depth+1)
+	return nil, conditional
 }
 
-// verdictsOf returns the values of a verdict map. The library leaves them encoded.
-func verdictsOf(conn *nftables.Conn, table *nftables.Table, lookup *expr.Lookup) (verdicts []*expr.Verdict) {
-	elements, _ := conn.GetSetElements(&nftables.Set{Table: table, Name: lookup.SetName})
+// loadFromProbe returns a property of the probe; nil for its interface.
+func loadFromProbe(load expr.Any) (value []byte, isKnown bool) {
+	switch load := load.(type) {
+	case *expr.Meta:
+		value, isKnown = map[expr.MetaKey][]byte{
+			expr.MetaKeyIIF: nil, expr.MetaKeyIIFNAME: nil, expr.MetaKeyL4PROTO: {unix.IPPROTO_TCP}, expr.MetaKeyNFPROTO: {unix.NFPROTO_IPV4},
+		}[load.Key]
+	case *expr.Payload:
+		if header := probeHeaders[load.Base]; int(load.Offset+load.Len) <= len(header) {
+			return header[load.Offset:][:load.Len], true
+		}
+	case *expr.Ct:
+		return binary.NativeEndian.AppendUint32(nil, expr.CtStateBitNEW), load.Key == expr.CtKeySTATE
+	case *expr.Fib:
+		return binary.NativeEndian.AppendUint32(nil, unix.RTN_LOCAL), load.ResultADDRTYPE && load.FlagDADDR
+	}
+	return value, isKnown
+}
+
+// elementsWith returns the element of a set that contains a value, if there is one. For nil, it returns all elements.
+func elementsWith(conn *nftables.Conn, set *nftables.Set, value []byte) []nftables.SetElement {
+	elements, _ := conn.GetSetElements(set)
+	if value == nil {
+		return elements
+	}
+	hasIntervals := slices.ContainsFunc(elements, func(e nftables.SetElement) bool { return e.IntervalEnd })
+	var last *nftables.SetElement // at or before the value
+	for i, e := range elements {
+		if order := bytes.Compare(e.Key, value); order > 0 || order < 0 && !hasIntervals {
+			continue
+		}
+		if last == nil || bytes.Compare(e.Key, last.Key) > 0 || bytes.Equal(e.Key, last.Key) && last.IntervalEnd {
+			last = &elements[i]
+		}
+	}
+	if last == nil || last.IntervalEnd {
+		return nil
+	}
+	return []nftables.SetElement{*last}
+}
+
+// verdictsOf returns the values in the elements of a verdict map, which the library leaves encoded.
+func verdictsOf(elements []nftables.SetElement) (verdicts []*expr.Verdict) {
 	for _, element := range elements {
 		attributes, _ := nl.ParseRouteAttr(element.Val)
 		verdict := &expr.Verdict{Kind: expr.VerdictContinue}
@@ -69,82 +156,25 @@ func verdictsOf(conn *nftables.Conn, table *nftables.Table, lookup *expr.Lookup)
 	return verdicts
 }
 
-// generalAction returns what a rule does; nil unless its conditions can hold for all new TCP connections over IPv4 that
-// arrive at some interface.
-func generalAction(expressions []expr.Any) (action expr.Any, conditional bool) {
-	var loaded expr.Any // the property that the next comparison refers to
-	for _, e := range expressions {
-		switch e := e.(type) {
-		case *expr.Counter, *expr.Log:
-			continue
-		case *expr.Reject, *expr.Target, *expr.Verdict:
-			return e, conditional
-		case *expr.Meta, *expr.Payload, *expr.Ct:
-			loaded = e
-		case *expr.Bitwise:
-			if state, _ := loaded.(*expr.Ct); state == nil || len(e.Mask) != 4 || binary.NativeEndian.Uint32(e.Mask)&expr.CtStateBitNEW == 0 {
-				return nil, true
-			}
-		case *expr.Cmp:
-			if !holdsInGeneral(loaded, e) {
-				return nil, true
-			}
-		case *expr.Lookup:
-			if !isInterface(loaded) && !isProtocol(loaded) {
-				return nil, true
-			}
-			if e.IsDestRegSet && e.DestRegister == unix.NFT_REG_VERDICT && isInterface(loaded) { // iifname vmap { … }
-				return e, true
-			}
-		case *expr.Match:
-			if e.Name == "comment" {
-				continue
-			}
-			if info, _ := e.Info.(*xt.ConntrackMtinfo3); info == nil || info.MatchFlags != uint16(xt.ConntrackState) ||
-				(info.InvertFlags == 0) != (uint32(info.StateMask)&expr.CtStateBitNEW != 0) {
-				return nil, true
-			}
-		default:
-			return nil, true
-		}
-		conditional = true
+// matchesProbe evaluates an extension of iptables.
+func matchesProbe(info xt.InfoAny) bool {
+	switch info := info.(type) {
+	case *xt.ConntrackMtinfo3: // With the alias, it is -m state.
+		return info.MatchFlags&^uint16(xt.ConntrackStateAlias) == uint16(xt.ConntrackState) && (info.InvertFlags == 0) == (uint32(info.StateMask)&expr.CtStateBitNEW != 0)
+	case *xt.Tcp:
+		hasPort := info.DstPorts[0] <= probePort && probePort <= info.DstPorts[1]
+		return info.SrcPorts == [2]uint16{0, 0xffff} && info.Option == 0 && hasPort == (info.InvFlags&xt.TcpInvDestPorts == 0) &&
+			(tcpSYN&info.FlagsMask == info.FlagsCmp) == (info.InvFlags&xt.TcpInvFlags == 0)
+	case *xt.AddrTypeV1:
+		return info.Source == 0 && info.Dest&(1<<unix.RTN_LOCAL) != 0 && info.Flags == 0
 	}
-	return nil, conditional
-}
-
-func holdsInGeneral(loaded expr.Any, comparison *expr.Cmp) bool {
-	is := func(value byte) bool {
-		return slices.Equal(comparison.Data, []byte{value}) == (comparison.Op == expr.CmpOpEq)
-	}
-	switch meta, _ := loaded.(*expr.Meta); {
-	case isInterface(loaded):
-		return true
-	case isProtocol(loaded):
-		return is(unix.IPPROTO_TCP)
-	case meta != nil:
-		return meta.Key == expr.MetaKeyNFPROTO && is(unix.NFPROTO_IPV4)
-	}
-	state, _ := loaded.(*expr.Ct)
-	return state != nil && state.Key == expr.CtKeySTATE && comparison.Op == expr.CmpOpNeq
-}
-
-func isInterface(loaded expr.Any) bool {
-	meta, _ := loaded.(*expr.Meta)
-	return meta != nil && (meta.Key == expr.MetaKeyIIF || meta.Key == expr.MetaKeyIIFNAME)
-}
-
-func isProtocol(loaded expr.Any) bool {
-	const protocolOffset = 9 // in the header of IPv4
-	if field, _ := loaded.(*expr.Payload); field != nil {
-		return field.Base == expr.PayloadBaseNetworkHeader && field.Offset == protocolOffset && field.Len == 1
-	}
-	meta, _ := loaded.(*expr.Meta)
-	return meta != nil && meta.Key == expr.MetaKeyL4PROTO
+	return false
 }
 
 // legacyRejectsAllPorts is like rejectsAllPorts for a line of `iptables --list-rules INPUT`.
 func legacyRejectsAllPorts(line string) bool {
-	words := strings.Fields(strings.ReplaceAll(line, "! -i ", "-i "))
+	general := strings.NewReplacer("! -i ", "-i ", "! -s ", "-i ", "--tcp-flags FIN,SYN,RST,ACK SYN", "", "--dport 1:65535", "", "--dst-type LOCAL", "")
+	words := strings.Fields(general.Replace(line))
 	for ; len(words) >= 2; words = words[2:] {
 		switch option, value := words[0], words[1]; option {
 		case "-P":

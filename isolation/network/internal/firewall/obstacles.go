@@ -34,7 +34,7 @@ func Obstacles() (found []Obstacle, err error) {
 	})
 	program, rules, legacyErr := legacyRules()
 	rejects := slices.ContainsFunc(inLegacyChain("FORWARD", rules), func(line string) bool {
-		return legacyRejectsAllPorts(line) && !strings.Contains(strings.ReplaceAll(line, "! -i ", ""), " -i ")
+		return legacyRejectsAllPorts(line) && !strings.Contains(strings.ReplaceAll(line, "! -i ", ""), " -i ") && !strings.Contains(line, " -s ")
 	})
 	if rejects && !slices.ContainsFunc(rules, mentionsContainers) {
 		found = append(found, Obstacle{
