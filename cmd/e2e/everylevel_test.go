@@ -221,6 +221,7 @@ func (c *shared) testObjects(t *testing.T) {
 		c.marathon: {
 			{"GET", "/v2/apps/blog/web", "", forbidden}, {"GET", "/v2/apps/blog/none", "", forbidden}, {"GET", "/v2/apps/shop2/web/versions", "", forbidden},
 			{"GET", "/v2/apps/blog/web/tasks", "", forbidden}, {"GET", "/v2/pods/blog/pair", "", forbidden}, {"GET", "/v2/groups/blog", "", notFound},
+			{"GET", "/v2/apps?project=/blog", "", forbidden}, {"GET", "/v2/apps?project=shop/../blog", "", forbidden},
 			{"GET", "/v2/groups/blog/versions", "", forbidden}, {"POST", "/v2/plan", "[" + app("/blog/web") + "]", forbidden},
 			{"POST", "/v2/apps", app("/blog/new"), forbidden}, {"POST", "/v2/apps", app("/shop/../blog/new"), forbidden}, {"POST", "/v2/apps", app("/shop"), forbidden},
 			{"PUT", "/v2/apps", "[" + app("/shop/new") + "," + app("/blog/new") + "]", forbidden},

@@ -293,6 +293,8 @@ func TestBuildAndDeploy(t *testing.T) {
 	c.await("app logs blog/web", "second3")
 	c.run(0, "", "apply compose.yaml", "keeps the image that was built earlier", "nothing to change")
 	c.run(0, "", "app restart --pull blog/web", "the app names a digest")
+	c.run(0, "", "app delete --group blog")
+	c.run(0, "", "plan compose.yaml", "keeps the image that was built earlier", "1 to create")
 
 	c.write("compose.yaml", "name: news\nservices: {web: {image: troupe.internal/news/web:1, network_mode: host, build: shop/src}}")
 	c.run(6, "", "apply compose.yaml", "To build the image troupe.internal/news/web:1 from its source code, add --build")
@@ -318,6 +320,12 @@ services:
 	if got := imageOfStep(); got != steps[0] || got == steps[1] {
 		t.Errorf("the release step has the image %q, want the first of %q", got, steps)
 	}
+	c.write("tools.yaml", "name: tools\nservices: {web: {image: code, network_mode: host, build: shop/src, scale: 0}, tool: {image: code, network_mode: host, scale: 0}}")
+	c.run(0, "", "apply tools.yaml --build")
+	c.write("shop/src/version", "later")
+	c.write("web.yaml", "name: tools\nservices: {web: {image: code, network_mode: host, build: shop/src, scale: 0}}")
+	c.run(0, "", "apply web.yaml --build")
+	c.run(0, "", "plan tools.yaml", "the image code has another digest in /tools/tool than in /tools/web; `troupe apply --build`")
 	c.run(1, "", "app rollback wiki/app 2020-01-01T00:00:00.000Z", "troupe image prune")
 
 	checkReplacedBase(c)

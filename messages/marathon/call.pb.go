@@ -324,6 +324,8 @@ type AppsFound struct {
 	Apps  []*AppStatus           `protobuf:"bytes,1,rep,name=apps" json:"apps,omitempty"`
 	// The images that new services of the project get; absent without --pin_images.
 	ProjectImages *Images `protobuf:"bytes,2,opt,name=project_images,json=projectImages" json:"project_images,omitempty"`
+	// The pushed images that were built for the project, by the names that its Compose file gives them.
+	BuiltImages   map[string]string `protobuf:"bytes,3,rep,name=built_images,json=builtImages" json:"built_images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -368,6 +370,13 @@ func (x *AppsFound) GetApps() []*AppStatus {
 func (x *AppsFound) GetProjectImages() *Images {
 	if x != nil {
 		return x.ProjectImages
+	}
+	return nil
+}
+
+func (x *AppsFound) GetBuiltImages() map[string]string {
+	if x != nil {
+		return x.BuiltImages
 	}
 	return nil
 }
@@ -3224,10 +3233,14 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\x12\x16\n" +
 	"\x06domain\x18\x06 \x01(\tR\x06domain\x12\x18\n" +
 	"\aproject\x18\a \x01(\tR\aproject\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"{\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\x8b\x02\n" +
 	"\tAppsFound\x12.\n" +
 	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\x12>\n" +
-	"\x0eproject_images\x18\x02 \x01(\v2\x17.troupe.marathon.ImagesR\rprojectImages\"\xc9\x06\n" +
+	"\x0eproject_images\x18\x02 \x01(\v2\x17.troupe.marathon.ImagesR\rprojectImages\x12N\n" +
+	"\fbuilt_images\x18\x03 \x03(\v2+.troupe.marathon.AppsFound.BuiltImagesEntryR\vbuiltImages\x1a>\n" +
+	"\x10BuiltImagesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc9\x06\n" +
 	"\tAppStatus\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12+\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12\x16\n" +
@@ -3471,7 +3484,7 @@ func file_marathon_call_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_marathon_call_proto_goTypes = []any{
 	(AppChange_Kind)(0),          // 0: troupe.marathon.AppChange.Kind
 	(*Refused)(nil),              // 1: troupe.marathon.Refused
@@ -3521,86 +3534,88 @@ var file_marathon_call_proto_goTypes = []any{
 	(*InfoFound)(nil),            // 45: troupe.marathon.InfoFound
 	(*FindMetrics)(nil),          // 46: troupe.marathon.FindMetrics
 	(*MetricsFound)(nil),         // 47: troupe.marathon.MetricsFound
-	nil,                          // 48: troupe.marathon.VersionsFound.AuthorsEntry
-	nil,                          // 49: troupe.marathon.VersionsFound.ImagesEntry
-	nil,                          // 50: troupe.marathon.MetricsFound.GaugesEntry
-	nil,                          // 51: troupe.marathon.MetricsFound.CountersEntry
-	(*local.Caller)(nil),         // 52: troupe.local.Caller
-	(*App)(nil),                  // 53: troupe.marathon.App
-	(*Task)(nil),                 // 54: troupe.marathon.Task
-	(*TaskFailure)(nil),          // 55: troupe.marathon.TaskFailure
-	(*ScalingNote)(nil),          // 56: troupe.marathon.ScalingNote
-	(*ReadinessCheckResult)(nil), // 57: troupe.marathon.ReadinessCheckResult
-	(*InstanceRecord)(nil),       // 58: troupe.marathon.InstanceRecord
-	(*DomainStatus)(nil),         // 59: troupe.marathon.DomainStatus
-	(*Run)(nil),                  // 60: troupe.marathon.Run
-	(*Abort)(nil),                // 61: troupe.marathon.Abort
-	(*VersionTraffic)(nil),       // 62: troupe.marathon.VersionTraffic
-	(*durationpb.Duration)(nil),  // 63: google.protobuf.Duration
-	(*Deployment)(nil),           // 64: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 65: mesos.v1.Offer
+	nil,                          // 48: troupe.marathon.AppsFound.BuiltImagesEntry
+	nil,                          // 49: troupe.marathon.VersionsFound.AuthorsEntry
+	nil,                          // 50: troupe.marathon.VersionsFound.ImagesEntry
+	nil,                          // 51: troupe.marathon.MetricsFound.GaugesEntry
+	nil,                          // 52: troupe.marathon.MetricsFound.CountersEntry
+	(*local.Caller)(nil),         // 53: troupe.local.Caller
+	(*App)(nil),                  // 54: troupe.marathon.App
+	(*Task)(nil),                 // 55: troupe.marathon.Task
+	(*TaskFailure)(nil),          // 56: troupe.marathon.TaskFailure
+	(*ScalingNote)(nil),          // 57: troupe.marathon.ScalingNote
+	(*ReadinessCheckResult)(nil), // 58: troupe.marathon.ReadinessCheckResult
+	(*InstanceRecord)(nil),       // 59: troupe.marathon.InstanceRecord
+	(*DomainStatus)(nil),         // 60: troupe.marathon.DomainStatus
+	(*Run)(nil),                  // 61: troupe.marathon.Run
+	(*Abort)(nil),                // 62: troupe.marathon.Abort
+	(*VersionTraffic)(nil),       // 63: troupe.marathon.VersionTraffic
+	(*durationpb.Duration)(nil),  // 64: google.protobuf.Duration
+	(*Deployment)(nil),           // 65: troupe.marathon.Deployment
+	(*v1.Offer)(nil),             // 66: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
-	52, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
+	53, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
 	5,  // 2: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
 	6,  // 3: troupe.marathon.AppsFound.project_images:type_name -> troupe.marathon.Images
-	53, // 4: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
-	54, // 5: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
-	55, // 6: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
-	56, // 7: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
-	57, // 8: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	58, // 9: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
-	8,  // 10: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
-	59, // 11: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
-	7,  // 12: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
-	6,  // 13: troupe.marathon.AppStatus.images:type_name -> troupe.marathon.Images
-	60, // 14: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
-	11, // 15: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
-	61, // 16: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
-	9,  // 17: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
-	62, // 18: troupe.marathon.CanaryStatus.traffic:type_name -> troupe.marathon.VersionTraffic
-	52, // 19: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	53, // 20: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	48, // 21: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	49, // 22: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
-	15, // 23: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	63, // 24: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	52, // 25: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	53, // 26: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
-	0,  // 27: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	17, // 28: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	53, // 29: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	53, // 30: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	18, // 31: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
-	5,  // 32: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	52, // 33: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	54, // 34: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	58, // 35: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	52, // 36: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	64, // 37: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	61, // 38: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
-	52, // 39: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
-	63, // 40: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	52, // 41: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	52, // 42: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	29, // 43: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	53, // 44: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	31, // 45: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	30, // 46: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	65, // 47: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	52, // 48: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	52, // 49: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
-	59, // 50: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
-	52, // 51: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	50, // 52: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	51, // 53: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	6,  // 54: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
-	55, // [55:55] is the sub-list for method output_type
-	55, // [55:55] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	48, // 4: troupe.marathon.AppsFound.built_images:type_name -> troupe.marathon.AppsFound.BuiltImagesEntry
+	54, // 5: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
+	55, // 6: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
+	56, // 7: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
+	57, // 8: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
+	58, // 9: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
+	59, // 10: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
+	8,  // 11: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
+	60, // 12: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
+	7,  // 13: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
+	6,  // 14: troupe.marathon.AppStatus.images:type_name -> troupe.marathon.Images
+	61, // 15: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
+	11, // 16: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
+	62, // 17: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
+	9,  // 18: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
+	63, // 19: troupe.marathon.CanaryStatus.traffic:type_name -> troupe.marathon.VersionTraffic
+	53, // 20: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	54, // 21: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	49, // 22: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	50, // 23: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
+	15, // 24: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	64, // 25: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	53, // 26: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	54, // 27: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	0,  // 28: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
+	17, // 29: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	54, // 30: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	54, // 31: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	18, // 32: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
+	5,  // 33: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	53, // 34: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	55, // 35: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	59, // 36: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	53, // 37: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	65, // 38: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	62, // 39: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
+	53, // 40: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
+	64, // 41: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	53, // 42: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	53, // 43: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	29, // 44: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	54, // 45: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	31, // 46: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	30, // 47: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	66, // 48: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	53, // 49: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	53, // 50: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
+	60, // 51: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
+	53, // 52: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	51, // 53: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	52, // 54: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	6,  // 55: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
+	56, // [56:56] is the sub-list for method output_type
+	56, // [56:56] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }
@@ -3620,7 +3635,7 @@ func file_marathon_call_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_call_proto_rawDesc), len(file_marathon_call_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   51,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3,6 +3,7 @@ package marathon
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -53,6 +54,31 @@ func (m *Marathon) projectImages(project string) *pb.Images {
 		}
 	}
 	return images
+}
+
+// labelBuiltImage contains the key image of a Compose service whose image was built instead of pulled.
+const labelBuiltImage = "TROUPE_BUILT_IMAGE"
+
+// builtImages returns the last build of each image of a project, also of deleted services, unless the image was pulled afterwards.
+func (m *Marathon) builtImages(project string) map[string]string {
+	latest, ranks := map[string]*pb.App{}, map[string]int{} // by name
+	for _, record := range m.histories(project) {
+		for _, version := range record.GetVersions() {
+			name, rank := cmp.Or(version.GetLabels()[labelBuiltImage], imageOf(version)), rankOf(record, version)
+			name = strings.TrimSuffix(name, ":latest")
+			if appid.Parent(record.GetId()) == project && isComposeService(version) && rank != rankNone &&
+				cmp.Or(cmp.Compare(rank, ranks[name]), cmp.Compare(version.GetVersion(), latest[name].GetVersion())) > 0 {
+				latest[name], ranks[name] = version, rank
+			}
+		}
+	}
+	built := map[string]string{}
+	for _, name := range sortedKeys(latest) {
+		if latest[name].Labels[labelBuiltImage] != "" && builtDigest(latest[name]) != "" {
+			built[name] = imageOf(latest[name])
+		}
+	}
+	return built
 }
 
 // deployedImage implements projectImage for the service with this ID.

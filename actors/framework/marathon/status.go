@@ -14,7 +14,7 @@ import (
 func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 	found := &pb.AppsFound{}
 	if msg.Project != "" {
-		found.ProjectImages = m.projectImages(appid.Absolute(msg.Project))
+		found.ProjectImages, found.BuiltImages = m.projectImages(appid.Absolute(msg.Project)), m.builtImages(appid.Absolute(msg.Project))
 		s.Reply(found)
 		return
 	}

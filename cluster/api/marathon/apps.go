@@ -94,6 +94,9 @@ func (g *Gateway) sendProjectImages(w http.ResponseWriter, r *http.Request, proj
 	if found.ProjectImages != nil {
 		answer["images"] = append([]string{}, found.ProjectImages.Names...)
 	}
+	if len(found.BuiltImages) > 0 {
+		answer["built"] = found.BuiltImages
+	}
 	web.Value(w, http.StatusOK, answer)
 }
 

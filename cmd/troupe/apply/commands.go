@@ -148,6 +148,7 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 	project.buildAll = c.builder.always
 	if unavailable == nil {
 		project.confines = sync.OnceValue(func() bool { return preflight.Confines(command.Context(), c.marathon.Service, project.group) })
+		project.deployed = sync.OnceValues(func() (apps.ProjectImages, error) { return c.marathon.ProjectImages(command.Context(), project.group) })
 		project.volumes, unavailable = existingVolumes(command.Context(), c.marathon)
 	}
 	if converted, err = c.compose.read(command, project); err != nil || unavailable != nil {

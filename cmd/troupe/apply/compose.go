@@ -74,6 +74,8 @@ type compose struct {
 	// rejected are the secrets whose stored values have never worked.
 	rejected []string
 
+	// deployed asks Marathon for the images of the project; nil without a cluster.
+	deployed func() (apps.ProjectImages, error)
 	// lookups contains the answers of the registries, by ID, so that the plan deploys the images whose volumes were read.
 	lookups map[string]imageLookup
 	// chosen are the images of the tags that are new in the project, as NAME@DIGEST.

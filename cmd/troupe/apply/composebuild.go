@@ -23,9 +23,13 @@ func (c *compose) builds(service types.ServiceConfig) bool {
 }
 
 // formerBuild returns the image that an earlier command has built for the key `image` of a service; empty if there is none.
-// As with Compose, the service keeps it.
+// As with Compose, the service keeps it, also after it was deleted or renamed.
 func (c *compose) formerBuild(service types.ServiceConfig) string {
 	stored := c.stored[c.idOf(service.Name)]
+	if stored == nil && c.deployed != nil {
+		project, _ := c.deployed() // settleImages reports the error.
+		return project.Built[strings.TrimSuffix(service.Image, ":latest")]
+	}
 	image, _ := field(stored, "container", "docker", "image").(string)
 	if field(stored, "labels", builtLabel) != service.Image || !images.IsPushed(image) {
 		return ""

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,9 +45,7 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 		return err
 	}
 	c.noteFormerRules()
-	if !p.pull {
-		c.checkDigests(ctx, p.marathon)
-	}
+	c.checkDigests(ctx, p.marathon, p.pull)
 	images, err := c.settleImages(ctx, p, agents)
 	if err != nil {
 		return err
@@ -92,24 +91,33 @@ func (c *compose) noteFormerRules() {
 }
 
 // checkDigests warns of services that name the same image and run different ones. This happens after the rollback of one of them,
-// or if its profile was inactive during a pull.
-func (c *compose) checkDigests(ctx context.Context, marathon apps.Declared) {
-	users, pulled := map[string][]string{}, map[string]bool{} // by image
+// or if its profile was inactive during a pull or a build.
+func (c *compose) checkDigests(ctx context.Context, marathon apps.Declared, pulls bool) {
+	users, pulled := map[string][]definition{}, map[string]bool{} // by the image in the file
 	for _, one := range c.apps {
 		image := imageIn(one.fields)
-		pulled[image] = pulled[image] || field(one.fields, "labels", apps.PullPolicyLabel) == "always"
-		if field(c.stored[one.id], "container", "docker", "image") == image {
-			users[image] = append(users[image], one.id)
+		name, isBuilt := field(one.fields, "labels", builtLabel).(string)
+		name = cmp.Or(strings.TrimSuffix(name, ":latest"), image)
+		pulled[name] = pulled[name] || !isBuilt && (pulls || field(one.fields, "labels", apps.PullPolicyLabel) == "always")
+		if imageIn(c.stored[one.id]) == image {
+			users[name] = append(users[name], one)
 		}
 	}
-	for _, image := range sortedKeys(users) {
-		if len(users[image]) < 2 || pulled[image] {
+	for _, name := range sortedKeys(users) {
+		if len(users[name]) < 2 || pulled[name] {
 			continue
 		}
-		byDigest := map[string][]string{}
-		for _, id := range users[image] {
-			if digests, _ := marathon.ImagesOf(ctx, id); len(digests) > 0 { // The plan reports errors.
-				byDigest[digests[0]] = append(byDigest[digests[0]], id)
+		byDigest, flag := map[string][]string{}, "--pull"
+		for _, one := range users[name] {
+			images := []string{imageIn(one.fields)}
+			if field(one.fields, "labels", builtLabel) != nil {
+				flag = "--build"
+			} else {
+				images, _ = marathon.ImagesOf(ctx, one.id) // The plan reports errors.
+			}
+			if len(images) > 0 {
+				_, digest, _ := strings.Cut(images[0], "@")
+				byDigest[digest] = append(byDigest[digest], one.id)
 			}
 		}
 		var sets []string
@@ -117,8 +125,8 @@ func (c *compose) checkDigests(ctx context.Context, marathon apps.Declared) {
 			sets = append(sets, strings.Join(ids, " and "))
 		}
 		if len(sets) > 1 {
-			c.warnings = append(c.warnings, fmt.Sprintf("the image %s has another digest in %s; `troupe apply --pull` gives all of them the current one",
-				cli.Printable(image), strings.Join(distinct(sets), " than in ")))
+			c.warnings = append(c.warnings, fmt.Sprintf("the image %s has another digest in %s; `troupe apply %s` gives all of them the current one",
+				cli.Printable(name), strings.Join(distinct(sets), " than in "), flag))
 		}
 	}
 }

@@ -38,10 +38,11 @@ func (c *compose) settleImages(ctx context.Context, p planner, agents preflight.
 	if err != nil {
 		return nil, err
 	}
-	deployed, isPinned, err := p.marathon.ProjectImages(ctx, c.group)
+	project, err := c.deployed()
 	if err != nil {
 		return nil, err
 	}
+	deployed, isPinned := project.Images, project.Images != nil
 	if isPinned {
 		c.chooseImages(ctx, p.marathon, agents, slices.Concat(pulled, deployed))
 	}

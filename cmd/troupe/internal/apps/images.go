@@ -85,11 +85,18 @@ func isLatest(tag string) bool {
 	return version == "" || version == "latest"
 }
 
-// ProjectImages returns the images that new services of a Compose project get, as NAME@DIGEST, and whether Marathon records digests.
-func (d Declared) ProjectImages(ctx context.Context, group string) (images []string, isPinned bool, err error) {
-	var found struct{ Images []string }
+// ProjectImages contains the images that new services of a Compose project get.
+type ProjectImages struct {
+	// Images are the pulled ones, as NAME@DIGEST; nil if Marathon doesn't record digests.
+	Images []string
+	// Built contains the results of builds, by their names in the Compose file without the tag latest.
+	Built map[string]string
+}
+
+// ProjectImages returns those of the project with this group.
+func (d Declared) ProjectImages(ctx context.Context, group string) (found ProjectImages, err error) {
 	err = d.Get(ctx, "/v2/apps?"+url.Values{"project": {group}, "id": {group}}.Encode(), &found) // An earlier Marathon lists the apps with the id.
-	return found.Images, found.Images != nil, err
+	return found, err
 }
 
 func memberOf(of any, name string) any {
