@@ -9,6 +9,7 @@ srun -N1 -n1 -w host2 printenv SLURMD_NODENAME
 srun --ntasks-per-node=1 --kill-on-bad-exit --cpu_bind=none --ntasks=2 printenv SLURMD_NODENAME 2> /dev/null | sort
 srun sh -c 'exit $SLURM_PROCID' 2> /dev/null; echo $?
 srun -n5 true 2> /dev/null; echo $?
+srun -N1 -n1 sh -c 'echo earlier output stays > /dev/stdout'
 # Each step takes the CPUs of a node, so the third one waits.
 for i in 1 2 3; do
 	srun -Q -N1 -n1 -c2 --exclusive sh -c 'mkdir $SLURMD_NODENAME; until [ -e host1.used -a -e host2.used ]; do touch $SLURMD_NODENAME.used; sleep 0.3; done

@@ -94,9 +94,27 @@ func (s *step) connectOutput(call invocation, all []*stepTask) error {
 			if err != nil {
 				return err
 			}
-			if s.label || len(all) > 1 && !s.unbuffered {
+		}
+		first, second := regularFile(t.outputs[0]), regularFile(t.outputs[1])
+		for i, file := range []os.FileInfo{first, second} {
+			switch {
+			case s.label || len(all) > 1 && !s.unbuffered:
 				t.outputs[i] = &lineWriter{out: t.outputs[i], label: label}
+			case i == 1 && os.SameFile(first, second): // One pipe keeps the order.
+				t.outputs[i] = t.outputs[0]
+			case file != nil: // With the file itself instead of a pipe, a task that opens /dev/stdout would truncate it.
+				t.outputs[i] = &lineWriter{out: t.outputs[i], unbuffered: true}
 			}
+		}
+	}
+	return nil
+}
+
+// regularFile returns the status of an output; nil if it isn't a regular file.
+func regularFile(output io.Writer) os.FileInfo {
+	if file, is := output.(*os.File); is {
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+			return info
 		}
 	}
 	return nil
@@ -127,14 +145,18 @@ const maxLine = 64 << 10
 
 // lineWriter writes complete lines, so that those of several tasks don't mix. Without a label, it adds nothing.
 type lineWriter struct {
-	out     io.Writer
-	label   string
-	pending []byte
-	err     error
+	out        io.Writer
+	label      string
+	unbuffered bool // Incomplete lines are written, too.
+	pending    []byte
+	err        error
 }
 
 func (w *lineWriter) Write(p []byte) (int, error) {
 	end := bytes.LastIndexByte(p, '\n') + 1
+	if w.unbuffered {
+		end = len(p)
+	}
 	if w.pending = append(w.pending, p[:end]...); end > 0 || len(w.pending) > maxLine {
 		w.flush()
 	}
