@@ -198,7 +198,7 @@ func (m *Marathon) apply(c change, version string) {
 
 // versionInfo returns the version information of a changed app's configuration; nil if it is new. A restored
 // configuration keeps its information, so instances that still run with it stay, whether a client requests the earlier
-// version by its name or sends its definition.
+// version by its name or sends its definition. A definition doesn't undo a pull, however.
 func (m *Marathon) versionInfo(c change) *pb.VersionInfo {
 	switch {
 	case c.restart || c.after == nil || c.pullsNewImage():
@@ -216,7 +216,7 @@ func (m *Marathon) versionInfo(c change) *pb.VersionInfo {
 	for _, earlier := range slices.Backward(a.record.GetVersions()) {
 		runs := func(i *instance) bool { return !i.stale(earlier) }
 		finished := a.record.GetFinished() > 0 && earlier.GetVersion() == a.record.GetRunning()
-		if (finished || slices.ContainsFunc(a.instances, runs)) && sameConfiguration(earlier, c.after) {
+		if (finished || slices.ContainsFunc(a.instances, runs)) && sameConfiguration(earlier, c.after) && !m.undoesPull(earlier, c) {
 			return earlier.GetVersionInfo()
 		}
 	}

@@ -137,7 +137,6 @@ func (m *Marathon) recordImages(a *app, c change) {
 	a.record.Images = slices.DeleteFunc(a.record.Images, func(image *pb.ImageRecord) bool {
 		return !slices.ContainsFunc(a.record.Versions, func(v *pb.App) bool { return configurationOf(v) == image.GetConfiguration() })
 	})
-	policy := c.after.GetLabels()[labelPullPolicy]
 	for _, t := range tagsOf(c.after) {
 		previous := pinned(a.record, c.before, t.name)
 		at := slices.IndexFunc(c.images, func(image string) bool { return strings.HasPrefix(image, t.name+"@") })
@@ -152,10 +151,25 @@ func (m *Marathon) recordImages(a *app, c change) {
 		case previous == nil:
 		case c.keepsImages:
 			a.pin(c.after, t.name, previous.GetDigest()).Restored = previous.Restored
-		case !t.refreshed, policy == "missing", policy == "never", !t.forcePull && (isComposeService(c.after) || images.IsPushed(t.name) && !c.restart):
+		case c.keepsDigest(t):
 			a.pin(c.after, t.name, previous.GetDigest())
 		}
 	}
+}
+
+// keepsDigest reports whether only a pull can change the digest of a tag in this change.
+func (c change) keepsDigest(t tag) bool {
+	policy := c.after.GetLabels()[labelPullPolicy]
+	return !t.refreshed || policy == "missing" || policy == "never" || !t.forcePull && (isComposeService(c.after) || images.IsPushed(t.name) && !c.restart)
+}
+
+// undoesPull reports whether an earlier definition lacks an image that was pulled since, and that a change has to keep.
+func (m *Marathon) undoesPull(earlier *pb.App, c change) bool {
+	record := m.apps.Get(c.id).record
+	return slices.ContainsFunc(tagsOf(c.after), func(t tag) bool {
+		former, latest := pinned(record, earlier, t.name), pinned(record, c.before, t.name)
+		return former != nil && latest != nil && former.GetDigest() != latest.GetDigest() && c.keepsDigest(t)
+	})
 }
 
 func (a *app) pin(definition *pb.App, name, digest string) *pb.ImageRecord {
