@@ -114,13 +114,15 @@ func (m *Marathon) formerWriter(d *demand) string {
 
 // isSecondCopy reports whether an app has the command of another one, a version of its image, and no variable that could give it
 // another role. With the volume at the same path, it may also lack variables: a database needs most of them only at its first start.
+// A well-known server can then have other arguments, too.
 func isSecondCopy(a, of *pb.App, samePath bool) bool {
 	for _, name := range sortedKeys(a.GetEnv()) {
 		if !volumes.IsPassword(name) && !proto.Equal(a.Env[name], of.GetEnv()[name]) {
 			return false
 		}
 	}
-	return a.GetCmd() == of.GetCmd() && slices.Equal(a.GetArgs(), of.GetArgs()) && sameRepository(a, of) && (samePath || len(a.GetEnv()) == len(of.GetEnv()))
+	return samePath && programOf(a) == programOf(of) ||
+		a.GetCmd() == of.GetCmd() && slices.Equal(a.GetArgs(), of.GetArgs()) && sameRepository(a, of) && (samePath || len(a.GetEnv()) == len(of.GetEnv()))
 }
 
 func sameRepository(a, b *pb.App) bool {
@@ -192,9 +194,12 @@ func declaredCopies(changes []change) []volumeWarnings {
 	return warnings
 }
 
-// programOf returns a text that is equal for apps with the same image repository, entrypoint and command.
+// programOf returns a text that is equal for apps with the same image repository, entrypoint and command, or the same database server.
 func programOf(a *pb.App) string {
 	command := containerCommand(a)
+	if server := command.Server(); server != "" {
+		command = volumes.Command{Image: command.Image, Entrypoint: server}
+	}
 	command.Image = volumes.Repository(command.Image)
 	return fmt.Sprintf("%q", command)
 }

@@ -20,20 +20,37 @@ type Command struct {
 // the same command, with any path of its program. For a well-known database server, the arguments can differ too. Those of other
 // programs often select another function, as in `shop --cleanup`.
 func SameProgram(own, running Command) bool {
-	if Repository(own.Image) != Repository(running.Image) {
+	switch {
+	case Repository(own.Image) != Repository(running.Image):
 		return false
-	}
-	if strings.ContainsAny(own.Shell+running.Shell, ";&|(`\n") { // It is unknown which program of a script is the server.
+	case own.isScript() || running.isScript():
 		return own.Shell == running.Shell && own.Entrypoint == running.Entrypoint
+	case own.Server() != "":
+		return own.Server() == running.Server()
 	}
-	if repeats(own.words(), running.words()) {
-		return true
+	isWrapper := own.Entrypoint == running.Entrypoint || own.Shell != "" && own.Entrypoint == ""
+	return slices.Equal(own.words(), running.words()) || isWrapper && slices.Equal(own.unwrapped().words(), running.unwrapped().words())
+}
+
+// Server returns the well-known database server that a command starts; empty for other commands.
+func (c Command) Server() string {
+	for _, words := range [][]string{c.words(), c.unwrapped().words()} {
+		if !c.isScript() && slices.Contains(slices.Sorted(maps.Values(servers)), words[0]) && !slices.ContainsFunc(words, onlyPrints) {
+			return words[0]
+		}
 	}
-	// An entrypoint often only prepares the container, and then runs its arguments. Those of a shell are its own.
-	isShell := running.Shell == "" && slices.Contains([]string{"sh", "bash"}, path.Base(running.Entrypoint))
-	isWrapper := !isShell && (own.Entrypoint == running.Entrypoint || own.Shell != "" && own.Entrypoint == "")
-	own.Entrypoint, running.Entrypoint = "", ""
-	return isWrapper && repeats(own.words(), running.words())
+	return ""
+}
+
+// isScript reports whether the command has several programs, of which any can be the server.
+func (c Command) isScript() bool { return strings.ContainsAny(c.Shell, ";&|(`\n") }
+
+// unwrapped omits an entrypoint that probably only prepares the container, and then runs its arguments.
+func (c Command) unwrapped() Command {
+	if c.Shell != "" || strings.Contains(c.Entrypoint, "entrypoint") || strings.HasSuffix(c.Entrypoint, ".sh") {
+		c.Entrypoint = ""
+	}
+	return c
 }
 
 // servers contains the well-known database servers, by the names of their images.
@@ -42,7 +59,8 @@ var servers = map[string]string{
 	"postgres": "postgres", "redis": "redis-server", "timescaledb": "postgres", "valkey": "valkey-server",
 }
 
-// words returns the program and its arguments. The command of an image is unknown here, but images are often named after it.
+// words returns the base name of the program, and its arguments. The command of an image is unknown here, but images are often
+// named after it.
 func (c Command) words() []string {
 	words := c.Args
 	if c.Shell != "" {
@@ -50,22 +68,12 @@ func (c Command) words() []string {
 			words = words[1:]
 		}
 	}
-	switch name := path.Base(Repository(c.Image)); {
-	case c.Entrypoint != "":
-		return append([]string{c.Entrypoint}, words...)
-	case len(words) == 0 || strings.HasPrefix(words[0], "-"):
-		return append([]string{cmp.Or(servers[name], name)}, words...)
+	name := path.Base(Repository(c.Image))
+	program := cmp.Or(c.Entrypoint, servers[name], name)
+	if c.Entrypoint == "" && len(words) > 0 && !strings.HasPrefix(words[0], "-") {
+		program, words = words[0], words[1:]
 	}
-	return words
-}
-
-func repeats(own, running []string) bool {
-	program := path.Base(own[0])
-	return program == path.Base(running[0]) && (slices.Equal(own[1:], running[1:]) || isServer(program) && !slices.ContainsFunc(own, onlyPrints))
-}
-
-func isServer(program string) bool {
-	return slices.Contains(slices.Sorted(maps.Values(servers)), program)
+	return append([]string{path.Base(program)}, words...)
 }
 
 func onlyPrints(word string) bool {

@@ -19,6 +19,8 @@ func TestSameProgram(t *testing.T) {
 		{"postgres:17", "", "postgres -c fsync=on", "postgres -c port=5433", true},
 		{"postgres:17", "", "postgres -c fsync=on", "", true},
 		{"postgres:17", "start.sh", "postgres", "/bin/postgres --single", true},
+		{"postgres:17", "docker-entrypoint.sh", "postgres", "-c port=5433", true},
+		{"postgres:17", "pg_dump", "postgres", "postgres -v", false},
 		{"postgres:17", "", "", "postgres --version", false},
 		{"postgres:17", "", "", "psql -h db", false},
 		{"postgres:17", "", "", "pg_dump", false},
