@@ -413,6 +413,19 @@ func TestPushNamesPinnedApps(t *testing.T) {
 	c.await("app logs shop/web", "was-restarted")
 	c.run(6, "", "app run shop/other --image=127.0.0.1:1/shop/web:1 --cpus=0.1 --network=host", "name it troupe.internal/shop/web:1")
 
+	// The services of a Compose project get a new push together.
+	const service = "{image: 'troupe.internal/shop/web:3', network_mode: host, scale: 0}"
+	c.write("compose.yaml", "name: shop\nservices: {one: "+service+", two: "+service+"}")
+	push("3", "first", false)
+	c.run(0, "", "apply compose.yaml")
+	push("3", "second", false)
+	c.run(0, "", "app update shop/one --image=troupe.internal/shop/web:3", "new image")
+	if plan := c.run(0, "", "plan compose.yaml"); !strings.Contains(plan, "nothing to change") {
+		t.Errorf("a service has kept the former push: %s", plan)
+	}
+	c.run(0, "", "app delete shop/one")
+	c.run(0, "", "app delete shop/two")
+
 	// A worker gets a pushed image only after the release of an app with the same image, but doesn't wait for a promotion.
 	c.write("site.yaml", `{id: /shop, apps: [
   &app {id: worker, cpus: 0.1, mem: 32, labels: {TROUPE_MIN_RUNNING_TIME: 1s}, container: {docker: {image: 'troupe.internal/shop/web:${var.tag}'}}},

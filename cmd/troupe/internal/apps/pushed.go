@@ -89,16 +89,22 @@ func noteNewPush(command *cobra.Command, id, image string) {
 // rollOutFlags deploys the change of `app run` or `app update`. A command that doesn't name the image keeps it, because
 // it would otherwise undo a rollback.
 func (f rollouts) rollOutFlags(command *cobra.Command, given appFlags, method, id string, app map[string]any) error {
-	ctx, query := command.Context(), ""
+	ctx := command.Context()
 	if tags := (Definition{Fields: app}).tags(); slices.ContainsFunc(tags, images.IsPushed) && (*given.image != "" || *given.file != "") {
 		image, err := f.newPush(ctx, id, tags...)
 		if err != nil {
 			return err
 		}
-		if image != "" {
-			noteNewPush(command, id, image)
-			query = "?" + url.Values{"image": {image}}.Encode()
+		if image == "" {
+			return f.rollOut(command, method, id, app)
 		}
+		noteNewPush(command, id, image)
+		if existing, _ := f.app(ctx, id); existing.Labels[ComposeLabel] != "" { // Its project and release steps get the image, too.
+			if err := f.pullAndRestart(command, id, false); err != nil {
+				return err
+			}
+		}
+		query := "?" + url.Values{"image": {image}}.Encode()
 		return f.rollOutAt(command, method, id, query, app)
 	}
 	err := f.rollOut(command, method, id, app)
