@@ -123,12 +123,15 @@ func (m *mover) backUp() (file string) {
 	return file
 }
 
-// loseMasters simulates the loss of all masters' disks. Only a backup remains.
-func (m *mover) loseMasters() {
+// loseMasters simulates the loss of all masters' disks. Only a backup remains. partial is a backup that lacks Marathon's state.
+func (m *mover) loseMasters(partial string) {
 	m.t.Helper()
 	file := m.backUp()
 	m.marathon.kill(syscall.SIGKILL)
 	m.at.stop()
+	if got := troupe(m.t, nil, append([]string{"restore", partial, "--dry_run"}, m.at.restore[0]...)...); !strings.Contains(got.stdout, "erases these apps: /web") {
+		m.t.Errorf("restore of a stopped master: %v", got)
+	}
 	for _, flags := range m.at.restore {
 		workDir := strings.TrimPrefix(flags[len(flags)-1], "--work_dir=")
 		if err := os.RemoveAll(workDir); err != nil {
@@ -137,6 +140,19 @@ func (m *mover) loseMasters() {
 		m.must(append([]string{"restore", file}, flags...)...)
 	}
 	m.at.start()
+	m.goOn(m.at)
+}
+
+// restoreWithoutMarathon restores a backup that lacks Marathon's state. The masters keep that state.
+func (m *mover) restoreWithoutMarathon(file string) {
+	m.t.Helper()
+	m.marathon.kill(syscall.SIGTERM)
+	for _, flag := range []string{"--dry_run", "--force"} {
+		got := troupe(m.t, nil, "restore", file, "--masters="+m.at.place, flag)
+		if got.status != 0 || !strings.Contains(got.stdout+got.stderr, "marathon, which keeps its present state") {
+			m.t.Errorf("restore %s: %v", flag, got)
+		}
+	}
 	m.goOn(m.at)
 }
 
@@ -199,6 +215,9 @@ func TestMigrateFromOneMasterToThree(t *testing.T) {
 	alone := atPort(t, "master", "--allocation_interval=10ms", "--work_dir="+filepath.Join(dir, "master"))
 	folder := filepath.Join(dir, "marathon")
 	m := newMover(t, dir, &site{masters: []*daemon{alone}, place: alone.address, kept: folder, marathon: "--work_dir=" + folder})
+	daily := filepath.Join(dir, "daily.backup")
+	m.must("backup", daily, "--only_masters", "--master="+alone.address)
 	m.move(amongThemselves(t, dir))
-	m.loseMasters()
+	m.restoreWithoutMarathon(daily)
+	m.loseMasters(daily)
 }

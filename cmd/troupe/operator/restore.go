@@ -54,7 +54,7 @@ func newRestoreCommand() *cobra.Command {
 		zk:      set.Text("zk", "", "ZooKeeper URL of the registry: zk://[user:password@]host:port,…/path, or file:///path"),
 		dataKey: set.Path("data_key", "", "file from `troupe secret export-key`, with which new --masters decrypt the secrets"),
 		force:   set.Bool("force", false, "replace all existing data in the registry"),
-		dryRun:  set.Bool("dry_run", false, "only name the tokens and grants that the backup would bring back; with --kit, only show the plan"),
+		dryRun:  set.Bool("dry_run", false, "only name what the backup would bring back or erase; with --kit, only show the plan"),
 	}
 	way := cli.DefineAccessFlags(set)
 	fromKit := defineKitRestore(set, way)
@@ -134,7 +134,11 @@ func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 	put := func(store registry.Store) error { return r.replace(store, backup.Entries) }
 	if *r.workDir != "" {
 		present, err := r.presentOnDisk(ctx)
-		if r.prepare(&backup, present, err); *r.dryRun {
+		r.prepare(&backup, present.Entries, err)
+		if *r.quorum {
+			recovery.WarnOfErased(r.warnings, backup, present.Frameworks, err)
+		}
+		if *r.dryRun {
 			return nil
 		}
 	}
@@ -212,7 +216,9 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 	}
 	present, err := backupAtMasters(ctx, access, before)
 	r.prepare(&backup, present.Entries, err)
-	if recovery.KeepInstances(r.warnings, &backup, present.Frameworks); *r.dryRun {
+	recovery.KeepInstances(r.warnings, &backup, present.Frameworks)
+	recovery.KeepUncovered(r.warnings, &backup, present.Frameworks)
+	if recovery.WarnOfErased(r.warnings, backup, present.Frameworks, err); *r.dryRun {
 		return nil
 	}
 	if err := r.checkMasters(before, len(masters)); err != nil {

@@ -24,27 +24,26 @@ import (
 
 // A backup contains grants and tokens, so a restore brings back those that were revoked since. `troupe restore` names them.
 
-// presentOnDisk returns the entries that a restore into --work_dir replaces.
-func (r restore) presentOnDisk(ctx context.Context) (entries []*local.Entry, err error) {
+// presentOnDisk returns the state that a restore into --work_dir replaces.
+func (r restore) presentOnDisk(ctx context.Context) (present registry.Backup, err error) {
 	if *r.quorum {
 		logs, err := masterlog.From(ctx)
 		if err != nil {
-			return nil, err
+			return present, err
 		}
-		present, err := logs.Backup(*r.workDir)
-		return present.Entries, err
+		return logs.Backup(*r.workDir)
 	}
 	if !registry.Exists(*r.workDir) {
-		return nil, nil
+		return present, nil
 	}
 	err = registry.EditFile(*r.workDir, func(store registry.Store) (err error) {
-		entries, err = store.Fetch()
+		present.Entries, err = store.Fetch()
 		return err
 	})
 	if errors.Is(err, registry.ErrInUse) {
-		return registry.FetchCopy(*r.workDir)
+		present.Entries, err = registry.FetchCopy(*r.workDir)
 	}
-	return entries, err
+	return present, err
 }
 
 // backupAtMasters returns the state of the leading master.
