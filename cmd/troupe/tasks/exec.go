@@ -59,7 +59,7 @@ terminal. troupe exec exits with the status of the command, and stops the comman
 		if err != nil {
 			return sandbox.LookupFailure{Err: err}
 		}
-		session := newExecSession(agent, container)
+		session := newExecSession(leader, framework, id, agent, container)
 		if *interactive {
 			session.input = os.Stdin
 		}
@@ -101,7 +101,7 @@ func execInAll(command *cobra.Command, leader cli.Endpoint, framework, id string
 				failures[i] = err
 				return
 			}
-			session := newExecSession(agent, container)
+			session := newExecSession(leader, task.FrameworkID, task.ID, agent, container)
 			out := &labeledLines{out: exclusive{&printing, os.Stdout}, label: cli.Printable(task.ID) + " | "}
 			errorOutput := &labeledLines{out: exclusive{&printing, os.Stderr}, label: cli.Printable(task.ID) + " | "}
 			session.stdout, session.stderr = out, errorOutput
@@ -266,7 +266,7 @@ func watchUntilExit(
 		case again:
 			failures = 0
 		case isRevocation(err, lookErr):
-			return 0, fmt.Errorf("your access to task %s has ended: %w", task.ID, err)
+			return 0, accessEnded(task.ID, err)
 		case failures == 1:
 			fmt.Fprint(os.Stderr, "\r\nagent is not responding, reconnecting\r\n")
 		}
@@ -281,6 +281,10 @@ func isRevocation(ofAgent, ofMaster error) bool {
 	atMaster, _ := errors.AsType[*cli.HTTPError](ofMaster)
 	return refused.status == http.StatusForbidden ||
 		refused.status != 0 && atMaster != nil && (atMaster.Status == http.StatusUnauthorized || atMaster.Status == http.StatusForbidden)
+}
+
+func accessEnded(task string, refusal error) error {
+	return fmt.Errorf("your access to task %s has ended: %w", cli.Printable(task), refusal)
 }
 
 // watch does this until the agent stops responding. began reports whether the agent knew the container.

@@ -47,6 +47,9 @@ type execSession struct {
 	confirm bool
 	// gone notifies others that the agent has disconnected; it can be nil.
 	gone *inputStop
+	// lookUp returns the leading master's error for a request of the task. run needs it to recognize a revocation.
+	lookUp func(context.Context) error
+	task   string
 }
 
 // inputStop stops sending input to an agent and waits until this has taken effect. Later input is kept for the next
@@ -59,9 +62,15 @@ func (h *inputStop) now() {
 	}
 }
 
-// newExecSession returns a session for a new command in a container, without input.
-func newExecSession(agent cli.Endpoint, container *mesos.ContainerID) execSession {
-	return execSession{agent: agent, id: &mesos.ContainerID{Value: new(uuid.NewString()), Parent: container}, stdout: os.Stdout, stderr: os.Stderr}
+// newExecSession returns a session for a new command in the container of a task, without input.
+func newExecSession(leader cli.Endpoint, framework, task string, agent cli.Endpoint, container *mesos.ContainerID) execSession {
+	return execSession{
+		agent: agent, id: &mesos.ContainerID{Value: new(uuid.NewString()), Parent: container}, stdout: os.Stdout, stderr: os.Stderr, task: task,
+		lookUp: func(ctx context.Context) error {
+			_, err := leader.FindTasks(ctx, framework, task)
+			return err
+		},
+	}
 }
 
 var (
@@ -106,6 +115,11 @@ func (s execSession) run(ctx context.Context, program []string, hasTerminal bool
 	status := 0
 	if err == nil {
 		status, err = endOf(ctx, s.agent, s.id)
+	}
+	if refused, _ := errors.AsType[agentRefusal](err); refused.status == http.StatusUnauthorized || refused.status == http.StatusForbidden {
+		if isRevocation(err, s.lookUp(ctx)) {
+			err = accessEnded(s.task, err)
+		}
 	}
 	if isOutage(err) {
 		return 0, sandbox.AgentOutage{Err: err, Started: true}

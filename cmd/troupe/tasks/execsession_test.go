@@ -93,3 +93,31 @@ func TestAttachAfterRevocation(t *testing.T) {
 		server.Close()
 	}
 }
+
+// exec explains a revocation like attach. A restarted agent that can't verify credentials yet is not one.
+func TestExecAfterRevocation(t *testing.T) {
+	for _, test := range []struct {
+		atAgent, atMaster int
+		want              string
+	}{
+		{http.StatusUnauthorized, http.StatusUnauthorized, "your access to task web has ended: refused"},
+		{http.StatusForbidden, http.StatusOK, "your access to task web has ended: refused"},
+		{http.StatusUnauthorized, http.StatusOK, "refused"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Method == http.MethodGet:
+				w.WriteHeader(test.atMaster)
+				io.WriteString(w, `{"tasks": [{"id": "web", "state": "TASK_RUNNING"}]}`)
+			case r.Header.Get("Accept") != inRecords:
+				http.Error(w, "refused", test.atAgent)
+			}
+		}))
+		at := cli.Endpoint{Access: cli.Access{Scheme: "http", Client: server.Client()}, Address: server.Listener.Addr().String()}
+		_, err := newExecSession(at, "", "web", at, &mesos.ContainerID{Value: new("c")}).run(t.Context(), []string{"sh"}, false)
+		if err == nil || !strings.HasPrefix(err.Error(), test.want) {
+			t.Errorf("%+v: got %v", test, err)
+		}
+		server.Close()
+	}
+}
