@@ -62,7 +62,9 @@ func (h *Handler) framework(ctx context.Context, s *snapshot, f *view.Framework)
 		reason.Agents = n
 		e.Reasons = append(e.Reasons, reason)
 	}
-	if cause := causeOfEnd(f); cause != "" {
+	if cause := causeOfEnd(f); cause != "" && s.hasNamesake(f) {
+		e.Reasons = append(e.Reasons, because("framework_ended", "%s", replacedAdvice(f)))
+	} else if cause != "" {
 		e.Reasons = append(e.Reasons, because("framework_ended", "%s", cause))
 	}
 	if len(f.Fact.Framework.SubscribedRoles()) == 0 {

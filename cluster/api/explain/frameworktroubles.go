@@ -49,11 +49,11 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		if secrets.IsConfined(f.Fact.Framework.Labels) { // Like the problems that it reports, so that no deployer can raise an alarm.
 			gone.Severity = trouble.Severity_WARNING
 		}
-		if info := f.Fact.Framework; cause != "" {
+		if info := f.Fact.Framework; s.hasNamesake(f) {
+			gone.Text += ", and " + replacedAdvice(f)
+			gone.Next = "troupe restore --help"
+		} else if cause != "" {
 			gone.Text += " (" + cause + ")"
-		} else if s.hasNamesake(f) {
-			gone.Text += ", and another one has its name, probably after the loss of its state (restore a backup of it, or remove the former framework with its tasks)"
-			gone.Next = command("teardown", f.ID())
 		} else if slices.Contains(packagedFrameworks, info.GetName()) && info.GetHostname() != "" {
 			gone.Next = lastMessages(info.GetHostname(), units.Of(info.GetName()))
 		}
@@ -87,6 +87,12 @@ func (s *snapshot) hasNamesake(f *view.Framework) bool {
 	return slices.Contains(packagedFrameworks, name) && slices.ContainsFunc(s.registered, func(other *view.Framework) bool {
 		return other.Fact.Connected && other.Fact.Framework.GetName() == name && other.Fact.Framework.GetPrincipal() == f.Fact.Framework.GetPrincipal()
 	})
+}
+
+// replacedAdvice explains a disconnected framework that has a namesake. The error with which it has exited is outdated then.
+func replacedAdvice(f *view.Framework) string {
+	return "another one has its name, probably after the loss of its state (restore a backup that contains it, or remove the former framework and kill its tasks with " +
+		command("teardown", f.ID()) + ")"
 }
 
 const (

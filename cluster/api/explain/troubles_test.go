@@ -359,3 +359,14 @@ func TestMissingChronos(t *testing.T) {
 		t.Errorf("got %q next to another Chronos", after(returnTime))
 	}
 }
+
+// A replaced Marathon may have reported an error as it exited, but starting it again doesn't help. The next step doesn't kill its tasks.
+func TestReplacedMarathon(t *testing.T) {
+	for _, former := range []*local.FrameworkChanged{gone("marathon"), ended("marathon")} {
+		w := newWorld(t, agentFact("S1"), former, frameworkFact("G", "marathon"), taskFact("F", "web.1", "web", mesos.TaskState_TASK_RUNNING, 0, ""))
+		got := w.troubles(led)
+		if !strings.Contains(got, "loss of its state") || !strings.Contains(got, "kill its tasks with troupe teardown F") || !strings.Contains(got, "] troupe restore --help\n") {
+			t.Errorf("got %q", got)
+		}
+	}
+}
