@@ -90,14 +90,14 @@ func (s *Snapshotter) together(first *snapshots.Volume) []string {
 	return names
 }
 
-// planMaintenance adds a check or a prune to the empty queue. A damaged repository is checked daily.
+// planMaintenance adds a check or a prune to the empty queue. A repository that may be damaged is checked daily.
 func (s *Snapshotter) planMaintenance(now time.Time) {
 	record := s.storage.record
 	isDue := func(last int64, interval time.Duration) bool { return now.Sub(time.Unix(last, 0)).Abs() >= interval }
 	switch {
-	case (isDue(record.Checked, checkInterval) || record.Damage != "" && isDue(record.Checked, pruneInterval)) && s.mayStart(subjectCheck):
+	case (isDue(record.Checked, checkInterval) || s.mayBeDamaged() && isDue(record.Checked, pruneInterval)) && s.mayStart(subjectCheck):
 		s.enqueue(&job{kind: snapshots.Job_CHECK})
-	case !isDue(record.Pruned, pruneInterval) || !s.mayStart(subjectPrune) || s.settings().AppendOnly || record.Damage != "" || s.survey.Error != "":
+	case !isDue(record.Pruned, pruneInterval) || !s.mayStart(subjectPrune) || s.settings().AppendOnly || s.mayBeDamaged() || s.survey.Error != "":
 	case s.uptime-s.catalog.listedAt >= freshTime:
 		if s.mayStart(subjectList) {
 			s.enqueue(&job{kind: snapshots.Job_LIST})

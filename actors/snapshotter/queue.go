@@ -125,7 +125,7 @@ func (s *Snapshotter) dispatch(ctx actors.Context) {
 
 func (s *Snapshotter) start(ctx actors.Context, j *job, order *snapshots.Job) {
 	order.Id, order.Kind, order.Secret = ctx.NewID(), j.kind, s.settings().Secret
-	order.Verify = s.storage.record.Damage != ""
+	order.Verify = s.mayBeDamaged()
 	j.sent, j.startSerial, j.started = order, s.serial, s.uptime
 	if j.kind == snapshots.Job_LIST {
 		s.catalog.recent = nil
@@ -157,7 +157,7 @@ func (s *Snapshotter) prepare(ctx actors.Context, j *job) (order *snapshots.Job,
 			return nil, refusal.Error
 		}
 	case snapshots.Job_CHECK:
-		if order.Part, order.Parts = record.Checks%checkParts+1, checkParts; j.manual || record.Damage != "" {
+		if order.Part, order.Parts = record.Checks%checkParts+1, checkParts; j.manual || s.mayBeDamaged() {
 			order.Part, order.Parts = 1, 1
 		}
 	}

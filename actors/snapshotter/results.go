@@ -59,7 +59,11 @@ func (s *Snapshotter) finish(ctx actors.Context, j *job, result *snapshots.JobFi
 
 func (s *Snapshotter) apply(ctx actors.Context, j *job, result *snapshots.JobFinished) {
 	record, now := s.storage.record, ctx.Now().Unix()
-	if subject := subjects[j.kind]; result.Damaged {
+	if result.Damaged && record.Damage == "" && j.kind != snapshots.Job_CHECK {
+		record.Checked, record.Damage = now, result.Error
+		s.store(ctx)
+	}
+	if subject := subjects[j.kind]; result.Damaged && j.kind == snapshots.Job_CHECK {
 		s.failures.Delete(subject)
 	} else if subject != "" {
 		s.record(ctx, subject, result.Error, firstRetry)
@@ -74,6 +78,10 @@ func (s *Snapshotter) apply(ctx actors.Context, j *job, result *snapshots.JobFin
 			s.catalog = catalog{snapshots: result.Snapshots, listed: now, listedAt: s.uptime, incomplete: result.Incomplete}
 			s.catalog.add(former.recent...)
 			s.noteMissing(ctx, former)
+			if record.Unverified && former.listed == 0 && len(s.catalog.snapshots) == 0 && result.Incomplete == "" { // The repository is new.
+				record.Unverified = false
+				s.store(ctx)
+			}
 		}
 	case snapshots.Job_SAVE_STATE, snapshots.Job_SAVE_VOLUMES:
 		if j.kind == snapshots.Job_SAVE_STATE {
@@ -89,15 +97,10 @@ func (s *Snapshotter) apply(ctx actors.Context, j *job, result *snapshots.JobFin
 			record.Pruned = now
 			s.store(ctx)
 		}
-	case snapshots.Job_RESTORE, snapshots.Job_VERIFY:
-		if result.Damaged && record.Damage == "" {
-			record.Checked, record.Damage = now, result.Error
-			s.store(ctx)
-		}
 	case snapshots.Job_CHECK:
 		if result.Error == "" || result.Damaged {
 			if record.Checked, record.Damage = now, result.Error; !result.Damaged {
-				record.Checks++
+				record.Checks, record.Unverified = record.Checks+1, false
 			}
 			s.store(ctx)
 		}

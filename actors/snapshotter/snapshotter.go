@@ -8,7 +8,9 @@
 // Guarantees:
 //   - A job that removes or checks data runs alone. A restore cancels it, and waits for no other job.
 //   - An agent runs one backup at a time, and so does a group.
-//   - Nothing is removed if the list of snapshots is old or incomplete, the repository is damaged or has lost snapshots, or
+//   - New snapshots are read back while the repository may be damaged: after damage was found or a used repository was adopted,
+//     until a check has read all data.
+//   - Nothing is removed if the list of snapshots is old or incomplete, the repository may be damaged or has lost snapshots, or
 //     another cluster has taken it over. retention.go lists what is never removed automatically.
 package snapshotter
 

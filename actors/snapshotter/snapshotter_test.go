@@ -25,6 +25,8 @@ type world struct {
 	report     *snapshots.Report
 	// failure is the error of all backups of volumes.
 	failure string
+	// damaged is the repository whose data can't be read.
+	damaged string
 	// hangs means that no job ends.
 	hangs bool
 	// generation is the persistence ID of /shop/data.
@@ -82,6 +84,8 @@ func (w *world) wait(duration time.Duration) {
 		switch {
 		case job.Kind == snapshots.Job_LIST:
 			result.Snapshots = slices.Clone(w.repository)
+		case w.damaged == w.report.Settings.Repository && (job.Verify || job.Kind == snapshots.Job_CHECK && job.Parts == 1):
+			result.Error, result.Damaged = "the repository is damaged", true
 		case job.Kind == snapshots.Job_PRUNE:
 			w.repository = slices.DeleteFunc(w.repository, func(one *snapshots.Snapshot) bool { return slices.Contains(job.Snapshots, one) })
 		case job.Kind == snapshots.Job_SAVE_STATE && slices.Contains(w.broken, job.Agent):
@@ -201,4 +205,46 @@ func TestFailureDoesNotDelayTheSchedule(t *testing.T) {
 	if !slices.ContainsFunc(w.repository, func(one *snapshots.Snapshot) bool { return one.Volume == "/shop/data" }) {
 		t.Errorf("the volume has no snapshot after the jobs %v", w.counts)
 	}
+}
+
+func TestAdoptedRepositoryIsNotTrusted(t *testing.T) {
+	w := &world{t: t, counts: map[snapshots.Job_Kind]int{}}
+	setUp := func(repository string) {
+		w.send(&snapshots.Configure{Settings: &snapshots.Settings{Repository: repository, Defaults: snapshots.Defaults()}})
+	}
+	expectReadBack := func(want bool) {
+		t.Helper()
+		w.send(&snapshots.CreateSnapshots{Survey: &snapshots.Surveyed{Agents: []*snapshots.Agent{{Id: "a"}}}})
+		if len(w.running) != 1 || w.running[0].Verify != want {
+			t.Fatalf("jobs: %v; want one with verify=%t", w.running, want)
+		}
+		w.wait(5 * time.Minute)
+	}
+	w.failOver()
+	setUp("/first")
+	w.wait(5 * time.Minute)
+	expectReadBack(false)
+
+	w.damaged = "/first"
+	setUp("/second")
+	w.wait(5 * time.Minute)
+	setUp("/first")
+	w.failOver()
+	saved := w.saved
+	if w.wait(5 * time.Minute); w.saved != saved {
+		t.Fatal("a snapshot was saved in the damaged repository")
+	}
+	w.expectTroubles("state_snapshot_failed", "repository_damaged")
+
+	w.failOver()
+	setUp("/second")
+	w.wait(5 * time.Minute)
+	w.expectTroubles()
+	expectReadBack(true)
+	w.send(&snapshots.CheckRepository{})
+	if w.wait(surveyInterval); len(w.running) != 1 || w.running[0].Parts != 1 {
+		t.Fatalf("jobs: %v; want a check of all data", w.running)
+	}
+	w.wait(surveyInterval)
+	expectReadBack(false)
 }

@@ -34,6 +34,11 @@ const loadRetry = 100 * time.Millisecond
 // settings returns nil before the first setup. They are replaced, never modified.
 func (s *Snapshotter) settings() *snapshots.Settings { return s.storage.record.GetSettings() }
 
+// mayBeDamaged reports whether the stored data can't be trusted until a check has read all of it.
+func (s *Snapshotter) mayBeDamaged() bool {
+	return s.storage.record.Damage != "" || s.storage.record.Unverified
+}
+
 func (s *Snapshotter) recordFetched(ctx actors.Context, fetched *local.EntriesFetched) {
 	switch {
 	case s.storage.loaded:
@@ -84,7 +89,7 @@ func (s *Snapshotter) configure(ctx actors.Context, msg *snapshots.Configure) {
 	former, settings, now := s.settings(), proto.CloneOf(msg.Settings), ctx.Now().Unix()
 	settings.Owner, settings.Since = cmp.Or(former.GetOwner(), ctx.NewID()), now
 	if settings.Repository != former.GetRepository() {
-		s.storage.record = &snapshots.Record{Pruned: now, Checked: now}
+		s.storage.record = &snapshots.Record{Pruned: now, Checked: now, Unverified: true}
 	}
 	s.storage.record.Settings, s.storage.record.Missing = settings, nil
 	s.abort(ctx, func(*job) bool { return true }, "`troupe snapshot setup` has changed the settings")

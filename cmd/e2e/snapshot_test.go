@@ -111,6 +111,8 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.fails("of the snapshots in .* have disappeared", "snapshot", "check")
+	c.fails("can't be read back", "snapshot", "setup", "--to="+repository, "--kit="+kit)
+	c.succeeds("warning: the repository is damaged", "snapshot", "list")
 }
 
 // Users see the snapshots of their groups. A restore needs the level deployer for both volumes.

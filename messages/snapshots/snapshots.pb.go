@@ -242,8 +242,11 @@ type Record struct {
 	// Set if `troupe restore --kit` has created this cluster's state. A repeated command continues with it.
 	Recovery *Recovery `protobuf:"bytes,6,opt,name=recovery" json:"recovery,omitempty"`
 	// Keys of the snapshots that have disappeared from the repository since the setup, and when the first one was missed.
-	Missing       []string `protobuf:"bytes,7,rep,name=missing" json:"missing,omitempty"`
-	Missed        int64    `protobuf:"varint,8,opt,name=missed" json:"missed,omitempty"`
+	Missing []string `protobuf:"bytes,7,rep,name=missing" json:"missing,omitempty"`
+	Missed  int64    `protobuf:"varint,8,opt,name=missed" json:"missed,omitempty"`
+	// The cluster has adopted the repository, or its state was restored from a kit, and no check has read all data since. Damage
+	// may have been found that this record doesn't contain.
+	Unverified    bool `protobuf:"varint,9,opt,name=unverified" json:"unverified,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -332,6 +335,13 @@ func (x *Record) GetMissed() int64 {
 		return x.Missed
 	}
 	return 0
+}
+
+func (x *Record) GetUnverified() bool {
+	if x != nil {
+		return x.Unverified
+	}
+	return false
 }
 
 type Recovery struct {
@@ -1268,7 +1278,7 @@ type Job struct {
 	// For CHECK: read the data of one of `parts`, counted from 1.
 	Part  uint32 `protobuf:"varint,9,opt,name=part" json:"part,omitempty"`
 	Parts uint32 `protobuf:"varint,10,opt,name=parts" json:"parts,omitempty"`
-	// The repository is damaged, so a new snapshot is read completely before it gets its mark.
+	// The repository may be damaged, so a new snapshot is read completely before it gets its mark.
 	Verify        bool `protobuf:"varint,11,opt,name=verify" json:"verify,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1434,7 +1444,7 @@ type JobFinished struct {
 	Failures  []*Failure  `protobuf:"bytes,3,rep,name=failures" json:"failures,omitempty"`
 	// If set, the whole job has failed.
 	Error string `protobuf:"bytes,4,opt,name=error" json:"error,omitempty"`
-	// The error of a check or restore is damage of the repository.
+	// The error is damage of the repository.
 	Damaged bool `protobuf:"varint,5,opt,name=damaged" json:"damaged,omitempty"`
 	// Why a list may lack snapshots.
 	Incomplete    string        `protobuf:"bytes,6,opt,name=incomplete" json:"incomplete,omitempty"`
@@ -2492,7 +2502,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12 \n" +
 	"\venvironment\x18\x03 \x03(\tR\venvironment\x12\x17\n" +
 	"\assh_key\x18\x04 \x01(\tR\x06sshKey\x12&\n" +
-	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\x8c\x02\n" +
+	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\xac\x02\n" +
 	"\x06Record\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x12\x16\n" +
 	"\x06pruned\x18\x02 \x01(\x03R\x06pruned\x12\x18\n" +
@@ -2501,7 +2511,10 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06damage\x18\x05 \x01(\tR\x06damage\x126\n" +
 	"\brecovery\x18\x06 \x01(\v2\x1a.troupe.snapshots.RecoveryR\brecovery\x12\x18\n" +
 	"\amissing\x18\a \x03(\tR\amissing\x12\x16\n" +
-	"\x06missed\x18\b \x01(\x03R\x06missed\"[\n" +
+	"\x06missed\x18\b \x01(\x03R\x06missed\x12\x1e\n" +
+	"\n" +
+	"unverified\x18\t \x01(\bR\n" +
+	"unverified\"[\n" +
 	"\bRecovery\x12\x14\n" +
 	"\x05until\x18\x01 \x01(\x03R\x05until\x12\x14\n" +
 	"\x05drill\x18\x02 \x01(\bR\x05drill\x12#\n" +

@@ -100,11 +100,11 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 	return result
 }
 
-// verifyNew reads the saved snapshots if the repository is damaged, because restic doesn't store data again that it believes to have.
+// verifyNew reads the saved snapshots if the repository may be damaged, because restic doesn't store data again that it believes to have.
 func verifyNew(ctx context.Context, repository restic.Repository, job *snapshots.Job) error {
 	for i := 0; job.Verify && i < len(job.Snapshots); i++ {
-		if err := repository.Verify(ctx, job.Snapshots[i]); err != nil { // The damage is known, so the error isn't wrapped.
-			return fmt.Errorf("the new snapshot can't be read back, and `troupe trouble` says what to do: %v", err)
+		if err := repository.Verify(ctx, job.Snapshots[i]); err != nil {
+			return fmt.Errorf("the new snapshot can't be read back, and `troupe trouble` says what to do: %w", err)
 		}
 	}
 	return nil

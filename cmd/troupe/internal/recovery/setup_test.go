@@ -37,3 +37,17 @@ func TestSetupIsKeptOrReported(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoredStateDoesNotTrustTheRepository(t *testing.T) {
+	with := func(repository, damage string) registry.Backup {
+		record, _ := proto.Marshal(&snapshots.Record{Settings: &snapshots.Settings{Repository: repository}, Damage: damage})
+		return registry.Backup{Entries: []*local.Entry{{Key: snapshots.RegistryKey, Value: record}}}
+	}
+	for damaged, want := range map[string]string{"/kit": "a pack is missing", "/other": ""} {
+		state := with("/kit", "")
+		err := adaptRegistry(&state, with(damaged, "a pack is missing"), nil, "/kit", &snapshots.Recovery{})
+		if got := recordIn(state.Entries); err != nil || !got.Unverified || got.Damage != want {
+			t.Errorf("with damage in %s: %v, %v", damaged, got, err)
+		}
+	}
+}

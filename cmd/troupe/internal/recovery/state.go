@@ -203,6 +203,11 @@ func adaptRegistry(state *registry.Backup, present registry.Backup, agents map[s
 	if now := time.Now().Unix(); settings.Repository != repository {
 		settings.Repository, record = repository, &snapshots.Record{Pruned: now, Checked: now}
 	}
+	// Damage may have been found after the state was saved.
+	record.Unverified = true
+	if known := recordIn(present.Entries); known.Settings.GetRepository() == repository && known.Damage != "" {
+		record.Checked, record.Damage = known.Checked, known.Damage
+	}
 	// With another owner, the former cluster notices this one, if it still runs. The kit may have later credentials than the state.
 	settings.Owner, settings.Since, settings.Secret, settings.ReadOnly = rand.Text(), time.Now().Unix(), "", recovery.Drill
 	record.Settings, record.Recovery = settings, recovery
