@@ -82,8 +82,9 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	c.succeeds("(?s)newer snapshots exist.*ready on host2, generation 2", "volume", "restore", "shop/data", "--snapshot="+first, "--host=host2")
 	rows("xx")
 	c.await(`/shop/data@1 +replaced +host1`, "volume", "list")
-	c.fails("frees space only on host2", "volume", "restore", "shop/data", "--snapshot=latest", "--discard_current", "--host=host1")
-	c.succeeds("ready on host2, generation 3", "volume", "restore", "shop/data", second, "--discard_current")
+	c.fails("frees space only on host2", "volume", "restore", "shop/data", "--snapshot=latest", "--discard_current", "--host=host1", "--yes")
+	c.fails("confirm with --yes", "volume", "restore", "shop/data", second, "--discard_current")
+	c.succeeds("ready on host2, generation 3", "volume", "restore", "shop/data", second, "--discard_current", "--yes")
 	rows("xyx")
 	c.await(`SNAPSHOT\n/shop/data@1 .*\n/shop/data .*\n$`, "volume", "list")
 	c.succeeds("deleted the snapshot "+first, "snapshot", "delete", first)
@@ -98,7 +99,7 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.fails("/shop/data was not changed", "volume", "restore", "shop/data", second, "--discard_current")
+	c.fails("/shop/data was not changed", "volume", "restore", "shop/data", second, "--discard_current", "--yes")
 	c.fails("try the one from .*`troupe volume restore /shop/data --snapshot=", "volume", "restore", "shop/data", "--snapshot=latest")
 	rows("xyx")
 	c.await(`may\s+not\s+be\s+restorable`, "trouble")

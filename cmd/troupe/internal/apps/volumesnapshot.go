@@ -105,6 +105,9 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 		}
 	}
 	if discard && !yes {
+		if !terminal.IsAttended() {
+			return Volume{}, cli.Refused(errors.New("--discard_current deletes the present files of " + cli.Printable(appid.Absolute(name)) + "; confirm with --yes"))
+		}
 		if err := terminal.Confirm("Delete the present files of " + cli.Printable(appid.Absolute(name)) + " first? They are lost even if the restore fails."); err != nil {
 			return Volume{}, err
 		}
