@@ -120,6 +120,7 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 			}
 		}
 	} else {
+		p.warnOfDrill(current, options.Drill)
 		p.rollsBack = !options.At.IsZero()
 		if p.rollsBack && recovery.GetUntil() == options.At.Unix() {
 			p.warn("this cluster was already restored to that time; apps no longer get what they have written since to the volumes that are restored again")
@@ -153,6 +154,14 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 	p.findHostPaths()
 	p.findChanges(ctx, repository, list)
 	return p, nil
+}
+
+// warnOfDrill warns if a drill replaces a cluster that may be in use.
+func (p *Plan) warnOfDrill(current *contents, drill bool) {
+	if drill && !current.isEmpty() && !current.record.Recovery.GetDrill() {
+		p.warn("this cluster is not empty, and --drill turns it into a drill: its apps wait, its jobs are disabled, and it takes no snapshots " +
+			"and sends no notifications; rehearse on other hosts")
+	}
 }
 
 // NextStep returns the advice for a restore that has failed after the state was restored. It never restores a volume twice.

@@ -153,3 +153,22 @@ func TestPlanNamesHostPaths(t *testing.T) {
 		t.Errorf("the warnings are %q", p.warnings)
 	}
 }
+
+func TestDrillOnARunningClusterWarns(t *testing.T) {
+	running := map[string]*marathon.App{"/db": {}}
+	for name, c := range map[string]struct {
+		current  contents
+		drill    bool
+		warnings int
+	}{
+		"running":       {contents{apps: running, record: &snapshots.Record{}}, true, 1},
+		"no drill":      {contents{apps: running, record: &snapshots.Record{}}, false, 0},
+		"empty":         {contents{record: &snapshots.Record{}}, true, 0},
+		"earlier drill": {contents{apps: running, record: &snapshots.Record{Recovery: &snapshots.Recovery{Drill: true}}}, true, 0},
+	} {
+		var p Plan
+		if p.warnOfDrill(&c.current, c.drill); len(p.warnings) != c.warnings {
+			t.Errorf("%s: %q", name, p.warnings)
+		}
+	}
+}
