@@ -350,7 +350,9 @@ type Recovery struct {
 	Until int64 `protobuf:"varint,1,opt,name=until" json:"until,omitempty"`
 	Drill bool  `protobuf:"varint,2,opt,name=drill" json:"drill,omitempty"`
 	// The pushed images couldn't be restored before the state, so a repeated command tries them again.
-	ImagesFailed  bool `protobuf:"varint,3,opt,name=images_failed,json=imagesFailed" json:"images_failed,omitempty"`
+	ImagesFailed bool `protobuf:"varint,3,opt,name=images_failed,json=imagesFailed" json:"images_failed,omitempty"`
+	// Persistence IDs of the generations that --at replaces. The restore hasn't finished while one of them is current.
+	Outdated      []string `protobuf:"bytes,4,rep,name=outdated" json:"outdated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -404,6 +406,13 @@ func (x *Recovery) GetImagesFailed() bool {
 		return x.ImagesFailed
 	}
 	return false
+}
+
+func (x *Recovery) GetOutdated() []string {
+	if x != nil {
+		return x.Outdated
+	}
+	return nil
 }
 
 type Settings struct {
@@ -2514,11 +2523,12 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06missed\x18\b \x01(\x03R\x06missed\x12\x1e\n" +
 	"\n" +
 	"unverified\x18\t \x01(\bR\n" +
-	"unverified\"[\n" +
+	"unverified\"w\n" +
 	"\bRecovery\x12\x14\n" +
 	"\x05until\x18\x01 \x01(\x03R\x05until\x12\x14\n" +
 	"\x05drill\x18\x02 \x01(\bR\x05drill\x12#\n" +
-	"\rimages_failed\x18\x03 \x01(\bR\fimagesFailed\"\xff\x01\n" +
+	"\rimages_failed\x18\x03 \x01(\bR\fimagesFailed\x12\x1a\n" +
+	"\boutdated\x18\x04 \x03(\tR\boutdated\"\xff\x01\n" +
 	"\bSettings\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +

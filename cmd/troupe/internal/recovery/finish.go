@@ -62,7 +62,7 @@ func (p *Plan) Finish(ctx context.Context, out io.Writer, leader cli.Endpoint, m
 			return err
 		}
 	}
-	if err := errors.Join(p.restoreVolumes(ctx, out, leader, marathon), p.checkKept(ctx, marathon), p.imagesFailed); err != nil {
+	if err := errors.Join(p.restoreVolumes(ctx, out, leader, marathon), p.checkKept(ctx, marathon), p.checkOutdated(), p.imagesFailed); err != nil {
 		return err
 	}
 	p.printRest(out)

@@ -74,12 +74,16 @@ type volume struct {
 	awaited bool
 	// rolledBack means that it still exists, and gets the files of its snapshot because of Options.At.
 	rolledBack bool
+	// outdated means that an earlier command should have rolled it back. Its apps may have written since, so the operator decides.
+	outdated bool
 }
 
 // isRestored reports whether the volume gets a new generation. Without a snapshot, that is right only if it never had data.
 func (v volume) isRestored() bool {
 	return v.rolledBack || v.Lost && !v.awaited && (v.source != nil || !v.Used)
 }
+
+func (v volume) isOutdated() bool { return v.outdated }
 
 // NewPlan reads the repository, and compares it with the present state of the masters. It changes neither.
 func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, options Options) (*Plan, error) {
@@ -150,6 +154,7 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 	if p.Resumed {
 		return p, p.checkRepetition(ctx, repository, all, restored, options.DryRun)
 	}
+	p.noteOutdated(current.volumes)
 	p.findDisplaced(current.volumes)
 	p.findHostPaths()
 	p.findChanges(ctx, repository, list)
@@ -169,6 +174,9 @@ func (p *Plan) NextStep() string {
 	switch {
 	case p.finished:
 		return "No state or volume was restored, because the restore of this cluster has already finished; " + beginAgain
+	case slices.ContainsFunc(p.volumes, volume.isOutdated):
+		return "The restore hasn't finished. Follow the steps above, or repeat the command with --force and --at=" +
+			formatTime(p.contents.record.Recovery.Until) + ", which rolls back the state and all volumes again"
 	case !slices.ContainsFunc(p.volumes, func(v volume) bool { return v.rolledBack }):
 		return "The state is restored; repeat the command without --force to continue"
 	case p.restoring: // The error has the command for each volume that wasn't rolled back.
@@ -422,6 +430,8 @@ var columns = []cli.Column[volume]{
 
 func (v volume) action() string {
 	switch {
+	case v.outdated:
+		return "none: it wasn't rolled back"
 	case !v.Lost && !v.rolledBack:
 		return "keep its present files"
 	case v.awaited:

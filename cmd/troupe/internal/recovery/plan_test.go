@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cmd/internal/restic"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
@@ -169,6 +170,26 @@ func TestDrillOnARunningClusterWarns(t *testing.T) {
 		var p Plan
 		if p.warnOfDrill(&c.current, c.drill); len(p.warnings) != c.warnings {
 			t.Errorf("%s: %q", name, p.warnings)
+		}
+	}
+}
+
+func TestInterruptedRollbackIsNotFinished(t *testing.T) {
+	chosen, newest := &snapshots.Snapshot{Id: "chosen", Volume: "/data", Time: 10}, &snapshots.Snapshot{Id: "newest", Volume: "/data", Time: 20}
+	volumes := func(id string) []volume {
+		return []volume{{VolumeRecord: &marathon.VolumeRecord{Name: "/data", Id: id}, source: chosen}}
+	}
+	record, _ := proto.Marshal(&snapshots.Record{Settings: &snapshots.Settings{Secret: "target"}, Recovery: &snapshots.Recovery{Until: 15}})
+	first := Plan{rollsBack: true, volumes: volumes("saved"), State: registry.Backup{Entries: []*local.Entry{{Key: snapshots.RegistryKey, Value: record}}}}
+	first.noteOutdated([]*marathon.VolumeRecord{{Name: "/data", Id: "present"}})
+	for id, finished := range map[string]bool{"saved": false, "present": false, "restored": true} {
+		p := Plan{Resumed: true, volumes: volumes(id), contents: &contents{record: recordIn(first.State.Entries)}}
+		all := &snapshots.Status{Settings: p.contents.record.Settings, Snapshots: []*snapshots.Snapshot{chosen, newest}}
+		if err := p.checkRepetition(t.Context(), restic.Repository{}, all, registry.Backup{}, false); err != nil || p.finished != finished {
+			t.Errorf("with the %s generation: finished is %t, error %v", id, p.finished, err)
+		}
+		if err := p.checkOutdated(); (err == nil) != finished || err != nil && !strings.Contains(err.Error(), "--snapshot=chosen") {
+			t.Errorf("with the %s generation: %v", id, err)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/restic"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
@@ -18,15 +20,46 @@ import (
 
 const beginAgain = "to replace the present state, add --force, and --at for an earlier time"
 
+// noteOutdated adds the generations that a rollback replaces to the state. Marathon continues with the saved or the present one.
+func (p *Plan) noteOutdated(present []*marathon.VolumeRecord) {
+	var ids []string
+	for _, v := range p.volumes {
+		if !p.rollsBack || v.awaited || v.source == nil {
+			continue
+		}
+		ids = append(ids, v.Id)
+		for _, other := range present {
+			if other.Name == v.Name && other.Id != v.Id {
+				ids = append(ids, other.Id)
+			}
+		}
+	}
+	// The entry was just encoded.
+	_ = each(&p.State.Entries, snapshots.RegistryKey, func(record *snapshots.Record) bool { record.Recovery.Outdated = ids; return true })
+}
+
+// checkOutdated returns an error if a volume has the files that an earlier command should have replaced.
+func (p *Plan) checkOutdated() (err error) {
+	for _, v := range p.volumes {
+		if v.outdated {
+			err = errors.Join(err, errors.New(cli.Printable(v.Name+" still has its files from before the restore; "+v.restoreCommand()+" rolls it back")))
+		}
+	}
+	return err
+}
+
 // checkRepetition completes a resumed plan. If the restore has finished, it returns an error if the cluster lacks a part of the restored
 // or the last saved state, because the operator then expects a new restore.
 func (p *Plan) checkRepetition(ctx context.Context, repository restic.Repository, all *snapshots.Status, restored registry.Backup, dryRun bool) error {
 	for i, v := range p.volumes {
-		if newest, err := snapshot.Choose(all, v.Name, "latest"); err == nil && !v.Lost {
+		if !v.Lost && v.source != nil && slices.Contains(p.contents.record.Recovery.Outdated, v.Id) {
+			p.volumes[i].outdated = true
+		} else if newest, err := snapshot.Choose(all, v.Name, "latest"); err == nil && !v.Lost {
 			p.volumes[i].source = newest // Only advice names it.
 		}
 	}
-	if p.finished = all.Settings.GetSecret() != "" && !slices.ContainsFunc(p.volumes, volume.isRestored); !p.finished {
+	isPending := func(v volume) bool { return v.isRestored() || v.outdated }
+	if p.finished = all.Settings.GetSecret() != "" && !slices.ContainsFunc(p.volumes, isPending); !p.finished {
 		return nil
 	}
 	if !p.contents.record.Recovery.ImagesFailed {
