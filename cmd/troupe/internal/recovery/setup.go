@@ -29,6 +29,8 @@ func KeepSetup(backup *registry.Backup, present []*local.Entry) {
 	saved, _ := registrar.Secrets(backup.Entries)
 	current, _ := registrar.Secrets(present)
 	if record.Settings.GetSecret() == "" || record.Settings.ReadOnly || current.GetKey() == nil || saved.GetKey() != nil && saved.Key.Id != current.Key.Id {
+		// Damage may have been found after the backup. The restore reports an invalid record.
+		_ = each(&backup.Entries, snapshots.RegistryKey, func(stored *snapshots.Record) bool { stored.Unverified = true; return true })
 		return
 	}
 	record.Recovery = former.Recovery                                     // It describes the rest of the state.

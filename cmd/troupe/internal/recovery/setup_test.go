@@ -32,6 +32,9 @@ func TestSetupIsKeptOrReported(t *testing.T) {
 		KeepSetup(&backup, test.present)
 		WarnOfSetup(out, backup.Entries, test.present)
 		got := recordIn(backup.Entries).Settings.GetRepository()
+		if recordIn(backup.Entries).Unverified != (got == "/old") {
+			t.Errorf("%s: only the backup's own record must be unverified", name)
+		}
 		if got != test.repository || !strings.Contains(out.String(), test.warning) || test.warning == "" && out.Len() > 0 {
 			t.Errorf("%s: the repository is %q with the output %q, want %q with %q", name, got, out, test.repository, test.warning)
 		}
