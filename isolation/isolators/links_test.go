@@ -208,13 +208,13 @@ func TestVolumeIsNotHidden(t *testing.T) {
 	image := builtIn.registry.Push("hidden:1", testImage(t, v1.Config{}, imagetest.Folder("run"), imagetest.Folder("var"), imagetest.Folder("var/lib"),
 		imagetest.Link("var/run", "../run"), imagetest.Link("data", "/var/lib/app/data")))
 	for name, test := range map[string]struct{ volume, tmpfs, other string }{
-		"tmpfs-at-link":     {volume: "/run/app", tmpfs: "/var/run"},
-		"volume-at-link":    {volume: "/data", tmpfs: "/var/lib/app"},
-		"same-path":         {volume: "/srv", tmpfs: "/srv"},
-		"same-folder":       {volume: "/run/app", tmpfs: "/var/run/app"},
-		"outer-volume":      {volume: "/data", tmpfs: "/tmp", other: "/var/lib/app"},
-		"nested-in-tmpfs":   {volume: "/run/app/db", tmpfs: "/var/run", other: "/run/app"},
-		"nested-same-path":  {volume: "/run/app/db", tmpfs: "/var/run/app", other: "/run/app"},
+		"tmpfs-at-link":    {volume: "/run/app", tmpfs: "/var/run"},
+		"volume-at-link":   {volume: "/data", tmpfs: "/var/lib/app"},
+		"same-path":        {volume: "/srv", tmpfs: "/srv"},
+		"same-folder":      {volume: "/run/app", tmpfs: "/var/run/app"},
+		"outer-volume":     {volume: "/data", tmpfs: "/tmp", other: "/var/lib/app"},
+		"nested-in-tmpfs":  {volume: "/run/app/db", tmpfs: "/var/run", other: "/run/app"},
+		"nested-same-path": {volume: "/run/app/db", tmpfs: "/var/run/app", other: "/run/app"},
 	} {
 		volume := t.TempDir()
 		writeFiles(t, "volume\n", volume+"/file")
