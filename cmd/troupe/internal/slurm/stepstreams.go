@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/mattn/go-isatty"
 
@@ -138,6 +140,49 @@ func (s *step) fileName(pattern string, t *stepTask) (string, error) {
 		name = filepath.Join(s.job.Directory, name)
 	}
 	return name, err
+}
+
+// pipeOutputs replaces each lineWriter by a pipe that leads to it. After the task's exit, finish waits until its output has been
+// written, however slow the reader is. Package exec would drop the rest after the delay, which here limits only background processes.
+func pipeOutputs(outputs [2]io.Writer, delay time.Duration) (piped [2]io.Writer, finish func(), err error) {
+	var closers []func()
+	var copying sync.WaitGroup
+	finish = sync.OnceFunc(func() {
+		for _, end := range closers {
+			end()
+		}
+		copying.Wait()
+	})
+	piped = outputs
+	for i, output := range outputs {
+		if _, is := output.(*lineWriter); !is {
+			continue
+		}
+		if i == 1 && output == outputs[0] {
+			piped[1] = piped[0]
+			continue
+		}
+		reader, writer, err := os.Pipe()
+		if err != nil {
+			finish()
+			return piped, nil, err
+		}
+		piped[i] = writer
+		closers = append(closers, func() { writer.Close(); reader.SetReadDeadline(time.Now().Add(delay)) })
+		copying.Go(func() { copyPipe(output, reader) })
+	}
+	return piped, finish, nil
+}
+
+// copyPipe copies a pipe until its end, or else what it contains after its deadline. The lineWriter keeps the errors of writes.
+func copyPipe(output io.Writer, pipe *os.File) {
+	defer pipe.Close()
+	if _, err := io.Copy(output, pipe); errors.Is(err, os.ErrDeadlineExceeded) {
+		const capacity = 1 << 20 // of the largest pipe
+		pipe.SetReadDeadline(time.Now().Add(time.Second))
+		rest, _ := io.ReadAll(io.LimitReader(pipe, capacity))
+		output.Write(rest)
+	}
 }
 
 // maxLine is the length at which an incomplete line is passed on.

@@ -38,7 +38,12 @@ func (s *step) runTask(ctx context.Context, call invocation, t *stepTask) (int, 
 	if !t.terminal {
 		process.Cancel = nil // See terminate.
 	}
-	process.Stdout, process.Stderr = t.outputs[0], t.outputs[1]
+	outputs, finishOutput, err := pipeOutputs(t.outputs, process.WaitDelay)
+	if err != nil {
+		return 1, err
+	}
+	defer finishOutput()
+	process.Stdout, process.Stderr = outputs[0], outputs[1]
 	if _, isFile := t.input.(*os.File); isFile || t.input == nil {
 		process.Stdin = t.input
 	} else if pipe, err := process.StdinPipe(); err != nil {
@@ -52,6 +57,7 @@ func (s *step) runTask(ctx context.Context, call invocation, t *stepTask) (int, 
 	if err := process.Run(); process.ProcessState == nil {
 		return 1, err
 	}
+	finishOutput()
 	for _, output := range t.outputs {
 		if lines, is := output.(*lineWriter); is && lines.flush() != nil {
 			return 1, lines.err
