@@ -45,7 +45,11 @@ func (c Config) environment(own common, offer *mesos.Offer, taskID string, ports
 		}
 	}
 	if choosesItsAddress(own.definition) {
-		variables = slices.DeleteFunc(variables, func(v *mesos.Environment_Variable) bool { return v.GetName() == "HOST" || v.GetName() == "PORT" })
+		for i, v := range variables {
+			if v.GetName() == "HOST" || v.GetName() == "PORT" {
+				variables[i] = newVariable("MARATHON_"+v.GetName(), v.GetValue())
+			}
+		}
 	}
 	for _, name := range sortedKeys(more) {
 		variables = append(variables, newVariable(name, more[name]))
