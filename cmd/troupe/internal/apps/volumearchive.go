@@ -71,7 +71,7 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 			_, err = io.Copy(out, archive)
 			return incomplete(err)
 		}
-		size, err := save(file, archive)
+		size, err := save(command.ErrOrStderr(), file, archive)
 		if err == nil {
 			_, err = fmt.Fprintf(out, "%s: saved to %s, %s\n", cli.Printable(volume.ID), file, archiveSize(size))
 		}
@@ -100,8 +100,12 @@ func incomplete(err error) error {
 	return err
 }
 
-// save writes a file that only its owner can read. An existing one is replaced only when the new one is complete.
-func save(name string, content io.Reader) (int64, error) {
+// wasEmptied reports whether the size of a volume's data has fallen so far that its files were probably removed.
+func wasEmptied(before, after int64) bool { return after < before/10 }
+
+// save writes a file that only its owner can read. An existing one is replaced only when the new one is complete, and is kept
+// under another name if it is much larger.
+func save(warnings io.Writer, name string, content io.Reader) (int64, error) {
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() { // such as a pipe
 		file, err := os.OpenFile(name, os.O_WRONLY, 0)
 		if err != nil {
@@ -122,6 +126,14 @@ func save(name string, content io.Reader) (int64, error) {
 	size, err := io.Copy(file, content)
 	if err := cmp.Or(err, file.Sync(), file.Close()); err != nil {
 		return 0, err
+	}
+	if former, err := os.Stat(name); err == nil && wasEmptied(former.Size(), size) {
+		kept := name + former.ModTime().UTC().Format(".20060102-150405")
+		if err := os.Rename(name, kept); err != nil {
+			return 0, err
+		}
+		fmt.Fprintf(warnings, "warning: the archive has shrunk from %s to %s, so files may have been removed; the former one is kept as %s\n",
+			archiveSize(former.Size()), archiveSize(size), kept)
 	}
 	return size, os.Rename(file.Name(), name)
 }
@@ -181,7 +193,7 @@ new generation is complete, and are then restarted.`,
 	read := defineVolumeSettings(set, way, "its present host, if that is available", "its present size")
 	choice := command.Flags().String("snapshot", "", "snapshot to restore: latest, its ID, or a time up to which the last one is taken")
 	discard := command.Flags().Bool("discard_current", false, "with --snapshot, stop the apps and delete the present files first, if the disk has no room for both")
-	yes := command.Flags().BoolP("yes", "y", false, "confirm --discard_current, or a snapshot of another volume or of a recreated one")
+	yes := command.Flags().BoolP("yes", "y", false, "confirm --discard_current, or a snapshot of another volume or of an emptied one")
 	empty := command.Flags().Bool("empty", false, "use no archive; the first task fills the volume from its image")
 	command.ValidArgsFunction = way.completeVolume
 	command.RunE = func(command *cobra.Command, args []string) error {

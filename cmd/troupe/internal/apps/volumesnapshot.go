@@ -87,7 +87,7 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 			return Volume{}, err
 		}
 		warnOfGeneration(out, volumes, one)
-		if warnOfNewStart(out, volumes, status, one) && !yes {
+		if (warnOfNewStart(out, volumes, status, one) || warnOfEmptied(out, status, one)) && !yes {
 			if err := terminal.Confirm("Restore the snapshot " + cli.Printable(one.Id) + " anyway?"); err != nil {
 				return Volume{}, err
 			}
@@ -141,6 +141,18 @@ func warnOfNewStart(out io.Writer, volumes []Volume, status *snapshots.Status, o
 	fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: this snapshot is of a new generation, which may have begun empty. The last one of the earlier generation "+
 		"is the %s; `troupe volume restore %s --snapshot=%s` restores that", snapshot.Describe(earlier), one.Volume, earlier.Id)))
 	return true
+}
+
+// warnOfEmptied warns if a snapshot has far less data than an earlier one of its generation. It reports whether it has warned.
+func warnOfEmptied(out io.Writer, status *snapshots.Status, one *snapshots.Snapshot) bool {
+	for _, earlier := range slices.Backward(status.Snapshots) {
+		if earlier.Volume == one.Volume && earlier.PersistenceId == one.PersistenceId && wasEmptied(earlier.Bytes, one.Bytes) {
+			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: most files were removed before this snapshot. The last one that has them is the %s; "+
+				"`troupe volume restore %s --snapshot=%s` restores that", snapshot.Describe(earlier), one.Volume, earlier.Id)))
+			return true
+		}
+	}
+	return false
 }
 
 // confirmOrigin asks before an existing volume gets the files of another one. Scripts are refused, because its apps would restart on them.

@@ -1,6 +1,8 @@
 package apps
 
 import (
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -39,6 +41,32 @@ func TestSnapshotOfRecreatedVolume(t *testing.T) {
 		warned := warnOfNewStart(&out, []Volume{{ID: "/data", PersistenceID: "b", Restored: c.restored}}, status, status.Snapshots[len(c.generations)-1])
 		if warned != (c.want != "") || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: got %t, %q", name, warned, &out)
+		}
+	}
+}
+
+// After the files of a volume were removed, a restore names the last snapshot with them, and a backup keeps the archive with them.
+func TestEmptiedVolume(t *testing.T) {
+	for latest, want := range map[int64]bool{0: true, 500: false} {
+		status := &snapshots.Status{}
+		for i, size := range []int64{900, 1000, latest} {
+			status.Snapshots = append(status.Snapshots, &snapshots.Snapshot{Id: strconv.Itoa(i), Volume: "/data", Bytes: size})
+		}
+		var out strings.Builder
+		if got := warnOfEmptied(&out, status, status.Snapshots[2]); got != want || strings.Contains(out.String(), "--snapshot=1`") != want {
+			t.Errorf("snapshot of %d bytes: got %t, %q", latest, got, &out)
+		}
+
+		name := filepath.Join(t.TempDir(), "db.tar")
+		out.Reset()
+		for _, size := range []int64{1000, latest} {
+			if _, err := save(&out, name, strings.NewReader(strings.Repeat("x", int(size)))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, kept, _ := strings.Cut(strings.TrimSpace(out.String()), "is kept as ")
+		if content, _ := os.ReadFile(kept); (len(content) == 1000) != want {
+			t.Errorf("archive of %d bytes: %d bytes are kept, with the output %q", latest, len(content), &out)
 		}
 	}
 }
