@@ -406,7 +406,8 @@ func (r *rollout) conclude(ctx context.Context, failed *rolloutFailure) error {
 	if failed.app.Rollout.isAtGate() {
 		return fmt.Errorf("%s\nThe deployment continues, and no old instance has stopped. To abort it: troupe app cancel %s", explanation, r.id)
 	}
-	serving, before := len(failed.app.running(r.begun.Version, false)), r.before.TasksRunning
+	// If the command repeats a change, an instance of the failing version may have been running at its start.
+	serving, before := len(failed.app.running(r.begun.Version, false)), r.before.TasksRunning-len(r.before.running(r.begun.Version, true))
 	switch {
 	case failed.app.lostHost() != "":
 		return fmt.Errorf("%s\nThe deployment continues when the host returns. To see what else you can do: troupe why %s", explanation, r.id)
