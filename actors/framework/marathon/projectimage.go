@@ -61,44 +61,50 @@ const labelBuiltImage = "TROUPE_BUILT_IMAGE"
 
 // builtImages returns the last build of each image of a project, also of deleted services, unless the image was pulled afterwards.
 func (m *Marathon) builtImages(project string) map[string]string {
-	latest, ranks := map[string]*pb.App{}, map[string]int{} // by name
-	for _, record := range m.histories(project) {
-		for _, version := range record.GetVersions() {
-			name, rank := cmp.Or(version.GetLabels()[labelBuiltImage], imageOf(version)), rankOf(record, version)
-			name = strings.TrimSuffix(name, ":latest")
-			if appid.Parent(record.GetId()) == project && isComposeService(version) && rank != rankNone &&
-				cmp.Or(cmp.Compare(rank, ranks[name]), cmp.Compare(version.GetVersion(), latest[name].GetVersion())) > 0 {
-				latest[name], ranks[name] = version, rank
-			}
-		}
-	}
 	built := map[string]string{}
-	for _, name := range sortedKeys(latest) {
-		if latest[name].Labels[labelBuiltImage] != "" && builtDigest(latest[name]) != "" {
-			built[name] = imageOf(latest[name])
+	for _, v := range slices.Backward(m.serviceVersions(project)) {
+		label := v.definition.GetLabels()[labelBuiltImage]
+		name := strings.TrimSuffix(cmp.Or(label, imageOf(v.definition)), ":latest")
+		if delete(built, name); label != "" && builtDigest(v.definition) != "" {
+			built[name] = imageOf(v.definition)
 		}
 	}
 	return built
 }
 
 // deployedImage implements projectImage for the service with this ID.
-func (m *Marathon) deployedImage(project string, t tag, id string) (found *pb.ImageRecord) {
-	bestRank, bestVersion := rankNone, ""
-	for _, record := range m.histories(project) {
-		if appid.Parent(record.GetId()) != project || t.forcePull && record.GetId() == id {
+func (m *Marathon) deployedImage(project string, t tag, id string) *pb.ImageRecord {
+	for _, v := range m.serviceVersions(project) {
+		if t.forcePull && (v.record.GetId() == id || v.rank == rankFormer) {
 			continue
 		}
-		for _, other := range record.GetVersions() {
-			image, rank := pinned(record, other, t.name), rankOf(record, other)
-			if image == nil || !isComposeService(other) || rank == rankNone || rank == rankFormer && t.forcePull {
-				continue
-			}
-			if cmp.Or(cmp.Compare(rank, bestRank), cmp.Compare(other.GetVersion(), bestVersion)) > 0 {
-				found, bestRank, bestVersion = image, rank, other.GetVersion()
+		if image := pinned(v.record, v.definition, t.name); image != nil {
+			return image
+		}
+	}
+	return nil
+}
+
+// serviceVersion is a version from which a Compose service can get an image.
+type serviceVersion struct {
+	record     *pb.AppRecord
+	definition *pb.App
+	rank       int
+}
+
+// serviceVersions returns the versions of a project's services by descending rank, and within a rank, the latest first.
+func (m *Marathon) serviceVersions(project string) (versions []serviceVersion) {
+	for _, record := range m.histories(project) {
+		for _, definition := range record.GetVersions() {
+			if rank := rankOf(record, definition); rank != rankNone && appid.Parent(record.GetId()) == project && isComposeService(definition) {
+				versions = append(versions, serviceVersion{record, definition, rank})
 			}
 		}
 	}
-	return found
+	slices.SortStableFunc(versions, func(a, b serviceVersion) int {
+		return cmp.Or(cmp.Compare(b.rank, a.rank), cmp.Compare(b.definition.GetVersion(), a.definition.GetVersion()))
+	})
+	return versions
 }
 
 func rankOf(record *pb.AppRecord, definition *pb.App) int {
