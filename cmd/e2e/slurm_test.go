@@ -50,7 +50,7 @@ func TestSlurmOracle(t *testing.T) {
 	}
 	// Each script has a text that shows that it hasn't failed on both sides.
 	scripts := map[string]string{"jobs": "1 3 sub", "lists": `4_\[2,5,9%1]`, "steps": "0/4 0\n1/4 0\n2/4 1\n3/4 1", "signals": "task 1 USR2"}
-	if os.Getenv("TIME_LIMITS") != "" { // It takes 90 seconds.
+	if os.Getenv("TIME_LIMITS") != "" { // It takes three minutes.
 		scripts["limits"] = "TIMEOUT"
 	}
 	var running sync.WaitGroup // The scripts mostly wait, so they don't count as parallel tests.
@@ -76,7 +76,7 @@ func compareWithSlurm(t *testing.T, name, expected string) {
 		t.Fatal(err)
 	}
 	defer slurm.Stop()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	commands := []*exec.Cmd{slurm.Command(ctx, t.TempDir(), "bash", "-c", script), commandOnTwoHosts(ctx, t, script)}
 	files := []string{filepath.Join(t.TempDir(), "slurm"), filepath.Join(t.TempDir(), "troupe")}

@@ -54,12 +54,22 @@ func (a *Agent) openSession(q *agentQuestion) {
 		web.Refuse(http.StatusInternalServerError, "Failed to launch the container: "+err.Error()).Send(w)
 		return
 	}
-	err := a.stream(r.Context(), records, id)
-	if err == nil { // the command may have closed its output and still be running
-		_, err = a.Containers.Await(r.Context(), id)
+	// The result of a command expires, possibly before a slow client has received its output.
+	ended := make(chan *local.ContainerTerminated, 1)
+	go func() {
+		end, _ := a.Containers.Await(r.Context(), id) // nil after an error
+		ended <- end
+	}()
+	finish, err := records.Begin()
+	defer finish()
+	var end *local.ContainerTerminated
+	if err == nil && a.stream(r.Context(), records, id) == nil {
+		end = <-ended // the command may have closed its output and still be running
 	}
-	if err != nil {
+	if end == nil {
 		a.Containers.Destroy(id)
+	} else if end.GetWaitStatus() >= 0 && r.Header.Get("TE") == "trailers" {
+		w.Header().Set(http.TrailerPrefix+calls.WaitStatusTrailer, strconv.Itoa(int(end.GetWaitStatus())))
 	}
 }
 
@@ -77,16 +87,15 @@ func (a *Agent) attachOutput(q *agentQuestion) {
 		return
 	}
 	web.Long(w, r)
-	if err := a.stream(r.Context(), records, id); err != nil {
+	finish, err := records.Begin()
+	defer finish()
+	if err != nil || a.stream(r.Context(), records, id) != nil {
 		panic(http.ErrAbortHandler) // so that the client doesn't mistake the error for the end of the container
 	}
 }
 
 // stream sends the container's output and heartbeats until it exits.
 func (a *Agent) stream(ctx context.Context, records *web.Records, id *mesos.ContainerID) error {
-	if err := records.Begin(); err != nil {
-		return err
-	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var mu sync.Mutex
 	send := func(io *agentv1.ProcessIO) error {

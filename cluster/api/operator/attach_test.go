@@ -2,17 +2,23 @@ package operator
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
 )
@@ -80,5 +86,67 @@ func TestInterruptedInput(t *testing.T) {
 	}
 	if answer, aborted := send(strings.NewReader(half)); aborted != nil || answer.Code != http.StatusBadRequest {
 		t.Errorf("to a waiting client: %v, status %d", aborted, answer.Code)
+	}
+}
+
+// briefCommand prints something and exits at once. Its result expires after a minute.
+type briefCommand struct {
+	silent
+	began time.Time
+}
+
+func (briefCommand) Join(*local.LaunchContainer) error { return nil }
+func (briefCommand) Destroy(*mesos.ContainerID)        {}
+
+func (briefCommand) Output(_ context.Context, _ *mesos.ContainerID, each func(*agentv1.ProcessIO) error) error {
+	return each(&agentv1.ProcessIO{Type: agentv1.ProcessIO_DATA.Enum()})
+}
+
+func (c briefCommand) Await(context.Context, *mesos.ContainerID) (*local.ContainerTerminated, error) {
+	if time.Since(c.began) > time.Minute {
+		return nil, errors.New("unknown container")
+	}
+	return &local.ContainerTerminated{WaitStatus: 3 << 8}, nil
+}
+
+// pausedClient accepts no data before a time.
+type pausedClient struct {
+	*httptest.ResponseRecorder
+	until    time.Time
+	deadline atomic.Pointer[time.Time]
+}
+
+func (c *pausedClient) SetWriteDeadline(at time.Time) error {
+	c.deadline.Store(&at)
+	return nil
+}
+
+func (c *pausedClient) Write(data []byte) (int, error) {
+	for ; time.Now().Before(c.until); hosttest.Advance(time.Second) {
+		if deadline := c.deadline.Load(); !deadline.IsZero() && time.Now().After(*deadline) {
+			return 0, os.ErrDeadlineExceeded
+		}
+	}
+	return c.ResponseRecorder.Write(data)
+}
+
+// A client that pauses gets the output and the exit status of its command, unless it loses its permission meanwhile.
+func TestSessionWaitsForPausedClient(t *testing.T) {
+	for permitted, want := range map[time.Duration]string{time.Hour: "768", time.Minute: ""} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), permitted)
+			defer cancel()
+			r := httptest.NewRequestWithContext(ctx, "POST", "/api/v1", nil)
+			r.Header.Set("TE", "trailers")
+			client := &pausedClient{ResponseRecorder: httptest.NewRecorder(), until: time.Now().Add(10 * time.Minute)}
+			client.SetWriteDeadline(time.Now().Add(web.WriteTimeout)) // as for every request
+			agent := &Agent{Heartbeat: time.Hour, Containers: briefCommand{began: time.Now()}}
+			agent.openSession(&agentQuestion{w: client, r: r, call: &agentv1.Call{LaunchNestedContainerSession: &agentv1.Call_LaunchNestedContainerSession{
+				ContainerId: &mesos.ContainerID{Value: new("c"), Parent: &mesos.ContainerID{Value: new("p")}}, Command: &mesos.CommandInfo{},
+			}}})
+			if got := client.Result().Trailer.Get(calls.WaitStatusTrailer); got != want || (client.Body.Len() > 0) != (want != "") {
+				t.Errorf("permitted for %v: got the output %q and the status %q", permitted, client.Body, got)
+			}
+		})
 	}
 }

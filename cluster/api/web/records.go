@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"mime"
@@ -92,8 +93,12 @@ func ReadCalls[Call proto.Message](w http.ResponseWriter, r *http.Request, limit
 }
 
 // Records is a response that consists of a stream of messages. Its methods must not be called concurrently.
+//
+// It has no WriteTimeout, because its client may pass it to a pager or a slow program. A client that pauses only blocks Send,
+// and holds no more than one that waits for the next message: a request, and the buffer of a socket.
 type Records struct {
 	w       http.ResponseWriter
+	request context.Context
 	control *http.ResponseController
 	media   MediaType
 	buffer  []byte
@@ -102,7 +107,7 @@ type Records struct {
 // NewRecords begins such a response. Clients that don't support RecordIO as a media type can request the format of the
 // messages only.
 func NewRecords(w http.ResponseWriter, r *http.Request) (*Records, *Refusal) {
-	records := &Records{w: w, control: http.NewResponseController(w)}
+	records := &Records{w: w, request: r.Context(), control: http.NewResponseController(w)}
 	header := w.Header()
 	if r.Header.Get("Message-Accept") != "" || r.Header.Get("Accept") != "" && acceptsMediaType(r, ApplicationRecordIO) {
 		inner := &http.Request{Header: http.Header{"Accept": r.Header["Message-Accept"]}}
@@ -124,10 +129,21 @@ func NewRecords(w http.ResponseWriter, r *http.Request) (*Records, *Refusal) {
 	return records, nil
 }
 
-// Begin sends the headers.
-func (r *Records) Begin() error {
+// Begin sends the headers. Call finish before the handler returns, also after an error. It waits for a client that has paused.
+func (r *Records) Begin() (finish func(), err error) {
+	r.control.SetWriteDeadline(time.Time{}) // Watch has set one.
+	limitWrites := func() { r.control.SetWriteDeadline(time.Now().Add(WriteTimeout)) }
+	limited := make(chan struct{})
+	stop := context.AfterFunc(r.request, func() { limitWrites(); close(limited) }) // for example after a revocation
+	awaitClient := transport.AllowPauses(r.request)
 	r.w.WriteHeader(http.StatusOK)
-	return r.control.Flush()
+	return func() {
+		if awaitClient(); stop() {
+			limitWrites()
+		} else {
+			<-limited
+		}
+	}, r.control.Flush()
 }
 
 // Send sends a message.
@@ -137,7 +153,6 @@ func (r *Records) Send(message proto.Message) error {
 		return err
 	}
 	r.buffer = codec.AppendRecord(r.buffer[:0], payload)
-	r.control.SetWriteDeadline(time.Now().Add(WriteTimeout))
 	if _, err := r.w.Write(r.buffer); err != nil {
 		return err
 	}

@@ -114,7 +114,7 @@ func (s execSession) run(ctx context.Context, program []string, hasTerminal bool
 	}
 	status := 0
 	if err == nil {
-		status, err = endOf(ctx, s.agent, s.id)
+		status, err = s.exitStatus(ctx, output.response.Trailer)
 	}
 	if refused, _ := errors.AsType[agentRefusal](err); refused.status == http.StatusUnauthorized || refused.status == http.StatusForbidden {
 		if isRevocation(err, s.lookUp(ctx)) {
@@ -123,6 +123,18 @@ func (s execSession) run(ctx context.Context, program []string, hasTerminal bool
 	}
 	if isOutage(err) {
 		return 0, sandbox.AgentOutage{Err: err, Started: true}
+	}
+	return status, err
+}
+
+// exitStatus uses the trailer of the output only if the result has expired during a pause of the reader. An agent that is
+// stopping can also send one, for a command that it has killed.
+func (s execSession) exitStatus(ctx context.Context, trailer http.Header) (int, error) {
+	status, err := endOf(ctx, s.agent, s.id)
+	if refused, _ := errors.AsType[agentRefusal](err); refused.status == http.StatusNotFound {
+		if sent, err := strconv.ParseInt(trailer.Get(calls.WaitStatusTrailer), 10, 32); err == nil {
+			return shellStatus(int32(sent)), nil
+		}
 	}
 	return status, err
 }
@@ -271,9 +283,15 @@ type agentRefusal struct {
 	status int
 }
 
+// responseBody is the body of a response. The trailer is known after its end.
+type responseBody struct {
+	io.ReadCloser
+	response *http.Response
+}
+
 // converse makes a call to an agent whose response lasts as long as a container, or arrives when the container has
 // ended. A failed agent is detected through the connection.
-func converse(ctx context.Context, e cli.Endpoint, call *agentv1.Call) (io.ReadCloser, error) {
+func converse(ctx context.Context, e cli.Endpoint, call *agentv1.Call) (*responseBody, error) {
 	body, err := proto.Marshal(call)
 	if err != nil {
 		return nil, err
@@ -283,11 +301,12 @@ func converse(ctx context.Context, e cli.Endpoint, call *agentv1.Call) (io.ReadC
 	if call.GetType() != agentv1.Call_WAIT_CONTAINER {
 		header.Set("Accept", inRecords)
 		header.Set("Message-Accept", cli.InProtobuf)
+		header.Set("TE", "trailers")
 	}
 	response, err := builtin.Agent(e, header).Open(ctx, http.MethodPost, "/api/v1", body)
 	refused := rest.Refusal(err)
 	if err == nil {
-		return response.Body, nil
+		return &responseBody{response.Body, response}, nil
 	} else if refused == nil {
 		return nil, fmt.Errorf("connect to agent %s: %w", e.Address, err)
 	}

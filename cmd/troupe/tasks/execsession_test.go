@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
@@ -119,5 +120,23 @@ func TestExecAfterRevocation(t *testing.T) {
 			t.Errorf("%+v: got %v", test, err)
 		}
 		server.Close()
+	}
+}
+
+// After a long pause of the reader, the agent has removed the result of the command.
+func TestExecAfterResultHasExpired(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("TE") != "trailers" {
+			w.Header().Set("Connection", "close") // Otherwise, the server would wait for the end of the input.
+			http.NotFound(w, r)
+			return
+		}
+		w.(http.Flusher).Flush()
+		w.Header().Set(http.TrailerPrefix+calls.WaitStatusTrailer, "768")
+	}))
+	defer server.Close()
+	at := cli.Endpoint{Access: cli.Access{Scheme: "http", Client: server.Client()}, Address: server.Listener.Addr().String()}
+	if status, err := newExecSession(at, "", "web", at, &mesos.ContainerID{Value: new("c")}).run(t.Context(), []string{"sh"}, false); status != 3 || err != nil {
+		t.Errorf("got the status %d, %v", status, err)
 	}
 }

@@ -4,3 +4,9 @@ try 'submit -t 1 --signal=B:USR1@20 listen; submit -t 1 -N2 --signal=10@20 --wra
 try 'srun -Q -t 1 sleep 1000 2> /dev/null || echo failed'
 recorded 1,2,3 3
 try 'grep warned slurm-[12].out; sacct -X -o JobID,State,ExitCode'
+
+# A reader that pauses has no limit. The outputs fit into the buffers of the client, of the server, and of neither.
+for lines in 15000 300000 5000000; do
+	(srun -Q sh -c "seq $lines; exit 3" 2> /dev/null; echo $? > status-$lines) | (sleep 70; wc -l > count-$lines) &
+done
+try 'wait; grep . status-* count-*'
