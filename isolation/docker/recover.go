@@ -21,12 +21,14 @@ import (
 
 // Recover takes over the containers of the previous agent, including terminated ones. It destroys containers that are
 // not in known. It reads the runtime directory, because the engine may be unavailable. The engine is queried for each
-// container later, and now only for those whose start was interrupted.
+// container later, and now only for those whose start was interrupted or whose process is missing.
 func (c *Containerizer) Recover(ctx context.Context, known []*mesos.ContainerID) ([]*local.RecoveredContainer, error) {
 	entries, err := os.ReadDir(filepath.Join(c.options.RuntimeDir, "docker"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+	inspecting, cancel := context.WithTimeout(ctx, reconnectTimeout) // for all containers together
+	defer cancel()
 	var recovered []*local.RecoveredContainer
 	for _, entry := range entries {
 		ct := c.load(entry.Name())
@@ -44,7 +46,7 @@ func (c *Containerizer) Recover(ctx context.Context, known []*mesos.ContainerID)
 		case !orphan:
 			ct.keepHostname(ctx)
 			recovered = append(recovered, &local.RecoveredContainer{
-				ContainerId: ct.id, Pid: ct.state.PID, NetworkInfos: ct.state.networks()})
+				ContainerId: ct.id, Pid: ct.recoveredPID(inspecting), NetworkInfos: ct.state.networks()})
 		case !c.options.KeepOrphans:
 			c.options.Log.Info().Str("container", ct.key).Msg("destroying orphaned container")
 			ct.destroy()
@@ -57,6 +59,23 @@ func (c *Containerizer) Recover(ctx context.Context, known []*mesos.ContainerID)
 	}
 	go c.removeUnknown()
 	return recovered, nil
+}
+
+// recoveredPID returns 0 for a container that has exited, so that its executor reports that result instead of a later kill. The
+// engine must confirm the exit, because the agent may not see its processes.
+func (ct *dockerContainer) recoveredPID(ctx context.Context) uint32 {
+	if ct.state.runs() {
+		return ct.state.PID
+	}
+	var found client.ContainerInspectResult
+	err := ct.containerizer.call(ctx, "inspect a container", func(ctx context.Context, api *client.Client) (err error) {
+		found, err = api.ContainerInspect(ctx, ct.name(), client.ContainerInspectOptions{})
+		return err
+	})
+	if err == nil && hasEnded(found.Container.State) {
+		return 0
+	}
+	return ct.state.PID
 }
 
 // load restores a container from its runtime directory. It returns nil if the launch was interrupted before the

@@ -118,6 +118,11 @@ func recovery(a *agent) {
 	if err != nil || len(recovered) != 2 {
 		a.t.Fatalf("recovered %v: %v", recovered, err)
 	}
+	for _, found := range recovered { // Executors recognize an exited container by the missing process.
+		if hasExited := found.GetContainerId().GetValue() == "ends"; hasExited != (found.GetPid() == 0) {
+			a.t.Errorf("recovered %v", found)
+		}
+	}
 	a.touch(goesOn, "end")
 	for _, order := range []*local.LaunchContainer{goesOn, ends} {
 		ended := make(chan *local.ContainerTerminated, 1)
