@@ -42,3 +42,8 @@ for wrong in 'sbatch --unknown job' 'sbatch missing' 'echo true | sbatch' 'sbatc
 	try "$wrong 2> /dev/null"
 done
 differs dependency 'sbatch -Q -d afterok:999 --wrap=true; echo $?'
+
+# The script gets its output file itself, so opening /dev/stderr empties it.
+sbatch -Q -o reopened --wrap='echo lost; echo first > /dev/stderr; echo second; echo third >> /dev/stderr'
+finish
+try 'cat reopened'
