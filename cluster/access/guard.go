@@ -88,6 +88,7 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 				}
 				w.Header().Set("WWW-Authenticate", strings.Join(challenges, ","))
 				if who.unverified {
+					setNoLeader(w)
 					respond(w, http.StatusUnauthorized, errUnverified.Error())
 				} else {
 					refuse(w, http.StatusUnauthorized)

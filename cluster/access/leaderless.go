@@ -124,8 +124,13 @@ func refuseUndecided(w http.ResponseWriter, who Principal) {
 		respond(w, http.StatusForbidden, who.undecided.Error())
 		return
 	}
-	if _, enabled := w.Header()[calls.CodeHeader]; enabled { // like web.SetCode, whose package imports this one
+	setNoLeader(w)
+	respond(w, http.StatusServiceUnavailable, "No leader elected: "+errUndecided.Error())
+}
+
+// setNoLeader is like web.SetCode, whose package imports this one.
+func setNoLeader(w http.ResponseWriter) {
+	if _, enabled := w.Header()[calls.CodeHeader]; enabled {
 		w.Header().Set(calls.CodeHeader, calls.CodeNoLeader)
 	}
-	respond(w, http.StatusServiceUnavailable, "No leader elected: "+errUndecided.Error())
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/messages/calls"
 )
 
 // An agent accepts the credentials that the leading master accepts, also while there is none.
@@ -46,6 +47,7 @@ func TestMastersDecide(t *testing.T) {
 	status := func(name, endpoint string) int {
 		request := httptest.NewRequest(http.MethodGet, endpoint, nil)
 		answer = httptest.NewRecorder()
+		answer.Header()[calls.CodeHeader] = nil // as by web.EnableCodes
 		if name != "" {
 			request.SetBasicAuth(name, "secret")
 		}
@@ -66,12 +68,15 @@ func TestMastersDecide(t *testing.T) {
 		}
 	}
 	const reason = "no leading master can verify"
-	if status("bob", read); strings.Contains(answer.Body.String(), reason) {
+	if status("bob", read); strings.Contains(answer.Body.String(), reason) || answer.Header().Get(calls.CodeHeader) != "" {
 		t.Errorf("a wrong credential: %s", answer.Body)
 	}
 	leaderless.Store(true)
 	if known, unknown := status("ann", read), status("eve", read); known != allowed || unknown != http.StatusUnauthorized || !strings.Contains(answer.Body.String(), reason) {
 		t.Errorf("without a leading master: known %d, unknown %d: %s", known, unknown, answer.Body)
+	}
+	if code := answer.Header().Get(calls.CodeHeader); code != calls.CodeNoLeader {
+		t.Errorf("without a leading master: code %q", code)
 	}
 }
 

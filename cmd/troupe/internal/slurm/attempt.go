@@ -14,10 +14,12 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
 	pb "github.com/troupe-project/troupe/messages/batch"
+	"github.com/troupe-project/troupe/messages/calls"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -107,7 +109,7 @@ func awaitTask(ctx context.Context, findLeader func() (batchjobs.Client, error),
 
 // isRefusal reports whether a master has refused the credential. Without a leader, it can't verify all of them.
 func isRefusal(err error) bool {
-	return cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused && !strings.Contains(err.Error(), "no leading master")
+	return cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused && rest.CodeOf(err) != calls.CodeNoLeader
 }
 
 // output runs a script on a node, and returns its standard output.

@@ -11,12 +11,14 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/messages/calls"
 )
 
 // response is that of a master; without a status, the connection fails with err.
 type response struct {
 	status int
 	body   string
+	code   string
 	err    error
 }
 
@@ -25,6 +27,7 @@ func (r response) RoundTrip(*http.Request) (*http.Response, error) {
 		return nil, r.err
 	}
 	w := httptest.NewRecorder()
+	w.Header().Set(calls.CodeHeader, r.code)
 	w.WriteHeader(r.status)
 	w.WriteString(r.body)
 	return w.Result(), nil
@@ -35,7 +38,7 @@ func TestStepWaitsForNextLeader(t *testing.T) {
 		return response{status: http.StatusOK, body: `{"tasks": [{"id": "t", "framework_id": "f", "state": "` + state + `"}]}`}
 	}
 	failover := []response{
-		{err: os.ErrDeadlineExceeded}, {err: io.EOF}, {status: http.StatusUnauthorized, body: "no leading master"},
+		{err: os.ErrDeadlineExceeded}, {err: io.EOF}, {status: http.StatusUnauthorized, code: calls.CodeNoLeader},
 		{status: http.StatusServiceUnavailable}, {status: http.StatusOK, body: `{"tasks": []}`},
 	}
 	for want, last := range map[string]response{
