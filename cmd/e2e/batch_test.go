@@ -97,6 +97,10 @@ func TestSlurmCommands(t *testing.T) {
 	sh(`srun -Q -K -N2 sh -c 'test $SLURM_PROCID = 1 || exec sleep 1000; exit 3'; echo $?`, "srun: error: 127.0.0.1: task 1: Exited with exit code 3\n3")
 	sh(`sbatch -Q -N2 -W -o aborted --wrap='srun -K sh -c "test \$SLURM_PROCID = 0 || exec sleep 1000; exit 3"'; echo $?; cat aborted`,
 		"3\nsrun: error: 127.0.0.1: task 0: Exited with exit code 3")
+	// Steps find the submitter's context, although the job has changed its home directory.
+	sh(`export XDG_CONFIG_HOME=$PWD/config; troupe context set own --master=$MESOS_MASTER > /dev/null 2>&1; export TROUPE_CONTEXT=own
+		step='HOME=/missing XDG_CONFIG_HOME= srun printenv HOME'
+		sbatch -Q -W -N2 -o moved --wrap="$step"; cat moved; salloc -Q sh -c "$step"`, "/missing\n/missing\n/missing")
 	sh(`troupe batch retry 4 3 && scancel 3`, "job 3: …job 4: 1 waiting")
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -36,7 +35,7 @@ var ContextFlags = []string{"master", "credential", "ssl_enabled", "ssl_ca_file"
 // ReadContexts reads the user's file. If it doesn't exist, there are no contexts.
 func ReadContexts() (*Contexts, error) {
 	c := &Contexts{}
-	folder, err := os.UserConfigDir()
+	folder, err := userfile.ConfigDir()
 	if err != nil {
 		return c, nil // Without a home directory, there is no file.
 	}

@@ -191,6 +191,9 @@ func (r *request) describe() error {
 			job.Env["SLURM_"+name] = value
 		}
 	}
+	if dir := os.Getenv(configVariable); dir != "" {
+		job.Env[configVariable] = dir
+	}
 	if job.Append {
 		job.Env["SLURM_OPEN_MODE"] = "a"
 	}

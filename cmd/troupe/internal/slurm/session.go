@@ -37,6 +37,7 @@ func newSessionCommand() *cobra.Command {
 		Use: sessionCommand, Short: "Run a command in a task for srun", Hidden: true, DisableFlagParsing: true,
 		RunE: func(command *cobra.Command, line []string) error {
 			signal.Ignore(syscall.SIGTERM)
+			keepContexts()
 			for began := time.Now(); ; {
 				err := runSession(command.Context(), line)
 				switch outage, is := errors.AsType[sandbox.AgentOutage](err); {

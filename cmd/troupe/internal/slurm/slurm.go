@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -69,6 +70,18 @@ func (call invocation) client() (batchjobs.Client, error) {
 	return batchjobs.Client{Leader: leader}, err
 }
 
+// configVariable contains the directory with the contexts of the job's submitter. Scripts often change HOME or XDG_CONFIG_HOME for
+// their programs, and their steps must still find the cluster and the credential.
+const configVariable = "TROUPE_BATCH_CONFIG_HOME"
+
+// keepContexts uses the contexts of the enclosing job, or else passes the present ones on to child processes.
+func keepContexts() {
+	userfile.PinConfigDir(os.Getenv(configVariable))
+	if dir, err := userfile.ConfigDir(); err == nil {
+		os.Setenv(configVariable, dir)
+	}
+}
+
 // Commands returns subcommands of `troupe batch`: env, and hidden ones for Slurm's commands.
 func Commands() []*cobra.Command {
 	all := []*cobra.Command{newEnvCommand(), newSessionCommand()}
@@ -80,6 +93,7 @@ func Commands() []*cobra.Command {
 
 // run reports errors in the form and with the exit statuses of Slurm.
 func (p program) run(command *cobra.Command, line []string) error {
+	keepContexts()
 	set := pflag.NewFlagSet(p.name, pflag.ContinueOnError)
 	set.Usage = func() {}
 	run, version := p.define(set), set.BoolP("version", "V", false, "print the version of Slurm that these commands follow")

@@ -11,6 +11,20 @@ import (
 	"github.com/troupe-project/troupe/messages/text"
 )
 
+// pinnedDir replaces the directory of the environment; empty: none.
+var pinnedDir string
+
+// PinConfigDir makes this process use a directory for the user's configuration, whatever HOME and XDG_CONFIG_HOME are. Call it first.
+func PinConfigDir(dir string) { pinnedDir = dir }
+
+// ConfigDir returns the directory for the user's configuration.
+func ConfigDir() (string, error) {
+	if pinnedDir != "" {
+		return pinnedDir, nil
+	}
+	return os.UserConfigDir()
+}
+
 // Replace atomically replaces a file that only the user can read. It creates missing directories.
 func Replace(path string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -21,7 +35,7 @@ func Replace(path string, content []byte) error {
 
 // OfContext returns the path of a file that belongs to a context, next to the list of contexts.
 func OfContext(kind, context string) (string, error) {
-	folder, err := os.UserConfigDir()
+	folder, err := ConfigDir()
 	if err != nil {
 		return "", err
 	}
