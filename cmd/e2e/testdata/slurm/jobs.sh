@@ -45,5 +45,6 @@ differs dependency 'sbatch -Q -d afterok:999 --wrap=true; echo $?'
 
 # The script gets its output file itself, so opening /dev/stderr empties it.
 sbatch -Q -o reopened --wrap='echo lost; echo first > /dev/stderr; echo second; echo third >> /dev/stderr'
+sbatch -Q -o quoted --export="ALL,A=\"1,2\",B='3,C=4',D=5" --wrap='echo $A $B $C $D'
 finish
-try 'cat reopened'
+try 'cat reopened quoted'

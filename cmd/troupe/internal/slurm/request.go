@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -218,9 +219,14 @@ func (r *request) describe() error {
 
 func isAll(word string) bool { return strings.EqualFold(word, "ALL") }
 
+// splitExport splits the value of --export at the commas outside of quotation marks. As in Slurm, these remain part of the values.
+func splitExport(export string) []string {
+	return regexp.MustCompile(`("[^"]*"|'[^']*'|[^,])+`).FindAllString(export, -1)
+}
+
 // exported returns the variables that --export selects. Those of an enclosing job never pass.
 func exported(all map[string]string, export string) map[string]string {
-	env, list := map[string]string{}, strings.Split(export, ",")
+	env, list := map[string]string{}, splitExport(export)
 	for name, value := range all {
 		isBasic := slices.Contains([]string{"HOME", "USER", "LOGNAME", "SHELL", "PATH", "MESOS_MASTER"}, name)
 		if !strings.HasPrefix(name, "SLURM_") && (isBasic || slices.ContainsFunc(list, isAll) || slices.Contains(list, name)) {

@@ -97,7 +97,7 @@ func (s *step) runInJob(call invocation) (int, error) {
 		return 0, fmt.Errorf("a step gets all %d GPUs that its job has on each node; --gres and --gpus can't select others", gpus)
 	case mem > 0 && s.job.Mem > mem:
 		return 0, fmt.Errorf("--mem: the job has only %s on each node", memoryText(mem))
-	case !slices.ContainsFunc(strings.Split(s.export, ","), isAll):
+	case !slices.ContainsFunc(splitExport(s.export), isAll):
 		return 0, errors.New("--export without ALL is not supported inside a job")
 	case s.job.TimeSeconds > 0:
 		var cancel context.CancelFunc
