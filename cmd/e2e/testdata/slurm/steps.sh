@@ -10,6 +10,7 @@ srun --ntasks-per-node=1 --kill-on-bad-exit --cpu_bind=none --ntasks=2 printenv 
 srun sh -c 'exit $SLURM_PROCID' 2> /dev/null; echo $?
 srun -n5 true 2> /dev/null; echo $?
 srun -N1 -n1 sh -c 'echo earlier output stays > /dev/stdout'
+for option in -Q -c1; do SRUN_CPUS_PER_TASK=2 srun $option -N1 -n1 printenv SLURM_CPUS_PER_TASK; done
 # Each step takes the CPUs of a node, so the third one waits.
 for i in 1 2 3; do
 	srun -Q -N1 -n1 -c2 --exclusive sh -c 'mkdir $SLURMD_NODENAME; until [ -e host1.used -a -e host2.used ]; do touch $SLURMD_NODENAME.used; sleep 0.3; done
