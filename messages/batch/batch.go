@@ -115,6 +115,11 @@ func WarningDelay(limit, before uint32) uint32 {
 // StoppedMessage is the message of an attempt that the cluster has stopped, as opposed to one that has lost a host.
 const StoppedMessage = "stopped for a service, by a drain, by an operator, or by a host without a master"
 
+// KeepingOldDirectory returns a shell command that runs one with cd, and leaves the user's value of OLDPWD. It replaces the arguments.
+func KeepingOldDirectory(cd string) string {
+	return `set -- "$OLDPWD"; ` + cd + `; OLDPWD=$1; [ "$1" ] || unset OLDPWD`
+}
+
 // StepVariable marks the processes of a step. Its value begins with the IDs of their framework and task, each followed by a slash.
 const StepVariable = "TROUPE_BATCH_STEP"
 

@@ -13,6 +13,7 @@ import (
 	"unicode"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -77,9 +78,10 @@ func (s *step) command(ctx context.Context, call invocation, t *stepTask) (*exec
 	if maps.Copy(env, t.env); s.cpus > 0 {
 		env["SLURM_CPUS_PER_TASK"] = fmt.Sprint(s.cpus)
 	}
+	cd := pb.KeepingOldDirectory("cd " + text.Quote(s.job.Directory) + " || exit")
 	// Slurm also finds the program in the working directory.
-	a, script := currentAttempt(), fmt.Sprintf(`umask %s; cd %s || exit; export SLURM_TASK_PID=$$; set -- %s
-command -v "$1" > /dev/null || [ ! -f "./$1" ] || exec ./"$@"; exec "$@"`, batchjobs.Umask(), text.Quote(s.job.Directory), text.ShellLine(call.args...))
+	a, script := currentAttempt(), fmt.Sprintf(`umask %s; %s; export SLURM_TASK_PID=$$; set -- %s
+command -v "$1" > /dev/null || [ ! -f "./$1" ] || exec ./"$@"; exec "$@"`, batchjobs.Umask(), cd, text.ShellLine(call.args...))
 	switch complete := exports(env) + script; {
 	case a.isLocal(t.node):
 	case t.terminal: // A terminal would echo the script.
