@@ -120,6 +120,13 @@ func KeepingOldDirectory(cd string) string {
 	return `set -- "$OLDPWD"; ` + cd + `; OLDPWD=$1; [ "$1" ] || unset OLDPWD`
 }
 
+// FunctionsVariable carries the functions that Bash has exported, whose own variables other shells remove from the environment. It
+// contains commands for Bash that export them again, and then execute the arguments.
+const FunctionsVariable = "TROUPE_BATCH_FUNCTIONS"
+
+// Exec is the shell's exec for a user's program, which gets the functions in FunctionsVariable. Bash reads no startup files.
+const Exec = `exec ${` + FunctionsVariable + `:+/bin/bash --norc -pc 'eval "$` + FunctionsVariable + `"' bash}`
+
 // StepVariable marks the processes of a step. Its value begins with the IDs of their framework and task, each followed by a slash.
 const StepVariable = "TROUPE_BATCH_STEP"
 

@@ -131,6 +131,9 @@ func (j *job) shellLine(item *pb.Item, rank int) (string, error) {
 	redirections, err := j.redirections(item, rank)
 	steps = append(steps, redirections...)
 	program := []string{"exec"}
+	if spec.Image == "" {
+		program = []string{pb.Exec}
+	}
 	if spec.Script != "" {
 		const file = `"$MESOS_SANDBOX/script"`
 		steps = append(steps, fmt.Sprintf(`(umask 077; printf %%s "$%s" > %s) && command -p chmod 700 %[2]s || exit; unset %[1]s`, scriptVariable, file))

@@ -93,6 +93,10 @@ func splitStatements(text string) []string {
 
 // add appends a statement, and reports whether further statements can follow.
 func (p *program) add(statement string) bool {
+	if before, rest, found := strings.Cut(statement, "exec ${"); found { // Variables are unset, so ${NAME:+WORDS} is empty.
+		_, after, _ := strings.Cut(rest, "}")
+		statement = before + after
+	}
 	words := strings.Fields(statement)
 	if len(words) > 1 && words[0] == "exec" {
 		words = words[1:]

@@ -12,6 +12,9 @@ srun -n5 true 2> /dev/null; echo $?
 srun -N1 -n1 sh -c 'echo earlier output stays > /dev/stdout'
 for option in -Q -c1; do SRUN_CPUS_PER_TASK=2 srun $option -N1 -n1 printenv SLURM_CPUS_PER_TASK; done
 srun -n2 printenv OLDPWD
+inner() { echo "$(outer) $1"; }
+export -f inner
+srun -n2 bash -c 'inner "a  b"'
 # Each step takes the CPUs of a node, so the third one waits.
 for i in 1 2 3; do
 	srun -Q -N1 -n1 -c2 --exclusive sh -c 'mkdir $SLURMD_NODENAME; until [ -e host1.used -a -e host2.used ]; do touch $SLURMD_NODENAME.used; sleep 0.3; done
@@ -19,7 +22,8 @@ for i in 1 2 3; do
 done
 wait
 END
-try 'OLDPWD=/usr sbatch job; finish; cat out; variables env-0-3'
+outer() { echo "it's  outer"; }
+try '(export -f outer; OLDPWD=/usr sbatch job); finish; cat out; variables env-0-3'
 try 'srun -Q env | variables'
 try 'seq 100000 | srun -Q cat | cksum'
 try 'srun -Q sh -c "echo out; echo err >&2; exit 7" 2> err; echo $?; sed s/host./host/ err | sort'

@@ -123,6 +123,7 @@ func (f *submitFlags) complete(args []string, input io.Reader) (*pb.Job, error) 
 		if err := AsCaller(job); err != nil {
 			return nil, err
 		}
+		PackFunctions(job.Env)
 	}
 	return job, errors.Join(assign(job.Env, "env", f.env), assign(job.SecretEnv, "env_secret", f.secretEnv))
 }

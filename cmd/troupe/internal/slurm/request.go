@@ -92,6 +92,7 @@ func (r *request) submit(call invocation) (batchjobs.Client, *pb.Status, error) 
 	}
 	r.job.Env = exported(r.job.Env, r.export)
 	maps.Copy(r.job.Env, r.env)
+	batchjobs.PackFunctions(r.job.Env)
 	if err := cmp.Or(r.allocate(hosts), r.describe(), r.addDependencies(ctx, c)); err != nil {
 		return c, nil, err
 	}

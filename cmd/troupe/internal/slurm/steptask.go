@@ -78,10 +78,12 @@ func (s *step) command(ctx context.Context, call invocation, t *stepTask) (*exec
 	if maps.Copy(env, t.env); s.cpus > 0 {
 		env["SLURM_CPUS_PER_TASK"] = fmt.Sprint(s.cpus)
 	}
+	env[pb.FunctionsVariable] = "" // A session would inherit that of the job.
+	batchjobs.PackFunctions(env)
 	cd := pb.KeepingOldDirectory("cd " + text.Quote(s.job.Directory) + " || exit")
 	// Slurm also finds the program in the working directory.
 	a, script := currentAttempt(), fmt.Sprintf(`umask %s; %s; export SLURM_TASK_PID=$$; set -- %s
-command -v "$1" > /dev/null || [ ! -f "./$1" ] || exec ./"$@"; exec "$@"`, batchjobs.Umask(), cd, text.ShellLine(call.args...))
+command -v "$1" > /dev/null || [ ! -f "./$1" ] || %s ./"$@"; %[4]s "$@"`, batchjobs.Umask(), cd, text.ShellLine(call.args...), pb.Exec)
 	switch complete := exports(env) + script; {
 	case a.isLocal(t.node):
 	case t.terminal: // A terminal would echo the script.
