@@ -76,6 +76,7 @@ func TestSlurmCommands(t *testing.T) {
 		printf '%s\n' '#!/bin/sh' '#SBATCH -J "a b" --array=3-4 # comment' '#SBATCH -o ignored' 'echo $SLURM_JOB_NAME $1' 'exit $((SLURM_ARRAY_TASK_ID % 4))' > job
 		sbatch -W -o %A-%2a job -x; echo $?; cat 1-03; sacct -P -o JobID,State,ExitCode -j 1`,
 		"Submitted batch job 1\n3\na b -x\nJobID|State|ExitCode\n1_3|FAILED|3:0\n1_4|COMPLETED|0:0")
+	sh(`scancel 1_3 1_99 999; scancel -Q 1_99; echo $?`, "scancel: warning: no job 1_99, 999\n0")
 	sh(`sbatch --parsable -W -N2 --wrap='WORD=step srun sh -c "echo \$WORD \$SLURM_PROCID \$TROUPE_BATCH_NODE \$SLURM_TASKS_PER_NODE"'; sort slurm-2.out`,
 		"2\nstep 0 0 1(x2)\nstep 1 1 1(x2)")
 	sh(`sbatch --parsable --wrap='sleep 1000'; sbatch --parsable -d afterok:3 --wrap=true; squeue -h -j 4 -o '%.3i %t %R'

@@ -188,6 +188,19 @@ func ParseSelection(word string) (Selection, error) {
 // Contains reports whether an item of the job is selected.
 func (s Selection) Contains(item *pb.Item) bool { return s.text == "" || s.items.Contains(item.Index) }
 
+// Matches reports whether a job has a selected item.
+func (s Selection) Matches(status *pb.Status) bool {
+	if s.ID != status.Id {
+		return false
+	}
+	for item := range status.AllItems() {
+		if s.Contains(item) {
+			return true
+		}
+	}
+	return false
+}
+
 // ItemName returns the ID by which users select an item.
 func ItemName(status *pb.Status, item *pb.Item) string {
 	if status.Job.GetArray() == "" {

@@ -120,13 +120,8 @@ func (c Client) selected(ctx context.Context, id string) (Selection, *pb.Status,
 		return selection, nil, err
 	}
 	status, err := c.Job(ctx, selection.ID, true)
-	if err != nil || selection.text == "" {
+	if err != nil || selection.text == "" || selection.Matches(status) {
 		return selection, status, err
-	}
-	for item := range status.AllItems() {
-		if selection.Contains(item) {
-			return selection, status, nil
-		}
 	}
 	return selection, nil, cli.NotFound(fmt.Errorf("job %d has no item %s", status.Id, selection.text))
 }

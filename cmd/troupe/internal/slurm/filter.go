@@ -25,8 +25,8 @@ type filter struct {
 	principal string
 	// expand gives each item a row, even if it has never started.
 	expand bool
-	// known is the number of jobs that the queue has returned.
-	known int
+	// known contains the jobs that the queue has returned.
+	known []*pb.Status
 }
 
 func allows(list []string, value string) bool { return len(list) == 0 || slices.Contains(list, value) }
@@ -56,7 +56,7 @@ func (f *filter) rows(ctx context.Context, c batchjobs.Client) (rows []row, err 
 	if err == nil {
 		err = f.addPrincipal(ctx, c, jobs)
 	}
-	f.known = len(jobs)
+	f.known = jobs
 	for _, status := range jobs {
 		waiting, canceled := row{Status: status}, row{Status: status}
 		if !f.allowsOwner(waiting) || !allows(f.names, waiting.name()) || !allows(f.accounts, waiting.account()) {
@@ -76,6 +76,14 @@ func (f *filter) rows(ctx context.Context, c batchjobs.Client) (rows []row, err 
 		rows = append(rows, slices.DeleteFunc([]row{canceled, waiting}, func(r row) bool { return r.item == nil })...)
 	}
 	return rows, err
+}
+
+// unknown returns the IDs that name no job or item. Call rows first.
+func (f *filter) unknown() []string {
+	return slices.DeleteFunc(slices.Clone(f.ids), func(id string) bool {
+		selection, _ := batchjobs.ParseSelection(id) // rows has parsed it.
+		return slices.ContainsFunc(f.known, selection.Matches)
+	})
 }
 
 // normalize converts the states to their codes, and adds the calling user.

@@ -52,8 +52,8 @@ func defineScancel(set *pflag.FlagSet) func(invocation) error {
 		if s.signal != "KILL" {
 			return s.send(call, rows)
 		}
-		if len(rows) == 0 && len(s.ids) > 0 && s.known == 0 && !s.quiet { // As in Slurm, this is no failure.
-			fmt.Fprintln(call.ErrOrStderr(), "scancel: warning: no job", strings.Join(s.ids, ", "))
+		if unknown := s.unknown(); len(unknown) > 0 && !s.quiet { // As in Slurm, this is no failure.
+			fmt.Fprintln(call.ErrOrStderr(), "scancel: warning: no job", strings.Join(unknown, ", "))
 		}
 		outliveOwnJob()
 		return c.ChangeEach(call.Context(), io.Discard, s.selections(rows), pb.ChangeJob_CANCEL)

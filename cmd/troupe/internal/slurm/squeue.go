@@ -72,7 +72,7 @@ func defineSqueue(set *pflag.FlagSet) func(invocation) error {
 		if err = cmp.Or(err, sortRows(rows, *order)); err != nil {
 			return err
 		}
-		if len(f.ids) == 1 && f.known == 0 {
+		if len(f.ids) == 1 && len(f.known) == 0 {
 			return errInvalidID
 		}
 		return writeListing(call.OutOrStdout(), l, columns, queueFields, rows)
