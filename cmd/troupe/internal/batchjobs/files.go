@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
@@ -65,6 +67,7 @@ func (c Client) eachTask(command *cobra.Command, id string, onlyFailed bool, vis
 			if visited++; err == nil {
 				err = visit(t, box, several)
 			}
+			err = explainRefusal(status, err)
 			if !several || ctx.Err() != nil {
 				return cmp.Or(err, ctx.Err())
 			}
@@ -86,6 +89,19 @@ func (c Client) eachTask(command *cobra.Command, id string, onlyFailed bool, vis
 		return cli.NotFound(fmt.Errorf("no selected item of job %d has started: %s", status.Id, summary(status)))
 	}
 	return nil
+}
+
+// explainRefusal names the permission that the files of a job require, because agents give no reason.
+func explainRefusal(status *pb.Status, err error) error {
+	switch {
+	case rest.StatusOf(err) != http.StatusForbidden:
+		return err
+	case status.Job.GetImage() == "":
+		return cli.Refused(fmt.Errorf("not authorized: job %d runs on the hosts' file system, so its files are open only to its submitter and admins of /; "+
+			"the ACLs can also forbid it", status.Id))
+	}
+	return cli.Refused(fmt.Errorf("not authorized: the output of job %d requires the level viewer for its group, and other files require deployer, "+
+		"or admin for / if the job is not confined; the ACLs can also forbid it", status.Id))
 }
 
 func newLogsCommand() *cobra.Command {
