@@ -60,7 +60,7 @@ func (a *Agent) openSession(q *agentQuestion) {
 		end, _ := a.Containers.Await(r.Context(), id) // nil after an error
 		ended <- end
 	}()
-	finish, err := records.Begin()
+	finish, err := records.BeginPausable()
 	defer finish()
 	var end *local.ContainerTerminated
 	if err == nil && a.stream(r.Context(), records, id) == nil {
@@ -87,7 +87,7 @@ func (a *Agent) attachOutput(q *agentQuestion) {
 		return
 	}
 	web.Long(w, r)
-	finish, err := records.Begin()
+	finish, err := records.BeginPausable()
 	defer finish()
 	if err != nil || a.stream(r.Context(), records, id) != nil {
 		panic(http.ErrAbortHandler) // so that the client doesn't mistake the error for the end of the container

@@ -4,5 +4,5 @@
 //
 // Rules and texts are those of libprocess, because clients and monitoring tools depend on them. Guarantees: no request
 // makes a handler read more than its limit. A client that stops reading is disconnected after WriteTimeout, except
-// from Records. Large responses never use all CPUs, if there are at least two.
+// from pausable Records. Large responses never use all CPUs, if there are at least two.
 package web

@@ -93,15 +93,14 @@ func ReadCalls[Call proto.Message](w http.ResponseWriter, r *http.Request, limit
 }
 
 // Records is a response that consists of a stream of messages. Its methods must not be called concurrently.
-//
-// It has no WriteTimeout, because its client may pass it to a pager or a slow program. A client that pauses only blocks Send,
-// and holds no more than one that waits for the next message: a request, and the buffer of a socket.
 type Records struct {
 	w       http.ResponseWriter
 	request context.Context
 	control *http.ResponseController
 	media   MediaType
 	buffer  []byte
+	// pausable means that Send has no WriteTimeout.
+	pausable bool
 }
 
 // NewRecords begins such a response. Clients that don't support RecordIO as a media type can request the format of the
@@ -129,21 +128,29 @@ func NewRecords(w http.ResponseWriter, r *http.Request) (*Records, *Refusal) {
 	return records, nil
 }
 
-// Begin sends the headers. Call finish before the handler returns, also after an error. It waits for a client that has paused.
-func (r *Records) Begin() (finish func(), err error) {
+// Begin sends the headers.
+func (r *Records) Begin() error {
+	r.w.WriteHeader(http.StatusOK)
+	return r.control.Flush()
+}
+
+// BeginPausable is like Begin, for a client that may pass the messages to a pager or a slow program. If it pauses, Send blocks
+// without a WriteTimeout. Such a client holds no more than one that waits for the next message: a request, and the buffer of a socket.
+// Call finish before the handler returns, also after an error. It waits for a client that has paused.
+func (r *Records) BeginPausable() (finish func(), err error) {
+	r.pausable = true
 	r.control.SetWriteDeadline(time.Time{}) // Watch has set one.
 	limitWrites := func() { r.control.SetWriteDeadline(time.Now().Add(WriteTimeout)) }
 	limited := make(chan struct{})
 	stop := context.AfterFunc(r.request, func() { limitWrites(); close(limited) }) // for example after a revocation
 	awaitClient := transport.AllowPauses(r.request)
-	r.w.WriteHeader(http.StatusOK)
 	return func() {
 		if awaitClient(); stop() {
 			limitWrites()
 		} else {
 			<-limited
 		}
-	}, r.control.Flush()
+	}, r.Begin()
 }
 
 // Send sends a message.
@@ -153,6 +160,9 @@ func (r *Records) Send(message proto.Message) error {
 		return err
 	}
 	r.buffer = codec.AppendRecord(r.buffer[:0], payload)
+	if !r.pausable {
+		r.control.SetWriteDeadline(time.Now().Add(WriteTimeout))
+	}
 	if _, err := r.w.Write(r.buffer); err != nil {
 		return err
 	}
