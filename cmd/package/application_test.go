@@ -54,6 +54,8 @@ type application struct {
 	image string
 	// expectedProblems is a condition of jq for the lasting problems that the test causes on purpose.
 	expectedProblems string
+	// prepare configures the first host before its services start; optional.
+	prepare func(*host)
 	// firstImage was pushed while the first host was the only one.
 	firstImage string
 	// lostFrom and lostUntil are the times between which acknowledged rows may be lost, because the dump is older.

@@ -25,7 +25,7 @@ func TestSoak(t *testing.T) {
 	seed := cmp.Or(*operatorSeed, rand.Uint64N(1_000_000)+1)
 	t.Log("seed", seed)
 	dice := rand.New(rand.NewPCG(seed, 0))
-	a := &application{site: newSite(t), image: "shop:1", expectedProblems: repeatedKills}
+	a := &application{site: newSite(t), image: "shop:1", expectedProblems: repeatedKills, prepare: (*host).exposeLeaks}
 	a.serveImages(applicationImages(t))
 	a.serveRepository()
 	a.deploy()
@@ -63,6 +63,14 @@ func TestSoak(t *testing.T) {
 			t.Errorf("the %s keeps growing", name)
 		}
 	}
+}
+
+// exposeLeaks removes two reasons for which the memory of a daemon grows without a leak. With the default limits, the lists of completed
+// tasks would fill during the whole test, and a master keeps up to four times as much garbage as data.
+func (h *host) exposeLeaks() {
+	h.MustRun("echo 'max_completed_tasks_per_framework: 10' >> /etc/troupe/master.yaml")
+	h.MustRun("echo 'max_completed_executors_per_framework: 5' >> /etc/troupe/agent.yaml")
+	h.MustRun("systemctl set-environment GOGC=50")
 }
 
 // doRoutineWork releases a version of the web app while batch jobs run, and backs up the database.
@@ -116,7 +124,7 @@ func (h *host) measureResources() map[string]int {
 	}
 	for _, daemon := range soakedServices {
 		process := "/proc/$(systemctl show --value --property=MainPID " + daemon + ")"
-		scripts["memory of "+daemon+" (MB)"] = "awk '/^RssAnon/ {print int($2 / 1024)}' " + process + "/status"
+		scripts["memory of "+daemon+" (KB)"] = "awk '/^RssAnon/ {print $2}' " + process + "/status"
 		scripts["number of open files of "+daemon] = "ls " + process + "/fd | wc -l"
 	}
 	amounts := map[string]int{"number of network rules": strings.Count(h.OutputInNetwork("nft list ruleset"), "\n")}
@@ -136,11 +144,11 @@ const (
 	logSize, maxLogSize = "size of the masters' log (KB)", 6 << 10
 )
 
-// keepsGrowing reports whether the whole last quarter of the samples is at least 10 % above the whole second one. Caches and
-// histories fill during the first quarter.
+// keepsGrowing reports whether the minimum of the last quarter of the samples is at least 15 % above that of the second one. Caches and
+// histories fill during the first quarter. A leak raises the minimum, while garbage and work in progress don't.
 func keepsGrowing(samples []int) bool {
 	n := len(samples)
-	return slices.Min(samples[n*3/4:])*10 >= slices.Max(samples[n/4:n/2])*11
+	return slices.Min(samples[n*3/4:])*100 >= slices.Min(samples[n/4:n/2])*115
 }
 
 func TestKeepsGrowing(t *testing.T) {
@@ -149,6 +157,7 @@ func TestKeepsGrowing(t *testing.T) {
 		want    bool
 	}{
 		{[]int{20, 21, 22, 23, 24, 25, 26, 27}, true},
+		{[]int{20, 40, 22, 40, 24, 40, 26, 40}, true},
 		{[]int{5, 15, 20, 21, 20, 22, 21, 22}, false},
 		{[]int{10, 20, 30, 40, 50, 60, 70, 10}, false},
 	} {

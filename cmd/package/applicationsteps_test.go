@@ -15,6 +15,9 @@ func (a *application) deploy() {
 	a.client = newClient(a.site, a.acme.Roots)
 	h := a.addHost()
 	a.acme.configure(h)
+	if a.prepare != nil {
+		a.prepare(h)
+	}
 	h.enter(tutorial, "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
 	h.await("getting-started", "troupe app list", "^")
 	if a.image == "" {
