@@ -53,11 +53,26 @@ const maxSkew = 10 * time.Minute
 func (c *catalog) latest(settings *snapshots.Settings, now time.Time) map[string]*snapshots.Snapshot {
 	latest := map[string]*snapshots.Snapshot{}
 	for _, one := range c.snapshots {
-		if one.Time <= now.Add(maxSkew).Unix() && !isForeign(one, settings) {
+		if counts(one, settings, now) {
 			latest[one.Volume] = one
 		}
 	}
 	return latest
+}
+
+// series is like latest, but returns all snapshots, ordered by time.
+func (c *catalog) series(settings *snapshots.Settings, now time.Time) map[string][]*snapshots.Snapshot {
+	series := map[string][]*snapshots.Snapshot{}
+	for _, one := range c.snapshots {
+		if counts(one, settings, now) {
+			series[one.Volume] = append(series[one.Volume], one)
+		}
+	}
+	return series
+}
+
+func counts(one *snapshots.Snapshot, settings *snapshots.Settings, now time.Time) bool {
+	return one.Time <= now.Add(maxSkew).Unix() && !isForeign(one, settings)
 }
 
 // noteMissing compares a new list with the former one. It ignores snapshots whose removal is expected: expired ones, all but the latest

@@ -3,7 +3,6 @@ package snapshotter
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
@@ -29,7 +28,7 @@ func format(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(ti
 func (s *Snapshotter) report(ctx actors.Context) {
 	report := &snapshots.Report{Settings: s.settings()}
 	if report.Settings != nil {
-		latest := s.catalog.latest(s.settings(), ctx.Now())
+		latest, series := s.catalog.latest(s.settings(), ctx.Now()), s.catalog.series(s.settings(), ctx.Now())
 		report.Troubles = s.repositoryTroubles(ctx.Now())
 		if latest[""] != nil {
 			report.Latest = append(report.Latest, latest[""])
@@ -38,8 +37,10 @@ func (s *Snapshotter) report(ctx actors.Context) {
 			if latest[v.Name] != nil {
 				report.Latest = append(report.Latest, latest[v.Name])
 			}
-			if t := s.volumeTrouble(v, latest[v.Name], ctx.Now()); t != nil {
-				report.Troubles = append(report.Troubles, t)
+			for _, t := range []*trouble.Trouble{s.volumeTrouble(v, latest[v.Name], ctx.Now()), s.shrinkingTrouble(v, series[v.Name], ctx.Now())} {
+				if t != nil {
+					report.Troubles = append(report.Troubles, t)
+				}
 			}
 		}
 	}
@@ -51,10 +52,8 @@ func (s *Snapshotter) volumeTrouble(v *snapshots.Volume, latest *snapshots.Snaps
 	if !isScheduled || s.catalog.listed == 0 || s.settings().ReadOnly {
 		return nil
 	}
-	t := &trouble.Trouble{Severity: trouble.Severity_WARNING, Affected: []string{"volume " + v.Name}, AffectedCount: 1, Next: "troupe snapshot create " + v.Name}
-	if group := path.Dir(v.Name); group != "/" {
-		t.Group = group
-	}
+	t := troubleOf(v, "", trouble.Severity_WARNING)
+	t.Next = "troupe snapshot create " + v.Name
 	last, limit := "it has none", overdueTime
 	if latest != nil {
 		last = "its last one is from " + format(latest.Time)

@@ -89,6 +89,8 @@ func (s *Snapshotter) Receive(ctx actors.Context, msg actors.Message) {
 		s.handle(ctx, func(id uint64) *snapshots.Outcome { return s.delete(id, msg) })
 	case *snapshots.CheckRepository:
 		s.handle(ctx, func(id uint64) *snapshots.Outcome { return s.check(id, msg) })
+	case *snapshots.AcceptVolume:
+		s.accept(ctx, msg)
 	case *snapshots.CancelRestore:
 		s.cancelRestore(ctx, msg)
 	case *snapshots.GetStatus:

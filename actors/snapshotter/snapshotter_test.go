@@ -31,6 +31,8 @@ type world struct {
 	hangs bool
 	// generation is the persistence ID of /shop/data.
 	generation string
+	// bytes is the size of its files.
+	bytes int64
 	// broken is an agent without volumes whose snapshots of the state fail.
 	broken []*snapshots.Agent
 }
@@ -96,7 +98,9 @@ func (w *world) wait(duration time.Duration) {
 			for _, one := range job.Snapshots {
 				w.saved++ // The IDs of the actor repeat in each of its lives.
 				one.Id = strconv.Itoa(w.saved)
-				one.Key = one.Id
+				if one.Key = one.Id; one.Volume == "/shop/data" {
+					one.Bytes = w.bytes
+				}
 			}
 			result.Snapshots, w.repository = job.Snapshots, append(w.repository, job.Snapshots...)
 		}

@@ -30,7 +30,7 @@ import (
 func (m *Master) snapshotEndpoints() []endpoint {
 	return []endpoint{
 		{snapshots.Path, access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
-			"The snapshots of volumes and of the masters' state. POST /snapshots/create, /restore, /delete, /check and /setup change them.", m.withSecrets(m.serveSnapshots)},
+			"The snapshots of volumes and of the masters' state. POST /snapshots/create, /restore, /delete, /check, /accept and /setup change them.", m.withSecrets(m.serveSnapshots)},
 		{snapshots.JobsPath, access.Rule{}, "POST claims, renews or finishes a job of an agent, which authenticates with a token from its registration.",
 			m.withSecrets(m.snapshotJobs)},
 	}
@@ -110,10 +110,10 @@ func (m *Master) serveSnapshots(w http.ResponseWriter, r *http.Request) error {
 	action, who := nameBelow(r, snapshots.Path), access.Rights(r)
 	request := map[string]proto.Message{
 		"setup": &snapshots.Setup{}, "create": &snapshots.CreateSnapshots{}, "restore": &snapshots.RestoreSnapshot{}, "delete": &snapshots.DeleteSnapshot{},
-		"check": &snapshots.CheckRepository{},
+		"check": &snapshots.CheckRepository{}, "accept": &snapshots.AcceptVolume{},
 	}[action]
 	if request == nil || m.config.Snapshotter.Name == "" {
-		return web.Refuse(http.StatusNotFound, "expected /snapshots/create, /restore, /delete, /check or /setup")
+		return web.Refuse(http.StatusNotFound, "expected /snapshots/create, /restore, /delete, /check, /accept or /setup")
 	}
 	err := readSmallBody(w, r, request)
 	if err != nil {
@@ -141,6 +141,9 @@ func (m *Master) serveSnapshots(w http.ResponseWriter, r *http.Request) error {
 			}
 			return outcome
 		}
+	case *snapshots.AcceptVolume:
+		request.Volume = path.Clean("/" + request.Volume)
+		err = requireFor(who, rights.Deployer, request.Volume)
 	case *snapshots.DeleteSnapshot:
 		err = m.findSnapshot(r, request.Id, rights.Admin)
 	default:

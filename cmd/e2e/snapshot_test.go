@@ -91,6 +91,14 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	c.fails("no snapshot", "volume", "restore", "shop/data", "--snapshot="+first)
 
 	c.succeeds("of /shop/data ", "snapshot", "create", "shop/data")
+	c.fails("nothing to accept", "snapshot", "accept", "shop/data")
+	c.succeeds("", "exec", "shop/db", "--", "rm", "files/rows")
+	c.succeeds("warning: /shop/data had shrunk to 0KB", "snapshot", "create", "shop/data")
+	c.await(`volume\s+/shop/data\s+has\s+shrunk`, "trouble")
+	c.succeeds("accepted the present files of /shop/data", "snapshot", "accept", "shop/data")
+	c.fails("nothing to accept", "snapshot", "accept", "shop/data")
+	c.succeeds("", "exec", "shop/db", "--", "sh", "-c", "printf xyx > files/rows")
+	c.succeeds("of /shop/data ", "snapshot", "create", "shop/data")
 	c.succeeds("no damage found", "snapshot", "check", "--all")
 	packs, _ := filepath.Glob(filepath.Join(repository, "data", "*", "*"))
 	for _, pack := range packs { // restic would wait almost a minute for a missing one.
@@ -148,6 +156,7 @@ func TestSnapshotPermissions(t *testing.T) {
 	})
 	c.fails(t, viewer, 5, "deployer", "snapshot", "create", "shop/data")
 	c.fails(t, deployer, 5, "deployer for /blog", "snapshot", "create", "blog/data")
+	c.fails(t, deployer, 5, "deployer for /blog", "snapshot", "accept", "blog/data")
 	c.fails(t, deployer, 5, "admin", "snapshot", "create")
 	c.fails(t, deployer, 5, "admin", "snapshot", "check")
 	c.fails(t, deployer, 5, "admin", "snapshot", "delete", own)

@@ -92,7 +92,7 @@ func (x Job_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Job_Kind.Descriptor instead.
 func (Job_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{14, 0}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type SnapshotterConfig struct {
@@ -246,7 +246,9 @@ type Record struct {
 	Missed  int64    `protobuf:"varint,8,opt,name=missed" json:"missed,omitempty"`
 	// The cluster has adopted the repository, or its state was restored from a kit, and no check has read all data since. Damage
 	// may have been found that this record doesn't contain.
-	Unverified    bool `protobuf:"varint,9,opt,name=unverified" json:"unverified,omitempty"`
+	Unverified bool `protobuf:"varint,9,opt,name=unverified" json:"unverified,omitempty"`
+	// For each volume, its last snapshot at the time of an AcceptVolume. Only volume, persistence_id, time and bytes are set.
+	Accepted      []*Snapshot `protobuf:"bytes,10,rep,name=accepted" json:"accepted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -344,6 +346,13 @@ func (x *Record) GetUnverified() bool {
 	return false
 }
 
+func (x *Record) GetAccepted() []*Snapshot {
+	if x != nil {
+		return x.Accepted
+	}
+	return nil
+}
+
 type Recovery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// No later snapshots are restored.
@@ -351,8 +360,12 @@ type Recovery struct {
 	Drill bool  `protobuf:"varint,2,opt,name=drill" json:"drill,omitempty"`
 	// The pushed images couldn't be restored before the state, so a repeated command tries them again.
 	ImagesFailed bool `protobuf:"varint,3,opt,name=images_failed,json=imagesFailed" json:"images_failed,omitempty"`
-	// Persistence IDs of the generations that --at replaces. The restore hasn't finished while one of them is current.
-	Outdated      []string `protobuf:"bytes,4,rep,name=outdated" json:"outdated,omitempty"`
+	// Persistence IDs of the generations that --at replaces. The restore hasn't finished while one of them is current. The
+	// snapshotter then empties the list.
+	Outdated []string `protobuf:"bytes,4,rep,name=outdated" json:"outdated,omitempty"`
+	// The time of the restore, and the host paths of the apps that had no instance on the present hosts.
+	Began         int64       `protobuf:"varint,5,opt,name=began" json:"began,omitempty"`
+	HostPaths     []*HostPath `protobuf:"bytes,6,rep,name=host_paths,json=hostPaths" json:"host_paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -415,6 +428,73 @@ func (x *Recovery) GetOutdated() []string {
 	return nil
 }
 
+func (x *Recovery) GetBegan() int64 {
+	if x != nil {
+		return x.Began
+	}
+	return 0
+}
+
+func (x *Recovery) GetHostPaths() []*HostPath {
+	if x != nil {
+		return x.HostPaths
+	}
+	return nil
+}
+
+// A folder of a host to which an app writes.
+type HostPath struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	App           string                 `protobuf:"bytes,1,opt,name=app" json:"app,omitempty"`
+	Path          string                 `protobuf:"bytes,2,opt,name=path" json:"path,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostPath) Reset() {
+	*x = HostPath{}
+	mi := &file_snapshots_snapshots_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostPath) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostPath) ProtoMessage() {}
+
+func (x *HostPath) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshots_snapshots_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostPath.ProtoReflect.Descriptor instead.
+func (*HostPath) Descriptor() ([]byte, []int) {
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *HostPath) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *HostPath) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
 type Settings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The repository without a password, for display.
@@ -439,7 +519,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[4]
+	mi := &file_snapshots_snapshots_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -451,7 +531,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[4]
+	mi := &file_snapshots_snapshots_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -464,7 +544,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{4}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Settings) GetRepository() string {
@@ -539,7 +619,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[5]
+	mi := &file_snapshots_snapshots_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -551,7 +631,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[5]
+	mi := &file_snapshots_snapshots_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -564,7 +644,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{5}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Policy) GetSchedule() string {
@@ -615,7 +695,7 @@ type Keep struct {
 
 func (x *Keep) Reset() {
 	*x = Keep{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[6]
+	mi := &file_snapshots_snapshots_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -627,7 +707,7 @@ func (x *Keep) String() string {
 func (*Keep) ProtoMessage() {}
 
 func (x *Keep) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[6]
+	mi := &file_snapshots_snapshots_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -640,7 +720,7 @@ func (x *Keep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keep.ProtoReflect.Descriptor instead.
 func (*Keep) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{6}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Keep) GetHours() uint32 {
@@ -721,7 +801,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[7]
+	mi := &file_snapshots_snapshots_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -733,7 +813,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[7]
+	mi := &file_snapshots_snapshots_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -746,7 +826,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{7}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Snapshot) GetId() string {
@@ -932,7 +1012,7 @@ type LoadDue struct {
 
 func (x *LoadDue) Reset() {
 	*x = LoadDue{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[8]
+	mi := &file_snapshots_snapshots_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1024,7 @@ func (x *LoadDue) String() string {
 func (*LoadDue) ProtoMessage() {}
 
 func (x *LoadDue) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[8]
+	mi := &file_snapshots_snapshots_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1037,7 @@ func (x *LoadDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadDue.ProtoReflect.Descriptor instead.
 func (*LoadDue) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{8}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{9}
 }
 
 type TickDue struct {
@@ -968,7 +1048,7 @@ type TickDue struct {
 
 func (x *TickDue) Reset() {
 	*x = TickDue{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[9]
+	mi := &file_snapshots_snapshots_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -980,7 +1060,7 @@ func (x *TickDue) String() string {
 func (*TickDue) ProtoMessage() {}
 
 func (x *TickDue) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[9]
+	mi := &file_snapshots_snapshots_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -993,7 +1073,7 @@ func (x *TickDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TickDue.ProtoReflect.Descriptor instead.
 func (*TickDue) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{9}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{10}
 }
 
 // Response: Surveyed.
@@ -1005,7 +1085,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[10]
+	mi := &file_snapshots_snapshots_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1017,7 +1097,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[10]
+	mi := &file_snapshots_snapshots_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1030,7 +1110,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{10}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{11}
 }
 
 type Surveyed struct {
@@ -1047,7 +1127,7 @@ type Surveyed struct {
 
 func (x *Surveyed) Reset() {
 	*x = Surveyed{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[11]
+	mi := &file_snapshots_snapshots_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1139,7 @@ func (x *Surveyed) String() string {
 func (*Surveyed) ProtoMessage() {}
 
 func (x *Surveyed) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[11]
+	mi := &file_snapshots_snapshots_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1152,7 @@ func (x *Surveyed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Surveyed.ProtoReflect.Descriptor instead.
 func (*Surveyed) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{11}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Surveyed) GetAgents() []*Agent {
@@ -1106,7 +1186,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[12]
+	mi := &file_snapshots_snapshots_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1198,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[12]
+	mi := &file_snapshots_snapshots_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1211,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{12}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Agent) GetId() string {
@@ -1170,7 +1250,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[13]
+	mi := &file_snapshots_snapshots_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1182,7 +1262,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[13]
+	mi := &file_snapshots_snapshots_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1195,7 +1275,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{13}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Volume) GetName() string {
@@ -1295,7 +1375,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[14]
+	mi := &file_snapshots_snapshots_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +1387,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[14]
+	mi := &file_snapshots_snapshots_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +1400,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{14}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Job) GetId() string {
@@ -1410,7 +1490,7 @@ type CancelJob struct {
 
 func (x *CancelJob) Reset() {
 	*x = CancelJob{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[15]
+	mi := &file_snapshots_snapshots_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1422,7 +1502,7 @@ func (x *CancelJob) String() string {
 func (*CancelJob) ProtoMessage() {}
 
 func (x *CancelJob) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[15]
+	mi := &file_snapshots_snapshots_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1435,7 +1515,7 @@ func (x *CancelJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJob.ProtoReflect.Descriptor instead.
 func (*CancelJob) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{15}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CancelJob) GetId() string {
@@ -1464,7 +1544,7 @@ type JobFinished struct {
 
 func (x *JobFinished) Reset() {
 	*x = JobFinished{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[16]
+	mi := &file_snapshots_snapshots_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1476,7 +1556,7 @@ func (x *JobFinished) String() string {
 func (*JobFinished) ProtoMessage() {}
 
 func (x *JobFinished) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[16]
+	mi := &file_snapshots_snapshots_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1489,7 +1569,7 @@ func (x *JobFinished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFinished.ProtoReflect.Descriptor instead.
 func (*JobFinished) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{16}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *JobFinished) GetId() string {
@@ -1553,7 +1633,7 @@ type VolumeSize struct {
 
 func (x *VolumeSize) Reset() {
 	*x = VolumeSize{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[17]
+	mi := &file_snapshots_snapshots_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1565,7 +1645,7 @@ func (x *VolumeSize) String() string {
 func (*VolumeSize) ProtoMessage() {}
 
 func (x *VolumeSize) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[17]
+	mi := &file_snapshots_snapshots_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1578,7 +1658,7 @@ func (x *VolumeSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSize.ProtoReflect.Descriptor instead.
 func (*VolumeSize) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{17}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *VolumeSize) GetAgentId() string {
@@ -1613,7 +1693,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	mi := &file_snapshots_snapshots_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1625,7 +1705,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	mi := &file_snapshots_snapshots_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1638,7 +1718,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{18}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Failure) GetVolume() string {
@@ -1671,7 +1751,7 @@ type JobReport struct {
 
 func (x *JobReport) Reset() {
 	*x = JobReport{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	mi := &file_snapshots_snapshots_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1683,7 +1763,7 @@ func (x *JobReport) String() string {
 func (*JobReport) ProtoMessage() {}
 
 func (x *JobReport) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	mi := &file_snapshots_snapshots_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1696,7 +1776,7 @@ func (x *JobReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobReport.ProtoReflect.Descriptor instead.
 func (*JobReport) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{19}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JobReport) GetId() string {
@@ -1748,7 +1828,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[20]
+	mi := &file_snapshots_snapshots_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1760,7 +1840,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[20]
+	mi := &file_snapshots_snapshots_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1773,7 +1853,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{20}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Order) GetJob() *Job {
@@ -1815,7 +1895,7 @@ type Setup struct {
 
 func (x *Setup) Reset() {
 	*x = Setup{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[21]
+	mi := &file_snapshots_snapshots_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1827,7 +1907,7 @@ func (x *Setup) String() string {
 func (*Setup) ProtoMessage() {}
 
 func (x *Setup) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[21]
+	mi := &file_snapshots_snapshots_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1840,7 +1920,7 @@ func (x *Setup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setup.ProtoReflect.Descriptor instead.
 func (*Setup) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{21}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Setup) GetSettings() *Settings {
@@ -1867,7 +1947,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[22]
+	mi := &file_snapshots_snapshots_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1879,7 +1959,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[22]
+	mi := &file_snapshots_snapshots_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1892,7 +1972,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{22}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Configure) GetSettings() *Settings {
@@ -1917,7 +1997,7 @@ type CreateSnapshots struct {
 
 func (x *CreateSnapshots) Reset() {
 	*x = CreateSnapshots{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[23]
+	mi := &file_snapshots_snapshots_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1929,7 +2009,7 @@ func (x *CreateSnapshots) String() string {
 func (*CreateSnapshots) ProtoMessage() {}
 
 func (x *CreateSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[23]
+	mi := &file_snapshots_snapshots_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1942,7 +2022,7 @@ func (x *CreateSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshots.ProtoReflect.Descriptor instead.
 func (*CreateSnapshots) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{23}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CreateSnapshots) GetVolume() string {
@@ -1980,7 +2060,7 @@ type RestoreSnapshot struct {
 
 func (x *RestoreSnapshot) Reset() {
 	*x = RestoreSnapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[24]
+	mi := &file_snapshots_snapshots_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2072,7 @@ func (x *RestoreSnapshot) String() string {
 func (*RestoreSnapshot) ProtoMessage() {}
 
 func (x *RestoreSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[24]
+	mi := &file_snapshots_snapshots_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2085,7 @@ func (x *RestoreSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshot.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{24}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RestoreSnapshot) GetId() string {
@@ -2046,7 +2126,7 @@ type CancelRestore struct {
 
 func (x *CancelRestore) Reset() {
 	*x = CancelRestore{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[25]
+	mi := &file_snapshots_snapshots_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2138,7 @@ func (x *CancelRestore) String() string {
 func (*CancelRestore) ProtoMessage() {}
 
 func (x *CancelRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[25]
+	mi := &file_snapshots_snapshots_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2151,7 @@ func (x *CancelRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRestore.ProtoReflect.Descriptor instead.
 func (*CancelRestore) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{25}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CancelRestore) GetPersistenceId() string {
@@ -2091,7 +2171,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[26]
+	mi := &file_snapshots_snapshots_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2103,7 +2183,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[26]
+	mi := &file_snapshots_snapshots_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2116,7 +2196,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{26}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteSnapshot) GetId() string {
@@ -2137,7 +2217,7 @@ type CheckRepository struct {
 
 func (x *CheckRepository) Reset() {
 	*x = CheckRepository{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[27]
+	mi := &file_snapshots_snapshots_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2149,7 +2229,7 @@ func (x *CheckRepository) String() string {
 func (*CheckRepository) ProtoMessage() {}
 
 func (x *CheckRepository) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[27]
+	mi := &file_snapshots_snapshots_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2162,7 +2242,7 @@ func (x *CheckRepository) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRepository.ProtoReflect.Descriptor instead.
 func (*CheckRepository) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{27}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CheckRepository) GetAll() bool {
@@ -2170,6 +2250,51 @@ func (x *CheckRepository) GetAll() bool {
 		return x.All
 	}
 	return false
+}
+
+// Confirms that a volume has the right files, although it has shrunk or wasn't rolled back. Response: Outcome, after this is durable.
+type AcceptVolume struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        string                 `protobuf:"bytes,1,opt,name=volume" json:"volume,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcceptVolume) Reset() {
+	*x = AcceptVolume{}
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptVolume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptVolume) ProtoMessage() {}
+
+func (x *AcceptVolume) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptVolume.ProtoReflect.Descriptor instead.
+func (*AcceptVolume) Descriptor() ([]byte, []int) {
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *AcceptVolume) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
 }
 
 // The result of a request, which can take hours.
@@ -2196,7 +2321,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[28]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2208,7 +2333,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[28]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2221,7 +2346,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{28}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Outcome) GetStatus() uint32 {
@@ -2296,7 +2421,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2433,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2446,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{31}
 }
 
 // Also the response to GET /snapshots.
@@ -2349,7 +2474,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[30]
+	mi := &file_snapshots_snapshots_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2361,7 +2486,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[30]
+	mi := &file_snapshots_snapshots_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2374,7 +2499,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{30}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Status) GetSettings() *Settings {
@@ -2446,7 +2571,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[31]
+	mi := &file_snapshots_snapshots_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2458,7 +2583,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[31]
+	mi := &file_snapshots_snapshots_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2471,7 +2596,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{31}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Report) GetSettings() *Settings {
@@ -2511,7 +2636,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12 \n" +
 	"\venvironment\x18\x03 \x03(\tR\venvironment\x12\x17\n" +
 	"\assh_key\x18\x04 \x01(\tR\x06sshKey\x12&\n" +
-	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\xac\x02\n" +
+	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\xe4\x02\n" +
 	"\x06Record\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x12\x16\n" +
 	"\x06pruned\x18\x02 \x01(\x03R\x06pruned\x12\x18\n" +
@@ -2523,12 +2648,20 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06missed\x18\b \x01(\x03R\x06missed\x12\x1e\n" +
 	"\n" +
 	"unverified\x18\t \x01(\bR\n" +
-	"unverified\"w\n" +
+	"unverified\x126\n" +
+	"\baccepted\x18\n" +
+	" \x03(\v2\x1a.troupe.snapshots.SnapshotR\baccepted\"\xc8\x01\n" +
 	"\bRecovery\x12\x14\n" +
 	"\x05until\x18\x01 \x01(\x03R\x05until\x12\x14\n" +
 	"\x05drill\x18\x02 \x01(\bR\x05drill\x12#\n" +
 	"\rimages_failed\x18\x03 \x01(\bR\fimagesFailed\x12\x1a\n" +
-	"\boutdated\x18\x04 \x03(\tR\boutdated\"\xff\x01\n" +
+	"\boutdated\x18\x04 \x03(\tR\boutdated\x12\x14\n" +
+	"\x05began\x18\x05 \x01(\x03R\x05began\x129\n" +
+	"\n" +
+	"host_paths\x18\x06 \x03(\v2\x1a.troupe.snapshots.HostPathR\thostPaths\"0\n" +
+	"\bHostPath\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\"\xff\x01\n" +
 	"\bSettings\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -2687,7 +2820,9 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x0eDeleteSnapshot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"#\n" +
 	"\x0fCheckRepository\x12\x10\n" +
-	"\x03all\x18\x01 \x01(\bR\x03all\"\xc2\x02\n" +
+	"\x03all\x18\x01 \x01(\bR\x03all\"&\n" +
+	"\fAcceptVolume\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\"\xc2\x02\n" +
 	"\aOutcome\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\rR\x06status\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x128\n" +
@@ -2726,82 +2861,86 @@ func file_snapshots_snapshots_proto_rawDescGZIP() []byte {
 }
 
 var file_snapshots_snapshots_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_snapshots_snapshots_proto_goTypes = []any{
 	(Job_Kind)(0),             // 0: troupe.snapshots.Job.Kind
 	(*SnapshotterConfig)(nil), // 1: troupe.snapshots.SnapshotterConfig
 	(*Target)(nil),            // 2: troupe.snapshots.Target
 	(*Record)(nil),            // 3: troupe.snapshots.Record
 	(*Recovery)(nil),          // 4: troupe.snapshots.Recovery
-	(*Settings)(nil),          // 5: troupe.snapshots.Settings
-	(*Policy)(nil),            // 6: troupe.snapshots.Policy
-	(*Keep)(nil),              // 7: troupe.snapshots.Keep
-	(*Snapshot)(nil),          // 8: troupe.snapshots.Snapshot
-	(*LoadDue)(nil),           // 9: troupe.snapshots.LoadDue
-	(*TickDue)(nil),           // 10: troupe.snapshots.TickDue
-	(*Survey)(nil),            // 11: troupe.snapshots.Survey
-	(*Surveyed)(nil),          // 12: troupe.snapshots.Surveyed
-	(*Agent)(nil),             // 13: troupe.snapshots.Agent
-	(*Volume)(nil),            // 14: troupe.snapshots.Volume
-	(*Job)(nil),               // 15: troupe.snapshots.Job
-	(*CancelJob)(nil),         // 16: troupe.snapshots.CancelJob
-	(*JobFinished)(nil),       // 17: troupe.snapshots.JobFinished
-	(*VolumeSize)(nil),        // 18: troupe.snapshots.VolumeSize
-	(*Failure)(nil),           // 19: troupe.snapshots.Failure
-	(*JobReport)(nil),         // 20: troupe.snapshots.JobReport
-	(*Order)(nil),             // 21: troupe.snapshots.Order
-	(*Setup)(nil),             // 22: troupe.snapshots.Setup
-	(*Configure)(nil),         // 23: troupe.snapshots.Configure
-	(*CreateSnapshots)(nil),   // 24: troupe.snapshots.CreateSnapshots
-	(*RestoreSnapshot)(nil),   // 25: troupe.snapshots.RestoreSnapshot
-	(*CancelRestore)(nil),     // 26: troupe.snapshots.CancelRestore
-	(*DeleteSnapshot)(nil),    // 27: troupe.snapshots.DeleteSnapshot
-	(*CheckRepository)(nil),   // 28: troupe.snapshots.CheckRepository
-	(*Outcome)(nil),           // 29: troupe.snapshots.Outcome
-	(*GetStatus)(nil),         // 30: troupe.snapshots.GetStatus
-	(*Status)(nil),            // 31: troupe.snapshots.Status
-	(*Report)(nil),            // 32: troupe.snapshots.Report
-	(*trouble.Trouble)(nil),   // 33: troupe.trouble.Trouble
+	(*HostPath)(nil),          // 5: troupe.snapshots.HostPath
+	(*Settings)(nil),          // 6: troupe.snapshots.Settings
+	(*Policy)(nil),            // 7: troupe.snapshots.Policy
+	(*Keep)(nil),              // 8: troupe.snapshots.Keep
+	(*Snapshot)(nil),          // 9: troupe.snapshots.Snapshot
+	(*LoadDue)(nil),           // 10: troupe.snapshots.LoadDue
+	(*TickDue)(nil),           // 11: troupe.snapshots.TickDue
+	(*Survey)(nil),            // 12: troupe.snapshots.Survey
+	(*Surveyed)(nil),          // 13: troupe.snapshots.Surveyed
+	(*Agent)(nil),             // 14: troupe.snapshots.Agent
+	(*Volume)(nil),            // 15: troupe.snapshots.Volume
+	(*Job)(nil),               // 16: troupe.snapshots.Job
+	(*CancelJob)(nil),         // 17: troupe.snapshots.CancelJob
+	(*JobFinished)(nil),       // 18: troupe.snapshots.JobFinished
+	(*VolumeSize)(nil),        // 19: troupe.snapshots.VolumeSize
+	(*Failure)(nil),           // 20: troupe.snapshots.Failure
+	(*JobReport)(nil),         // 21: troupe.snapshots.JobReport
+	(*Order)(nil),             // 22: troupe.snapshots.Order
+	(*Setup)(nil),             // 23: troupe.snapshots.Setup
+	(*Configure)(nil),         // 24: troupe.snapshots.Configure
+	(*CreateSnapshots)(nil),   // 25: troupe.snapshots.CreateSnapshots
+	(*RestoreSnapshot)(nil),   // 26: troupe.snapshots.RestoreSnapshot
+	(*CancelRestore)(nil),     // 27: troupe.snapshots.CancelRestore
+	(*DeleteSnapshot)(nil),    // 28: troupe.snapshots.DeleteSnapshot
+	(*CheckRepository)(nil),   // 29: troupe.snapshots.CheckRepository
+	(*AcceptVolume)(nil),      // 30: troupe.snapshots.AcceptVolume
+	(*Outcome)(nil),           // 31: troupe.snapshots.Outcome
+	(*GetStatus)(nil),         // 32: troupe.snapshots.GetStatus
+	(*Status)(nil),            // 33: troupe.snapshots.Status
+	(*Report)(nil),            // 34: troupe.snapshots.Report
+	(*trouble.Trouble)(nil),   // 35: troupe.trouble.Trouble
 }
 var file_snapshots_snapshots_proto_depIdxs = []int32{
-	5,  // 0: troupe.snapshots.Record.settings:type_name -> troupe.snapshots.Settings
+	6,  // 0: troupe.snapshots.Record.settings:type_name -> troupe.snapshots.Settings
 	4,  // 1: troupe.snapshots.Record.recovery:type_name -> troupe.snapshots.Recovery
-	6,  // 2: troupe.snapshots.Settings.defaults:type_name -> troupe.snapshots.Policy
-	7,  // 3: troupe.snapshots.Policy.keep:type_name -> troupe.snapshots.Keep
-	7,  // 4: troupe.snapshots.Snapshot.keep:type_name -> troupe.snapshots.Keep
-	13, // 5: troupe.snapshots.Surveyed.agents:type_name -> troupe.snapshots.Agent
-	14, // 6: troupe.snapshots.Surveyed.volumes:type_name -> troupe.snapshots.Volume
-	13, // 7: troupe.snapshots.Volume.agent:type_name -> troupe.snapshots.Agent
-	6,  // 8: troupe.snapshots.Volume.policy:type_name -> troupe.snapshots.Policy
-	0,  // 9: troupe.snapshots.Job.kind:type_name -> troupe.snapshots.Job.Kind
-	13, // 10: troupe.snapshots.Job.agent:type_name -> troupe.snapshots.Agent
-	8,  // 11: troupe.snapshots.Job.snapshots:type_name -> troupe.snapshots.Snapshot
-	8,  // 12: troupe.snapshots.Job.previous:type_name -> troupe.snapshots.Snapshot
-	8,  // 13: troupe.snapshots.JobFinished.snapshots:type_name -> troupe.snapshots.Snapshot
-	19, // 14: troupe.snapshots.JobFinished.failures:type_name -> troupe.snapshots.Failure
-	18, // 15: troupe.snapshots.JobFinished.sizes:type_name -> troupe.snapshots.VolumeSize
-	17, // 16: troupe.snapshots.JobReport.finished:type_name -> troupe.snapshots.JobFinished
-	15, // 17: troupe.snapshots.Order.job:type_name -> troupe.snapshots.Job
-	2,  // 18: troupe.snapshots.Order.target:type_name -> troupe.snapshots.Target
-	5,  // 19: troupe.snapshots.Setup.settings:type_name -> troupe.snapshots.Settings
-	2,  // 20: troupe.snapshots.Setup.target:type_name -> troupe.snapshots.Target
-	5,  // 21: troupe.snapshots.Configure.settings:type_name -> troupe.snapshots.Settings
-	12, // 22: troupe.snapshots.CreateSnapshots.survey:type_name -> troupe.snapshots.Surveyed
-	13, // 23: troupe.snapshots.RestoreSnapshot.agent:type_name -> troupe.snapshots.Agent
-	8,  // 24: troupe.snapshots.Outcome.snapshots:type_name -> troupe.snapshots.Snapshot
-	19, // 25: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
-	19, // 26: troupe.snapshots.Outcome.skipped:type_name -> troupe.snapshots.Failure
-	5,  // 27: troupe.snapshots.Status.settings:type_name -> troupe.snapshots.Settings
-	8,  // 28: troupe.snapshots.Status.snapshots:type_name -> troupe.snapshots.Snapshot
-	18, // 29: troupe.snapshots.Status.sizes:type_name -> troupe.snapshots.VolumeSize
-	5,  // 30: troupe.snapshots.Report.settings:type_name -> troupe.snapshots.Settings
-	33, // 31: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
-	8,  // 32: troupe.snapshots.Report.latest:type_name -> troupe.snapshots.Snapshot
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	9,  // 2: troupe.snapshots.Record.accepted:type_name -> troupe.snapshots.Snapshot
+	5,  // 3: troupe.snapshots.Recovery.host_paths:type_name -> troupe.snapshots.HostPath
+	7,  // 4: troupe.snapshots.Settings.defaults:type_name -> troupe.snapshots.Policy
+	8,  // 5: troupe.snapshots.Policy.keep:type_name -> troupe.snapshots.Keep
+	8,  // 6: troupe.snapshots.Snapshot.keep:type_name -> troupe.snapshots.Keep
+	14, // 7: troupe.snapshots.Surveyed.agents:type_name -> troupe.snapshots.Agent
+	15, // 8: troupe.snapshots.Surveyed.volumes:type_name -> troupe.snapshots.Volume
+	14, // 9: troupe.snapshots.Volume.agent:type_name -> troupe.snapshots.Agent
+	7,  // 10: troupe.snapshots.Volume.policy:type_name -> troupe.snapshots.Policy
+	0,  // 11: troupe.snapshots.Job.kind:type_name -> troupe.snapshots.Job.Kind
+	14, // 12: troupe.snapshots.Job.agent:type_name -> troupe.snapshots.Agent
+	9,  // 13: troupe.snapshots.Job.snapshots:type_name -> troupe.snapshots.Snapshot
+	9,  // 14: troupe.snapshots.Job.previous:type_name -> troupe.snapshots.Snapshot
+	9,  // 15: troupe.snapshots.JobFinished.snapshots:type_name -> troupe.snapshots.Snapshot
+	20, // 16: troupe.snapshots.JobFinished.failures:type_name -> troupe.snapshots.Failure
+	19, // 17: troupe.snapshots.JobFinished.sizes:type_name -> troupe.snapshots.VolumeSize
+	18, // 18: troupe.snapshots.JobReport.finished:type_name -> troupe.snapshots.JobFinished
+	16, // 19: troupe.snapshots.Order.job:type_name -> troupe.snapshots.Job
+	2,  // 20: troupe.snapshots.Order.target:type_name -> troupe.snapshots.Target
+	6,  // 21: troupe.snapshots.Setup.settings:type_name -> troupe.snapshots.Settings
+	2,  // 22: troupe.snapshots.Setup.target:type_name -> troupe.snapshots.Target
+	6,  // 23: troupe.snapshots.Configure.settings:type_name -> troupe.snapshots.Settings
+	13, // 24: troupe.snapshots.CreateSnapshots.survey:type_name -> troupe.snapshots.Surveyed
+	14, // 25: troupe.snapshots.RestoreSnapshot.agent:type_name -> troupe.snapshots.Agent
+	9,  // 26: troupe.snapshots.Outcome.snapshots:type_name -> troupe.snapshots.Snapshot
+	20, // 27: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
+	20, // 28: troupe.snapshots.Outcome.skipped:type_name -> troupe.snapshots.Failure
+	6,  // 29: troupe.snapshots.Status.settings:type_name -> troupe.snapshots.Settings
+	9,  // 30: troupe.snapshots.Status.snapshots:type_name -> troupe.snapshots.Snapshot
+	19, // 31: troupe.snapshots.Status.sizes:type_name -> troupe.snapshots.VolumeSize
+	6,  // 32: troupe.snapshots.Report.settings:type_name -> troupe.snapshots.Settings
+	35, // 33: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
+	9,  // 34: troupe.snapshots.Report.latest:type_name -> troupe.snapshots.Snapshot
+	35, // [35:35] is the sub-list for method output_type
+	35, // [35:35] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_snapshots_snapshots_proto_init() }
@@ -2815,7 +2954,7 @@ func file_snapshots_snapshots_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_snapshots_snapshots_proto_rawDesc), len(file_snapshots_snapshots_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   32,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/units"
 )
 
@@ -100,9 +101,6 @@ func incomplete(err error) error {
 	return err
 }
 
-// wasEmptied reports whether the size of a volume's data has fallen so far that its files were probably removed.
-func wasEmptied(before, after int64) bool { return after < before/10 }
-
 // save writes a file that only its owner can read. An existing one is replaced only when the new one is complete, and is kept
 // under another name if it is much larger.
 func save(warnings io.Writer, name string, content io.Reader) (int64, error) {
@@ -127,7 +125,7 @@ func save(warnings io.Writer, name string, content io.Reader) (int64, error) {
 	if err := cmp.Or(err, file.Sync(), file.Close()); err != nil {
 		return 0, err
 	}
-	if former, err := os.Stat(name); err == nil && wasEmptied(former.Size(), size) {
+	if former, err := os.Stat(name); err == nil && snapshots.WasEmptied(former.Size(), size) {
 		kept := name + former.ModTime().UTC().Format(".20060102-150405")
 		if err := os.Rename(name, kept); err != nil {
 			return 0, err

@@ -145,14 +145,11 @@ func warnOfNewStart(out io.Writer, volumes []Volume, status *snapshots.Status, o
 
 // warnOfEmptied warns if a snapshot has far less data than an earlier one of its generation. It reports whether it has warned.
 func warnOfEmptied(out io.Writer, status *snapshots.Status, one *snapshots.Snapshot) bool {
-	for _, earlier := range slices.Backward(status.Snapshots) {
-		if earlier.Volume == one.Volume && earlier.PersistenceId == one.PersistenceId && wasEmptied(earlier.Bytes, one.Bytes) {
-			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: most files were removed before this snapshot. The last one that has them is the %s; "+
-				"`troupe volume restore %s --snapshot=%s` restores that", snapshot.Describe(earlier), one.Volume, earlier.Id)))
-			return true
-		}
+	text := snapshot.Shrinking(status.Snapshots, one)
+	if text != "" {
+		fmt.Fprintln(out, "warning:", text)
 	}
-	return false
+	return text != ""
 }
 
 // confirmOrigin asks before an existing volume gets the files of another one. Scripts are refused, because its apps would restart on them.

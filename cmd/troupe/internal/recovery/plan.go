@@ -335,6 +335,11 @@ func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error
 		if skipped := latest[v.Name]; v.isRestored() && v.source != skipped {
 			p.warn("the later snapshot %s of %s is not used, because another volume of its app has none of that moment", skipped.Id, v.Name)
 		}
+		if v.isRestored() && v.source != nil {
+			if text := snapshot.Shrinking(list, v.source); text != "" {
+				p.warn("%s afterwards", text)
+			}
+		}
 		p.volumes, hosts = append(p.volumes, v), append(hosts, v.Host)
 		delete(latest, v.Name)
 		if v.isRestored() && v.source != nil && v.source.PersistenceId != v.Id {

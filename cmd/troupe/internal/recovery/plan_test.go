@@ -99,6 +99,14 @@ func TestLastCompleteMoment(t *testing.T) {
 	}
 }
 
+func TestPlanNamesAnEmptiedVolume(t *testing.T) {
+	p := &Plan{Resumed: true, contents: &contents{volumes: []*marathon.VolumeRecord{{Name: "/data", Lost: true}}}}
+	list := []*snapshots.Snapshot{{Id: "full", Volume: "/data", Time: 10, Bytes: 900}, {Volume: "/data", Time: 20}}
+	if err := p.chooseVolumes(list, nil); err != nil || len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "--snapshot=full`") {
+		t.Errorf("the warnings are %q, %v", p.warnings, err)
+	}
+}
+
 func TestClustersAreNotMixed(t *testing.T) {
 	p, list := &Plan{}, []*snapshots.Snapshot{
 		{Volume: "/mail", Owner: "old"}, {Owner: "new"}, {Volume: "/data", Owner: "new"}, {Volume: "/data", Owner: "old"},

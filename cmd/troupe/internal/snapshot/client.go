@@ -149,3 +149,13 @@ func Size(bytes int64) string {
 func Describe(one *snapshots.Snapshot) string {
 	return cli.Printable(fmt.Sprintf("snapshot %s of %s at %s, %s", one.Id, nameOf(one.Volume), timeOf(one), Size(one.Bytes)))
 }
+
+// Shrinking returns a warning if a snapshot of a volume lacks most of the data of an earlier one in a list; empty otherwise.
+func Shrinking(list []*snapshots.Snapshot, one *snapshots.Snapshot) string {
+	earlier := snapshots.BeforeShrinking(list, one)
+	if earlier == nil || one.Volume == "" {
+		return ""
+	}
+	return cli.Printable(fmt.Sprintf("%s had shrunk to %s before its snapshot %s. The last one with the data is the %s; `troupe volume restore %[1]s --snapshot=%[5]s` restores that",
+		one.Volume, Size(one.Bytes), one.Id, Describe(earlier), earlier.Id))
+}

@@ -28,7 +28,7 @@ func NewCommand(keys DataKeys) *cobra.Command {
 		Long: `After "troupe snapshot setup", the agents save all named volumes every night with the program restic, and the state of the
 masters within an hour after a change. "troupe volume restore --snapshot" restores a volume.`,
 	}
-	command.AddCommand(newSetupCommand(keys), newListCommand(), newCreateCommand(), newDeleteCommand(), newCheckCommand())
+	command.AddCommand(newSetupCommand(keys), newListCommand(), newCreateCommand(), newDeleteCommand(), newCheckCommand(), newAcceptCommand())
 	return command
 }
 
@@ -138,7 +138,8 @@ masters. These snapshots are kept until "troupe snapshot delete".`,
 
 // create takes snapshots, and prints each of them with its pause or failure.
 func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateSnapshots) error {
-	if _, err := Status(command.Context(), leader); err != nil {
+	status, err := Status(command.Context(), leader)
+	if err != nil {
 		return err
 	}
 	began := time.Now()
@@ -152,6 +153,11 @@ func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateS
 	end()
 	for _, one := range outcome.Snapshots {
 		fmt.Fprintf(command.OutOrStdout(), "saved %s, %s new, pause: %s\n", Describe(one), Size(one.AddedBytes), pauseOf(one))
+		if former, err := Choose(status, one.Volume, "latest"); err == nil {
+			if text := Shrinking([]*snapshots.Snapshot{former}, one); text != "" {
+				fmt.Fprintln(command.ErrOrStderr(), "warning:", text)
+			}
+		}
 	}
 	for _, skipped := range outcome.Skipped {
 		fmt.Fprintln(command.OutOrStdout(), cli.Printable("skipped "+skipped.Volume+": "+skipped.Error))
@@ -213,6 +219,29 @@ func newCheckCommand() *cobra.Command {
 		outcome, err := request(command.Context(), leader, "check", &snapshots.CheckRepository{All: *all})
 		if end(); err == nil {
 			_, err = fmt.Fprintf(command.OutOrStdout(), "no damage found; read part %d of %d of the data\n", outcome.Part, outcome.Parts)
+		}
+		return err
+	})
+	return command
+}
+
+func newAcceptCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "accept VOLUME",
+		Short: "Confirm that a volume has the right files",
+		Long:  `End the entry of "troupe trouble" about a volume that has shrunk. No files or snapshots are changed.`,
+		Args:  cli.Arguments(1, 1, "a volume name"),
+	}
+	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		volume, err := volumeIn(args)
+		if err != nil {
+			return err
+		}
+		if _, err := Status(command.Context(), leader); err != nil {
+			return err
+		}
+		if _, err = request(command.Context(), leader, "accept", &snapshots.AcceptVolume{Volume: volume}); err == nil {
+			_, err = fmt.Fprintln(command.OutOrStdout(), "accepted the present files of", cli.Printable(volume))
 		}
 		return err
 	})

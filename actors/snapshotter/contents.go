@@ -1,0 +1,85 @@
+package snapshotter
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// This file reports volumes that may have the wrong files, until an operator restores or accepts them.
+
+// shrinkingNotice is how long a shrinking is reported that can be normal.
+const shrinkingNotice = 7 * 24 * time.Hour
+
+func troubleOf(v *snapshots.Volume, kind string, severity trouble.Severity) *trouble.Trouble {
+	t := &trouble.Trouble{Kind: kind, Severity: severity, Affected: []string{"volume " + v.Name}, AffectedCount: 1}
+	if group := path.Dir(v.Name); group != "/" {
+		t.Group = group
+	}
+	return t
+}
+
+// shrinkingTrouble reports a volume whose snapshots show a loss of data. series contains them, ordered by time.
+func (s *Snapshotter) shrinkingTrouble(v *snapshots.Volume, series []*snapshots.Snapshot, now time.Time) *trouble.Trouble {
+	accepted := ordered.First(s.storage.record.Accepted, func(one *snapshots.Snapshot) bool { return one.PersistenceId == v.PersistenceId })
+	series = slices.DeleteFunc(slices.Clone(series), func(one *snapshots.Snapshot) bool {
+		return one.PersistenceId != v.PersistenceId || one.Time < accepted.GetTime()
+	})
+	if len(series) == 0 {
+		return nil
+	}
+	latest := series[len(series)-1]
+	before := snapshots.BeforeShrinking(series, latest)
+	if before == nil || accepted != nil && latest.Time == accepted.Time {
+		return nil
+	}
+	t, since := troubleOf(v, "volume_shrunk", trouble.Severity_NOTICE), series[slices.Index(series, before)+1].Time
+	// A volume that returns to an accepted size, such as a queue, would otherwise cause a notification each time.
+	if snapshots.IsAlarming(before, latest) && (accepted == nil || latest.Bytes > 2*accepted.Bytes+1<<20 || latest.Bytes < accepted.Bytes/2) {
+		t.Severity = trouble.Severity_WARNING
+	} else if now.Sub(time.Unix(since, 0)) > shrinkingNotice {
+		return nil
+	}
+	t.Since, t.Next = float64(since), "troupe snapshot list "+v.Name
+	t.Text = fmt.Sprintf("volume %s has shrunk from %s to %s. The last snapshot with the data is from %s; `troupe volume restore %[1]s --snapshot=%[5]s` "+
+		"restores it. If the files were removed on purpose, run `troupe snapshot accept %[1]s`",
+		v.Name, formatBytes(before.Bytes), formatBytes(latest.Bytes), format(before.Time), before.Id)
+	return t
+}
+
+func formatBytes(bytes int64) string {
+	if bytes < 1<<20 {
+		return fmt.Sprintf("%d KB", (bytes+1023)>>10)
+	}
+	return fmt.Sprintf("%.1f MB", float64(bytes)/(1<<20))
+}
+
+// accept ends the problems of this file for a volume.
+func (s *Snapshotter) accept(ctx actors.Context, msg *snapshots.AcceptVolume) {
+	if !s.storage.loaded {
+		ctx.Reply(refuse(statusUnavailable, calls.NotLoaded))
+		return
+	}
+	record, v, series := s.storage.record, s.volume(msg.Volume), s.catalog.series(s.settings(), ctx.Now())
+	if v == nil || s.shrinkingTrouble(v, series[v.Name], ctx.Now()) == nil {
+		ctx.Reply(refuse(statusConflict, "`troupe trouble` reports nothing to accept for the volume %s", msg.Volume))
+		return
+	}
+	record.Accepted = slices.DeleteFunc(record.Accepted, func(one *snapshots.Snapshot) bool { return one.Volume == v.Name || series[one.Volume] == nil })
+	for _, one := range slices.Backward(series[v.Name]) {
+		if one.PersistenceId == v.PersistenceId {
+			record.Accepted = append(record.Accepted, &snapshots.Snapshot{Volume: v.Name, PersistenceId: v.PersistenceId, Time: one.Time, Bytes: one.Bytes})
+			break
+		}
+	}
+	s.storage.responses = append(s.storage.responses, response{ctx.Sender(), &snapshots.Outcome{}})
+	s.store(ctx)
+	s.report(ctx)
+}
