@@ -92,7 +92,9 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 
 	c.succeeds("of /shop/data ", "snapshot", "create", "shop/data")
 	c.fails("nothing to accept", "snapshot", "accept", "shop/data")
-	c.succeeds("", "exec", "shop/db", "--", "rm", "files/rows")
+	c.succeeds("saved to", "volume", "backup", "shop/data", filepath.Join(folder, "db.tar"), "--max_pause=1mins")
+	c.succeeds("", "exec", "shop/db", "--", "sh", "-c", "mkdir files/empty; rm files/rows") // With a folder, the agent doesn't miss the files.
+	c.fails("db.tar is not replaced", "volume", "backup", "shop/data", filepath.Join(folder, "db.tar"), "--max_pause=1mins")
 	c.succeeds("warning: /shop/data had shrunk to 0KB", "snapshot", "create", "shop/data")
 	c.await(`volume\s+/shop/data\s+has\s+shrunk`, "trouble")
 	c.succeeds("accepted the present files of /shop/data", "snapshot", "accept", "shop/data")

@@ -60,13 +60,16 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		archive := response.Body
-		defer archive.Close()
+		defer response.Body.Close()
 		if volume.State == "unavailable" { // For example, its disk was rolled back, so an earlier archive can have later data.
 			if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
 				return cli.ForScripts(cli.Refused(fmt.Errorf("%s is not replaced, because it may have later data; choose a new file: %s", file, cli.Printable(volume.Problem))))
 			}
 			fmt.Fprintln(command.ErrOrStderr(), "warning:", cli.Printable(volume.Problem))
+		}
+		archive, err := checkEmpty(command.ErrOrStderr(), response.Body, file, volume.Name)
+		if err != nil {
+			return cli.ForScripts(incomplete(err))
 		}
 		if file == "-" {
 			_, err = io.Copy(out, archive)

@@ -2,6 +2,7 @@ package apps
 
 import (
 	"archive/tar"
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -56,6 +57,47 @@ func confirmOverwrite(out io.Writer, name, volume string) error {
 		return confirm("which is an archive of " + cli.Printable(origin))
 	}
 	return nil
+}
+
+// emptyArchiveLimit is enough for the folders of a volume without files. A larger archive counts as one with files.
+const emptyArchiveLimit = 256 << 10
+
+// findFile reports whether an archive has an entry that isn't a folder. The error is nil if it has found one, or has read all entries.
+func findFile(archive io.Reader) (bool, error) {
+	for entries := tar.NewReader(archive); ; {
+		switch header, err := entries.Next(); {
+		case err == io.EOF:
+			return false, nil
+		case err != nil:
+			return false, err
+		case header.Typeflag != tar.TypeDir && header.Typeflag != tar.TypeXGlobalHeader:
+			return true, nil
+		}
+	}
+}
+
+// checkEmpty warns of an archive without files, and refuses it if it would replace one with files. The agent refuses the backup of an
+// emptied volume only if no task can have removed the files. The result has the whole archive.
+func checkEmpty(warnings io.Writer, archive io.Reader, name, volume string) (io.Reader, error) {
+	head, err := io.ReadAll(io.LimitReader(archive, emptyArchiveLimit))
+	if err != nil {
+		return nil, err
+	}
+	whole := io.MultiReader(bytes.NewReader(head), archive)
+	if found, err := findFile(bytes.NewReader(head)); found || err != nil || len(head) == emptyArchiveLimit {
+		return whole, nil
+	}
+	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && name != "-" {
+		if former, err := os.Open(name); err == nil { // confirmOverwrite has asked about an unreadable file.
+			defer former.Close()
+			if found, _ := findFile(former); found {
+				return nil, cli.Refused(fmt.Errorf("%s is not replaced, because it has files, and the volume %s has none; if they were removed on purpose, "+
+					"choose a new file, or remove this one", name, cli.Printable(volume)))
+			}
+		}
+	}
+	fmt.Fprintf(warnings, "warning: the volume %s has no files, so the archive is empty\n", cli.Printable(volume))
+	return whole, nil
 }
 
 // checkTarget prints a note if a restore creates a volume. If it gives an existing one the files of another, it asks on a terminal,

@@ -1,6 +1,9 @@
 package apps
 
 import (
+	"archive/tar"
+	"bytes"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -67,6 +70,44 @@ func TestEmptiedVolume(t *testing.T) {
 		_, kept, _ := strings.Cut(strings.TrimSpace(out.String()), "is kept as ")
 		if content, _ := os.ReadFile(kept); (len(content) == 1000) != want {
 			t.Errorf("archive of %d bytes: %d bytes are kept, with the output %q", latest, len(content), &out)
+		}
+	}
+}
+
+// The sizes of these archives are too similar for save to notice the difference.
+func TestEmptyBackupReplacesNoFiles(t *testing.T) {
+	archiveOf := func(kind byte) []byte {
+		var archive bytes.Buffer
+		writer := tar.NewWriter(&archive)
+		if err := writer.WriteHeader(&tar.Header{Name: "rows", Typeflag: kind}); err != nil || writer.Close() != nil {
+			t.Fatal(err)
+		}
+		return archive.Bytes()
+	}
+	empty, full := archiveOf(tar.TypeDir), archiveOf(tar.TypeReg)
+	for name, c := range map[string]struct {
+		former, next    []byte
+		refused, warned bool
+	}{
+		"emptied":     {full, empty, true, false},
+		"new file":    {nil, empty, false, true},
+		"still empty": {empty, empty, false, true},
+		"files":       {full, full, false, false},
+	} {
+		file := filepath.Join(t.TempDir(), "db.tar")
+		if c.former != nil {
+			if err := os.WriteFile(file, c.former, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var out strings.Builder
+		whole, err := checkEmpty(&out, bytes.NewReader(c.next), file, "/data")
+		if (err != nil) != c.refused || (out.Len() > 0) != c.warned {
+			t.Errorf("%s: got %v, %q", name, err, &out)
+		} else if err == nil {
+			if content, _ := io.ReadAll(whole); !bytes.Equal(content, c.next) {
+				t.Errorf("%s: the archive has changed", name)
+			}
 		}
 	}
 }
