@@ -171,7 +171,8 @@ func adapt(state *registry.Backup, present registry.Backup, agents map[string]st
 		if recovery.Drill { // Batch jobs would run a second time.
 			framework.Entries = slices.DeleteFunc(framework.Entries, func(entry *local.Entry) bool { return strings.HasPrefix(entry.Key, keyBatchJob) })
 		}
-		if err := cmp.Or(adaptMarathon(&framework.Entries, agents, recovery.Drill), adaptChronos(framework, recovery.Drill)); err != nil {
+		if err := cmp.Or(adaptMarathon(&framework.Entries, agents, recovery.Drill), keepDeletions(framework, present.Frameworks),
+			adaptChronos(framework, recovery.Drill)); err != nil {
 			return fmt.Errorf("state of %s: %w", framework.Framework, err)
 		}
 	}
@@ -243,7 +244,8 @@ func removeReplaced(state *registry.Backup, present registry.Backup) (names []st
 	return names, err
 }
 
-// adaptMarathon removes what was on other agents. Only the current volumes remain, and the instances that wait for their own.
+// adaptMarathon removes what was on other agents. Only the current volumes remain, and the instances that wait for their own. Deletions
+// are remembered too: Marathon would adopt the files if their disk returned, and start apps on them unless it knows a later generation.
 func adaptMarathon(entries *[]*local.Entry, agents map[string]string, drill bool) error {
 	latest := "0" // precedes all versions
 	isMarathon := slices.ContainsFunc(*entries, hasPrefix(keyApp))
@@ -255,7 +257,9 @@ func adaptMarathon(entries *[]*local.Entry, agents map[string]string, drill bool
 		}),
 		each(entries, keyVolume, func(volume *marathon.VolumeRecord) bool {
 			switch {
-			case agents[volume.AgentId] != "":
+			case agents[volume.AgentId] != "", volume.State == marathon.VolumeRecord_DELETED:
+			case volume.State == marathon.VolumeRecord_DELETING:
+				volume.State, volume.Present, volume.DeletedAt = marathon.VolumeRecord_DELETED, false, time.Now().UTC().Format(time.RFC3339)
 			case volume.State != marathon.VolumeRecord_CURRENT:
 				return false
 			case volume.Id != "":

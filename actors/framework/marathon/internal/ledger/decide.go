@@ -145,7 +145,7 @@ func (l *Ledger) nextDecision(name string) (next uint64) {
 // they contain. Only a lost one is forgotten instead: nobody has given up its data, so it is compared if its disk returns.
 func (l *Ledger) Choose(s Scheduler, g *Entry) {
 	decision := l.nextDecision(g.Name)
-	var predecessors []*wire.Predecessor
+	predecessors := l.givenUp(g)
 	for _, other := range l.Of(g.Name) {
 		if other.Id == "" || other.Lost || other.State == Foreign || other.State == Deleted || other == g && (g.State != Current || l.isIntact(g)) {
 			continue
@@ -169,6 +169,18 @@ func (l *Ledger) Choose(s Scheduler, g *Entry) {
 			s.Keep(other)
 		}
 	}
+}
+
+// givenUp returns copies of the current entry's predecessors, for a decision in favor of g. The ledger may have forgotten their entries,
+// and their disks may still call them current.
+func (l *Ledger) givenUp(g *Entry) (predecessors []*wire.Predecessor) {
+	current := l.Current(g.Name)
+	for _, p := range current.GetPredecessors() {
+		if p.Id != g.Id && p.Id != current.Id {
+			predecessors = append(predecessors, &wire.Predecessor{Id: p.Id, Counter: p.Counter, LastUse: p.LastUse})
+		}
+	}
+	return predecessors
 }
 
 // Abandon ends a restore that another one has overtaken. It is deleted only if it is known to have no files.

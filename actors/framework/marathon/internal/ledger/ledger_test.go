@@ -585,3 +585,22 @@ func TestUnusedCopyIsNotCalledWritten(t *testing.T) {
 	w.disks["h2"] = disk
 	w.expect("created or restored separately")
 }
+
+// The disk of the first generation was away when that was replaced. A restore from a kit has removed its entry.
+func TestGivenUpGenerationStaysReplaced(t *testing.T) {
+	w := newWorld(t)
+	first := w.disconnect("h1")
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.expect("h2")
+	w.write("h2")
+	w.sync()
+	w.disconnect("h2")
+	w.forget(w, w.on("h1"))
+	w.on("h2").Lost = true
+	w.Choose(w, w.create(Restoring, "h3"))
+	w.expect("h3")
+	w.write("h3")
+	w.disks["h1"] = first
+	w.expect("h3")
+	w.expectState("h1", "replaced")
+}

@@ -1,0 +1,62 @@
+package recovery
+
+import (
+	"bytes"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon"
+)
+
+// A restore can replace a later state of the same cluster. This file keeps what only that state knows about the volumes.
+
+// laterVolumes returns the volumes in the present state of a saved framework; none if the framework has another ID by now.
+func laterVolumes(saved *local.FrameworkData, present []*local.FrameworkData) (volumes []*marathon.VolumeRecord, err error) {
+	for _, current := range present {
+		if id, entries := frameworkID(saved), current.Entries; id != nil && bytes.Equal(id, frameworkID(current)) {
+			err = each(&entries, keyVolume, func(volume *marathon.VolumeRecord) bool { volumes = append(volumes, volume); return false })
+		}
+	}
+	return volumes, err
+}
+
+// putVolume adds a volume to a state, in place of the entry for the same copy.
+func putVolume(state *local.FrameworkData, volume *marathon.VolumeRecord) error {
+	if err := each(&state.Entries, keyVolume, func(other *marathon.VolumeRecord) bool {
+		return other.Uuid != volume.Uuid && (other.Id != volume.Id || other.Host != volume.Host)
+	}); err != nil {
+		return err
+	}
+	value, err := proto.MarshalOptions{Deterministic: true}.Marshal(volume)
+	state.Entries = append(state.Entries, &local.Entry{Key: keyVolume + volume.Uuid, Value: value})
+	sortEntries(state.Entries)
+	return err
+}
+
+// keepDeletions adds the generations that were deleted after a state was saved, except its current ones.
+func keepDeletions(saved *local.FrameworkData, present []*local.FrameworkData) error {
+	later, err := laterVolumes(saved, present)
+	if err != nil {
+		return err
+	}
+	var current []string
+	if err := each(&saved.Entries, keyVolume, func(volume *marathon.VolumeRecord) bool {
+		if volume.State == marathon.VolumeRecord_CURRENT {
+			current = append(current, volume.Id, volume.Uuid)
+		}
+		return true
+	}); err != nil {
+		return err
+	}
+	for _, volume := range later {
+		isDeleted := volume.State == marathon.VolumeRecord_DELETED || volume.State == marathon.VolumeRecord_DELETING
+		if isDeleted && !slices.Contains(current, volume.Id) && !slices.Contains(current, volume.Uuid) {
+			if err := putVolume(saved, volume); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
