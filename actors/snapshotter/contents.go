@@ -15,8 +15,12 @@ import (
 
 // This file reports volumes that may have the wrong files, until an operator restores or accepts them.
 
-// shrinkingNotice is how long a shrinking is reported that can be normal.
-const shrinkingNotice = 7 * 24 * time.Hour
+const (
+	// shrinkingNotice is how long a shrinking is reported that can be normal.
+	shrinkingNotice = 7 * 24 * time.Hour
+	// restoreIdleTime is how long `troupe restore --kit` can run without a job, while it waits for agents or for tasks to stop.
+	restoreIdleTime = 5 * time.Minute
+)
 
 func troubleOf(v *snapshots.Volume, kind string, severity trouble.Severity) *trouble.Trouble {
 	t := &trouble.Trouble{Kind: kind, Severity: severity, Affected: []string{"volume " + v.Name}, AffectedCount: 1}
@@ -61,6 +65,41 @@ func formatBytes(bytes int64) string {
 	return fmt.Sprintf("%.1f MB", float64(bytes)/(1<<20))
 }
 
+// isOutdated reports whether `troupe restore --kit --at` has yet to replace the files of a volume.
+func (s *Snapshotter) isOutdated(v *snapshots.Volume) bool {
+	return v.PersistenceId != "" && slices.Contains(s.storage.record.Recovery.GetOutdated(), v.PersistenceId)
+}
+
+// mayBeRollingBack reports whether that command may still be running.
+func (s *Snapshotter) mayBeRollingBack() bool {
+	return len(s.storage.record.Recovery.GetOutdated()) > 0 && (slices.ContainsFunc(s.jobs, (*job).isRestore) || s.uptime-s.restoreEnded < restoreIdleTime)
+}
+
+// followRollback records the end of a rollback. The operator can then return to the replaced generations. The survey has no volumes
+// until Marathon and the agents have registered.
+func (s *Snapshotter) followRollback(ctx actors.Context) {
+	if recovery := s.storage.record.Recovery; len(recovery.GetOutdated()) > 0 && s.settings().Secret != "" && len(s.survey.Volumes) > 0 &&
+		!slices.ContainsFunc(s.survey.Volumes, s.isOutdated) {
+		recovery.Outdated = nil
+		s.store(ctx)
+	}
+}
+
+// rollbackTrouble reports a volume that has later files than the restored state. Marathon reports those that are unavailable.
+func (s *Snapshotter) rollbackTrouble(v *snapshots.Volume) *trouble.Trouble {
+	if !s.isOutdated(v) || v.Problem != "" {
+		return nil
+	}
+	t, until := troubleOf(v, "restore_unfinished", trouble.Severity_WARNING), time.Unix(s.storage.record.Recovery.Until, 0).UTC().Format(time.RFC3339)
+	if s.mayBeRollingBack() {
+		t.Severity = trouble.Severity_NOTICE
+	}
+	t.Since, t.Next = float64(s.settings().Since), "troupe volume list"
+	t.Text = fmt.Sprintf("`troupe restore --kit` has returned the cluster to %s, but volume %s still has its later files. If the command was interrupted, "+
+		"continue with `troupe volume restore %[2]s --snapshot=%[1]s`, or keep these files with `troupe snapshot accept %[2]s`", until, v.Name)
+	return t
+}
+
 // accept ends the problems of this file for a volume.
 func (s *Snapshotter) accept(ctx actors.Context, msg *snapshots.AcceptVolume) {
 	if !s.storage.loaded {
@@ -68,9 +107,12 @@ func (s *Snapshotter) accept(ctx actors.Context, msg *snapshots.AcceptVolume) {
 		return
 	}
 	record, v, series := s.storage.record, s.volume(msg.Volume), s.catalog.series(s.settings(), ctx.Now())
-	if v == nil || s.shrinkingTrouble(v, series[v.Name], ctx.Now()) == nil {
+	if v == nil || !s.isOutdated(v) && s.shrinkingTrouble(v, series[v.Name], ctx.Now()) == nil {
 		ctx.Reply(refuse(statusConflict, "`troupe trouble` reports nothing to accept for the volume %s", msg.Volume))
 		return
+	}
+	if s.isOutdated(v) {
+		record.Recovery.Outdated = slices.DeleteFunc(record.Recovery.Outdated, func(id string) bool { return id == v.PersistenceId })
 	}
 	record.Accepted = slices.DeleteFunc(record.Accepted, func(one *snapshots.Snapshot) bool { return one.Volume == v.Name || series[one.Volume] == nil })
 	for _, one := range slices.Backward(series[v.Name]) {

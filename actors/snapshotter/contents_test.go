@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -54,4 +57,42 @@ func TestShrunkVolumeIsReported(t *testing.T) {
 	w.generation = "restored"
 	w.wait(surveyInterval)
 	w.expectTroubles()
+}
+
+// afterKitRestore returns a world whose state `troupe restore --kit` has just restored.
+func afterKitRestore(t *testing.T, secret string, recovery *snapshots.Recovery) *world {
+	value, _ := proto.Marshal(&snapshots.Record{Settings: &snapshots.Settings{Repository: "/backups", Defaults: snapshots.Defaults(), Secret: secret, ReadOnly: true}, Recovery: recovery})
+	w := &world{t: t, counts: map[snapshots.Job_Kind]int{}, generation: "later", record: []*local.Entry{{Value: value}}}
+	w.failOver()
+	w.wait(surveyInterval)
+	return w
+}
+
+func TestInterruptedRollbackIsReported(t *testing.T) {
+	for name, end := range map[string]func(*world){
+		"continued": func(w *world) { w.generation = "restored" },
+		"abandoned": func(w *world) { w.send(&snapshots.AcceptVolume{Volume: "/shop/data"}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := afterKitRestore(t, "target", &snapshots.Recovery{Until: 60, Outdated: []string{"saved", "later"}})
+			w.expectTrouble("restore_unfinished", trouble.Severity_NOTICE, "`troupe volume restore /shop/data --snapshot=1970-01-01T00:01:00Z`")
+			w.wait(2 * restoreIdleTime)
+			w.expectTrouble("restore_unfinished", trouble.Severity_WARNING, "`troupe snapshot accept /shop/data`")
+			end(w)
+			w.wait(surveyInterval)
+			w.expectTroubles()
+
+			w.generation = "later" // by `troupe volume use`
+			w.failOver()
+			w.wait(surveyInterval)
+			w.expectTroubles()
+		})
+	}
+}
+
+func TestRestoreWithoutTargetIsReported(t *testing.T) {
+	w := afterKitRestore(t, "", &snapshots.Recovery{})
+	w.expectTroubles()
+	w.wait(2 * restoreIdleTime)
+	w.expectTrouble("restore_unfinished", trouble.Severity_WARNING, "repeat it without --force")
 }

@@ -37,7 +37,7 @@ func (s *Snapshotter) report(ctx actors.Context) {
 			if latest[v.Name] != nil {
 				report.Latest = append(report.Latest, latest[v.Name])
 			}
-			for _, t := range []*trouble.Trouble{s.volumeTrouble(v, latest[v.Name], ctx.Now()), s.shrinkingTrouble(v, series[v.Name], ctx.Now())} {
+			for _, t := range []*trouble.Trouble{s.volumeTrouble(v, latest[v.Name], ctx.Now()), s.shrinkingTrouble(v, series[v.Name], ctx.Now()), s.rollbackTrouble(v)} {
 				if t != nil {
 					report.Troubles = append(report.Troubles, t)
 				}
@@ -90,6 +90,10 @@ func (s *Snapshotter) repositoryTroubles(now time.Time) (found []*trouble.Troubl
 			add(one.kind, trouble.Severity_WARNING, now.Add(j.started-s.uptime).Unix(), one.next, fmt.Sprintf(
 				"%s: restic on %s has been running for more than %.0f minutes; the target may not be responding", one.text, j.sent.Agent.GetHost(), stallTime.Minutes()))
 		}
+	}
+	if record.Recovery != nil && s.settings().Secret == "" && s.uptime >= restoreIdleTime {
+		add("restore_unfinished", trouble.Severity_WARNING, s.settings().Since, "sudo troupe restore --kit=FILE",
+			"`troupe restore --kit` was interrupted after it had restored the state, so no snapshots can be taken or restored; repeat it without --force")
 	}
 	if record.Damage != "" {
 		add("repository_damaged", trouble.Severity_CRITICAL, record.Checked, "troupe snapshot list", fmt.Sprintf(

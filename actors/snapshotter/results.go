@@ -48,6 +48,9 @@ func (s *Snapshotter) finish(ctx actors.Context, j *job, result *snapshots.JobFi
 	} else {
 		s.apply(ctx, j, result)
 	}
+	if j.isRestore() {
+		s.restoreEnded = s.uptime
+	}
 	if j.sent != nil && (j.kind == snapshots.Job_DELETE || j.kind == snapshots.Job_PRUNE) {
 		s.catalog.remove(j.snapshots) // After a failure, the next list shows which of them remain.
 	}

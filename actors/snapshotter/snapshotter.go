@@ -28,8 +28,9 @@ import (
 const Kind = "snapshotter"
 
 const (
-	tickInterval   = time.Second
-	surveyInterval = 30 * time.Second
+	tickInterval     = time.Second
+	rollbackInterval = 2 * time.Second
+	surveyInterval   = 30 * time.Second
 )
 
 // Snapshotter is the actor's state. Its durations are values of uptime, so a change of the clock doesn't affect them.
@@ -53,6 +54,8 @@ type Snapshotter struct {
 	jobs     []*job
 	serial   uint64
 	requests ordered.Map[uint64, *request]
+	// restoreEnded is the end of the last job that has filled a volume.
+	restoreEnded time.Duration
 	// failures contains the last failure of each volume, and of the other subjects.
 	failures ordered.Map[string, *failure]
 	// helper selects the agent for jobs without a volume. It advances when one of them fails.
@@ -98,11 +101,14 @@ func (s *Snapshotter) Receive(ctx actors.Context, msg actors.Message) {
 	}
 }
 
-// tick asks for the agents and volumes. Until the repository was read, commands may be waiting, so it asks often.
+// tick asks for the agents and volumes. Until the repository was read, commands may be waiting, so it asks often. It also does
+// so during a rollback, whose notices should end with it.
 func (s *Snapshotter) tick(ctx actors.Context) {
 	interval := surveyInterval
 	if s.catalog.listed == 0 && s.uptime < settleTime {
 		interval = tickInterval
+	} else if s.mayBeRollingBack() {
+		interval = rollbackInterval
 	}
 	s.uptime += interval
 	ctx.After(interval, &snapshots.TickDue{})
@@ -114,6 +120,7 @@ func (s *Snapshotter) surveyed(ctx actors.Context, survey *snapshots.Surveyed) {
 		return
 	}
 	s.takeSurvey(ctx, survey)
+	s.followRollback(ctx)
 	s.plan(ctx)
 	s.dispatch(ctx)
 	s.report(ctx)

@@ -152,12 +152,15 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 }
 
 // volumeTroubles reports the volumes that can't be used, unless the problem of a waiting app names them, and those that nobody uses.
-func (m *Marathon) volumeTroubles(ofApps []*trouble.Trouble) []*trouble.Trouble {
+func (m *Marathon) volumeTroubles(s *framework.Session, ofApps []*trouble.Trouble) []*trouble.Trouble {
 	found := slices.Concat(m.volumes.Troubles(), m.reclaimedTroubles(), m.copyTroubles())
 	var users map[string][]*app
 	for g := range m.volumes.All {
 		if one := m.unusedVolumeTrouble(g); one != nil { // It replaces the general note on an orphaned volume.
 			found = append(slices.DeleteFunc(found, func(other *trouble.Trouble) bool { return other.Text == m.volumes.Note(g) }), one)
+		}
+		if one := m.restoreTrouble(s, g); one != nil {
+			found = append(found, one)
 		}
 		if m.volumes.State(g) != "unavailable" {
 			continue

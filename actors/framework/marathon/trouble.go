@@ -100,7 +100,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 		m.measureProgress(s, d)
 	}
 	found := m.appTroubles(s)
-	found = append(found, m.volumeTroubles(found)...)
+	found = append(found, m.volumeTroubles(s, found)...)
 	found = append(found, m.autoscaleTroubles()...)
 	found = append(found, m.ingress.Troubles(s.Now())...)
 	found = append(found, m.unservedDomains(s)...)

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // The leading master takes the snapshots. Marathon reports the field `backup` of each volume, and stops a volume's instances
@@ -113,5 +115,25 @@ func (m *Marathon) endSwitch(s *framework.Session, name string) {
 		s.Cancel(m.volumes.switching.Get(name))
 		m.volumes.switching.Delete(name)
 		m.wakeUsers(name)
+	}
+}
+
+// usualRestore is how long a restore lasts before it is reported.
+const usualRestore = time.Minute
+
+// restoreTrouble reports a generation that isn't committed. It is a notice, because Marathon can't know whether its client still runs.
+func (m *Marathon) restoreTrouble(s *framework.Session, g *pb.VolumeRecord) *trouble.Trouble {
+	if g.State != pb.VolumeRecord_RESTORING {
+		return nil
+	}
+	began, _ := time.Parse(time.RFC3339, g.Since)
+	if s.Now().Sub(began) < usualRestore {
+		return nil
+	}
+	return &trouble.Trouble{
+		Kind: "volume_restoring", Severity: trouble.Severity_NOTICE, Since: float64(began.Unix()), Next: "troupe volume list",
+		Affected: []string{"volume " + g.Name}, AffectedCount: 1,
+		Text: fmt.Sprintf("a restore of volume %s hasn't finished; if it was interrupted, repeat it%s", g.Name,
+			ifText(m.volumes.Current(g.Name).GetUsed(), ", or abandon it with `troupe volume delete "+m.volumes.ID(g)+"`")),
 	}
 }

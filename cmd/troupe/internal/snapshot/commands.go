@@ -229,8 +229,9 @@ func newAcceptCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "accept VOLUME",
 		Short: "Confirm that a volume has the right files",
-		Long:  `End the entry of "troupe trouble" about a volume that has shrunk. No files or snapshots are changed.`,
-		Args:  cli.Arguments(1, 1, "a volume name"),
+		Long: `End the entry of "troupe trouble" about a volume that has shrunk, or that an interrupted "troupe restore --kit --at" hasn't
+rolled back. No files or snapshots are changed.`,
+		Args: cli.Arguments(1, 1, "a volume name"),
 	}
 	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		volume, err := volumeIn(args)
