@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -216,6 +217,51 @@ func TestKitRestoresVolumeWithoutCurrentGeneration(t *testing.T) {
 	c.awaitMatch("volume list", `/data +unavailable`)
 	failure := c.run(1, "", "restore --kit=recovery.kit --force", "the present files of /data are not available")
 	c.run(0, "", regexp.MustCompile(`volume restore /data --snapshot=\w+`).FindString(failure), "/data: ready on new")
+}
+
+// A restored cluster is rolled back to a state of the former one. /cache has no snapshot. The host has no room for another generation of
+// /data, so the command is still waiting when it is killed.
+func TestKilledRollback(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	needProgram(t, "restic")
+	c := newSecretCluster(t)
+	c.startSingleMaster()
+	c.startHost("old")
+	c.startService("marathon")
+	c.master.awaitAgents(1)
+	c.write("db.yaml", `{id: /db, cmd: "printf x >> data/rows; printf y >> cache/rows; exec sleep 1000", cpus: 0.1, mem: 32, portDefinitions: [], `+startedOnce+
+		`, container: {volumes: [{containerPath: data, persistent: {name: data, size: 1500}}, {containerPath: cache, persistent: {name: cache, backup: {"off": true}}}]}}`)
+	c.run(0, "", "apply --yes db.yaml")
+	c.awaitMatch("volume list -o json", `(?s)("lastUsedAt": "2.*){2}`)
+	c.run(0, "", "snapshot setup --kit=recovery.kit --to="+filepath.Join(c.dir, "repository"), "of /data")
+	at := time.Now().Format(time.RFC3339)
+
+	c.write("masters.key", strings.Repeat("random", 8))
+	e := startQuorumWith(t, c.dir, "--service_principals=ops", "--secrets_key="+filepath.Join(c.files, "masters.key"))
+	c.masters = e.zk
+	c.startHost("new")
+	start(t, "marathon", "--master="+c.masters, "--mesos_authentication_principal=ops")
+	e.awaitAgents(1)
+	c.run(0, "", "restore --kit=recovery.kit", "/cache has no snapshot")
+	c.run(0, "", "volume restore cache --empty")
+	c.awaitMatch("exec db -- cat cache/rows", "^y$")
+	c.awaitMatch("volume list -o json", `(?s)("lastUsedAt": "2.*){2}`)
+
+	line := "restore --kit=recovery.kit --force --at=" + at
+	if plan := c.run(0, "", line+" --dry_run", "keep its present files"); strings.Contains(plan, "present files of /cache") {
+		t.Errorf("the plan contradicts itself: %s", plan)
+	}
+	rollback := exec.CommandContext(t.Context(), binary, strings.Fields(line)...)
+	rollback.Env, rollback.Dir = slices.Concat(os.Environ(), []string{"MESOS_MASTER=" + c.masters}, c.env), c.files
+	if err := rollback.Start(); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitMatch("volume list", `/data@\d +restoring`)
+	_ = rollback.Process.Kill()
+	_ = rollback.Wait()
+	c.awaitMatch("trouble", `hasn't\s+been\s+restored\s+yet`)
+	c.awaitMatch("volume list", `/cache +ready +new`)
 }
 
 // The new cluster already runs the app, on an empty volume. Its instance must not continue next to the restored one.

@@ -76,6 +76,10 @@ type volume struct {
 	rolledBack bool
 	// outdated means that an earlier command should have rolled it back. Its apps may have written since, so the operator decides.
 	outdated bool
+	// continued means that the present cluster uses the saved generation or a successor, which Marathon finds again.
+	continued bool
+	// displaces means that apps leave the files that they use in the present cluster.
+	displaces bool
 }
 
 // isRestored reports whether the volume gets a new generation. Without a snapshot, that is right only if it never had data.
@@ -153,6 +157,9 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 	}
 	if p.Resumed {
 		return p, p.checkRepetition(ctx, repository, all, restored, options.DryRun)
+	}
+	if err := p.keepPresentFiles(present.Frameworks, current.record.Recovery.GetDrill()); err != nil {
+		return nil, fmt.Errorf("read the state of the masters: %w", err)
 	}
 	p.noteOutdated(current.volumes)
 	p.findDisplaced(current.volumes)
@@ -305,7 +312,11 @@ func lastComplete(list []*snapshots.Snapshot, volume string) *snapshots.Snapshot
 func (p *Plan) findDisplaced(present []*marathon.VolumeRecord) {
 	for _, record := range present {
 		at := slices.IndexFunc(p.volumes, func(v volume) bool { return v.Name == record.Name })
-		if record.Used && !record.Lost && at >= 0 && (p.volumes[at].rolledBack || p.volumes[at].Id != record.Id) {
+		if !record.Used || record.Lost || at < 0 {
+			continue
+		}
+		v := &p.volumes[at]
+		if v.displaces = v.rolledBack || v.Id != record.Id && (v.Lost || !v.continued); v.displaces {
 			p.warn("apps may no longer use the present files of %s; they stay on %s, and `troupe volume use %[1]s --host=%[2]s --generation=%d` returns to them",
 				record.Name, record.Host, record.Generation)
 		}
@@ -437,6 +448,8 @@ func (v volume) action() string {
 	switch {
 	case v.outdated:
 		return "none: it wasn't rolled back"
+	case !v.Lost && !v.rolledBack && v.displaces:
+		return fmt.Sprint("return to generation ", v.Generation)
 	case !v.Lost && !v.rolledBack:
 		return "keep its present files"
 	case v.awaited:

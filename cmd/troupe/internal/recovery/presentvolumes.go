@@ -60,3 +60,35 @@ func keepDeletions(saved *local.FrameworkData, present []*local.FrameworkData) e
 	}
 	return nil
 }
+
+// keepPresentFiles gives each volume without a snapshot the generation that the cluster has chosen since the state was saved. Marathon
+// would otherwise wait for the saved one, if that was on a former host. It also notes which volumes Marathon will find by itself.
+func (p *Plan) keepPresentFiles(present []*local.FrameworkData, isDrill bool) error {
+	for _, saved := range p.State.Frameworks {
+		later, err := laterVolumes(saved, present)
+		if err != nil {
+			return err
+		}
+		for _, record := range later {
+			at := slices.IndexFunc(p.volumes, func(v volume) bool { return v.Name == record.Name })
+			if at < 0 || record.State != marathon.VolumeRecord_CURRENT || !record.Used || record.Lost || record.Decision < p.volumes[at].Decision {
+				continue
+			}
+			v := &p.volumes[at]
+			if v.continued = true; v.source != nil || v.awaited || !v.Lost && v.Id == record.Id || p.contents.agents[record.AgentId] == "" {
+				continue
+			}
+			if isDrill && !p.contents.record.Recovery.Drill { // Its files are from a test.
+				continue
+			}
+			if err := each(&saved.Entries, keyVolume, func(other *marathon.VolumeRecord) bool { return other.Uuid != v.Uuid }); err != nil {
+				return err
+			}
+			record.Claims, v.VolumeRecord = v.Claims, record
+			if err := putVolume(saved, record); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -50,6 +51,40 @@ func TestDeletionsAreRemembered(t *testing.T) {
 		present := stateWith(t, frameworkID, `id: "c" state: DELETED`, `id: "d" state: DELETED`, `id: "e" state: DELETED`, `id: "f" state: CURRENT`)
 		if err := adapt(&state, present, nil, "/backups", &snapshots.Recovery{}); err != nil || volumesIn(t, state) != want {
 			t.Errorf("with the present framework %s: got %s, %v", frameworkID, volumesIn(t, state), err)
+		}
+	}
+}
+
+// The saved state has a volume without a snapshot, and the cluster has continued on another generation since.
+func TestVolumeWithoutSnapshotKeepsItsFiles(t *testing.T) {
+	const keep = "keep its present files"
+	for name, c := range map[string]struct {
+		saved, frameworkID string
+		isDrill            bool
+		current, action    string
+	}{
+		"former host":    {`agent_id: "old" used: true`, "f", false, "present", keep},
+		"unused then":    {`agent_id: "old"`, "f", false, "present", keep},
+		"present host":   {`agent_id: "new" used: true`, "f", false, "present", keep},
+		"after a drill":  {`agent_id: "old" used: true`, "f", true, "saved", "none: it has no snapshot"},
+		"other cluster":  {`agent_id: "new" used: true`, "other", false, "saved", "return to generation 1"},
+		"later decision": {`agent_id: "old" used: true decision: 3`, "f", false, "saved", "none: it has no snapshot"},
+	} {
+		agents := map[string]string{"new": "new1"}
+		p := Plan{rollsBack: true, Resumed: true, State: stateWith(t, "f", `id: "saved" state: CURRENT generation: 1 `+c.saved)}
+		present := stateWith(t, c.frameworkID, `id: "present" state: CURRENT generation: 2 agent_id: "new" used: true decision: 2`)
+		if err := adapt(&p.State, present, agents, "/backups", &snapshots.Recovery{}); err != nil {
+			t.Fatal(err)
+		}
+		current, _ := read(present)
+		p.contents, _ = read(p.State)
+		p.contents.agents = agents
+		if err := cmp.Or(p.chooseVolumes(nil, nil), p.keepPresentFiles(present.Frameworks, c.isDrill)); err != nil {
+			t.Fatal(err)
+		}
+		p.findDisplaced(current.volumes)
+		if got, action := volumesIn(t, p.State), p.volumes[0].action(); got != c.current+":CURRENT" || action != c.action || (len(p.warnings) == 0) != (action == keep) {
+			t.Errorf("%s: the state has %s, the action is %q, and the warnings are %q", name, got, action, p.warnings)
 		}
 	}
 }
