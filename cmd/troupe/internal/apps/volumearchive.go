@@ -268,17 +268,33 @@ func (p marathonAddress) restoreVolume(ctx context.Context, name string, setting
 		}
 	}
 	if err != nil {
+		if overtaken := p.checkOvertaken(ctx, volume); overtaken != nil {
+			return volume, overtaken
+		}
 		p.abandon(ctx, volume.ID)
 		return volume, fmt.Errorf("%w\n%s was not replaced", err, cli.Printable(volume.Name))
 	}
 	now, err := p.volume(ctx, "POST", volume.ID, "::commit", nil)
 	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {
-		return volume, err
+		return volume, cmp.Or(p.checkOvertaken(ctx, volume), err)
 	}
 	if err != nil {
 		return volume, withUnknownCommit(err, volume)
 	}
 	return p.awaitRecord(ctx, now)
+}
+
+// checkOvertaken returns an error if a restore has failed because a later one has begun. Marathon then abandons the earlier generation,
+// so each step can fail in its own way.
+func (p marathonAddress) checkOvertaken(ctx context.Context, own Volume) error {
+	volumes, _ := VolumesOf(ctx, p.Service) // Without them, the caller reports its own error.
+	for _, v := range volumes {
+		if v.Name == own.Name && v.Generation > own.Generation && (v.State == "restoring" || v.IsCurrent()) {
+			return cli.Refused(errors.New(cli.Printable(fmt.Sprintf("%s was not replaced by this command, because another restore of it has begun meanwhile, "+
+				"with generation %d; only the later one continues. `troupe volume list` shows its result", v.Name, v.Generation))))
+		}
+	}
+	return nil
 }
 
 // abandon deletes the generation of a failed restore. If that fails too, it stays in the list.

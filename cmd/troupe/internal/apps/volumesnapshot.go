@@ -229,11 +229,15 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 		end()
 	}
 	if err != nil {
+		if overtaken := p.checkOvertaken(ctx, volume); overtaken != nil {
+			return volume, overtaken
+		}
 		return volume, fmt.Errorf("%w\n%s", err, cli.Printable(p.giveUp(ctx, volume, discard || isRepeated)))
 	}
 	now, err := p.whenUnused(ctx, "POST", volume.ID, "::commit", func(v Volume) bool { return v.State != "restoring" })
 	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {
-		return volume, fmt.Errorf("%w\nThis command hasn't replaced %s, but another restore may have; see `troupe volume list`", err, cli.Printable(volume.Name))
+		return volume, cmp.Or(p.checkOvertaken(ctx, volume),
+			fmt.Errorf("%w\nThis command hasn't replaced %s, but another restore may have; see `troupe volume list`", err, cli.Printable(volume.Name)))
 	}
 	if err != nil {
 		return volume, withUnknownCommit(err, volume)
