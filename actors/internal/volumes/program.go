@@ -2,7 +2,6 @@ package volumes
 
 import (
 	"cmp"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -23,10 +22,10 @@ func SameProgram(own, running Command) bool {
 	switch {
 	case Repository(own.Image) != Repository(running.Image):
 		return false
-	case own.isScript() || running.isScript():
-		return own.Shell == running.Shell && own.Entrypoint == running.Entrypoint
 	case own.Server() != "":
 		return own.Server() == running.Server()
+	case own.isScript() || running.isScript():
+		return own.Shell == running.Shell && own.Entrypoint == running.Entrypoint
 	}
 	isWrapper := own.Entrypoint == running.Entrypoint || own.Shell != "" && own.Entrypoint == ""
 	return slices.Equal(own.words(), running.words()) || isWrapper && slices.Equal(own.unwrapped().words(), running.unwrapped().words())
@@ -34,16 +33,59 @@ func SameProgram(own, running Command) bool {
 
 // Server returns the well-known database server that a command starts; empty for other commands.
 func (c Command) Server() string {
-	for _, words := range [][]string{c.words(), c.unwrapped().words()} {
-		if !c.isScript() && slices.Contains(slices.Sorted(maps.Values(servers)), words[0]) && !slices.ContainsFunc(words, onlyPrints) {
-			return words[0]
+	if c.isScript() {
+		return serverInScript(c.Shell)
+	}
+	return cmp.Or(serverIn(c.words()), serverIn(c.unwrapped().words()))
+}
+
+// serverIn returns the server that a program starts with its arguments.
+func serverIn(words []string) string {
+	if len(words) == 0 || slices.ContainsFunc(words, onlyPrints) {
+		return ""
+	}
+	switch program, args := path.Base(words[0]), words[1:]; program {
+	case "etcd", "mongod", "postgres":
+		return program
+	case "postmaster":
+		return "postgres"
+	case "mysqld", "mysqld_safe", "mariadbd", "mariadbd-safe":
+		return "mysqld"
+	case "redis-server", "valkey-server":
+		return "redis-server"
+	case "pg_ctl", "pg_ctlcluster": // Their other actions only query or signal the running server.
+		if slices.Contains(args, "start") || slices.Contains(args, "restart") {
+			return "postgres"
+		}
+	case "docker-entrypoint.sh":
+		return serverIn(args)
+	case "gosu", "su-exec": // The first argument is a user.
+		return serverIn(args[min(1, len(args)):])
+	case "sh", "bash":
+		if len(args) > 1 && args[0] == "-c" {
+			return serverInScript(args[1])
 		}
 	}
 	return ""
 }
 
+// serverInScript returns the server that is a script's only command, or that it ends with by exec. Scripts aren't parsed, so the name
+// of a server elsewhere could be that of a user or a database.
+func serverInScript(script string) string {
+	last := strings.LastIndexAny(strings.TrimRight(script, "; \n"), separators)
+	words := strings.Fields(strings.TrimRight(script[last+1:], "; \n"))
+	if len(words) > 0 && words[0] == "exec" {
+		return serverIn(words[1:])
+	} else if last < 0 {
+		return serverIn(words)
+	}
+	return ""
+}
+
+const separators = ";&|(`\n"
+
 // isScript reports whether the command has several programs, of which any can be the server.
-func (c Command) isScript() bool { return strings.ContainsAny(c.Shell, ";&|(`\n") }
+func (c Command) isScript() bool { return strings.ContainsAny(c.Shell, separators) }
 
 // unwrapped omits an entrypoint that probably only prepares the container, and then runs its arguments.
 func (c Command) unwrapped() Command {

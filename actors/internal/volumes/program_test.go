@@ -27,6 +27,16 @@ func TestSameProgram(t *testing.T) {
 		{"postgres:17", "", "", "sh -c ls", false},
 		{"mysql", "", "", "mysqld --skip-grant-tables", true},
 		{"mysql", "", "", "mysql -h db", false},
+		{"mysql", "", "", "mysqld_safe", true},
+		{"mariadb", "", "", "mysqld", true},
+		{"mariadb", "", "", "mariadbd-safe", true},
+		{"postgres:17", "", "", "pg_ctl -D /data start", true},
+		{"postgres:17", "", "pg_ctlcluster --foreground 17 main start", "postgres", true},
+		{"postgres:17", "", "", "gosu postgres pg_ctl restart", true},
+		{"postgres:17", "", "", "sh -c postgres", true},
+		{"postgres:17", "", "", "pg_ctl reload", false},
+		{"postgres:17", "", "", "gosu postgres psql", false},
+		{"postgres:17", "", "", "gosu", false},
 		{"redis", "", "redis-server /etc/redis.conf", "redis-server --port 1", true},
 		{"redis", "", "", "redis-server /etc/other.conf", true},
 		{"shop", "", "", "shop migrate", false},
@@ -60,6 +70,9 @@ func TestSameProgram(t *testing.T) {
 		{"cd /srv && serve", "cd /srv && serve", true},
 		{"cd /srv && serve", "cd /srv && ls", false},
 		{"exec", "ls", false},
+		{"postgres", "chown postgres /data && exec postgres -D /data\n", true},
+		{"postgres", "pg_dump -U \\\n postgres", false},
+		{"postgres", "cd /; docker exec postgres ls", false},
 	} {
 		if got := SameProgram(Command{Shell: c.own}, Command{Shell: c.running}); got != c.want {
 			t.Errorf("shell commands %+v: got %v", c, got)
