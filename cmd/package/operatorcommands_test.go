@@ -238,7 +238,7 @@ func (o *operator) pruneVolumes() {
 	o.entries()
 	output, _ := o.troupe("volume prune --yes")
 	for _, e := range o.listed {
-		if e.State == "replaced" || e.State == "orphaned" || e.ID != e.Name && slices.Contains(strings.Fields(output), e.ID) {
+		if e.State == "replaced" || e.State == "abandoned" || e.State == "orphaned" || e.ID != e.Name && slices.Contains(strings.Fields(output), e.ID) {
 			o.named[e.place()] = true
 		}
 	}

@@ -185,7 +185,9 @@ type VolumeRecord struct {
 	// For a restore: VolumeCopy.last_writer of the current generation when it began.
 	FormerWriter string `protobuf:"bytes,22,opt,name=former_writer,json=formerWriter" json:"former_writer,omitempty"`
 	// For an orphaned volume: the framework that has created it, if that has another ID.
-	FrameworkId   string `protobuf:"bytes,23,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
+	FrameworkId string `protobuf:"bytes,23,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
+	// It entered the state REPLACED without a commit, so its files may be incomplete.
+	Abandoned     bool `protobuf:"varint,24,opt,name=abandoned" json:"abandoned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -381,6 +383,13 @@ func (x *VolumeRecord) GetFrameworkId() string {
 	return ""
 }
 
+func (x *VolumeRecord) GetAbandoned() bool {
+	if x != nil {
+		return x.Abandoned
+	}
+	return false
+}
+
 // One generation of a named volume, with the JSON form of the API.
 type VolumeStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -388,7 +397,7 @@ type VolumeStatus struct {
 	Id         string `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
 	Name       string `protobuf:"bytes,2,opt,name=name" json:"name,omitempty"`
 	Generation int32  `protobuf:"varint,3,opt,name=generation" json:"generation,omitempty"`
-	// creating, ready, unavailable, restoring, replaced, deleting, copy, foreign or orphaned.
+	// creating, ready, unavailable, restoring, abandoned, replaced, deleting, copy, foreign or orphaned.
 	State string `protobuf:"bytes,4,opt,name=state" json:"state,omitempty"`
 	// The volume exists on a connected agent.
 	Available     bool   `protobuf:"varint,5,opt,name=available" json:"available,omitempty"`
@@ -818,7 +827,7 @@ var File_marathon_volume_proto protoreflect.FileDescriptor
 
 const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xd8\x06\n" +
+	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xf6\x06\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -846,7 +855,8 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x06claims\x18\x14 \x03(\v2\x18.troupe.wire.VolumeClaimR\x06claims\x12\x12\n" +
 	"\x04lost\x18\x15 \x01(\bR\x04lost\x12#\n" +
 	"\rformer_writer\x18\x16 \x01(\tR\fformerWriter\x12!\n" +
-	"\fframework_id\x18\x17 \x01(\tR\vframeworkId\"q\n" +
+	"\fframework_id\x18\x17 \x01(\tR\vframeworkId\x12\x1c\n" +
+	"\tabandoned\x18\x18 \x01(\bR\tabandoned\"q\n" +
 	"\x05State\x12\r\n" +
 	"\tRESTORING\x10\x00\x12\v\n" +
 	"\aCURRENT\x10\x01\x12\f\n" +

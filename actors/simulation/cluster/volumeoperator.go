@@ -260,7 +260,7 @@ func (w *volumeWorkload) drawUnnamed() actors.Message {
 func (w *volumeWorkload) prune() {
 	w.pruning = slices.DeleteFunc(slices.Clone(w.listed), func(v *pb.VolumeStatus) bool {
 		current := w.find(v.Name)
-		return v.State != "orphaned" && (v.State != "replaced" || current != nil && current.State != "ready")
+		return v.State != "orphaned" && (v.State != "replaced" && v.State != "abandoned" || current != nil && current.State != "ready")
 	})
 }
 

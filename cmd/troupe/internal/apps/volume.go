@@ -52,6 +52,9 @@ func (v Volume) IsCurrent() bool {
 	return v.ID == v.Name && v.State != "orphaned" && v.State != "reclaimed"
 }
 
+// isKept reports whether only `troupe volume use` can make this generation of a named volume the current one.
+func (v Volume) isKept() bool { return v.State == "replaced" || v.State == "abandoned" }
+
 func (v Volume) size() string {
 	if v.Size == 0 {
 		return "no limit"
@@ -322,9 +325,11 @@ func (p marathonAddress) printKept(ctx context.Context, out io.Writer, name stri
 	volumes, err := VolumesOf(ctx, p.Service)
 	for _, v := range volumes {
 		switch {
-		case v.Name != name || v.State != "replaced":
+		case v.Name != name || !v.isKept():
 		case !v.Available && v.Problem != "":
 			fmt.Fprintln(out, cli.Printable(v.Problem))
+		case v.State == "abandoned":
+			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("%s on %s is from an unfinished restore, and is kept until `troupe volume delete %[1]s`", v.ID, v.Host)))
 		default:
 			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("%s on %s is kept until `troupe volume delete %[1]s`", v.ID, v.Host)))
 		}

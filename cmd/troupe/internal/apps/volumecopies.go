@@ -78,7 +78,7 @@ func newVolumePruneCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "prune",
 		Short: "Delete replaced and orphaned volumes",
-		Long: `Delete the replaced and orphaned volumes and their data, after listing them and asking for confirmation. Scripts need --yes.
+		Long: `Delete the replaced, abandoned and orphaned volumes and their data, after listing them and asking for confirmation. Scripts need --yes.
 
 The replaced generations of a volume that is missing, not ready or still empty are kept, because they may be needed. So are the
 orphaned volumes of an app that is waiting, or has no other volume on a connected host.`,
@@ -100,8 +100,8 @@ func (p marathonAddress) pruneVolumes(ctx context.Context, out io.Writer, yes bo
 	for _, v := range volumes {
 		at := slices.IndexFunc(volumes, func(other Volume) bool { return other.Name == v.Name && other.IsCurrent() })
 		switch {
-		case v.State != "replaced" && v.State != "orphaned":
-		case at < 0 && v.State == "replaced":
+		case !v.isKept() && v.State != "orphaned":
+		case at < 0 && v.isKept():
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" has no current generation; `troupe volume delete "+v.ID+"` deletes it"))
 		case at >= 0 && volumes[at].State != "ready":
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" is not ready"))

@@ -101,7 +101,7 @@ func (l *Ledger) promote(s Scheduler, g *Entry, formerState pb.VolumeRecord_Stat
 		s.Keep(former)
 		s.Announce("replaced", former)
 	}
-	g.State, g.Decision, g.Claims = Current, max(g.Decision, 1), former.GetClaims()
+	g.State, g.Decision, g.Claims, g.Abandoned = Current, max(g.Decision, 1), former.GetClaims(), false
 	s.Keep(g)
 	s.Evict(g.Name)
 }
@@ -189,7 +189,7 @@ func (l *Ledger) Abandon(s Scheduler, g *Entry) {
 		l.Delete(s, g)
 		return
 	}
-	g.State = Replaced
+	g.State, g.Abandoned = Replaced, true
 	s.Keep(g)
 }
 

@@ -13,13 +13,15 @@ import (
 )
 
 // States contains the results of State, except that of deleted entries.
-var States = []string{"creating", "ready", "unavailable", "restoring", "replaced", "deleting", "copy", "foreign", "orphaned"}
+var States = []string{"creating", "ready", "unavailable", "restoring", "abandoned", "replaced", "deleting", "copy", "foreign", "orphaned"}
 
 // State returns the state of an entry for clients.
 func (l *Ledger) State(g *Entry) string {
 	switch current := l.Current(g.Name); {
 	case g.State == Copy && g.Id != current.GetId() && covers(current, g):
 		return "replaced"
+	case g.State == Replaced && g.Abandoned && g.Seen.GetCounter() == 0: // A backup of the masters can lack the commit.
+		return "abandoned"
 	case isOfOtherFramework(g):
 		return "foreign"
 	case g.State != Current:

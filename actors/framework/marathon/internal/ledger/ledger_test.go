@@ -604,3 +604,17 @@ func TestGivenUpGenerationStaysReplaced(t *testing.T) {
 	w.expect("h3")
 	w.expectState("h1", "replaced")
 }
+
+func TestUncommittedGenerationIsNotCalledReplaced(t *testing.T) {
+	w := newWorld(t)
+	g := w.create(Restoring, "h2")
+	w.disks["h2"].Found.HasFiles = true
+	w.sync()
+	w.Abandon(w, g)
+	w.expect("h1")
+	w.expectState("h2", "abandoned")
+	w.Choose(w, g)
+	w.expect("h2")
+	w.Choose(w, w.on("h1"))
+	w.expectState("h2", "replaced")
+}
