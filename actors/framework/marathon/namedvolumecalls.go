@@ -202,6 +202,8 @@ func (m *Marathon) refuseMounted(name string) *pb.Refused {
 	for _, i := range m.instancesOn(name) {
 		switch {
 		case i.state == mesos.TaskState_TASK_UNREACHABLE:
+		case i.app.definition() == nil:
+			return refuse(conflict, "Volume %s is still in use by the deleted app %s on %s; wait until its instances have ended", name, i.app.id(), i.agent.host)
 		case !m.volumes.Current(name).GetPresent():
 			return refuse(conflict, "Volume %s may be in use by %s on %s; wait until `troupe agents` shows that host as unreachable, "+
 				"or stop the app with `troupe app scale %[2]s 0`", name, i.app.id(), i.agent.host)
@@ -320,6 +322,9 @@ func (m *Marathon) chooseGeneration(s *framework.Session, g *pb.VolumeRecord) {
 // deleteVolume makes a generation be destroyed when its agent is offered.
 func (m *Marathon) deleteVolume(s *framework.Session, g *pb.VolumeRecord) *pb.Refused {
 	if users := m.usersByVolume()[g.Name]; g.State == pb.VolumeRecord_CURRENT && len(users) > 0 {
+		if !slices.ContainsFunc(users, func(a *app) bool { return a.definition() != nil }) {
+			return refuse(conflict, "Volume %s is in use by %s until its instances have ended; the app is already deleted", g.Name, users[0].id())
+		}
 		return refuse(conflict, "Volume %s is in use by %s; delete these apps or remove the volume from them first", g.Name, strings.Join(appIDs(users), ", "))
 	}
 	if r := m.runOn(g.Name); g.State == pb.VolumeRecord_CURRENT && r != nil {
