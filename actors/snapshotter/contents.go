@@ -20,14 +20,20 @@ const (
 	shrinkingNotice = 7 * 24 * time.Hour
 	// restoreIdleTime is how long `troupe restore --kit` can run without a job, while it waits for agents or for tasks to stop.
 	restoreIdleTime = 5 * time.Minute
+	// hostPathNotice is how long the host paths are reported that such a restore has left out.
+	hostPathNotice = 24 * time.Hour
 )
 
 func troubleOf(v *snapshots.Volume, kind string, severity trouble.Severity) *trouble.Trouble {
-	t := &trouble.Trouble{Kind: kind, Severity: severity, Affected: []string{"volume " + v.Name}, AffectedCount: 1}
-	if group := path.Dir(v.Name); group != "/" {
-		t.Group = group
+	return &trouble.Trouble{Kind: kind, Severity: severity, Affected: []string{"volume " + v.Name}, AffectedCount: 1, Group: groupOf(v.Name)}
+}
+
+// groupOf returns the group for the problem of a volume or an app; empty at the top level.
+func groupOf(name string) string {
+	if group := path.Dir(name); group != "/" {
+		return group
 	}
-	return t
+	return ""
 }
 
 // shrinkingTrouble reports a volume whose snapshots show a loss of data. series contains them, ordered by time.
@@ -98,6 +104,23 @@ func (s *Snapshotter) rollbackTrouble(v *snapshots.Volume) *trouble.Trouble {
 	t.Text = fmt.Sprintf("`troupe restore --kit` has returned the cluster to %s, but volume %s still has its later files. If the command was interrupted, "+
 		"continue with `troupe volume restore %[2]s --snapshot=%[1]s`, or keep these files with `troupe snapshot accept %[2]s`", until, v.Name)
 	return t
+}
+
+// hostPathTroubles reports the apps that may have started on an empty folder. The master can't know whether their files were copied.
+func (s *Snapshotter) hostPathTroubles(now time.Time) (found []*trouble.Trouble) {
+	recovery := s.storage.record.Recovery
+	if now.Sub(time.Unix(recovery.GetBegan(), 0)) >= hostPathNotice {
+		return nil
+	}
+	for _, one := range recovery.GetHostPaths() {
+		found = append(found, &trouble.Trouble{
+			Kind: "host_path_unrestored", Severity: trouble.Severity_NOTICE, Since: float64(recovery.Began), Next: "troupe app show " + one.App,
+			Affected: []string{"app " + one.App}, AffectedCount: 1, Group: groupOf(one.App),
+			Text: fmt.Sprintf("`troupe restore --kit` hasn't restored the host path %s of app %s; on a new host, the app lacks those files unless you have copied them",
+				one.Path, one.App),
+		})
+	}
+	return found
 }
 
 // accept ends the problems of this file for a volume.

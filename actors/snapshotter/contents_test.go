@@ -96,3 +96,11 @@ func TestRestoreWithoutTargetIsReported(t *testing.T) {
 	w.wait(2 * restoreIdleTime)
 	w.expectTrouble("restore_unfinished", trouble.Severity_WARNING, "repeat it without --force")
 }
+
+func TestHostPathIsReportedForADay(t *testing.T) {
+	began := afterKitRestore(t, "target", nil).runtime.Now().Add(time.Minute - hostPathNotice)
+	w := afterKitRestore(t, "target", &snapshots.Recovery{Began: began.Unix(), HostPaths: []*snapshots.HostPath{{App: "/db", Path: "/srv/db"}}})
+	w.expectTrouble("host_path_unrestored", trouble.Severity_NOTICE, "/srv/db of app /db")
+	w.wait(2 * time.Minute)
+	w.expectTroubles()
+}

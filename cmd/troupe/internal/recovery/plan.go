@@ -323,15 +323,24 @@ func (p *Plan) findDisplaced(present []*marathon.VolumeRecord) {
 	}
 }
 
-// findHostPaths warns of the apps that write to a folder of their host.
+// findHostPaths warns of the apps that write to a folder of their host, and adds those that may have lost it to the state.
 func (p *Plan) findHostPaths() {
+	var paths []*snapshots.HostPath
 	for _, id := range slices.Sorted(maps.Keys(p.contents.apps)) {
 		for _, v := range p.contents.apps[id].GetContainer().GetVolumes() {
 			if folder := namedvolume.WrittenHostPath(v.GetHostPath(), v.GetMode()); path.IsAbs(folder) {
 				p.warn("%s writes to the host path %s, which has no snapshots; on a new host, it starts without those files unless you copy them first", id, folder)
+				if !p.contents.placed[id] {
+					paths = append(paths, &snapshots.HostPath{App: id, Path: folder})
+				}
 			}
 		}
 	}
+	// The entry was just encoded.
+	_ = each(&p.State.Entries, snapshots.RegistryKey, func(record *snapshots.Record) bool {
+		record.Recovery.Began, record.Recovery.HostPaths = time.Now().Unix(), paths
+		return true
+	})
 }
 
 func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error {

@@ -158,8 +158,13 @@ func TestPlanNamesHostPaths(t *testing.T) {
 	p := &Plan{contents: &contents{apps: map[string]*marathon.App{"/db": {Container: &marathon.Container{Volumes: []*marathon.Volume{
 		{HostPath: new("/srv/db"), Mode: new("RW")}, {HostPath: new("/srv/settings"), Mode: new("RO")}, {HostPath: new("data"), Mode: new("RW")},
 	}}}}}}
+	record, _ := proto.Marshal(&snapshots.Record{Recovery: &snapshots.Recovery{Until: 1}})
+	p.State.Entries = []*local.Entry{{Key: snapshots.RegistryKey, Value: record}}
 	if p.findHostPaths(); len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "/db writes to the host path /srv/db") {
 		t.Errorf("the warnings are %q", p.warnings)
+	}
+	if paths := recordIn(p.State.Entries).Recovery.HostPaths; len(paths) != 1 || paths[0].Path != "/srv/db" {
+		t.Errorf("the state has the paths %v", paths)
 	}
 }
 

@@ -66,6 +66,8 @@ type contents struct {
 	volumes []*marathon.VolumeRecord
 	// unnamed are the apps whose instances have volumes without a name.
 	unnamed []string
+	// placed are the apps that have an instance on one of the agents.
+	placed map[string]bool
 }
 
 // each calls visit with the entries that have a prefix. Entries for which it returns false are removed, and changes are stored.
@@ -107,6 +109,7 @@ func sortEntries(entries []*local.Entry) {
 
 func read(state registry.Backup) (*contents, error) {
 	c := &contents{record: &snapshots.Record{}, agents: map[string]string{}, secrets: map[string]*local.StoredSecret{}, apps: map[string]*marathon.App{}}
+	c.placed = map[string]bool{}
 	own, ofFrameworks := state.Entries, []*local.Entry{}
 	for _, framework := range state.Frameworks {
 		ofFrameworks = append(ofFrameworks, framework.Entries...)
@@ -132,6 +135,9 @@ func read(state registry.Backup) (*contents, error) {
 		each(&ofFrameworks, keyInstance, func(instance *marathon.InstanceRecord) bool {
 			if task := instance.GetTask(); len(task.GetLocalVolumes()) > 0 && !slices.Contains(c.unnamed, task.GetAppId()) {
 				c.unnamed = append(c.unnamed, task.GetAppId())
+			}
+			if c.agents[instance.GetTask().GetSlaveId()] != "" {
+				c.placed[instance.GetTask().GetAppId()] = true
 			}
 			return false
 		}),
