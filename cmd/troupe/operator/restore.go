@@ -136,6 +136,7 @@ func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 		present, err := r.presentOnDisk(ctx)
 		r.prepare(&backup, present.Entries, err)
 		if *r.quorum {
+			recovery.WarnOfLaterInstances(r.warnings, backup)
 			recovery.WarnOfErased(r.warnings, backup, present.Frameworks, err)
 		}
 		if *r.dryRun {
@@ -216,7 +217,9 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 	}
 	present, err := backupAtMasters(ctx, access, before)
 	r.prepare(&backup, present.Entries, err)
-	recovery.KeepInstances(r.warnings, &backup, present.Frameworks)
+	if recovery.KeepInstances(r.warnings, &backup, present.Frameworks); err != nil {
+		recovery.WarnOfLaterInstances(r.warnings, backup)
+	}
 	recovery.KeepUncovered(r.warnings, &backup, present.Frameworks)
 	if recovery.WarnOfErased(r.warnings, backup, present.Frameworks, err); *r.dryRun {
 		return nil

@@ -35,6 +35,14 @@ func KeepInstances(out io.Writer, backup *registry.Backup, present []*local.Fram
 	}
 }
 
+// WarnOfLaterInstances warns of the effect of a restore for which KeepInstances can't be used.
+func WarnOfLaterInstances(out io.Writer, backup registry.Backup) {
+	if slices.ContainsFunc(backup.Frameworks, func(saved *local.FrameworkData) bool { return slices.ContainsFunc(saved.Entries, hasPrefix(keyApp)) }) {
+		fmt.Fprintln(out, "warning: without the present state from a leading master, the restore stops all instances that started after the backup\n"+
+			"Their apps are unavailable until new ones are ready")
+	}
+}
+
 func frameworkID(data *local.FrameworkData) []byte {
 	if i := slices.IndexFunc(data.Entries, func(entry *local.Entry) bool { return entry.Key == frameworksdk.KeyFrameworkID }); i >= 0 {
 		return data.Entries[i].Value

@@ -67,3 +67,13 @@ func TestKeepInstances(t *testing.T) {
 		}
 	}
 }
+
+func TestWarnOfLaterInstances(t *testing.T) {
+	for key, warns := range map[string]bool{keyApp + "/web": true, keyJob + "report": false} {
+		var out strings.Builder
+		WarnOfLaterInstances(&out, registry.Backup{Frameworks: []*local.FrameworkData{{Entries: []*local.Entry{{Key: key}}}}})
+		if (out.Len() > 0) != warns {
+			t.Errorf("a backup with %s: got %q", key, &out)
+		}
+	}
+}
