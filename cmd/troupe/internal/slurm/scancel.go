@@ -37,6 +37,9 @@ func defineScancel(set *pflag.FlagSet) func(invocation) error {
 	chosen := defineChoice(set, "partition", "p", "partition", partition)
 	return func(call invocation) error {
 		s.ids = splitIDs(call.args)
+		if err := s.refuseEmpty(set, call.args); err != nil {
+			return err
+		}
 		if !s.mine && *chosen == "" && len(slices.Concat(s.ids, s.users, s.names, s.states, s.accounts, s.hosts)) == 0 {
 			return errors.New("expected IDs of jobs, or an option that selects them, such as --me")
 		}
@@ -58,6 +61,22 @@ func defineScancel(set *pflag.FlagSet) func(invocation) error {
 		outliveOwnJob()
 		return c.ChangeEach(call.Context(), io.Discard, s.selections(rows), pb.ChangeJob_CANCEL)
 	}
+}
+
+// refuseEmpty refuses a selector without a value, which is usually an unset variable of a script. It would select all jobs.
+func (s *cancellation) refuseEmpty(set *pflag.FlagSet, args []string) error {
+	if len(args) > 0 && len(s.ids) == 0 {
+		return errors.New("the ID of a job is empty; no job was canceled")
+	}
+	for _, option := range []struct {
+		name   string
+		values []string
+	}{{"user", s.users}, {"account", s.accounts}, {"name", s.names}, {"state", s.states}, {"nodelist", s.hosts}} {
+		if set.Changed(option.name) && len(option.values) == 0 {
+			return fmt.Errorf("option --%s is empty; no job was canceled", option.name)
+		}
+	}
+	return nil
 }
 
 // splitIDs splits lists such as 7,8_[1,3].

@@ -100,3 +100,16 @@ func TestInvalidHostLists(t *testing.T) {
 		}
 	}
 }
+
+func TestScancelRefusesEmptySelectors(t *testing.T) {
+	for _, line := range [][]string{{"--me", ""}, {"--me", "-n", ""}, {"--me", "-A", ""}, {"--me", "-t", ""}, {"--me", "-w", ""}, {"-n", "a", "--user="}} {
+		set := pflag.NewFlagSet("scancel", pflag.ContinueOnError)
+		run := defineScancel(set)
+		if err := parse(set, line); err != nil {
+			t.Fatal(err)
+		}
+		if err := run(invocation{args: set.Args()}); err == nil || !strings.HasSuffix(err.Error(), "is empty; no job was canceled") {
+			t.Errorf("%q: got %v", line, err)
+		}
+	}
+}
