@@ -46,11 +46,21 @@ func ReadMarked(path string) ([]byte, error) {
 	return io.ReadAll(NewReader(file))
 }
 
-// ReadFile reads a text file like Decode.
+// largestFile keeps a wrong path, such as that of a device or an archive, from filling the memory.
+const largestFile = 64 << 20
+
+// ReadFile reads a text file of up to 64 MB like Decode.
 func ReadFile(path string) (string, error) {
-	content, err := os.ReadFile(path)
+	file, err := os.Open(path)
 	if err != nil {
 		return "", err
+	}
+	defer file.Close()
+	content, err := io.ReadAll(io.LimitReader(file, largestFile+1))
+	if err != nil {
+		return "", err
+	} else if len(content) > largestFile {
+		return "", fmt.Errorf("%s is larger than %d MB; check the path", path, largestFile>>20)
 	}
 	decoded, err := Decode(content)
 	if err != nil {

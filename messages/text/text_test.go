@@ -93,3 +93,13 @@ func TestTrim(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeFileIsRefused(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "archive")
+	if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, 64<<20+1)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := text.ReadFile(path); err == nil || !strings.Contains(err.Error(), "archive is larger than 64 MB") {
+		t.Errorf("got %v", err)
+	}
+}

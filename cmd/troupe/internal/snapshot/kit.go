@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"os"
 
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -42,12 +41,12 @@ func passwordOf(key *secretstore.Key) string {
 
 // ReadKit reads a file of `troupe snapshot setup`.
 func ReadKit(path string) (*Kit, error) {
-	content, err := os.ReadFile(path)
+	content, err := text.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
 	var file kitFile
-	if json.Unmarshal(content, &file) != nil || file.Format < 1 || file.Repository == "" || file.Password == "" {
+	if json.Unmarshal([]byte(content), &file) != nil || file.Format < 1 || file.Repository == "" || file.Password == "" {
 		return nil, fmt.Errorf("%s is not a kit of `troupe snapshot setup`", path)
 	}
 	if file.Format > kitFormat {
