@@ -126,6 +126,38 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	c.succeeds("warning: the repository is damaged", "snapshot", "list")
 }
 
+// The app records the contents of its two volumes at each start. They never differ, unless the user asks for that.
+func TestVolumesOfAnAppAreRestoredTogether(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	needProgram(t, "restic")
+	c := startVolumeCluster(t)
+	folder := t.TempDir()
+	c.succeeds("", "apply", "--yes", writeTemporary(t, fmt.Appendf(nil, `{"id": "/db", "cpus": 0.1, "mem": 32, "portDefinitions": [], %s,
+		"cmd": "touch data/v log/v; echo $(cat data/v log/v) >> starts/all; exec sleep 1000",
+		"container": {"type": "MESOS", "volumes": [
+			{"containerPath": "data", "mode": "RW", "persistent": {"name": "data", "backup": {"maxPauseSeconds": 60}}},
+			{"containerPath": "log", "mode": "RW", "persistent": {"name": "log"}},
+			{"containerPath": "starts", "mode": "RW", "persistent": {"name": "starts", "backup": {"off": true}}}]}}`, startedOnce)))
+	write := func(value string) {
+		c.succeeds("", "exec", "db", "--", "sh", "-c", "printf "+value+" | tee data/v > log/v")
+	}
+	starts := func(want string) { c.await("^"+want+"(using .*\n)?$", "exec", "db", "--", "cat", "starts/all") }
+	starts("\n")
+	write("1")
+	c.await(`(?s)("lastUsedAt": "2.*){3}`, "volume", "list", "-o", "json")
+	c.succeeds("of /log ", "snapshot", "setup", "--to="+filepath.Join(folder, "repository"), "--kit="+filepath.Join(folder, "recovery.kit"))
+	first := "--snapshot=" + c.lastSnapshotOf("data")
+	write("2")
+
+	c.fails("also use /log. Add --together", "volume", "restore", "data", first)
+	c.succeeds("(?s)/data: ready .*generation 2.*/log: ready .*generation 2", "volume", "restore", "data", first, "--together")
+	starts("\n11\n")
+	write("3")
+	c.succeeds("/data: ready .*generation 3", "volume", "restore", "data", first, "--alone")
+	starts("\n11\n13\n")
+}
+
 // Users see the snapshots of their groups. A restore needs the level deployer for both volumes.
 func TestSnapshotPermissions(t *testing.T) {
 	t.Parallel()

@@ -686,7 +686,9 @@ type ChangeVolume struct {
 	Generation int32 `protobuf:"varint,6,opt,name=generation" json:"generation,omitempty"`
 	// RESTORE is allowed while tasks use the volume. COMMIT then stops the instances, and has no other effect until they have ended.
 	// So does DELETE for the current generation, to make room for a restore that has begun.
-	Online        bool          `protobuf:"varint,7,opt,name=online" json:"online,omitempty"`
+	Online bool `protobuf:"varint,7,opt,name=online" json:"online,omitempty"`
+	// For COMMIT: generations of other volumes. All become current at once or none does, so no app starts on a mixture.
+	With          []string      `protobuf:"bytes,8,rep,name=with" json:"with,omitempty"`
 	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -769,6 +771,13 @@ func (x *ChangeVolume) GetOnline() bool {
 		return x.Online
 	}
 	return false
+}
+
+func (x *ChangeVolume) GetWith() []string {
+	if x != nil {
+		return x.With
+	}
+	return nil
 }
 
 func (x *ChangeVolume) GetCaller() *local.Caller {
@@ -893,7 +902,7 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"G\n" +
 	"\fVolumesFound\x127\n" +
-	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\xbc\x02\n" +
+	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\xd0\x02\n" +
 	"\fChangeVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\".troupe.marathon.ChangeVolume.KindR\x04kind\x12\x12\n" +
@@ -903,7 +912,8 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x06 \x01(\x05R\n" +
 	"generation\x12\x16\n" +
-	"\x06online\x18\a \x01(\bR\x06online\x12,\n" +
+	"\x06online\x18\a \x01(\bR\x06online\x12\x12\n" +
+	"\x04with\x18\b \x03(\tR\x04with\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"@\n" +
 	"\x04Kind\x12\n" +
 	"\n" +

@@ -87,6 +87,11 @@ func (m *Marathon) authorize(msg actors.Message) *pb.Refused {
 	case *pb.PromoteDeployment:
 		return m.requireForDeployment(deployer, msg.Id)
 	case *pb.ChangeVolume:
+		for _, id := range msg.With {
+			if refused := m.requireFor(deployer, withoutGeneration(id)); refused != nil {
+				return refused
+			}
+		}
 		return m.requireFor(deployer, withoutGeneration(msg.Id))
 	case interface{ GetCaller() *local.Caller }:
 		return refuse(forbidden, "Not authorized: no permission is defined for the request %T", msg)

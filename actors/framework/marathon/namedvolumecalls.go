@@ -113,11 +113,9 @@ func (m *Marathon) applyVolumeChange(s *framework.Session, msg *pb.ChangeVolume)
 		g, refused = m.addGeneration(s, msg)
 	} else if msg.Kind == pb.ChangeVolume_USE {
 		g, refused = m.useVolume(s, msg)
-	} else if g, refused = m.lookUpVolume(msg.Id); refused == nil && msg.Kind == pb.ChangeVolume_COMMIT {
-		if refused = m.commitVolume(s, g, msg.Online); msg.Online && refused != nil && g.State == pb.VolumeRecord_RESTORING && m.mayCommit(g) == nil {
-			return m.switchStatus(s, g)
-		}
-	} else if refused == nil && msg.Online {
+	} else if msg.Kind == pb.ChangeVolume_COMMIT {
+		return m.commitVolumes(s, msg)
+	} else if g, refused = m.lookUpVolume(msg.Id); refused == nil && msg.Online {
 		return m.discardVolume(s, g)
 	} else if refused == nil {
 		refused = m.deleteVolume(s, g)
@@ -241,31 +239,49 @@ func (m *Marathon) mayCommit(g *pb.VolumeRecord) *pb.Refused {
 	return nil
 }
 
-// commitVolume completes a restore. With online, it stops the instances that prevent this.
-func (m *Marathon) commitVolume(s *framework.Session, g *pb.VolumeRecord, online bool) *pb.Refused {
-	if g.State == pb.VolumeRecord_CURRENT {
-		return nil // The request was repeated.
-	}
-	if refused := m.mayCommit(g); refused != nil {
+// commitVolumes completes the restores of all volumes in a request, or of none. With online, it stops the instances that prevent this.
+func (m *Marathon) commitVolumes(s *framework.Session, msg *pb.ChangeVolume) actors.Message {
+	own, refused := m.lookUpVolume(msg.Id)
+	if refused != nil {
 		return refused
 	}
-	if refused := m.refuseMounted(g.Name); refused != nil {
-		if online {
-			m.stopForSwitch(s, g.Name)
+	var pending []*pb.VolumeRecord
+	var names []string
+	for _, id := range append([]string{msg.Id}, msg.With...) {
+		g, refused := m.lookUpVolume(id)
+		if refused != nil {
+			return refused
+		} else if g.State == pb.VolumeRecord_CURRENT || slices.Contains(pending, g) { // The request was repeated.
+			continue
+		} else if refused := m.mayCommit(g); refused != nil {
+			return refused
 		}
-		return refused
+		pending, names = append(pending, g), append(names, g.Name)
 	}
-	defer m.endSwitch(s, g.Name)
-	// An online restore expects writes until the switch; they stay in the former generation.
-	if writer := m.volumes.LastWriter(m.volumes.Current(g.Name)); !online && writer != "" && writer != g.FormerWriter {
-		m.volumes.Abandon(volumeEffects{m, s}, g)
-		return refuse(conflict, "Volume %s was not replaced, because the task %s may have written to it during the restore. "+
-			"To keep that data, make a new archive; to give it up, repeat the restore", g.Name, writer)
+	for _, g := range pending {
+		if refused := m.refuseMounted(g.Name); refused != nil && msg.Online {
+			m.stopForSwitch(s, names...)
+			return m.switchStatus(s, own, g.Name)
+		} else if refused != nil {
+			return refused
+		}
 	}
-	g.Used = g.Restored
-	m.chooseGeneration(s, g)
-	m.sendVolumeEvent(s, "restored", g)
-	return nil
+	for _, name := range names {
+		defer m.endSwitch(s, name)
+	}
+	for _, g := range pending { // An online restore expects writes until the switch; they stay in the former generation.
+		if writer := m.volumes.LastWriter(m.volumes.Current(g.Name)); !msg.Online && writer != "" && writer != g.FormerWriter {
+			m.volumes.Abandon(volumeEffects{m, s}, g)
+			return refuse(conflict, "Volume %s was not replaced, because the task %s may have written to it during the restore. "+
+				"To keep that data, make a new archive; to give it up, repeat the restore", g.Name, writer)
+		}
+	}
+	for _, g := range pending {
+		g.Used = g.Restored
+		m.chooseGeneration(s, g)
+		m.sendVolumeEvent(s, "restored", g)
+	}
+	return m.volumeStatus(s, own, m.usersByVolume())
 }
 
 // useVolume handles USE.

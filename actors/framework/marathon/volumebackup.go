@@ -50,28 +50,38 @@ func backupOf(name string, users []*app) (backup *pb.VolumeBackup) {
 // former generation again.
 const switchTime = 15 * time.Second
 
-// stopForSwitch stops the instances on a volume, and keeps new ones from starting. It does nothing while other tasks use the
-// volume, because the apps would be down until those have ended.
-func (m *Marathon) stopForSwitch(s *framework.Session, name string) {
-	instances := m.instancesOn(name)
-	for _, task := range m.volumes.Tasks(m.volumes.Current(name)) {
-		isInstance := slices.ContainsFunc(instances, func(i *instance) bool { return slices.Contains(i.taskIDs(), task) })
-		if !isInstance && !m.volumes.switching.Has(name) {
-			return
+// stopForSwitch stops the instances on volumes, and keeps new ones from starting. It does nothing while other tasks use one of the
+// volumes, because the apps would be down until those have ended.
+func (m *Marathon) stopForSwitch(s *framework.Session, names ...string) {
+	for _, name := range names {
+		instances := m.instancesOn(name)
+		for _, task := range m.volumes.Tasks(m.volumes.Current(name)) {
+			isInstance := slices.ContainsFunc(instances, func(i *instance) bool { return slices.Contains(i.taskIDs(), task) })
+			if !isInstance && !m.volumes.switching.Has(name) {
+				return
+			}
 		}
 	}
-	s.Cancel(m.volumes.switching.Get(name))
-	m.volumes.switching.Set(name, s.After(switchTime, &pb.SwitchDue{Name: name}))
-	for _, i := range instances {
-		m.decommission(s, i)
+	for _, name := range names {
+		s.Cancel(m.volumes.switching.Get(name))
+		m.volumes.switching.Set(name, s.After(switchTime, &pb.SwitchDue{Name: name}))
+	}
+	var stopped []*instance
+	for _, name := range names {
+		for _, i := range m.instancesOn(name) {
+			if !slices.Contains(stopped, i) {
+				stopped = append(stopped, i)
+				m.decommission(s, i)
+			}
+		}
 	}
 }
 
-// switchStatus is the response to a request that has to be repeated until the tasks on a volume have ended.
-func (m *Marathon) switchStatus(s *framework.Session, g *pb.VolumeRecord) *pb.VolumeStatus {
+// switchStatus is the response to a request for g that has to be repeated until the tasks on the volume with this name have ended.
+func (m *Marathon) switchStatus(s *framework.Session, g *pb.VolumeRecord, name string) *pb.VolumeStatus {
 	status := m.volumeStatus(s, g, m.usersByVolume())
-	status.Problem = "waiting for the tasks on volume " + g.Name + " to end"
-	if tasks := m.volumes.Tasks(m.volumes.Current(g.Name)); len(tasks) > 0 {
+	status.Problem = "waiting for the tasks on volume " + name + " to end"
+	if tasks := m.volumes.Tasks(m.volumes.Current(name)); len(tasks) > 0 {
 		status.Problem += ": " + strings.Join(tasks, ", ")
 	}
 	return status
@@ -97,7 +107,7 @@ func (m *Marathon) discardVolume(s *framework.Session, g *pb.VolumeRecord) actor
 			g.Name, g.Reserved)
 	case m.refuseMounted(g.Name) != nil:
 		m.stopForSwitch(s, g.Name)
-		return m.switchStatus(s, g)
+		return m.switchStatus(s, g, g.Name)
 	default:
 		m.volumes.Delete(volumeEffects{m, s}, g)
 	}

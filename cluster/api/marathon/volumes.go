@@ -17,7 +17,7 @@ import (
 //	GET    /v2/volumes/ID            one generation: NAME or NAME@GENERATION
 //	PUT    /v2/volumes/NAME          creates a volume: host, size
 //	POST   /v2/volumes/NAME::restore adds a generation that isn't used yet: host, size, empty
-//	POST   /v2/volumes/ID::commit    makes that generation the current one
+//	POST   /v2/volumes/ID::commit    makes that generation the current one, together with those in with=ID,ID
 //	POST   /v2/volumes/ID::use       makes a copy the current one: host, generation
 //	DELETE /v2/volumes/ID            destroys a generation
 func (g *Gateway) volumes(w http.ResponseWriter, r *http.Request, path []string) {
@@ -35,7 +35,7 @@ func (g *Gateway) volumes(w http.ResponseWriter, r *http.Request, path []string)
 	case "restore":
 		change.Kind = pb.ChangeVolume_RESTORE
 	case "commit":
-		change.Kind = pb.ChangeVolume_COMMIT
+		change.Kind, change.With = pb.ChangeVolume_COMMIT, strings.FieldsFunc(web.Query(r).Get("with"), func(c rune) bool { return c == ',' })
 	case "use":
 		change.Kind = pb.ChangeVolume_USE
 	default:

@@ -7,7 +7,7 @@ import {read, send} from './request.js';
 import {mayChange} from './rights.js';
 
 /** @typedef {import('./volumes.js').Volume} Volume */
-/** @typedef {{id: string, volume?: string, persistence_id?: string, time: number, bytes?: number, owner?: string}} Snapshot */
+/** @typedef {{id: string, volume?: string, persistence_id?: string, time: number, bytes?: number, owner?: string, together?: string[]}} Snapshot */
 /** @typedef {{used?: number, last?: number, snapshots: Snapshot[], setUp: boolean}} Usage */
 
 /**
@@ -67,12 +67,17 @@ const restore = ({name}, snapshots) => ask({
   about: 'Its apps run until the files are complete, and then restart with them. The present files are kept as a replaced generation. Keep this dialog open.',
   fields: field('snapshot', 'Snapshot', {options: snapshots.toReversed().map((one) => [one.id, `${time(one.time)}, ${bytes(one.bytes ?? 0)} (${one.id})`])}),
   async act(values, say, left) {
+    const chosen = typed(values, 'snapshot');
+    const others = snapshots.find((one) => one.id === chosen)?.together?.filter((other) => other !== name) ?? [];
+    if (others.length > 0) {
+      throw new Error(`Its apps also use ${others.join(', ')}. Run "troupe volume restore ${name} --snapshot=${chosen}" with --together or --alone.`);
+    }
     const {id} = await change('POST', name, '::restore?online=true', {});
     try {
       const next = await until(() => change('GET', id), ({available, state}) => available || state !== 'restoring', say, left);
       if (next.state !== 'restoring') throw new Error('Another restore of the volume has replaced this one.');
       say(`Filling ${id} on ${next.host}…`);
-      await perform('restore', {id: typed(values, 'snapshot'), agent: {id: next.agentId}, persistence_id: next.persistenceId}, left);
+      await perform('restore', {id: chosen, agent: {id: next.agentId}, persistence_id: next.persistenceId}, left);
     } catch (error) {
       await change('GET', id).then(({state}) => state === 'restoring' ? change('DELETE', id) : undefined).catch(() => {}); // Otherwise it stays in the list.
       throw error;

@@ -192,20 +192,27 @@ new generation is complete, and are then restarted.`,
 	set := flags.On(command.Flags())
 	way := defineMarathonPlace(set)
 	read := defineVolumeSettings(set, way, "its present host, if that is available", "its present size")
-	choice := command.Flags().String("snapshot", "", "snapshot to restore: latest, its ID, or a time up to which the last one is taken")
-	discard := command.Flags().Bool("discard_current", false, "with --snapshot, stop the apps and delete the present files first, if the disk has no room for both")
-	yes := command.Flags().BoolP("yes", "y", false, "confirm --discard_current, or a snapshot of another volume or of an emptied one")
+	var o snapshotOptions
+	command.Flags().StringVar(&o.choice, "snapshot", "", "snapshot to restore: latest, its ID, or a time up to which the last one is taken")
+	command.Flags().BoolVar(&o.together, "together", false, "with --snapshot, also return the other volumes of its apps to that moment")
+	command.Flags().BoolVar(&o.alone, "alone", false, "with --snapshot, leave the other volumes of its apps as they are")
+	command.Flags().BoolVar(&o.discard, "discard_current", false, "with --snapshot, stop the apps and delete the present files first, if the disk has no room for both")
+	command.Flags().BoolVarP(&o.yes, "yes", "y", false, "confirm --discard_current, or a snapshot of another volume or of an emptied one")
 	empty := command.Flags().Bool("empty", false, "use no archive; the first task fills the volume from its image")
 	command.ValidArgsFunction = way.completeVolume
 	command.RunE = func(command *cobra.Command, args []string) error {
 		ctx, out := command.Context(), command.OutOrStdout()
 		var archive io.Reader
 		switch {
-		case set.Changed("snapshot") && (*choice == "" || *empty || len(args) == 2):
+		case set.Changed("snapshot") && (o.choice == "" || *empty || len(args) == 2):
 			return cli.UsageError{Err: errors.New("flag --snapshot: expected latest, an ID or a time, and neither a file nor --empty")}
-		case *choice != "":
-		case *discard:
+		case o.together && o.alone:
+			return cli.UsageError{Err: errors.New("expected either --together or --alone")}
+		case o.choice != "":
+		case o.discard:
 			return cli.UsageError{Err: errors.New("flag --discard_current requires --snapshot")}
+		case o.together || o.alone:
+			return cli.UsageError{Err: errors.New("flags --together and --alone require --snapshot")}
 		case *empty == (len(args) == 2):
 			return cli.UsageError{Err: errors.New("expected either a file or --empty")}
 		case *empty:
@@ -226,21 +233,26 @@ new generation is complete, and are then restarted.`,
 		if err := way.checkTarget(ctx, command.ErrOrStderr(), appid.Absolute(args[0]), archive); err != nil {
 			return err
 		}
-		var volume Volume
-		if *choice != "" {
-			volume, err = way.restoreChosen(ctx, out, args[0], settings, *choice, *discard, *yes)
+		volumes := make([]Volume, 1)
+		if o.choice != "" {
+			volumes, err = way.restoreChosen(ctx, out, args[0], settings, o)
 		} else {
-			volume, err = way.restoreVolume(ctx, args[0], settings, archive)
+			volumes[0], err = way.restoreVolume(ctx, args[0], settings, archive)
 		}
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		fmt.Fprintln(out, volume)
-		if settings.Host != "" {
-			way.warnOfPlacement(ctx, command.ErrOrStderr(), volume)
+		for _, volume := range volumes {
+			fmt.Fprintln(out, volume)
+			if settings.Host != "" {
+				way.warnOfPlacement(ctx, command.ErrOrStderr(), volume)
+			}
+			way.warnOfHostPaths(ctx, command.ErrOrStderr(), volume)
+			if err := way.printKept(ctx, out, volume.Name); err != nil {
+				return err
+			}
 		}
-		way.warnOfHostPaths(ctx, command.ErrOrStderr(), volume)
-		return way.printKept(ctx, out, volume.Name)
+		return nil
 	}
 	return command
 }

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -61,65 +63,99 @@ func (v Volume) snapshotAge() string {
 	return cli.Age(float64(at.Unix()))
 }
 
-// restoreChosen implements `troupe volume restore --snapshot`.
-func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name string, settings VolumeSettings, choice string, discard, yes bool) (Volume, error) {
+// snapshotOptions are the flags of `troupe volume restore` for a snapshot.
+type snapshotOptions struct {
+	choice                        string
+	discard, yes, together, alone bool
+}
+
+// restoreChosen implements `troupe volume restore --snapshot`. The first result is the volume with this name.
+func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name string, settings VolumeSettings, o snapshotOptions) ([]Volume, error) {
 	leader, err := p.leader(ctx)
 	if err != nil {
-		return Volume{}, err
+		return nil, err
 	}
 	status, err := snapshot.Status(ctx, leader)
 	if err != nil {
-		return Volume{}, err
+		return nil, err
 	}
-	one, err := snapshot.Choose(status, appid.Absolute(name), choice)
+	one, err := snapshot.Choose(status, appid.Absolute(name), o.choice)
 	if err != nil {
-		return Volume{}, err
+		return nil, err
 	}
-	if !yes {
+	if !o.yes {
 		if err := p.confirmOrigin(ctx, appid.Absolute(name), one); err != nil {
-			return Volume{}, err
+			return nil, err
 		}
 	}
-	fmt.Fprintln(out, "restoring the", snapshot.Describe(one))
-	if choice == "latest" {
+	restores, err := o.restores(status, Restore{Name: name, Snapshot: one, settings: settings})
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range restores {
+		fmt.Fprintln(out, "restoring the", snapshot.Describe(r.Snapshot))
+	}
+	if o.choice == "latest" {
 		volumes, err := VolumesOf(ctx, p.Service)
 		if err != nil {
-			return Volume{}, err
+			return nil, err
 		}
 		warnOfGeneration(out, volumes, one)
-		if (warnOfNewStart(out, volumes, status, one) || warnOfEmptied(out, status, one)) && !yes {
+		if (warnOfNewStart(out, volumes, status, one) || warnOfEmptied(out, status, one)) && !o.yes {
 			if err := terminal.Confirm("Restore the snapshot " + cli.Printable(one.Id) + " anyway?"); err != nil {
-				return Volume{}, err
+				return nil, err
 			}
 		}
 	} else if newest, err := snapshot.Choose(status, one.Volume, "latest"); err == nil && newest.Time > one.Time {
 		fmt.Fprintln(out, "note: newer snapshots exist; the latest is the", snapshot.Describe(newest))
 	}
-	hostFlag := ""
-	if settings.Host != "" {
-		hostFlag = " --host=" + settings.Host
-	}
-	for _, other := range status.Snapshots {
-		if one.Volume == appid.Absolute(name) && other.Time == one.Time && snapshot.BelongTogether(one, other) {
-			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("note: its app also uses %s; `troupe volume restore %[1]s --snapshot=%s%s` restores the same moment", other.Volume, other.Id, hostFlag)))
-		}
-	}
-	if discard && !yes {
+	if o.discard && !o.yes {
 		if !terminal.IsAttended() {
-			return Volume{}, cli.Refused(errors.New("--discard_current deletes the present files of " + cli.Printable(appid.Absolute(name)) + "; confirm with --yes"))
+			return nil, cli.Refused(errors.New("--discard_current deletes the present files of " + cli.Printable(appid.Absolute(name)) + "; confirm with --yes"))
 		}
 		if err := terminal.Confirm("Delete the present files of " + cli.Printable(appid.Absolute(name)) + " first? They are lost even if the restore fails."); err != nil {
-			return Volume{}, err
+			return nil, err
 		}
 	}
-	return p.restoreSnapshot(ctx, name, settings, one, discard)
+	return p.restoreSnapshots(ctx, restores, o.discard)
+}
+
+// restores returns the requested restore, followed by those of the other volumes of its apps. Only the user knows whether they must fit
+// together: a database breaks on a later log, but must not lose its rows because a folder of uploads is restored.
+func (o snapshotOptions) restores(status *snapshots.Status, own Restore) ([]Restore, error) {
+	all, names := []Restore{own}, []string{}
+	if own.Snapshot.Volume != appid.Absolute(own.Name) {
+		if o.together {
+			return nil, cli.UsageError{Err: errors.New("flag --together requires a snapshot of the volume itself")}
+		}
+		return all, nil
+	}
+	for _, other := range snapshot.OfSameMoment(status.Snapshots, own.Snapshot)[1:] {
+		all, names = append(all, Restore{Name: other.Volume, Snapshot: other, settings: VolumeSettings{Host: own.settings.Host}}), append(names, other.Volume)
+	}
+	for _, name := range own.Snapshot.Together {
+		if name != own.Snapshot.Volume && !slices.Contains(names, name) && !o.alone {
+			return nil, cli.Refused(errors.New(cli.Printable(fmt.Sprintf("the apps of %s also use %s, which has no snapshot of the same moment; "+
+				"choose another snapshot, or add --alone if the volumes needn't fit together", own.Snapshot.Volume, name))))
+		}
+	}
+	switch {
+	case o.alone || len(all) == 1:
+		return all[:1], nil
+	case !o.together:
+		return nil, cli.Refused(errors.New(cli.Printable(fmt.Sprintf("the apps of %s also use %s. Add --together to return all of them to the same moment, "+
+			"as a database and its log need, or --alone to restore only %[1]s", own.Snapshot.Volume, strings.Join(names, ", ")))))
+	case o.discard:
+		return nil, cli.UsageError{Err: errors.New("flag --discard_current can't be used with --together; scale the apps to 0, and restore each volume with --alone and the same time")}
+	}
+	return all, nil
 }
 
 // warnOfGeneration warns if a snapshot is not of the current generation, for example because a restore was undone after it.
 func warnOfGeneration(out io.Writer, volumes []Volume, one *snapshots.Snapshot) {
 	for _, v := range volumes {
 		if v.ID == one.Volume && v.PersistenceID != one.PersistenceId {
-			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: this snapshot is of generation %d, which generation %d has replaced; "+
+			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: this snapshot is of generation %d, but the current one is %d; "+
 				"`troupe snapshot list %s` shows the others", one.Generation, v.Generation, v.Name)))
 		}
 	}
@@ -168,18 +204,62 @@ func (p marathonAddress) confirmOrigin(ctx context.Context, name string, one *sn
 	return cli.Refused(errors.New(text + "; choose another snapshot or a new volume name, or confirm with --yes"))
 }
 
-// RestoreLost replaces a lost volume by one with the files of a snapshot, or by an empty one if that is nil. It prints nothing, and can
-// be called concurrently.
-func RestoreLost(ctx context.Context, d Declared, name string, one *snapshots.Snapshot) (Volume, error) {
-	if d.concurrent = true; one == nil {
-		return d.restoreVolume(ctx, name, VolumeSettings{}, nil)
-	}
-	return d.restoreSnapshot(ctx, name, VolumeSettings{}, one, false)
+// Restore is a volume that gets the files of a snapshot.
+type Restore struct {
+	Name     string
+	Snapshot *snapshots.Snapshot
+	settings VolumeSettings
 }
 
-// restoreSnapshot fills a new generation while the volume's apps run, and lets Marathon switch to it. With discard, it first deletes
-// the current one.
-func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, settings VolumeSettings, one *snapshots.Snapshot, discard bool) (Volume, error) {
+// RestoreLost replaces volumes at the same moment, or a single one without a snapshot by an empty one. It prints nothing, and can be
+// called concurrently.
+func RestoreLost(ctx context.Context, d Declared, restores []Restore) ([]Volume, error) {
+	if d.concurrent = true; restores[0].Snapshot == nil {
+		volume, err := d.restoreVolume(ctx, restores[0].Name, VolumeSettings{}, nil)
+		return []Volume{volume}, err
+	}
+	return d.restoreSnapshots(ctx, restores, false)
+}
+
+// restoreSnapshots fills new generations while the apps run, and lets Marathon switch to all of them at once. With discard, it first
+// deletes the current one.
+func (p marathonAddress) restoreSnapshots(ctx context.Context, restores []Restore, discard bool) ([]Volume, error) {
+	var filled []Volume
+	var ids []string
+	for _, r := range restores {
+		volume, err := p.fill(ctx, r.Name, r.settings, r.Snapshot, discard)
+		if err != nil {
+			for _, earlier := range filled {
+				err = fmt.Errorf("%w\n%s", err, cli.Printable(p.giveUp(ctx, earlier, true)))
+			}
+			return nil, err
+		}
+		filled, ids = append(filled, volume), append(ids, volume.ID)
+	}
+	first, query := filled[0], url.Values{"online": {"true"}, "with": {strings.Join(ids[1:], ",")}}
+	now, err := p.whenUnused(ctx, "POST", first.ID, "::commit?"+query.Encode(), func(v Volume) bool { return v.State != "restoring" })
+	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {
+		return nil, cmp.Or(p.checkOvertaken(ctx, first),
+			fmt.Errorf("%w\nThis command hasn't replaced %s, but another restore may have; see `troupe volume list`", err, cli.Printable(first.Name)))
+	}
+	if err != nil {
+		return nil, withUnknownCommit(err, first)
+	}
+	for i := range filled {
+		if i > 0 {
+			if now, err = p.volume(ctx, "GET", filled[i].ID, "", nil); err != nil {
+				return nil, withUnknownCommit(err, filled[i])
+			}
+		}
+		if filled[i], err = p.awaitRecord(ctx, now); err != nil {
+			return nil, err
+		}
+	}
+	return filled, nil
+}
+
+// fill adds a generation with the files of a snapshot.
+func (p marathonAddress) fill(ctx context.Context, name string, settings VolumeSettings, one *snapshots.Snapshot, discard bool) (Volume, error) {
 	leader, err := p.leader(ctx)
 	if err != nil {
 		return Volume{}, err
@@ -234,15 +314,7 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 		}
 		return volume, fmt.Errorf("%w\n%s", err, cli.Printable(p.giveUp(ctx, volume, discard || isRepeated)))
 	}
-	now, err := p.whenUnused(ctx, "POST", volume.ID, "::commit", func(v Volume) bool { return v.State != "restoring" })
-	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {
-		return volume, cmp.Or(p.checkOvertaken(ctx, volume),
-			fmt.Errorf("%w\nThis command hasn't replaced %s, but another restore may have; see `troupe volume list`", err, cli.Printable(volume.Name)))
-	}
-	if err != nil {
-		return volume, withUnknownCommit(err, volume)
-	}
-	return p.awaitRecord(ctx, now)
+	return volume, nil
 }
 
 // giveUp ends a failed restore, and returns its consequence. If the current generation was deleted for it, the new one remains, so that
@@ -276,7 +348,7 @@ func checkDiscard(ctx context.Context, leader cli.Endpoint, current Volume, sett
 // discard deletes the current generation, and waits until its space is free.
 func (p marathonAddress) discard(ctx context.Context, current Volume) error {
 	id := fmt.Sprintf("%s@%d", current.Name, current.Generation)
-	deleting, err := p.whenUnused(ctx, "DELETE", id, "", func(v Volume) bool { return !v.IsCurrent() })
+	deleting, err := p.whenUnused(ctx, "DELETE", id, "?online=true", func(v Volume) bool { return !v.IsCurrent() })
 	if err != nil {
 		return err
 	}
@@ -292,7 +364,7 @@ func (p marathonAddress) whenUnused(ctx context.Context, method, id, action stri
 	problem.Store(new("waiting for Marathon"))
 	defer p.showActivity(func() string { return cli.Printable(*problem.Load()) })()
 	for {
-		now, err := p.volume(ctx, method, id, action+"?online=true", nil)
+		now, err := p.volume(ctx, method, id, action, nil)
 		if err != nil || done(now) {
 			return now, err
 		}

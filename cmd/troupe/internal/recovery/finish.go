@@ -140,34 +140,64 @@ func (p *Plan) restoreVolumes(ctx context.Context, out io.Writer, leader cli.End
 	}
 	p.restoring = true
 	type result struct {
-		volume
-		restored apps.Volume
+		set      []volume
+		restored []apps.Volume
 		err      error
 	}
+	sets := switchedTogether(lost)
 	results, slots := make(chan result), make(chan struct{}, maxConcurrent)
-	for _, v := range lost {
+	for _, set := range sets {
 		go func() {
+			var restores []apps.Restore
+			for _, v := range set {
+				restores = append(restores, apps.Restore{Name: v.Name, Snapshot: v.source})
+			}
 			slots <- struct{}{}
-			restored, err := apps.RestoreLost(ctx, marathon, v.Name, v.source)
+			restored, err := apps.RestoreLost(ctx, marathon, restores)
 			<-slots
-			results <- result{v, restored, err}
+			results <- result{set, restored, err}
 		}()
 	}
 	var done atomic.Int32
-	for range lost {
+	for range sets {
 		end := cli.ShowActivity(func() string { return fmt.Sprintf("restoring volumes: %d of %d are done", done.Load(), len(lost)) })
 		r := <-results
 		end()
-		if r.err != nil && r.rolledBack {
-			r.err = fmt.Errorf("%w\nRepeat this with %s", r.err, cli.Printable(r.restoreCommand()))
+		if done.Add(int32(len(r.set))); r.err == nil {
+			for _, restored := range r.restored {
+				fmt.Fprintln(out, restored)
+			}
+			continue
 		}
-		if done.Add(1); r.err != nil {
-			err = errors.Join(err, fmt.Errorf("restore %s: %w", cli.Printable(r.Name), r.err))
-		} else {
-			fmt.Fprintln(out, r.restored)
+		if slices.ContainsFunc(r.set, func(v volume) bool { return v.rolledBack }) {
+			r.err = fmt.Errorf("%w\nRepeat this with %s", r.err, cli.Printable(r.set[0].restoreCommand()))
 		}
+		err = errors.Join(err, fmt.Errorf("restore %s: %w", cli.Printable(r.set[0].Name), r.err))
 	}
 	return err
+}
+
+// switchedTogether groups the volumes whose snapshots have the same moment, so that no app starts on only some of them.
+func switchedTogether(volumes []volume) (sets [][]volume) {
+	var sources []*snapshots.Snapshot
+	bySource := map[*snapshots.Snapshot]volume{}
+	for _, v := range volumes {
+		if v.source == nil {
+			sets = append(sets, []volume{v})
+		} else {
+			sources, bySource[v.source] = append(sources, v.source), v
+		}
+	}
+	for len(sources) > 0 {
+		together := snapshot.OfSameMoment(sources, sources[0])
+		sources = slices.DeleteFunc(sources, func(one *snapshots.Snapshot) bool { return slices.Contains(together, one) })
+		var set []volume
+		for _, one := range together {
+			set = append(set, bySource[one])
+		}
+		sets = append(sets, set)
+	}
+	return sets
 }
 
 // checkKept returns an error if a volume that should keep its present files doesn't have them. It isn't restored unasked, because
@@ -207,7 +237,11 @@ func (v volume) unavailable() error {
 }
 
 func (v volume) restoreCommand() string {
-	return "`troupe volume restore " + v.Name + " --snapshot=" + v.source.Id + "`"
+	command := "troupe volume restore " + v.Name + " --snapshot=" + v.source.Id
+	if len(v.source.Together) > 0 {
+		command += " --together"
+	}
+	return "`" + command + "`"
 }
 
 // printRest prints what the operator has to do.

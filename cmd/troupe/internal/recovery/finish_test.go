@@ -71,3 +71,23 @@ func TestLostVolumeThatMarathonFinds(t *testing.T) {
 		}
 	}
 }
+
+func TestVolumesOfOneMomentAreSwitchedTogether(t *testing.T) {
+	saved := func(name string, time int64, apps ...string) volume {
+		return volume{VolumeRecord: &marathon.VolumeRecord{Name: name}, source: &snapshots.Snapshot{Volume: name, Time: time, Apps: apps}}
+	}
+	var got []string
+	for _, set := range switchedTogether([]volume{
+		saved("data", 1, "db"), saved("other", 1, "web"), saved("archive", 1, "shipper"), saved("log", 1, "db", "shipper"), saved("earlier", 0, "db"),
+		{VolumeRecord: &marathon.VolumeRecord{Name: "empty"}},
+	}) {
+		var names []string
+		for _, v := range set {
+			names = append(names, v.Name)
+		}
+		got = append(got, strings.Join(names, "+"))
+	}
+	if want := "empty data+log+archive other earlier"; strings.Join(got, " ") != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
