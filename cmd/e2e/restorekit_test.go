@@ -151,7 +151,7 @@ func TestRestoreFromKit(t *testing.T) {
 	rejoin(former[1])
 	c.awaitMatch("trouble", `(?si)critical.*volume /shop/data has copies that were written separately`)
 	c.run(0, "", "volume use shop/data@3", "ready on new")
-	c.run(0, "", "volume restore shop/data --snapshot=latest --host=old2", "/shop/db can't start until its volume /shop/wal is also moved")
+	c.run(0, "", "volume restore shop/data --snapshot=latest --alone --host=old2", "/shop/db can't start until its volume /shop/wal is also moved")
 }
 
 // The state was saved while a volume had only a restore in progress, for which no host had room.
