@@ -67,6 +67,13 @@ func TestBatchCommands(t *testing.T) {
 		rm started; troupe execute --name=run --group=/shop --command=true > /dev/null 2>&1 || exit; until test -e started; do sleep 0.1; done
 		troupe app run web --command='sleep 1000' --cpus=0.5 > /dev/null 2>&1 && troupe batch show 5 && troupe batch cancel 5`, "5\n…stopped for a service…job 5: 1 canceled")
 	in.await(t, "/team", "batch job 2 has succeeded", "batch job 3 has failed in 1 of 1 items")
+
+	// The output of job 6 is in two files, and that of job 7 exceeds the limit.
+	sh(`for lines in 2000000 8000000; do troupe batch submit --cpus=0.1 --wait -- seq $lines; done
+		seq 2000000 > all; troupe batch logs 6 | cmp - all; troupe batch fetch 6 stdout; cmp stdout all`, "6\n7")
+	missing := "warning: 7: the beginning of stdout is missing…--output_file\n"
+	sh(`troupe batch logs 7 > kept; troupe batch fetch 7 stdout; cmp stdout kept; tail -1 kept`, missing+missing+"8000000")
+	sh(`troupe batch fetch 7 . whole`, "warning: 7: the file stdout has only the latest output…"+missing)
 }
 
 func TestSlurmCommands(t *testing.T) {

@@ -170,7 +170,7 @@ func closeAll(found []generation) {
 // readCursor handles /files/read?path&cursor, which Mesos doesn't have. The parameter cursor is that of the previous
 // response. If it is empty, the output begins with the last lines, or with the offset in the current file. The parameter
 // since, in seconds since 1970, omits what was written earlier. With the parameter times, the response says when the lines
-// were written, if this is known.
+// were written, if this is known. If all output is requested and its beginning was removed, the response has truncated.
 func (t *Tree) readCursor(w http.ResponseWriter, r *http.Request, virtual string, offset, length int64) {
 	query, tree := web.Query(r), t.To(access.Rights(r))
 	lines, refusal := number(r, "lines")
@@ -180,6 +180,7 @@ func (t *Tree) readCursor(w http.ResponseWriter, r *http.Request, virtual string
 		return
 	}
 	var from cursor
+	var truncated bool
 	var err error
 	switch text := query.Get("cursor"); {
 	case text != "":
@@ -196,6 +197,7 @@ func (t *Tree) readCursor(w http.ResponseWriter, r *http.Request, virtual string
 		closeAll(found)
 	default:
 		if from, err = tree.last(virtual, lines); err != nil || since < 0 {
+			truncated = lines < 0 && tree.beginningRemoved(virtual)
 			break
 		}
 		var after cursor
@@ -232,6 +234,9 @@ func (t *Tree) readCursor(w http.ResponseWriter, r *http.Request, virtual string
 	}
 	if lost {
 		dst = append(dst, `,"lost":true`...)
+	}
+	if truncated {
+		dst = append(dst, `,"truncated":true`...)
 	}
 	if since >= 0 {
 		dst = state.Int(dst, "since", since) // so that clients notice agents that ignore the parameter

@@ -119,6 +119,7 @@ func (l *Logs) Print(ctx context.Context, leader cli.Endpoint, framework, id, la
 				out = lines
 			}
 			log := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: options.Lines, Since: since}
+			log.Warnings = sandbox.Warnings{Out: exclusive{&l.mu, l.command.ErrOrStderr()}, Task: box.Task.ID}
 			return log.Print(reading, out, options.Follow, ended)
 		})
 	}

@@ -39,6 +39,14 @@ func (t task) name() string {
 	return fmt.Sprintf("%s.%d", ItemName(t.status, t.item), t.rank)
 }
 
+func (t task) warnings(command *cobra.Command) sandbox.Warnings {
+	advice := "write results to a file below $MESOS_SANDBOX"
+	if t.status.Job.GetImage() == "" {
+		advice = "write results to a file, or submit the job with --output_file"
+	}
+	return sandbox.Warnings{Out: command.ErrOrStderr(), Task: t.name(), Advice: advice}
+}
+
 // ranksOf returns the number of an item's tasks that run the command.
 func ranksOf(job *pb.Job) int {
 	if job.GetFirstOnly() {
@@ -121,7 +129,8 @@ func newLogsCommand() *cobra.Command {
 				fmt.Fprintf(command.ErrOrStderr(), "%s writes its output to %s\n", t.name(), cli.Printable(file))
 			}
 			copyFile := func(name string, out io.Writer) error {
-				return (&sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: -1}).CopyTo(command.Context(), out)
+				output := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: -1, Warnings: t.warnings(command)}
+				return output.CopyTo(command.Context(), out)
 			}
 			return cmp.Or(copyFile("stdout", command.OutOrStdout()), copyFile("stderr", command.ErrOrStderr()))
 		})
@@ -149,7 +158,7 @@ current one). Each task of an array or a gang gets its own subdirectory, such as
 			if err := os.MkdirAll(to, 0o777); err != nil {
 				return err
 			}
-			fetching := sandbox.Fetching{Agent: box.Agent, To: []string{to}}
+			fetching := sandbox.Fetching{Agent: box.Agent, To: []string{to}, Sandbox: box.Directory, Warnings: t.warnings(command)}
 			inside := path.Clean("/" + args[1])
 			if inside == "/" {
 				return fetching.Folder(command.Context(), box.Directory, ".", 0o755)

@@ -24,6 +24,9 @@ import (
 type Fetching struct {
 	Agent cli.Endpoint
 	To    []string // at most one path
+	// Sandbox is optional. Named copies the files stdout and stderr of this directory with their rotated files, as one file each.
+	Sandbox  string
+	Warnings Warnings
 }
 
 // Destination returns the path for a file: in an existing directory, or otherwise the given path itself.
@@ -60,7 +63,11 @@ func (f Fetching) Named(ctx context.Context, from string) error {
 		return err
 	}
 	defer root.Close()
-	return f.file(ctx, siblings[i], root, filepath.Base(to))
+	if isOutput(from) && from == path.Join(f.Sandbox, name) {
+		output := Output{Agent: f.Agent, File: from, Lines: -1, Warnings: f.Warnings}
+		return Replace(root, filepath.Base(to), ModeOf(siblings[i]).Perm(), func(file *os.File) error { return output.CopyTo(ctx, file) })
+	}
+	return f.file(ctx, siblings[i], siblings, root, filepath.Base(to))
 }
 
 // Folder copies a directory, and gives the copy a name.
@@ -102,7 +109,7 @@ func (f Fetching) inside(ctx context.Context, from string, root *os.Root, to str
 	for _, file := range files {
 		name := filepath.Join(to, path.Base(file.GetPath()))
 		if !ModeOf(file).IsDir() {
-			if err := f.file(ctx, file, root, name); err != nil {
+			if err := f.file(ctx, file, files, root, name); err != nil {
 				return err
 			}
 			continue
@@ -122,12 +129,16 @@ func isSameFile(a, b *mesos.FileInfo) bool {
 }
 
 // file copies a regular file.
-func (f Fetching) file(ctx context.Context, from *mesos.FileInfo, root *os.Root, name string) error {
+func (f Fetching) file(ctx context.Context, from *mesos.FileInfo, siblings []*mesos.FileInfo, root *os.Root, name string) error {
 	if !ModeOf(from).IsRegular() {
 		fmt.Fprintf(os.Stderr, "skipped, not a regular file: %s\n", cli.Printable(name))
 		return nil
 	}
-	return Replace(root, name, ModeOf(from).Perm(), func(file *os.File) error { return Download(ctx, file, f.Agent, from.GetPath()) })
+	err := Replace(root, name, ModeOf(from).Perm(), func(file *os.File) error { return Download(ctx, file, f.Agent, from.GetPath()) })
+	if err == nil {
+		f.warnOfRotation(ctx, from.GetPath(), siblings)
+	}
+	return err
 }
 
 // Replace writes a local file, and leaves no partial file after an error.

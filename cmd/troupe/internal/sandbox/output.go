@@ -23,7 +23,8 @@ type Output struct {
 	Lines int
 	Start *int64
 	// Since omits what was written earlier; the zero value: nothing.
-	Since time.Time
+	Since    time.Time
+	Warnings Warnings
 	// cursor is the position in the output. Agents without support for rotation don't return one; offset is the
 	// position with such an agent.
 	cursor string
@@ -61,9 +62,9 @@ func (o *Output) next(ctx context.Context) ([]byte, error) {
 		query.Set("since", strconv.FormatInt(o.Since.Unix(), 10))
 	}
 	var part struct {
-		Data, Cursor string
-		Lost         bool
-		Since        int64
+		Data, Cursor    string
+		Lost, Truncated bool
+		Since           int64
 	}
 	if err := o.Agent.Get(ctx, "/files/read?"+query.Encode(), &part); err != nil {
 		return nil, OrNoFile(err, o.File)
@@ -82,6 +83,9 @@ func (o *Output) next(ctx context.Context) ([]byte, error) {
 			o.offset = &offset
 		}
 		return nil, err
+	}
+	if part.Truncated {
+		o.Warnings.beginningRemoved(o.File)
 	}
 	if part.Lost {
 		fmt.Fprintln(os.Stderr, "output is missing here: the task writes faster than it can be read, and the agent has removed the oldest file")
