@@ -109,6 +109,9 @@ func TestSlurmCommands(t *testing.T) {
 	sh(`export XDG_CONFIG_HOME=$PWD/config; troupe context set own --master=$MESOS_MASTER > /dev/null 2>&1; export TROUPE_CONTEXT=own
 		step='HOME=/missing XDG_CONFIG_HOME= srun printenv HOME'
 		sbatch -Q -W -N2 -o moved --wrap="$step"; cat moved; salloc -Q sh -c "$step"`, "/missing\n/missing\n/missing")
+	// For scancel, a comma is part of the name.
+	sh(`kept=$(sbatch --parsable -J keep --wrap='sleep 1000'); canceled=$(sbatch --parsable -J keep,other -d afterany:$kept --wrap=true)
+		scancel -n keep,other; squeue -h -j $kept,$canceled -o %j; scancel $kept`, "keep")
 	sh(`troupe batch retry 4 3 && scancel 3`, "job 3: …job 4: 1 waiting")
 }
 

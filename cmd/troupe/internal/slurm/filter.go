@@ -32,13 +32,17 @@ type filter struct {
 func allows(list []string, value string) bool { return len(list) == 0 || slices.Contains(list, value) }
 
 // define adds the options that squeue, sacct and scancel have in common. The arguments are those that differ.
-func (f *filter) define(set *pflag.FlagSet, nameLetter, states, statesLetter, hostsLetter string) {
+func (f *filter) define(set *pflag.FlagSet, states, statesLetter, hostsLetter string) {
 	set.StringSliceVarP(&f.users, "user", "u", nil, "select the jobs of these users")
 	set.StringSliceVarP(&f.accounts, "account", "A", nil, "select the jobs of these groups")
-	set.StringSliceVarP(&f.names, "name", nameLetter, nil, "select jobs with these names")
 	set.StringSliceVarP(&f.states, states, statesLetter, nil, "select jobs in these states")
 	set.FuncP("nodelist", hostsLetter, "select jobs on these hosts", flags.Into(&f.hosts, expandHosts))
 	defineChoice(set, "clusters", "M", "clusters", "all", clusterName)
+}
+
+// defineNames adds the option of squeue and sacct for a list of names. That of scancel takes one name.
+func (f *filter) defineNames(set *pflag.FlagSet, letter string) {
+	set.StringSliceVarP(&f.names, "name", letter, nil, "select jobs with these names")
 }
 
 func (f *filter) allowsItem(r row, selections []batchjobs.Selection) bool {

@@ -69,7 +69,8 @@ func defineSacct(set *pflag.FlagSet) func(invocation) error {
 	var f filter
 	var table accountTable
 	from, until := 0.0, math.Inf(1)
-	f.define(set, "", "state", "s", "N")
+	f.define(set, "state", "s", "N")
+	f.defineNames(set, "")
 	table.define(set)
 	set.StringSliceVarP(&f.ids, "jobs", "j", nil, "IDs of jobs")
 	set.BoolVar(&f.expand, "array", false, "print a line for each waiting item of an array")

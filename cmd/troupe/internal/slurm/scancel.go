@@ -23,7 +23,13 @@ type cancellation struct {
 
 func defineScancel(set *pflag.FlagSet) func(invocation) error {
 	s := cancellation{filter: filter{onlyActive: true}, signal: "KILL"}
-	s.define(set, "n", "state", "t", "w")
+	s.define(set, "state", "t", "w")
+	set.FuncP("name", "n", "select jobs with this name", func(name string) error { // As in Slurm, a comma is part of the name.
+		if s.names = nil; name != "" {
+			s.names = []string{name}
+		}
+		return nil
+	})
 	set.BoolVar(&s.mine, "me", false, "select your jobs")
 	set.BoolVarP(&s.batch, "batch", "b", false, "send the signal only to the script")
 	set.BoolVarP(&s.full, "full", "f", false, "send the signal also to the script and its child processes")

@@ -51,7 +51,8 @@ var errInvalidID = errors.New("no such job: Invalid job id specified")
 func defineSqueue(set *pflag.FlagSet) func(invocation) error {
 	var f filter
 	var l listing
-	f.define(set, "n", "states", "t", "w")
+	f.define(set, "states", "t", "w")
+	f.defineNames(set, "n")
 	l.define(set)
 	set.StringSliceVarP(&f.ids, "jobs", "j", nil, "IDs of jobs")
 	set.BoolVar(&f.mine, "me", false, "select your jobs")
