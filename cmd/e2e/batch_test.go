@@ -80,7 +80,7 @@ func TestSlurmCommands(t *testing.T) {
 	t.Parallel()
 	sh, _ := batchShell(t, "--agents=2")
 	sh(`until [ "$(sinfo -h -o '%P %D')" = 'all* 2' ]; do sleep 0.1; done
-		printf '%s\n' '#!/bin/sh' '#SBATCH -J "a b" --array=3-4 # comment' '#SBATCH -o ignored' 'echo $SLURM_JOB_NAME $1' 'exit $((SLURM_ARRAY_TASK_ID % 4))' > job
+		printf '%s\n' '#!/bin/sh' '#SBATCH -J "a b" --array=4,3-4 # comment' '#SBATCH -o ignored' 'echo $SLURM_JOB_NAME $1' 'exit $((SLURM_ARRAY_TASK_ID % 4))' > job
 		sbatch -W -o %A-%2a job -x; echo $?; cat 1-03; sacct -P -o JobID,State,ExitCode -j 1`,
 		"Submitted batch job 1\n3\na b -x\nJobID|State|ExitCode\n1_3|FAILED|3:0\n1_4|COMPLETED|0:0")
 	sh(`scancel 1_3 1_99 999; scancel -Q 1_99; echo $?`, "scancel: warning: no job 1_99, 999\n0")

@@ -87,6 +87,7 @@ func (s *submission) read(set *pflag.FlagSet, call invocation) error {
 		return err
 	}
 	job.Name, job.Output, job.Append = cmp.Or(job.Name, name), cmp.Or(job.Output, "slurm-%j.out"), *s.openMode == "append"
+	job.Array = mergeIndexes(job.Array)
 	return s.addSignal()
 }
 
