@@ -213,10 +213,10 @@ func (s *shell) discard() {
 	}
 }
 
-// end releases the resources of a terminated actor.
+// end releases the resources of a terminated actor. The shell itself stays in memory while others have its address in their caches.
 func (s *shell) end() {
 	s.ended.Store(true)
-	s.core = nil
+	s.core, s.config, s.sender, s.references = nil, nil, nil, references{node: s.node}
 	s.node.forget(s)
 	s.mailbox.PostSystemMessage(endNotice{})
 }

@@ -2,8 +2,10 @@ package live_test
 
 import (
 	"errors"
+	"runtime"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/live"
@@ -154,4 +156,28 @@ func TestMessagesReachNextActorWithSameName(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// An agent starts an actor for each task, and keeps its address in a cache.
+func TestEndedActorKeepsNoConfiguration(t *testing.T) {
+	n := newNode(t)
+	in := openInbox(t, n, "inbox")
+	n.Register("a", spec(func(ctx actors.Context, msg actors.Message) {
+		if word(msg) == "stop" {
+			ctx.Stop(ctx.Self())
+		}
+	}))
+	config := &local.ActorTerminated{Reason: "any message"}
+	kept := weak.Make(config)
+	pid, err := n.Spawn("a", "a", config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	in.messenger.Watch(pid)
+	in.messenger.Send(pid, text("stop"))
+	in.take()
+	if runtime.GC(); kept.Value() != nil {
+		t.Error("the configuration is still in memory")
+	}
+	runtime.KeepAlive(in)
 }
