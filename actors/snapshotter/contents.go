@@ -102,7 +102,7 @@ func (s *Snapshotter) rollbackTrouble(v *snapshots.Volume) *trouble.Trouble {
 	}
 	t.Since, t.Next = float64(s.settings().Since), "troupe volume list"
 	t.Text = fmt.Sprintf("`troupe restore --kit` has returned the cluster to %s, but volume %s still has its later files. If the command was interrupted, "+
-		"continue with `troupe volume restore %[2]s --snapshot=%[1]s`, or keep these files with `troupe snapshot accept %[2]s`", until, v.Name)
+		"continue with `troupe volume restore %[2]s --snapshot=%[1]s --together`, or keep these files with `troupe snapshot accept %[2]s`", until, v.Name)
 	return t
 }
 

@@ -75,7 +75,7 @@ func TestInterruptedRollbackIsReported(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := afterKitRestore(t, "target", &snapshots.Recovery{Until: 60, Outdated: []string{"saved", "later"}})
-			w.expectTrouble("restore_unfinished", trouble.Severity_NOTICE, "`troupe volume restore /shop/data --snapshot=1970-01-01T00:01:00Z`")
+			w.expectTrouble("restore_unfinished", trouble.Severity_NOTICE, "`troupe volume restore /shop/data --snapshot=1970-01-01T00:01:00Z --together`")
 			w.wait(2 * restoreIdleTime)
 			w.expectTrouble("restore_unfinished", trouble.Severity_WARNING, "`troupe snapshot accept /shop/data`")
 			end(w)

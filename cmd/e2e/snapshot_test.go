@@ -150,12 +150,14 @@ func TestVolumesOfAnAppAreRestoredTogether(t *testing.T) {
 	first := "--snapshot=" + c.lastSnapshotOf("data")
 	write("2")
 
+	c.succeeds("also use /log, /starts. If the volumes must fit", "volume", "backup", "data", filepath.Join(folder, "data.tar"), "--max_pause=1mins")
 	c.fails("also use /log. Add --together", "volume", "restore", "data", first)
 	c.succeeds("(?s)/data: ready .*generation 2.*/log: ready .*generation 2", "volume", "restore", "data", first, "--together")
 	starts("\n11\n")
 	write("3")
 	c.succeeds("/data: ready .*generation 3", "volume", "restore", "data", first, "--alone")
 	starts("\n11\n13\n")
+	c.succeeds("also use /log, /starts. .*matching copy", "volume", "use", "data@3")
 }
 
 // Users see the snapshots of their groups. A restore needs the level deployer for both volumes.

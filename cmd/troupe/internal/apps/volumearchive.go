@@ -67,6 +67,10 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 			}
 			fmt.Fprintln(command.ErrOrStderr(), "warning:", cli.Printable(volume.Problem))
 		}
+		pause := response.Header.Get(namedvolume.PauseHeader)
+		if pause != "" {
+			way.warnOfOtherVolumes(ctx, command.ErrOrStderr(), volume, "separate archives of running apps are useless; take snapshots, or scale the apps to 0 first")
+		}
 		archive, err := checkEmpty(command.ErrOrStderr(), response.Body, file, volume.Name)
 		if err != nil {
 			return cli.ForScripts(incomplete(err))
@@ -82,7 +86,7 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 		if extension := filepath.Ext(file); err == nil && (extension == ".gz" || extension == ".tgz") {
 			fmt.Fprintln(command.ErrOrStderr(), "note: the archive is not compressed, despite its name; to compress one, write it to - and pipe it to gzip")
 		}
-		if pause := response.Header.Get(namedvolume.PauseHeader); err == nil && pause != "" {
+		if err == nil && pause != "" {
 			fmt.Fprintf(command.ErrOrStderr(), "note: its tasks were paused for %s seconds; the archive lacks what they write from then on\n", cli.Printable(pause))
 		}
 		return incomplete(err)

@@ -51,6 +51,7 @@ is refused. An orphaned volume is given back to its app.`,
 			return cli.ForScripts(err)
 		}
 		fmt.Fprintln(out, volume)
+		way.warnOfOtherVolumes(ctx, command.ErrOrStderr(), volume, "keep the apps at 0 instances until you have chosen the matching copy of each")
 		return way.printKept(ctx, out, volume.Name)
 	}
 	return command

@@ -160,6 +160,21 @@ func (p marathonAddress) warnOfPlacement(ctx context.Context, warnings io.Writer
 	}
 }
 
+// warnOfOtherVolumes names the other volumes of a volume's apps, for a command that treats only this one. Without the list, it prints nothing.
+func (p marathonAddress) warnOfOtherVolumes(ctx context.Context, warnings io.Writer, volume Volume, advice string) {
+	all, _ := VolumesOf(ctx, p.Service)
+	var names []string
+	for _, other := range all {
+		if other.IsCurrent() && other.Name != volume.Name && slices.ContainsFunc(other.Apps, func(id string) bool { return slices.Contains(volume.Apps, id) }) {
+			names = append(names, other.Name)
+		}
+	}
+	if names != nil {
+		fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: the apps of %s also use %s. If the volumes must fit together, as a database and its log do, %s",
+			volume.Name, strings.Join(names, ", "), advice)))
+	}
+}
+
 // warnOfHostPaths names the paths of the host to which the apps of a volume write, because its archives don't contain them. The
 // volume that keeps a Compose service on its host even has no files at all.
 func (p marathonAddress) warnOfHostPaths(ctx context.Context, warnings io.Writer, volume Volume) {
