@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The page of the volumes shows their used sizes, takes a snapshot, and restores it.
+// The page of the volumes shows their used sizes, takes a snapshot, and restores it. It doesn't restore only one of an app's volumes.
 func TestWebUISnapshots(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t)
@@ -32,4 +32,16 @@ func TestWebUISnapshots(t *testing.T) {
 	c.await("^xx(using .*\n)?$", "exec", "shop/db", "--", "cat", "files/rows")
 	b.fits("snapshots", os.Getenv("PICTURES"))
 	c.succeeds("", "app", "delete", "shop/db")
+
+	c.succeeds("", "app", "run", "lab/db", "--file="+writeTemporary(t, []byte(`{"mem": 32, "portDefinitions": [], `+startedOnce+`}`)),
+		"--volume=tables:tables", "--volume=log:log", "--command=touch tables/rows log/rows; exec sleep 1000")
+	c.await(`(?s)("lastUsedAt": "2.*){4}`, "volume", "list", "-o", "json")
+	c.await("of /lab/log ", "snapshot", "create", "lab/tables")
+	b.must("Page.reload", map[string]any{}, nil)
+	b.awaitText("/lab/tables", "Restore…")
+	b.pressIn("/lab/tables", "Restore…")
+	b.press("Restore")
+	b.awaitText("Its apps also use /lab/log", "--together")
+	b.fits("snapshots-together", os.Getenv("PICTURES"))
+	c.succeeds("", "app", "delete", "lab/db")
 }
