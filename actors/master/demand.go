@@ -1,7 +1,6 @@
 package master
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -16,7 +15,7 @@ import (
 )
 
 // A framework names the tasks for which it finds no room. The master chooses agents for them (demand_plan.go), and doesn't offer
-// these to preemptible frameworks. Other frameworks are never restricted, so demands have no effect without a preemptible one.
+// their room to preemptible frameworks. Other frameworks are never restricted, so demands have no effect without a preemptible one.
 //
 // Nothing is stored: frameworks repeat their demands. Times are counted in reviews, so changes of the clock don't affect them.
 
@@ -57,6 +56,9 @@ type demandBook struct {
 	timer actors.Timer
 	// kept contains the first demand that has room on an agent, by agent ID.
 	kept map[string]*demand
+	// hasRest marks the kept agents that had room for further tasks at the last review, while their queued demand was waiting. That can
+	// take hours, so the rest is offered, in one offer at a time. A rest that appears between reviews may mean that the demand is ready.
+	hasRest map[string]bool
 	// keptRoles contains the top-level roles whose quota is kept for a demand. The empty name stands for all.
 	keptRoles map[string]bool
 	// portioned is the demand whose portions the allocator has; it can be nil.
@@ -138,7 +140,8 @@ func (m *Master) demandsDue(ctx actors.Context) {
 // have launched their tasks since their last report.
 func (m *Master) reviewDemands(ctx actors.Context, reporter *framework) {
 	book := &m.demands
-	book.kept, book.keptRoles = map[string]*demand{}, map[string]bool{}
+	defer m.reviveIfReleased(ctx, book.kept)
+	book.kept, book.hasRest, book.keptRoles = map[string]*demand{}, map[string]bool{}, map[string]bool{}
 	for key, d := range book.all.All() {
 		if f := m.frameworks.Get(d.framework); f == nil || !f.connected() || !f.hasRole(d.Role) || book.clock-d.renewed > demands.Lease {
 			book.all.Delete(key)
@@ -171,6 +174,23 @@ func (m *Master) reviewDemands(ctx actors.Context, reporter *framework) {
 		}
 	}
 	m.portion(ctx, collecting)
+}
+
+// reviveIfReleased removes the filters of preemptible frameworks if a queued demand no longer has one of its former agents. They may
+// have declined the rest of that agent, which has also filtered the room that they didn't see.
+func (m *Master) reviveIfReleased(ctx actors.Context, former map[string]*demand) {
+	released := false
+	for id, d := range former { // any order
+		released = released || d.queued && m.demands.kept[id] != d
+	}
+	for f := range m.frameworks.Values() {
+		if !released || !f.isPreemptible() || !f.getsOffers() {
+			continue
+		}
+		if roles := slices.DeleteFunc(slices.Clone(f.roles), func(role string) bool { return containsRole(f.suppressed, role) }); len(roles) > 0 {
+			ctx.Send(m.allocator, &local.ReviveOffers{FrameworkId: f.frameworkID, Roles: roles})
+		}
+	}
 }
 
 // portion makes the allocator offer exactly the room of a gang when it is free, if a quota could cut the offers differently. d can
@@ -224,27 +244,47 @@ func (m *Master) keepRoom(ctx actors.Context, d *demand, agents []string, ready 
 	} else if len(agents) > 0 && d.overLimit {
 		book.keptRoles[topLevelOf(d.Role)] = true
 	}
-	for _, id := range agents {
-		book.kept[id] = cmp.Or(book.kept[id], d)
+	for _, id := range slices.Compact(slices.Clone(agents)) {
 		a := m.agents.Get(id)
+		if book.kept[id] == nil {
+			book.kept[id], book.hasRest[id] = d, d.queued && !ready && d.restOn(a).allowsTask()
+		}
 		for _, o := range slices.Clone(a.offers) {
-			if m.isKeptFrom(o.batch.framework, a, o.batch.given, o.place) {
+			others := slices.DeleteFunc(slices.Clone(a.offers), func(other offer) bool { return other == o })
+			if shown := offers.Parcel(o.batch.shown, o.place); m.partFor(o.batch.framework, a, shown, others) != shown {
 				m.rescind(ctx, o)
 			}
 		}
 	}
 }
 
-// isKeptFrom reports whether a framework must not get a part of an allocation. A queued demand doesn't get its own room before
-// all of it is free, because its framework would fill it with smaller tasks.
-func (m *Master) isKeptFrom(f *framework, a *agent, given *local.AssignedResources, place int) bool {
+// partFor returns the part of a parcel that a framework may get next to the other offers of an agent: the parcel itself, a smaller one,
+// or nil. A queued demand doesn't get its own room before all of it is free, because its framework would fill it with smaller tasks.
+func (m *Master) partFor(f *framework, a *agent, parcel *local.RoleResources, others []offer) *local.RoleResources {
 	book := &m.demands
 	if len(book.kept)+len(book.keptRoles) == 0 || !f.isPreemptible() {
-		return false
+		return parcel
 	}
-	d, role := book.kept[a.id], offers.Parcel(given, place).GetAllocationInfo().GetRole()
-	if d == nil {
-		return book.keptRoles[""] || book.keptRoles[topLevelOf(role)]
+	switch d, role := book.kept[a.id], parcel.GetAllocationInfo().GetRole(); {
+	case d != nil && d.ready && d.framework == f.id && d.Role == role:
+		return parcel
+	case book.keptRoles[""] || book.keptRoles[topLevelOf(role)]:
+		return nil
+	case d == nil:
+		return parcel
+	case book.hasRest[a.id] && !slices.ContainsFunc(others, func(o offer) bool { return o.batch.framework.isPreemptible() }):
+		return d.restOn(a).limit(parcel)
 	}
-	return !d.ready || d.framework != f.id || d.Role != role
+	return nil
+}
+
+// restOn returns the unused amounts of an agent that the demand doesn't need.
+func (d *demand) restOn(a *agent) amounts {
+	rest, need := a.unusedAmounts(), amountsOf(d.Resources.Protos())
+	for _, id := range d.agents {
+		if id == a.id {
+			rest = rest.plus(need, -1)
+		}
+	}
+	return rest
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/internal/demands"
+	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 )
@@ -43,6 +44,40 @@ func (a amounts) holds(need amounts, limit int) int {
 }
 
 func (a amounts) covers(need amounts) bool { return a.holds(need, 1) == 1 }
+
+// allowsTask reports whether there are both CPUs and memory.
+func (a amounts) allowsTask() bool { return a[0] > 0 && a[1] > 0 }
+
+// limit returns the part of a parcel that is within the amounts: the parcel itself if it is, and nil if no task could run on the part.
+func (a amounts) limit(parcel *local.RoleResources) *local.RoleResources {
+	if !a.allowsTask() {
+		return nil
+	} else if a.covers(amountsOf(parcel.GetResources())) {
+		return parcel
+	}
+	limits := make([]resources.Quantity, len(a))
+	for i, name := range amountNames {
+		limits[i] = resources.Quantity{Name: name, Amount: a[i]}
+	}
+	all := resources.New(parcel.GetResources()...)
+	counted := all.Filter(resources.Unreserved).Filter(resources.NonRevocable)
+	part := all.Subtract(counted).Add(counted.ShrinkToLimits(resources.NewLimits(limits...)))
+	return &local.RoleResources{AllocationInfo: parcel.AllocationInfo, Resources: part.Protos()}
+}
+
+// unusedAmounts returns what no task or executor uses.
+func (a *agent) unusedAmounts() amounts {
+	unused := amountsOf(a.publishedTotal())
+	for _, e := range a.executors.All() {
+		unused = unused.plus(amountsOf(e.info.GetResources()), -1)
+	}
+	for _, t := range a.tasks.list {
+		if t.holdsResources() {
+			unused = unused.plus(amountsOf(t.proto.Resources), -1)
+		}
+	}
+	return unused
+}
 
 // roomPlan divides the agents among the demands during one review.
 type roomPlan struct {

@@ -25,7 +25,7 @@ func (m *Master) offerResources(ctx actors.Context, msg *local.ResourcesAllocate
 		}
 		if f.receives(schedulerv1.Event_OFFERS) {
 			f.activity.add(offersSent, uint64(b.left))
-			m.tell(f.pid, m.convertBatch(f, b.made, pages))
+			m.tell(f.pid, m.convertBatch(f, b.shown, pages))
 		}
 		m.madeOffers(b)
 	}
@@ -40,11 +40,16 @@ func (m *Master) newBatch(ctx actors.Context, f *framework, allocation *local.Fr
 	b = &batch{framework: f, given: given, agents: make([]*agent, 0, len(given.GetAgents())), due: ctx.Now().Add(m.offerTimeout())}
 	made := &offers.Batch{IdPrefix: m.offerPrefix(), First: m.offers.next}
 	var kept, returned, full, demanded []uint32
+	var parts []offeredPart
 	for place, number := range given.GetAgents() {
 		a := m.agentNumbered(number)
 		// The allocator may not have processed recent changes yet.
 		outdated := f == nil || !f.getsOffers() || a == nil || !a.active() || a.operatorChanged && !m.hasResources(a, offers.Parcel(given, place).GetResources())
-		isDemanded := !outdated && m.isKeptFrom(f, a, given, place)
+		var part *local.RoleResources
+		if !outdated {
+			part = m.partFor(f, a, offers.Parcel(given, place), a.offers)
+		}
+		isDemanded := !outdated && part == nil
 		if outdated || isDemanded || m.hasMaxExecutors(a) {
 			if kept == nil {
 				kept = indexesBefore(place)
@@ -60,6 +65,9 @@ func (m *Master) newBatch(ctx actors.Context, f *framework, allocation *local.Fr
 		}
 		if kept != nil {
 			kept = append(kept, uint32(place))
+		}
+		if part != offers.Parcel(given, place) {
+			parts = append(parts, offeredPart{len(b.agents), part})
 		}
 		if a.executors.Len() > 0 {
 			if ids := a.executorIDs(f); len(ids) > 0 {
@@ -91,11 +99,33 @@ func (m *Master) newBatch(ctx actors.Context, f *framework, allocation *local.Fr
 		b.given = offers.Some(given, kept)
 	}
 	made.FrameworkId, made.Agents, made.ParcelOf, made.Parcels = f.frameworkID, b.given.Agents, b.given.ParcelOf, b.given.Parcels
-	b.made = made
+	b.made, b.shown = made, withParts(made, parts)
 	m.offers.add(b)
 	f.batches.add(b)
 	m.offerExpiry.push(b, m.offerTimeout())
 	return b, pages
+}
+
+// offeredPart is the part of a parcel that a framework sees. The offer contains the whole parcel, so that a filter applies to all of it.
+// Otherwise, the allocator would assign the parcel again at once.
+type offeredPart struct {
+	place  int
+	parcel *local.RoleResources
+}
+
+func withParts(made *offers.Batch, parts []offeredPart) *offers.Batch {
+	if len(parts) == 0 {
+		return made
+	}
+	shown := &offers.Batch{
+		IdPrefix: made.IdPrefix, First: made.First, FrameworkId: made.FrameworkId, Agents: made.Agents,
+		ParcelOf: make([]uint32, len(made.Agents)), Parcels: slices.Clone(made.Parcels), Executors: made.Executors,
+	}
+	copy(shown.ParcelOf, made.ParcelOf)
+	for _, part := range parts {
+		shown.ParcelOf[part.place], shown.Parcels = uint32(len(shown.Parcels)), append(shown.Parcels, part.parcel)
+	}
+	return shown
 }
 
 // indexesBefore returns all indexes before this one. The result is never nil.

@@ -15,6 +15,7 @@ type batch struct {
 	framework *framework
 	given     *local.AssignedResources // returned unchanged to the allocator for unused offers
 	made      *offers.Batch            // as shown to readers
+	shown     *offers.Batch            // as shown to the framework; see offeredPart
 	agents    []*agent                 // nil if the offer is no longer outstanding
 	left      int                      // number of outstanding offers
 	due       time.Time                // expiration time
@@ -116,7 +117,7 @@ func (m *Master) divideBatches() {
 		for _, o := range b.outstanding() {
 			one := &batch{
 				framework: b.framework, given: offers.Some(b.given, []uint32{uint32(o.place)}), made: offers.One(b.made, o.place),
-				agents: []*agent{o.agent()}, left: 1, due: b.due, age: b.age,
+				shown: offers.One(b.shown, o.place), agents: []*agent{o.agent()}, left: 1, due: b.due, age: b.age,
 			}
 			one.agents[0].offers[slices.Index(one.agents[0].offers, o)] = offer{one, 0}
 			b.framework.batches.add(one)

@@ -143,6 +143,20 @@ func TestSmallJobsDontStarveLargeOne(t *testing.T) {
 	}
 }
 
+func TestWaitingGangKeepsOnlyItsRoom(t *testing.T) {
+	s := newScene(t, 3)
+	s.submit("sleep 600", &pb.Job{Group: "/a", Cpus: 16})
+	s.pass(10 * time.Second)
+	gang := s.submit("sleep 5", &pb.Job{Group: "/a", Cpus: 3, Tasks: 3, Spread: true})
+	s.pass(20 * time.Second)
+	small := s.submit("sleep 9999", &pb.Job{Group: "/b", Array: "1-30"})
+	s.pass(10 * time.Second)
+	s.expect(small, "4 WAITING 26 RUNNING")
+	s.pass(580 * time.Second)
+	s.expect(gang, "1 SUCCEEDED")
+	s.expect(small, "30 RUNNING")
+}
+
 // A job in an image moves to another host. One on the hosts' file system waits, because it may still be writing.
 func TestLostHostCostsNoRetry(t *testing.T) {
 	for _, image := range []string{"busybox", ""} {
