@@ -96,6 +96,26 @@ func (e *ending) kill(after int64) {
 	signalAll(syscall.SIGKILL)
 }
 
+// linger waits up to ten seconds for the remaining processes, unless the container is being stopped. It writes a warning to the
+// container's standard error if that time was too short, and closes it.
+func (e *ending) linger(session, stderr int) {
+	defer syscall.Close(stderr)
+	const interval, limit = 20e6, 10e9
+	var left []int // those in a shared PID namespace, which aren't children of the shim
+	for waited := int64(0); waited < limit; waited += interval {
+		if left = process.StillInSession(session, left); len(left) == 0 {
+			left = process.ReadTable().InSession(session)
+		}
+		if hasChildren := (&reaper{command: session}).reap(); !hasChildren && len(left) == 0 || e.agentLost.Load() || e.orders().Stage != Wanted {
+			return
+		}
+		sleep(interval)
+	}
+	setAction(syscall.SIGPIPE, ignored)
+	defer setAction(syscall.SIGPIPE, defaultAction)
+	writeAll(stderr, []byte("troupe: stopping background processes that still run ten seconds after the command has exited\n"))
+}
+
 // stopRemaining stops the processes that remain after the first process has exited, and waits for them. It returns true
 // if there were none.
 func (e *ending) stopRemaining() (alone bool) {

@@ -109,8 +109,10 @@ func runContainer() (code int, over bool) {
 		}
 		spec.recording.begin(terminal)
 	}
-	for _, fd := range spec.standard {
-		syscall.Close(fd)
+	for i, fd := range spec.standard {
+		if i != 2 || !spec.Lingers {
+			syscall.Close(fd)
+		}
 	}
 	end := &ending{directory: spec.Directory, dieWithAgent: spec.DieWithAgent, stopSignal: syscall.Signal(spec.StopSignal), agentDone: make(chan struct{})}
 	if spec.StopsFirstOnly {
@@ -126,6 +128,9 @@ func runContainer() (code int, over bool) {
 	status := spec.awaitWithLease(first)
 	spec.awaitThread()
 	spec.pids.leave()
+	if spec.Lingers {
+		end.linger(first, spec.standard[2])
+	}
 	if spec.pids.shared && !spec.Subreaper {
 		end.stopSession(first)
 	}

@@ -73,6 +73,8 @@ type Spec struct {
 	// process receives the signal.
 	StopSignal     int
 	StopsFirstOnly bool
+	// Lingers lets the remaining processes run for up to ten seconds after the first one has exited, before they are stopped.
+	Lingers bool
 	// Memo is data that the shim keeps in memory for later agents; see ReadMemo. Unlike the container's files, it can
 	// contain secrets.
 	Memo string
@@ -147,7 +149,7 @@ func (s *Spec) code(c *coder) {
 	}
 	for _, value := range []*bool{
 		&s.SwitchUser, &s.DieWithAgent, &s.DieWithParent, &s.Terminal, &s.Recorded, &s.Rights.NoNewPrivileges,
-		&s.FirstIsInit, &s.Subreaper, &s.ReadOnlyRoot, &s.StopsFirstOnly,
+		&s.FirstIsInit, &s.Subreaper, &s.ReadOnlyRoot, &s.StopsFirstOnly, &s.Lingers,
 	} {
 		flag(c, value)
 	}
@@ -293,7 +295,7 @@ func (s *Spec) isolation() Spec {
 	rest.Directory, rest.BootID, rest.Path, rest.Arguments, rest.Environment, rest.WorkingDirectory = "", "", "", nil, nil, ""
 	rest.SwitchUser, rest.UID, rest.GID, rest.Groups, rest.Sandbox = false, 0, 0, nil, ""
 	rest.HostMounts, rest.DieWithAgent, rest.Terminal, rest.Recorded, rest.Rotation = nil, false, false, false, nil
-	rest.StopSignal, rest.StopsFirstOnly, rest.Memo, rest.Lease, rest.LeaseSeconds = 0, false, "", "", 0
+	rest.StopSignal, rest.StopsFirstOnly, rest.Lingers, rest.Memo, rest.Lease, rest.LeaseSeconds = 0, false, false, "", "", 0
 	return rest
 }
 

@@ -15,6 +15,9 @@ srun -n2 printenv OLDPWD
 inner() { echo "$(outer) $1"; }
 export -f inner
 srun -n2 bash -c 'inner "a  b"'
+srun -n2 bash -c 'seq 9 > >(sleep 1; gzip > $SLURM_PROCID.gz)'; zcat 0.gz 1.gz | wc -l
+(unset REMOVED; srun -n2 sh -c 'echo ${REMOVED-unset}')
+srun -n2 sh -c 'echo $#' $(seq -f a-long-name-of-a-file-%g 6000)
 # Each step takes the CPUs of a node, so the third one waits.
 for i in 1 2 3; do
 	srun -Q -N1 -n1 -c2 --exclusive sh -c 'mkdir $SLURMD_NODENAME; until [ -e host1.used -a -e host2.used ]; do touch $SLURMD_NODENAME.used; sleep 0.3; done
@@ -23,7 +26,7 @@ done
 wait
 END
 outer() { echo "it's  outer"; }
-try '(export -f outer; OLDPWD=/usr sbatch job); finish; cat out; variables env-0-3'
+try '(export -f outer; OLDPWD=/usr REMOVED=set sbatch job); finish; cat out; variables env-0-3'
 try 'srun -Q env | variables'
 try 'seq 100000 | srun -Q cat | cksum'
 try 'srun -Q sh -c "echo out; echo err >&2; exit 7" 2> err; echo $?; sed s/host./host/ err | sort'

@@ -150,8 +150,8 @@ func AsCaller(job *pb.Job) error {
 	return err
 }
 
-// taskVariables are the beginnings of the names of variables that describe one task. Other tasks must not inherit them.
-var taskVariables = []string{
+// TaskVariables are the beginnings of the names of variables that describe one task. Other tasks must not inherit them.
+var TaskVariables = []string{
 	"MESOS_AGENT_ENDPOINT", "MESOS_ALLOCATION_ROLE", "MESOS_CONTAINER_", "MESOS_DIRECTORY", "MESOS_EXECUTOR_", "MESOS_FRAMEWORK_ID", "MESOS_SANDBOX",
 	"MESOS_SLAVE_", "MESOS_TASK_ID", "TROUPE_BATCH_", "CUDA_VISIBLE_DEVICES",
 }
@@ -161,7 +161,7 @@ func Environment() map[string]string {
 	env := map[string]string{}
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
-		if name != "" && !slices.ContainsFunc(taskVariables, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+		if name != "" && !slices.ContainsFunc(TaskVariables, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			env[name] = value
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -81,10 +82,10 @@ func (s *step) command(ctx context.Context, call invocation, t *stepTask) (*exec
 	env[pb.FunctionsVariable] = "" // A session would inherit that of the job.
 	batchjobs.PackFunctions(env)
 	cd := pb.KeepingOldDirectory("cd " + text.Quote(s.job.Directory) + " || exit")
-	// Slurm also finds the program in the working directory.
-	a, script := currentAttempt(), fmt.Sprintf(`umask %s; %s; export SLURM_TASK_PID=$$; set -- %s
-command -v "$1" > /dev/null || [ ! -f "./$1" ] || %s ./"$@"; %[4]s "$@"`, batchjobs.Umask(), cd, text.ShellLine(call.args...), pb.Exec)
-	switch complete := exports(env) + script; {
+	// The arguments of the script are the command. Slurm also finds its program in the working directory.
+	a, script := currentAttempt(), fmt.Sprintf(`umask %s; enter() { %s; }; enter; unset -f enter; export SLURM_TASK_PID=$$
+command -v "$1" > /dev/null || [ ! -f "./$1" ] || %s ./"$@"; %[3]s "$@"`, batchjobs.Umask(), cd, pb.Exec)
+	switch complete := unsets() + exports(env) + "set -- " + text.ShellLine(call.args...) + "\n" + script; {
 	case a.isLocal(t.node):
 	case t.terminal: // A terminal would echo the script.
 		file := `"$MESOS_SANDBOX/step-` + rand.Text() + `"`
@@ -100,7 +101,9 @@ command -v "$1" > /dev/null || [ ! -f "./$1" ] || %s ./"$@"; %[4]s "$@"`, batchj
 	if err != nil {
 		return nil, err
 	}
-	if !a.isLocal(t.node) {
+	if a.isLocal(t.node) {
+		process.Args = slices.Concat(process.Args, []string{"/bin/sh"}, call.args)
+	} else {
 		env = map[string]string{stepSessionVariable: "1"}
 	}
 	process.Env = append(os.Environ(), ownerVariable+"="+s.owner)
@@ -108,6 +111,16 @@ command -v "$1" > /dev/null || [ ! -f "./$1" ] || %s ./"$@"; %[4]s "$@"`, batchj
 		process.Env = append(process.Env, name+"="+value)
 	}
 	return process, nil
+}
+
+// unsets returns shell commands that remove the variables that a session inherits from the job, because its script may have unset some.
+// Outside a job, it returns none.
+func unsets() string {
+	if os.Getenv(nodeVariable) == "" {
+		return ""
+	}
+	return `command unset -v $(command -p env | command -p sed -En '/^(` + strings.Join(batchjobs.TaskVariables, "|") +
+		`)/d; s/^([A-Za-z_][A-Za-z0-9_]*)=.*/\1/p') 2> /dev/null` + "\n"
 }
 
 // exports returns shell commands for the variables whose names a shell allows.
