@@ -36,31 +36,36 @@ func HasMark(content []byte) bool {
 }
 
 // ReadMarked returns the contents of a file whose encoding doesn't matter unless it has a byte-order mark, such as
-// certificates with comments.
+// certificates with comments. It has the same limit as ReadFile.
 func ReadMarked(path string) ([]byte, error) {
-	file, err := os.Open(path)
+	content, err := readLimited(path)
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close()
-	return io.ReadAll(NewReader(file))
+	return io.ReadAll(NewReader(bytes.NewReader(content)))
 }
 
 // largestFile keeps a wrong path, such as that of a device or an archive, from filling the memory.
 const largestFile = 64 << 20
 
-// ReadFile reads a text file of up to 64 MB like Decode.
-func ReadFile(path string) (string, error) {
+func readLimited(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer file.Close()
 	content, err := io.ReadAll(io.LimitReader(file, largestFile+1))
+	if len(content) > largestFile {
+		return nil, fmt.Errorf("%s is larger than %d MB; check the path", path, largestFile>>20)
+	}
+	return content, err
+}
+
+// ReadFile reads a text file of up to 64 MB like Decode.
+func ReadFile(path string) (string, error) {
+	content, err := readLimited(path)
 	if err != nil {
 		return "", err
-	} else if len(content) > largestFile {
-		return "", fmt.Errorf("%s is larger than %d MB; check the path", path, largestFile>>20)
 	}
 	decoded, err := Decode(content)
 	if err != nil {

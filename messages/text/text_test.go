@@ -102,4 +102,7 @@ func TestLargeFileIsRefused(t *testing.T) {
 	if _, err := text.ReadFile(path); err == nil || !strings.Contains(err.Error(), "archive is larger than 64 MB") {
 		t.Errorf("got %v", err)
 	}
+	if _, err := text.ReadMarked(path); err == nil || !strings.Contains(err.Error(), "archive is larger than 64 MB") {
+		t.Errorf("got %v", err)
+	}
 }
