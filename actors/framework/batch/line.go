@@ -205,6 +205,9 @@ func (q *queue) sweepRoles() {
 			r.revive = r.revive || r.sweepsWithoutOffer%reviveSweeps == 0
 			q.rolesChanged = q.rolesChanged || r.sweepsWithoutOffer%roleSweeps == 0
 		}
+		for l := range r.lines.Values() { // A gang needs its offers together, but those that were declined at different times return apart.
+			r.revive = r.revive || l.shape.tasks > 1
+		}
 		if r.idleSweeps++; r.lines.Len() > 0 && r.refusal == "" || q.gatherings.Has(r.name) {
 			r.idleSweeps = 0
 		}

@@ -157,6 +157,20 @@ func TestWaitingGangKeepsOnlyItsRoom(t *testing.T) {
 	s.expect(small, "30 RUNNING")
 }
 
+// The master collects room only for the first gang. The hosts of the second one become free at different times.
+func TestGangGetsItsOffersTogether(t *testing.T) {
+	s := newScene(t, 3)
+	for _, command := range []string{"sleep 9999", "sleep 60", "sleep 62"} {
+		s.submit(command, &pb.Job{Cpus: 16})
+	}
+	s.pass(10 * time.Second)
+	s.submit("sleep 5", &pb.Job{Tasks: 3, Spread: true})
+	s.pass(10 * time.Second)
+	second := s.submit("sleep 5", &pb.Job{Cpus: 8, Tasks: 2, Spread: true})
+	s.pass(55 * time.Second)
+	s.expect(second, "1 SUCCEEDED")
+}
+
 // A job in an image moves to another host. One on the hosts' file system waits, because it may still be writing.
 func TestLostHostCostsNoRetry(t *testing.T) {
 	for _, image := range []string{"busybox", ""} {
