@@ -99,7 +99,9 @@ func TestSlurmCommands(t *testing.T) {
 		stop() { until test -e $1-0 -a -e $1-1; do sleep 0.1; done; scancel $2; troupe batch wait $2 2> /dev/null; sort $1 | xargs; }
 		sbatch -Q -N2 --wrap='srun save inside'; stop inside 8
 		srun -N2 save outside 2> /dev/null & stop outside 9`, "saved saved stopped stopped\nsaved saved stopped stopped")
-	sh(`sbatch -Q -W --wrap='trap : TERM; test -e requeued || { scontrol requeue $SLURM_JOB_ID; echo $? > requeued; sleep 1; }'; cat requeued`, "0")
+	// A job can requeue itself. Its next attempt empties the files.
+	sh(`sbatch -Q -W -o again --wrap='trap : TERM; echo script; srun -o again-step echo step
+		test -e requeued || { scontrol requeue $SLURM_JOB_ID; echo $? > requeued; sleep 1; }'; cat requeued again again-step`, "0\nscript\nstep")
 	sh(`umask 027; sbatch -Q -W -N2 -o masked --wrap='umask; umask 077; srun sh -c umask'; cat masked; stat -c %a masked`, "0027\n0077\n0077\n640")
 	sh(`sbatch -Q -W --wrap='echo ran >> runs; exit 200'; echo $?; cat runs; srun -Q sh -c 'exit 200' 2> /dev/null; echo $?`, "200\nran\n200")
 	sh(`srun -Q -K -N2 sh -c 'test $SLURM_PROCID = 1 || exec sleep 1000; exit 3'; echo $?`, "srun: error: 127.0.0.1: task 1: Exited with exit code 3\n3")

@@ -28,6 +28,7 @@ var slurmDifferences = map[string]struct{ slurm, troupe, reason string }{
 	"canceled":     {"CANCELLED by 0", "CANCELLED", "a principal has no user ID"},
 	"distribution": {"4,2", "3(x2)", "the tasks of a gang have the same resources"},
 	"dependency":   {"0", "1", "a job must not run because of a mistyped ID"},
+	"paused":       {"0 0 1", "1 1 1", "Slurm drops the output that is unread a minute after the end of a step"},
 	"missing":      {"2", "127", "a shell starts the tasks"},
 }
 

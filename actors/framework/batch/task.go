@@ -154,7 +154,7 @@ func (j *job) shellLine(item *pb.Item, rank int) (string, error) {
 }
 
 // redirections returns the commands that open the files for the output. A file is emptied only by a task that has it for itself,
-// at the first attempt.
+// at the first attempt. As in Slurm, a job of sbatch empties it at each attempt.
 func (j *job) redirections(item *pb.Item, rank int) (steps []string, err error) {
 	spec := j.spec()
 	for i, pattern := range []string{spec.Output, cmp.Or(spec.Error, spec.Output)} {
@@ -169,7 +169,7 @@ func (j *job) redirections(item *pb.Item, rank int) (steps []string, err error) 
 		ofOtherItem, _ := pb.Expand(pattern, pb.Placeholders(j.id(), spec, &pb.Item{Index: item.Index + 1}, rank))
 		own, _ := pb.Expand(pattern, pb.Placeholders(j.id(), spec, &pb.Item{Index: item.Index}, rank))
 		isShared := spec.Tasks > 1 && !spec.FirstOnly && own == ofOtherRank || j.array.Len() > 1 && own == ofOtherItem
-		if !spec.Append && !isShared && item.Attempts == 1 {
+		if !spec.Append && !isShared && (item.Attempts == 1 || spec.FirstOnly) {
 			steps = append(steps, ": > "+quote(file))
 		}
 		steps = append(steps, fmt.Sprintf("exec %d>> %s", i+1, quote(file)))

@@ -48,3 +48,5 @@ sbatch -Q -o reopened --wrap='echo lost; echo first > /dev/stderr; echo second; 
 sbatch -Q -o quoted --export="ALL,A=\"1,2\",B='3,C=4',D=5" --wrap='echo $A $B $C $D'
 finish
 try 'cat reopened quoted'
+
+try 'env -u TMPDIR sbatch -QW -o temporary --wrap="echo \$TMPDIR"; cat temporary'

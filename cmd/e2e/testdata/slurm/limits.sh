@@ -9,4 +9,5 @@ try 'grep warned slurm-[12].out; sacct -X -o JobID,State,ExitCode'
 for lines in 15000 300000 5000000; do
 	(srun -Q sh -c "seq $lines; exit 3" 2> /dev/null; echo $? > status-$lines) | (sleep 70; wc -l > count-$lines) &
 done
-try 'wait; grep . status-* count-*'
+try 'wait; grep . status-*'
+differs paused 'for lines in 15000 300000 5000000; do grep -cx $lines count-$lines; done'

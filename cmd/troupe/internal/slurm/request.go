@@ -196,6 +196,7 @@ func (r *request) describe() error {
 	if dir := os.Getenv(configVariable); dir != "" {
 		job.Env[configVariable] = dir
 	}
+	job.Env["TMPDIR"] = cmp.Or(job.Env["TMPDIR"], "/tmp")
 	if job.Append {
 		job.Env["SLURM_OPEN_MODE"] = "a"
 	}

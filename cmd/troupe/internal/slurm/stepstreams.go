@@ -79,7 +79,7 @@ func (s *step) connectOutput(call invocation, all []*stepTask) error {
 		all = all[:1]
 	}
 	mode := os.O_WRONLY | os.O_CREATE | os.O_APPEND
-	if !strings.HasPrefix(cmp.Or(*s.openMode, os.Getenv("SLURM_OPEN_MODE")), "a") && numberIn("SLURM_RESTART_COUNT") == 0 {
+	if !strings.HasPrefix(cmp.Or(*s.openMode, os.Getenv("SLURM_OPEN_MODE")), "a") {
 		mode |= os.O_TRUNC
 	}
 	for rank, t := range all {
