@@ -192,18 +192,24 @@ func TestStackInLocalCluster(t *testing.T) {
 	awaitPage(t, s.Dial, "http://"+h.address+"/cgi-bin/api", "hello from api")
 }
 
-// A stack that the last release has imported keeps its data when this version applies the same file.
-func TestStackOfLastRelease(t *testing.T) {
+// A stack that an earlier release has imported keeps its data when this version applies the same file.
+func TestStackOfEarlierRelease(t *testing.T) {
 	if !*releaseCheck {
 		t.Skip("runs only with -release")
 	}
-	released := onlyPackage(t, releasedPackages(t)) // The site's network has no module proxy.
+	for _, commit := range []string{"9d8de443", lastRelease} {
+		t.Run(commit, func(t *testing.T) { applyStackOf(t, commit) })
+	}
+}
+
+func applyStackOf(t *testing.T, commit string) {
+	released := onlyPackage(t, releasedPackages(t, commit)) // The site's network has no module proxy.
 	s := newSite(t)
 	current := s.deb
 	s.deb = released
 	s.serveImages(stackImages(t))
 	h := s.addHost()
-	// In that release, Marathon reserves volumes only with these flags.
+	// In 9d8de443, Marathon reserves volumes only with these flags.
 	h.MustRun(`printf '%s\n' 'mesos_role: shop' 'mesos_authentication_principal: troupe' 'mesos_authentication_secret_file: /etc/troupe/secret' >> /etc/troupe/marathon.yaml
 		read -r principal secret < /etc/troupe/credential; printf %s "$secret" > /etc/troupe/secret
 		systemctl enable --now troupe-master troupe-agent troupe-marathon
@@ -229,8 +235,9 @@ END`)
 	h.Await("troupe app list && troupe trouble | grep -x 'all is well'")
 	awaitPage(t, s.Dial, url, "1") // The agent has kept the task.
 	for _, step := range [][2]string{{"2", "1 2"}, {"3", "1 2 3"}} {
-		if output := h.MustRun("VERSION=" + step[0] + " " + apply); !strings.Contains(output, "keeps its volumes") {
-			t.Errorf("apply has no note: %s", output)
+		// Only the apps of 9d8de443 have other volumes and networks than new ones.
+		if output := h.MustRun("VERSION=" + step[0] + " " + apply); strings.Contains(output, "keeps its volumes") != (commit == "9d8de443") {
+			t.Errorf("apply has the wrong notes: %s", output)
 		}
 		awaitPage(t, s.Dial, url, step[1])
 	}

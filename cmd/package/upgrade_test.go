@@ -21,7 +21,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	}
 	images := applicationImages(t) // Building a package changes the directory.
 	current := onlyPackage(t, makePackages(t, []string{"deb"}, version.Number))
-	released := onlyPackage(t, releasedPackages(t))
+	released := onlyPackage(t, releasedPackages(t, lastRelease))
 	t.Run("features", func(t *testing.T) { upgradeFeatures(t, newUpgrade(t, released, current)) })
 	t.Run("volumes", func(t *testing.T) { upgradeVolumes(t, newUpgrade(t, released, current)) })
 	t.Run("application", func(t *testing.T) { upgradeApplication(t, released, current, images) })
@@ -74,16 +74,16 @@ func upgradeFeatures(t *testing.T, u *upgrade) {
 	first.Await("troupe app scale counter 2")
 }
 
-// releasedPackages builds the package of the last release with its own code.
-func releasedPackages(t *testing.T) (folder string) {
+// releasedPackages builds the package of a release with its own code.
+func releasedPackages(t *testing.T, commit string) (folder string) {
 	source, folder := t.TempDir(), t.TempDir()
 	// That release lists all modules. With -e, one that it doesn't use may be unavailable.
 	build := exec.Command("bash", "-c", `set -o pipefail; git archive "$1" | tar -x -C "$2" && cd "$2" &&
 		GOFLAGS="$(go env GOFLAGS) -e" go run ./cmd/package --kinds=deb --version="0.0.0-$1" --dir="$3"`,
-		"build", lastRelease, source, folder)
+		"build", commit, source, folder)
 	build.Dir = filepath.Dir(documentation) // the repository
 	if output, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the package of %s, which must be in the repository's history: %v\n%s", lastRelease, err, output)
+		t.Fatalf("build the package of %s, which must be in the repository's history: %v\n%s", commit, err, output)
 	}
 	return folder
 }
