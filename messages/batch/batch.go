@@ -130,8 +130,13 @@ const Exec = `exec ${` + FunctionsVariable + `:+/bin/bash --norc -pc 'eval "$` +
 // StepVariable marks the processes of a step. Its value begins with the IDs of their framework and task, each followed by a slash.
 const StepVariable = "TROUPE_BATCH_STEP"
 
+// MarkedFunction defines the shell function marked, which prints the IDs of the processes whose environment contains its argument. The oldest
+// come first: a shell that gets a signal after its child could run its next command, and mistake an incomplete result for a complete one.
+const MarkedFunction = `marked() { command -p sed 's/ .*) / /' /dev/null $(command -p grep -lsF "$1" /proc/[0-9]*/environ | command -p sed s/environ/stat/) ` +
+	`2> /dev/null | command -p sort -k21,21n -k1,1n | command -p cut -d' ' -f1; }; `
+
 // StepTrap is a shell command for a task that only keeps resources. Its steps are sessions, which the agent would kill without
 // notice when the task ends. So the task passes SIGTERM on to them, and waits.
-const StepTrap = `steps() { command -p grep -lsF "` + StepVariable +
-	`=$TROUPE_BATCH_FRAMEWORK/batch-$TROUPE_BATCH_JOB-$TROUPE_BATCH_INDEX.$TROUPE_BATCH_ATTEMPT.$TROUPE_BATCH_NODE/" /proc/[0-9]*/environ | ` +
-	`command -p cut -d/ -f3; }; trap 'kill $(steps) 2> /dev/null; while [ "$(steps)" ]; do command -p sleep 0.2; done; exit 143' TERM`
+const StepTrap = MarkedFunction + `steps() { marked "` + StepVariable +
+	`=$TROUPE_BATCH_FRAMEWORK/batch-$TROUPE_BATCH_JOB-$TROUPE_BATCH_INDEX.$TROUPE_BATCH_ATTEMPT.$TROUPE_BATCH_NODE/"; }; ` +
+	`trap 'kill $(steps) 2> /dev/null; while [ "$(steps)" ]; do command -p sleep 0.2; done; exit 143' TERM`

@@ -39,7 +39,7 @@ func (a attempt) mark(node int, step string) string {
 
 // signalSteps sends a signal to the processes of a step on a node, or to those of all steps.
 func (a attempt) signalSteps(call invocation, node int, step, name string) error {
-	const script = `for pid in $(command -p grep -lsF %s /proc/[0-9]*/environ | command -p cut -d/ -f3); do kill -s %s $pid || [ ! -e /proc/$pid ] || exit; done`
+	const script = pb.MarkedFunction + `for pid in $(marked %s); do kill -s %s $pid || [ ! -e /proc/$pid ] || exit; done`
 	return a.signal(call, node, fmt.Sprintf(script, text.Quote(pb.StepVariable+"="+a.mark(node, step)), text.Quote(name)))
 }
 

@@ -3,14 +3,16 @@ package slurm
 import (
 	"fmt"
 	"os/exec"
+
+	pb "github.com/troupe-project/troupe/messages/batch"
 )
 
 // ownerVariable marks the processes that an srun has started on its own host: tasks, and the sessions of tasks on other hosts.
 const ownerVariable = "TROUPE_BATCH_SRUN"
 
 // watchdogScript kills the processes with the variable in $1 if its input ends without a line. Agents stop the commands of killed sessions.
-const watchdogScript = `trap '' HUP INT QUIT TERM USR1 USR2; read line && exit
-while pids=$(command -p grep -lsF "$1" /proc/[0-9]*/environ | command -p cut -d/ -f3); [ "$pids" ]; do kill -s KILL $pids; command -p sleep 0.1; done`
+const watchdogScript = pb.MarkedFunction + `trap '' HUP INT QUIT TERM USR1 USR2; read line && exit
+while pids=$(marked "$1"); [ "$pids" ]; do kill -s KILL $pids; command -p sleep 0.1; done`
 
 // startWatchdog starts a process that kills the tasks of a step if srun dies before it calls stop. The process keeps the step's CPUs
 // locked until then, so that the next step doesn't run next to these tasks.
