@@ -16,6 +16,7 @@ try 'scancel 1 --signal SIGUSR1 && lines 2'
 try 'scancel --batch -s 1 1 && lines 1'
 try 'touch forward; lines 2'
 try 'srun --jobid=1 --overlap -N1 -n1 printenv SLURM_JOB_ID'
+try 'SCANCEL_STATE=PENDING scancel --me; SQUEUE_STATES=PENDING squeue -h'
 try 'squeue -h -o %T; scancel --me; finish; cat log'
 try 'submit --wrap="trap : USR1; ./listen child & wait; wait"; lines 1; scancel -f -s USR1 2 && lines 1; scancel 2'
 

@@ -16,6 +16,7 @@ inner() { echo "$(outer) $1"; }
 export -f inner
 srun -n2 bash -c 'inner "a  b"'
 srun -n2 bash -c 'seq 9 > >(sleep 1; gzip > $SLURM_PROCID.gz)'; zcat 0.gz 1.gz | wc -l
+SLURM_LABELIO=1 srun -n2 echo labeled | sort
 (unset REMOVED; srun -n2 sh -c 'echo ${REMOVED-unset}')
 srun -n2 sh -c 'echo $#' $(seq -f a-long-name-of-a-file-%g 6000)
 # Each step takes the CPUs of a node, so the third one waits.

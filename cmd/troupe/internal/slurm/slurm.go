@@ -105,7 +105,10 @@ func (p program) run(command *cobra.Command, line []string) error {
 	case err == nil && *version:
 		_, err = fmt.Fprintf(command.OutOrStdout(), "slurm %s (Troupe)\n", slurmVersion)
 	case err == nil:
-		err = run(invocation{command, line, slices.Clone(set.Args())})
+		call := invocation{command, line, slices.Clone(set.Args())}
+		if err = applyOptionVariables(set); err == nil {
+			err = run(call)
+		}
 	}
 	if err == nil || errors.As(err, new(cli.ExitStatus)) {
 		return err

@@ -49,11 +49,6 @@ func defineSrun(set *pflag.FlagSet) func(invocation) error {
 		if len(call.args) == 0 {
 			return errors.New("expected a command")
 		}
-		if value := os.Getenv("SRUN_CPUS_PER_TASK"); value != "" && !set.Changed("cpus-per-task") {
-			if err := set.Set("cpus-per-task", value); err != nil {
-				return fmt.Errorf("variable SRUN_CPUS_PER_TASK: %w", err)
-			}
-		}
 		inJob := currentAttempt().job != 0 && os.Getenv("SLURM_JOB_NODELIST") != ""
 		if !inJob && s.jobID == "" {
 			if err := refuseOptions(set, "outside", "nodelist", "exclude"); err != nil {

@@ -51,6 +51,29 @@ func parseVariables(set *pflag.FlagSet, prefix string) error {
 	return nil
 }
 
+// optionVariables contains the variables that stand for options of the commands other than sbatch and salloc, as NAME=OPTION.
+var optionVariables = map[string]string{
+	"srun": `SRUN_CPUS_PER_TASK=cpus-per-task SLURM_KILL_BAD_EXIT=kill-on-bad-exit SLURM_LABELIO=label SLURM_UNBUFFEREDIO=unbuffered
+		SLURM_WORKING_DIR=chdir SLURM_REMOTE_CWD=chdir SLURM_STDINMODE=input SLURM_STDOUTMODE=output SLURM_STDERRMODE=error`,
+	"scancel": `SCANCEL_ACCOUNT=account SCANCEL_BATCH=batch SCANCEL_FULL=full SCANCEL_INTERACTIVE=interactive SCANCEL_NAME=name
+		SCANCEL_PARTITION=partition SCANCEL_QOS=qos SCANCEL_STATE=state SCANCEL_USER=user SCANCEL_WCKEY=wckey`,
+	"squeue": `SQUEUE_ACCOUNT=account SQUEUE_ARRAY=array SQUEUE_NAMES=name SQUEUE_PARTITION=partition SQUEUE_SORT=sort SQUEUE_STATES=states
+		SQUEUE_USERS=user`,
+}
+
+// applyOptionVariables sets the options that the command line lacks from optionVariables.
+func applyOptionVariables(set *pflag.FlagSet) error {
+	for pair := range strings.FieldsSeq(optionVariables[set.Name()]) {
+		name, option, _ := strings.Cut(pair, "=")
+		if value := os.Getenv(name); value != "" && !set.Changed(option) {
+			if err := parse(set, []string{"--" + option + "=" + value}); err != nil {
+				return fmt.Errorf("variable %s: %w", name, err)
+			}
+		}
+	}
+	return nil
+}
+
 // splitWords splits a directive at spaces outside of quotation marks. A comment ends it.
 func splitWords(line string) (words []string, err error) {
 	var quote rune
