@@ -89,7 +89,7 @@ func (q *Quorum) handleHelloAside(ctx actors.Context, msg *wire.ConsultMember) {
 	}
 	q.answerHello(ctx, msg)
 	if msg.GetAddress() == a.former {
-		a.copied = ours && msg.GetIdentity().GetNode() == q.identity.GetNode()
+		a.copied = q.isFromOriginal(msg)
 	}
 	// A leader has all committed entries. The original had time to respond.
 	if !a.copied && (msg.GetAddress() == a.former || a.leader != "" && a.beats > loneSilences*q.patience()) {
@@ -97,6 +97,13 @@ func (q *Quorum) handleHelloAside(ctx actors.Context, msg *wire.ConsultMember) {
 		q.relocated = true
 		q.resume(ctx)
 	}
+}
+
+// isFromOriginal reports whether a message shows that this member's log is a copy of the one at its former address.
+func (q *Quorum) isFromOriginal(msg *wire.ConsultMember) bool {
+	theirs := msg.GetIdentity()
+	return q.aside != nil && q.aside.former != "" && msg.GetAddress() == q.aside.former &&
+		theirs.GetCluster() == q.identity.GetCluster() && theirs.GetNode() == q.identity.GetNode()
 }
 
 func (q *Quorum) resume(ctx actors.Context) {

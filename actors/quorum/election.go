@@ -231,6 +231,9 @@ func (q *Quorum) nonMemberReason() string {
 
 // consulted handles a message from another member.
 func (q *Quorum) consulted(ctx actors.Context, msg *wire.ConsultMember) {
+	if q.isFromOriginal(msg) { // It sends no hellos while its disk fails.
+		q.aside.copied = true
+	}
 	switch {
 	case msg.GetKind() == wire.ConsultMember_HELLO:
 		q.handleHello(ctx, msg)
