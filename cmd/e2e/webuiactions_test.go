@@ -126,7 +126,7 @@ func TestAgentWebUI(t *testing.T) {
 	s := subscribe(t, master, inProtobuf, devInfo("a framework"))
 	s.launch(s.offer(), shellTask(t, "writer", "echo '<i>from here'; exec sleep 1000"))
 	b.must("Page.navigate", map[string]any{"url": "http://" + agents[0].address + "/"}, nil)
-	b.awaitText("Agent 127.0.0.1", "0.1 of 4 used", "Active tasks 1", "writer", "a framework")
+	b.awaitText("Agent 127.0.0.1", "0.1 of 4 allocated", "Active tasks 1", "writer", "a framework")
 	b.click("stdout")
 	b.awaitText("<i>from here\n")
 	b.click("All files")

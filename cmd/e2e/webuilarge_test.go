@@ -101,7 +101,7 @@ func TestWebUIWithLargeCluster(t *testing.T) {
 	address, releaseTroubles := holdBack(t, address, "/trouble") // The totals don't wait for it, either.
 	b := openBrowser(t)                                          // It ends first and closes the event stream, for which the server would wait.
 	b.must("Page.navigate", map[string]any{"url": "http://" + address + "/"}, nil)
-	b.awaitText("10,000 agents active", "100,000 tasks running", "50,000 of 160,000 used", "Newest tasks 100", "service 99999", "Loading all tasks…")
+	b.awaitText("10,000 agents active", "100,000 tasks running", "50,000 of 160,000 allocated", "Newest tasks 100", "service 99999", "Loading all tasks…")
 	b.visit("#/tasks")
 	b.awaitText("Newest tasks 100", "service 99999", "Loading all tasks…")
 	release()

@@ -38,7 +38,7 @@ const overview = {
     heading(['Agent ', self.hostname]),
     resources(usage('agent').get(self.id?.value) ?? amounts()),
     ...taskTables(() => true, changed),
-    facts([['ID', h('code', null, self.id?.value ?? 'Not registered yet')], ['Started', ago(self.start_time)], ['Version', self.version]]),
+    facts([['ID', h('code', null, self.id?.value ?? 'Not registered yet')], ['Started', ago(self.start_time)], ['Version of the Mesos API', self.version]]),
   ] : [heading('Agent'), h('p', {class: 'empty'}, 'Loading…')],
 };
 

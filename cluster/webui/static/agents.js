@@ -6,7 +6,7 @@ import {diskCell, diskMeter, diskShare, readDisks} from './disks.js';
 import {h} from './dom.js';
 import {ago, amounts, portsText, stateName} from './format.js';
 import {badge, button, facts, heading, link, meters, resourceColumns, shareColumns, to} from './parts.js';
-import {may} from './rights.js';
+import {may, operates} from './rights.js';
 import {table} from './table.js';
 import {taskTables} from './tasks.js';
 import {readTroubles, troubles} from './troubles.js';
@@ -79,7 +79,7 @@ export function oneAgent(id) {
       ];
       return [
         heading(['Agent ', agent.host], agentState(agent),
-          h('a', {class: 'button', href: `${to('agents', id, 'browse')}?path=/slave/log`}, 'Log'),
+          operates() && h('a', {class: 'button', href: `${to('agents', id, 'browse')}?path=/slave/log`}, 'Log'),
           may('RESERVE_RESOURCES') && button('Reserve…', () => reserve(agent)),
           agent.deactivated || agent.drain ? stateOf(agent) !== 'draining' && may('REACTIVATE_AGENT') && button('Reactivate…', () => reactivate(agent)) : [
             may('DEACTIVATE_AGENT') && button('Deactivate…', () => deactivate(agent)), may('DRAIN_AGENT') && button('Drain…', () => drain(agent), true)]),
@@ -88,7 +88,7 @@ export function oneAgent(id) {
         ...tasks,
         reservations(agent, more?.reserved_resources_full ?? {}, changed),
         facts([
-          ['ID', h('code', null, id)], ['Address', `${agent.host}:${agent.port}`], ['Version', more?.version],
+          ['ID', h('code', null, id)], ['Address', `${agent.host}:${agent.port}`], ['Version of the Mesos API', more?.version],
           ['Registered', ago(agent.registered)], ['Re-registered', more?.reregistered_time && ago(more.reregistered_time)],
           ['Attributes', Object.entries(more?.attributes ?? {}).map(([name, value]) => `${name}: ${value}`).join('; ')],
           ['Ports', portsText(more?.resources.ports)],

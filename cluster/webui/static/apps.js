@@ -153,7 +153,7 @@ export function oneApp(id) {
     },
     show(changed) {
       const app = marathon.apps.get(id);
-      if (!app) return missing('app', id, 'It was deleted or never existed.', h('p', null, link('#/apps', 'View all apps')));
+      if (!app) return missing('app', id, 'It was deleted, has never existed, or belongs to a group that you may not view.', h('p', null, link('#/apps', 'View all apps')));
       return [
         heading(['App ', id], badge(...stateOf(app)),
           framework && h('a', {class: 'button', href: logsOf(framework, taskName(id), failingTask(app))}, 'Logs'),

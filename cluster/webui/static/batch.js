@@ -21,7 +21,7 @@ const batchBadge = ({state = 'WAITING'}) => badge(state.toLowerCase(), batchKind
 function batchProgress(status) {
   const states = Object.keys(batchKinds).filter((state) => status[state]);
   const all = states.reduce((sum, state) => sum + status[state], 0);
-  return [states.map((state) => `${status[state]} ${state}`).join(', '), bar((status.succeeded ?? 0) / all, (status.running ?? 0) / all)];
+  return [states.map((state) => `${status[state]} ${state}`).join(', '), bar((status.succeeded ?? 0) / all, (status.running ?? 0) / all, (status.failed ?? 0) / all)];
 }
 
 /** @param {any[]} jobs @param {() => void} changed */
@@ -36,7 +36,7 @@ function batchShares(jobs, changed) {
   const rows = [...groups.values()];
   const all = rows.reduce((sum, group) => sum + group.cpus, 0) || 1;
   return table({
-    title: 'Groups', rows, changed, empty: 'No group has active jobs.', text: (group) => group.name,
+    title: 'Groups', rows, changed, empty: 'No group that you may view has active jobs.', text: (group) => group.name,
     columns: [
       {title: 'Group', cell: (group) => group.name, by: (group) => group.name},
       {title: 'CPUs', number: true, cell: (group) => `${+group.cpus.toFixed(3)}`, by: (group) => group.cpus},
@@ -104,7 +104,7 @@ export function oneBatchJob(id) {
       });
     },
     show(changed) {
-      if (status === null) return missing('batch job', id, 'The job has expired, or the batch queue is not connected.');
+      if (status === null) return missing('batch job', id, 'The job has expired or belongs to a group that you may not view, or the batch queue is not connected.');
       if (!status) return heading(`Batch job ${id}`);
       const {job} = status;
       /** @type {any[]} */

@@ -88,7 +88,7 @@ export function oneJob(name) {
     },
     show(changed) {
       const job = chronos.jobs.get(name);
-      if (!job) return missing('job', name, 'It was deleted or never existed.', h('p', null, link('#/jobs', 'View all jobs')));
+      if (!job) return missing('job', name, 'It was deleted, has never existed, or belongs to a group that you may not view.', h('p', null, link('#/jobs', 'View all jobs')));
       if (!found) return [heading(['Job ', name], jobState(job)), h('p', {class: 'empty'}, 'Loading…')];
       const definition = found.job;
       const around = relatives(name);

@@ -6,7 +6,7 @@ import {call} from './cluster.js';
 import {diskMeter, readDisks} from './disks.js';
 import {h} from './dom.js';
 import {ago, measured, number} from './format.js';
-import {badge, bar, facts, heading, notice, usedOrAllocated} from './parts.js';
+import {badge, bar, facts, heading, notice} from './parts.js';
 import {read} from './request.js';
 import {operates, seesOnlyGroups} from './rights.js';
 import {allTasks} from './tasks.js';
@@ -39,10 +39,10 @@ const resources = (all) => h('div', {class: 'meters'}, measured.map(({name, titl
   const taken = all[`allocator/mesos/resources/${name}/offered_or_allocated`] ?? used;
   return h('div', {class: 'meter'},
     h('div', {class: 'name'}, title),
-    h('p', null, h('strong', null, format(used)), ` of ${format(total)} ${usedOrAllocated(name)}`, taken - used > 0.01 && `, ${format(taken - used)} offered`),
+    h('p', null, h('strong', null, format(used)), ` of ${format(total)} allocated`, taken - used > 0.01 && `, ${format(taken - used)} offered`),
     bar(used / total, Math.max(0, taken - used) / total),
     // One sample shows no more than the bar, and loading the charts would delay the rest of the page.
-    samples.all.length < 2 ? h('div', {class: 'plot-space'}) : chart(`${title} ${usedOrAllocated(name)}`, {
+    samples.all.length < 2 ? h('div', {class: 'plot-space'}) : chart(`${title} allocated`, {
       unit: format === number ? 'number' : 'bytes', points: samples.of(`master/${name}_used`, `master/${name}_total`, format === number ? 1 : 2 ** 20), step: 15_000, limit: 'total', low: true,
     }));
 }));
@@ -78,7 +78,7 @@ export const overview = {
       allTasks(changed),
       about && facts([
         ['Leading master', h(operates() ? 'a' : 'span', {href: operates() && '#/masters'}, `${about.master_info.hostname}:${about.master_info.port}`)], ['Elected', ago(about.elected_time)],
-        ['Started', ago(about.start_time)], ['Version', about.version],
+        ['Started', ago(about.start_time)], ['Version of the Mesos API', about.version],
       ]),
     ];
   },

@@ -75,11 +75,8 @@ export const missing = (what, id, why, more) => [h('h1', null, `${capital(what)}
 /** The page for unknown addresses. @param {string} first describes the first page @returns {import('./shell.js').Page} */
 export const notFound = (first) => ({title: 'Not found', early: true, show: () => [h('h1', null, 'Page not found'), h('p', null, link('#/', first))]});
 
-/** Tasks can use disk space that they haven't requested. @param {string} resource */
-export const usedOrAllocated = (resource) => resource === 'disk' ? 'allocated' : 'used';
-
 /**
- * Shows the used, offered and total amounts of each resource.
+ * Shows the allocated, offered and total amounts of each resource.
  * @param {Amounts} total @param {Amounts} used @param {Amounts} [offered] @param {Node} [disk] the meter of the real usage
  */
 export const meters = (total, used, offered = amounts(), disk) => h('div', {class: 'meters'}, measured.map(({name, title, format}) => {
@@ -87,13 +84,14 @@ export const meters = (total, used, offered = amounts(), disk) => h('div', {clas
   const [all, taken, open] = [total[name], used[name], offered[name]];
   if (all === 0) return null;
   return h('div', {class: 'meter'},
-    h('div', {class: 'name'}, title), h('p', null, h('strong', null, format(taken)), ` of ${format(all)} ${usedOrAllocated(name)}`, open > 0 && `, ${format(open)} offered`),
+    h('div', {class: 'name'}, title), h('p', null, h('strong', null, format(taken)), ` of ${format(all)} allocated`, open > 0 && `, ${format(open)} offered`),
     bar(taken / all, open / all));
 }));
 
-/** @param {number} used @param {number} [offered] parts of 1 */
-export const bar = (used, offered = 0) => h('div', {class: 'bar', 'aria-hidden': 'true'},
-  h('progress', {max: 1, value: Math.min(1, used + offered), class: 'offered'}), h('progress', {max: 1, value: Math.min(1, used)}));
+/** @param {number} used @param {number} [offered] @param {number} [failed] parts of 1 */
+export const bar = (used, offered = 0, failed = 0) => h('div', {class: 'bar', 'aria-hidden': 'true'},
+  h('progress', {max: 1, value: Math.min(1, used + failed + offered), class: 'offered'}),
+  failed > 0 && h('progress', {max: 1, value: Math.min(1, used + failed), class: 'bad'}), h('progress', {max: 1, value: Math.min(1, used)}));
 
 /** Returns one column per resource. @template R @param {(row: R) => Amounts} of @returns {import('./table.js').Column<R>[]} */
 export const resourceColumns = (of) => measured.map(({name, title, format}) => ({
