@@ -74,7 +74,7 @@ func Placeholders(id uint32, job *Job, item *Item, rank int) map[byte]string {
 	return values
 }
 
-// Expand replaces placeholders such as %a by their values. With a digit, as in %4a, the value is padded with zeros. %% is a
+// Expand replaces placeholders such as %a by their values. With a number, as in %4a, the value is padded with zeros. %% is a
 // percent sign.
 func Expand(pattern string, values map[byte]string) (string, error) {
 	var expanded strings.Builder
@@ -84,8 +84,8 @@ func Expand(pattern string, values map[byte]string) (string, error) {
 			return expanded.String(), nil
 		}
 		width := 0
-		if rest = after; len(rest) > 1 && rest[0] >= '0' && rest[0] <= '9' {
-			width, rest = int(rest[0]-'0'), rest[1:]
+		for rest = after; len(rest) > 1 && rest[0] >= '0' && rest[0] <= '9'; rest = rest[1:] {
+			width = min(10*width+int(rest[0]-'0'), 10) // Slurm has the same limit.
 		}
 		if rest == "" {
 			return "", fmt.Errorf("%q ends with %%; write %%%% for a percent sign", pattern)
@@ -114,6 +114,9 @@ func WarningDelay(limit, before uint32) uint32 {
 
 // StoppedMessage is the message of an attempt that the cluster has stopped, as opposed to one that has lost a host.
 const StoppedMessage = "stopped for a service, by a drain, by an operator, or by a host without a master"
+
+// CrowdedReason is the beginning of the reason of a job that doesn't fit next to the services.
+const CrowdedReason = "waits for resources of services"
 
 // KeepingOldDirectory returns a shell command that runs one with cd, and leaves the user's value of OLDPWD. It replaces the arguments.
 func KeepingOldDirectory(cd string) string {

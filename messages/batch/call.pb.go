@@ -713,7 +713,7 @@ func (x *MetricsFound) GetCounters() map[string]int64 {
 	return nil
 }
 
-// The agents of the cluster. The service sends them to the queue when they have changed. There is no response.
+// The agents of the cluster. The service sends them to the queue regularly. There is no response.
 type Capacity struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Agents []*Capacity_Agent      `protobuf:"bytes,1,rep,name=agents" json:"agents,omitempty"`
@@ -768,11 +768,15 @@ func (x *Capacity) GetWeights() map[string]float64 {
 }
 
 type Capacity_Agent struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
-	Cpus          float64                `protobuf:"fixed64,2,opt,name=cpus" json:"cpus,omitempty"`
-	Mem           float64                `protobuf:"fixed64,3,opt,name=mem" json:"mem,omitempty"`
-	Gpus          float64                `protobuf:"fixed64,4,opt,name=gpus" json:"gpus,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	Cpus  float64                `protobuf:"fixed64,2,opt,name=cpus" json:"cpus,omitempty"`
+	Mem   float64                `protobuf:"fixed64,3,opt,name=mem" json:"mem,omitempty"`
+	Gpus  float64                `protobuf:"fixed64,4,opt,name=gpus" json:"gpus,omitempty"`
+	// What all frameworks use, including the queue.
+	UsedCpus      float64 `protobuf:"fixed64,5,opt,name=used_cpus,json=usedCpus" json:"used_cpus,omitempty"`
+	UsedMem       float64 `protobuf:"fixed64,6,opt,name=used_mem,json=usedMem" json:"used_mem,omitempty"`
+	UsedGpus      float64 `protobuf:"fixed64,7,opt,name=used_gpus,json=usedGpus" json:"used_gpus,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -831,6 +835,27 @@ func (x *Capacity_Agent) GetMem() float64 {
 func (x *Capacity_Agent) GetGpus() float64 {
 	if x != nil {
 		return x.Gpus
+	}
+	return 0
+}
+
+func (x *Capacity_Agent) GetUsedCpus() float64 {
+	if x != nil {
+		return x.UsedCpus
+	}
+	return 0
+}
+
+func (x *Capacity_Agent) GetUsedMem() float64 {
+	if x != nil {
+		return x.UsedMem
+	}
+	return 0
+}
+
+func (x *Capacity_Agent) GetUsedGpus() float64 {
+	if x != nil {
+		return x.UsedGpus
 	}
 	return 0
 }
@@ -900,15 +925,18 @@ const file_batch_call_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a;\n" +
 	"\rCountersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x8e\x02\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xe4\x02\n" +
 	"\bCapacity\x124\n" +
 	"\x06agents\x18\x01 \x03(\v2\x1c.troupe.batch.Capacity.AgentR\x06agents\x12=\n" +
-	"\aweights\x18\x02 \x03(\v2#.troupe.batch.Capacity.WeightsEntryR\aweights\x1aQ\n" +
+	"\aweights\x18\x02 \x03(\v2#.troupe.batch.Capacity.WeightsEntryR\aweights\x1a\xa6\x01\n" +
 	"\x05Agent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04cpus\x18\x02 \x01(\x01R\x04cpus\x12\x10\n" +
 	"\x03mem\x18\x03 \x01(\x01R\x03mem\x12\x12\n" +
-	"\x04gpus\x18\x04 \x01(\x01R\x04gpus\x1a:\n" +
+	"\x04gpus\x18\x04 \x01(\x01R\x04gpus\x12\x1b\n" +
+	"\tused_cpus\x18\x05 \x01(\x01R\busedCpus\x12\x19\n" +
+	"\bused_mem\x18\x06 \x01(\x01R\ausedMem\x12\x1b\n" +
+	"\tused_gpus\x18\a \x01(\x01R\busedGpus\x1a:\n" +
 	"\fWeightsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01B<Z5github.com/troupe-project/troupe/messages/batch;batch\x92\x03\x02\b\x02b\beditionsp\xe8\a"

@@ -188,6 +188,9 @@ func (q *queue) advance(s *framework.Session, a attempt) {
 		q.watch(s, a)
 		return
 	}
+	for _, task := range item.Tasks {
+		q.lastEnds[task.AgentId] = now(s)
+	}
 	q.attempts.Delete(id)
 	q.countAttempts(j, -1)
 	q.kills.Drop(s, id)

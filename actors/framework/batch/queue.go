@@ -71,6 +71,9 @@ type queue struct {
 	capacity     *pb.Capacity
 	total        size // of the capacity
 	quotas       []*local.RoleQuota
+	// services contains what other frameworks use on each agent, and lastEnds when an attempt has recently ended there.
+	services map[string]size
+	lastEnds map[string]float64
 
 	// kills and losses have the keys of attempts, and gatherings those of roles.
 	kills, losses, gatherings, chores framework.Deadlines
@@ -93,6 +96,7 @@ func New(config Config) framework.Scheduler {
 		config: config, byKey: map[string]*job{}, stored: map[string]int{}, running: map[string]int{}, counters: map[string]int64{},
 		used:  map[string]size{},
 		kills: framework.Deadlines{Name: "kills"}, losses: framework.Deadlines{Name: "losses"}, orphanEnds: framework.Deadlines{Name: "orphans"},
+		lastEnds:   map[string]float64{},
 		gatherings: framework.Deadlines{Name: "gatherings"}, chores: framework.Deadlines{Name: "chores"},
 	}
 }
@@ -160,7 +164,7 @@ func (q *queue) Receive(s *framework.Session, msg actors.Message) {
 	case *local.ClusterVersions:
 		q.quotas = msg.Quotas
 	case *pb.Capacity:
-		q.setCapacity(msg)
+		q.setCapacity(s, msg)
 	case *local.DeadlineDue:
 		q.due(s, msg)
 	case *pb.Submit, *pb.ChangeJob, *pb.FindJob, *pb.FindJobs, *pb.FindMetrics:

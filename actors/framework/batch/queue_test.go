@@ -239,6 +239,20 @@ func TestReasonNamesQuota(t *testing.T) {
 	}
 }
 
+func TestReasonNamesServices(t *testing.T) {
+	s := newScene(t, 1)
+	s.deploy(s.addMarathon(), `"id": "/web", "cpus": 1`)
+	running := s.submit("sleep 100", &pb.Job{Cpus: 8})
+	s.pass(10 * time.Second)
+	agent := s.expect(running, "1 RUNNING").Items[0].Tasks[0].AgentId
+	s.send(&pb.Capacity{Agents: []*pb.Capacity_Agent{{Id: agent, Cpus: 16, Mem: 32768, UsedCpus: 9, UsedMem: 640}}})
+	for cpus, want := range map[float64]string{15: "waits for free resources", 16: "services, which leave room for 0 of its 1 tasks with cpus:16"} {
+		if reason := s.job(s.submit("sleep 1", &pb.Job{Cpus: cpus})).Reason; !strings.Contains(reason, want) {
+			t.Errorf("with %v CPUs, the reason is %q, want %q", cpus, reason, want)
+		}
+	}
+}
+
 func TestInvalidJobsAreRefused(t *testing.T) {
 	s := newScene(t, 1)
 	s.send(&pb.Capacity{Agents: []*pb.Capacity_Agent{{Cpus: 16, Mem: 4096}}})

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
-	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
@@ -22,13 +21,6 @@ func (s size) plus(other size, times int) size {
 		s[i] += other[i] * resources.Milli(times)
 	}
 	return s
-}
-
-func (q *queue) setCapacity(capacity *pb.Capacity) {
-	q.capacity, q.total = capacity, size{}
-	for _, agent := range capacity.Agents {
-		q.total = q.total.plus(sizeOf(agent.Cpus, agent.Mem, agent.Gpus), 1)
-	}
 }
 
 // countAttempts adds attempts of a job to the sums of its role.

@@ -56,7 +56,7 @@ func (q *queue) reason(j *job) string {
 			reason += " within the quota of role " + quota.Role
 		}
 	}
-	return cmp.Or(q.impediment(j), reason)
+	return cmp.Or(q.impediment(j), q.crowding(j), reason)
 }
 
 // impediment returns why a job in a line can't start until an operator acts; empty if it can.
@@ -105,6 +105,8 @@ const (
 	failureShown = time.Hour
 	// maxTroubles is the number of problems that are reported for each role.
 	maxTroubles = 10
+	// crowdingShown is how long a job waits for the resources of services before that is reported.
+	crowdingShown = time.Minute
 	// maxEvents is the number of ended jobs in a report.
 	maxEvents = 500
 )
@@ -123,6 +125,8 @@ func (q *queue) findTroubles(s *framework.Session) (found []*trouble.Trouble) {
 		for l := range r.lines.Values() {
 			if impediment := q.impediment(l.jobs[0]); impediment != "" {
 				report(l.jobs[0], "batch_blocked", trouble.Severity_WARNING, "can't start: %s", impediment)
+			} else if crowding := q.crowding(l.jobs[0]); crowding != "" && since(s, l.since) >= crowdingShown {
+				report(l.jobs[0], "batch_blocked", trouble.Severity_NOTICE, "%s", crowding)
 			}
 		}
 	}

@@ -13,7 +13,6 @@ import (
 
 	pb "github.com/troupe-project/troupe/messages/batch"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/resources"
 )
 
 // Limits of a job. Linux limits each argument and variable to 128 KB.
@@ -100,30 +99,4 @@ func validateCommand(command *mesos.CommandInfo) error {
 		}
 	}
 	return nil
-}
-
-// misfit returns why an item of a job wouldn't start even on an idle cluster; empty if it would, or if no agent is known.
-func (q *queue) misfit(j *job) string {
-	spec, need := j.spec(), j.shape().size
-	for _, quota := range q.quotas {
-		for i, name := range sizeNames {
-			total := need[i].Float() * float64(spec.Tasks)
-			if limit := quota.Limits[name]; quota.Role == j.role() && limit != nil && resources.FromFloat(total) > resources.FromFloat(limit.GetValue()) {
-				return fmt.Sprintf("it needs %s:%v, and the quota of role %s has a limit of %v", name, resources.FromFloat(total), quota.Role, limit.GetValue())
-			}
-		}
-	}
-	fitting := 0
-	for _, agent := range q.capacity.GetAgents() {
-		if fitting += j.tasksOn(agent.Id, sizeOf(agent.Cpus, agent.Mem, agent.Gpus)); fitting >= int(spec.Tasks) {
-			return ""
-		}
-	}
-	switch {
-	case len(q.capacity.GetAgents()) == 0:
-		return ""
-	case fitting == 0:
-		return fmt.Sprintf("no agent has %v; `troupe agents` shows their sizes", j.need().Quantities())
-	}
-	return fmt.Sprintf("the agents have room for only %d of its %d tasks with %v", fitting, spec.Tasks, j.need().Quantities())
 }

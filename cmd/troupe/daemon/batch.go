@@ -11,7 +11,6 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
@@ -110,12 +109,11 @@ const capacityInterval, capacityLifetime = 30 * time.Second, time.Second
 // emptyCapacityLifetime applies to an answer without agents.
 const emptyCapacityLifetime = 10 * time.Millisecond
 
-// followCapacity sends the sizes of the agents and the weights of the roles to the queue when they change, until ctx ends. refresh checks them at once.
+// followCapacity sends the sizes and the usage of the agents and the weights of the roles to the queue, until ctx ends. refresh reads them at once.
 func (s *service) followCapacity(ctx context.Context, messenger actors.Messenger, queue actors.PID) (refresh func()) {
 	var (
 		mu     sync.Mutex
 		leader cli.Endpoint // finds the next leader itself
-		known  *pb.Capacity
 		read   time.Time
 	)
 	refresh = func() {
@@ -139,13 +137,13 @@ func (s *service) followCapacity(ctx context.Context, messenger actors.Messenger
 		}
 		if read = time.Now(); err != nil {
 			s.log.Warn().Err(err).Msg("failed to read the sizes of the agents")
-		} else if capacity := capacityOf(answer.GetGetAgents(), weights.GetGetWeights().GetWeightInfos()); !proto.Equal(capacity, known) {
-			known = capacity
-			messenger.Send(queue, capacity)
+			return
 		}
-		if err == nil && len(known.GetAgents()) == 0 { // They are about to register.
+		capacity := capacityOf(answer.GetGetAgents(), weights.GetGetWeights().GetWeightInfos())
+		if len(capacity.Agents) == 0 { // They are about to register.
 			read = read.Add(emptyCapacityLifetime - capacityLifetime)
 		}
+		messenger.Send(queue, capacity)
 	}
 	go func() {
 		for sleep.For(ctx, capacityInterval) {
@@ -157,18 +155,22 @@ func (s *service) followCapacity(ctx context.Context, messenger actors.Messenger
 
 // capacityOf includes the agents that are expected after a master failover.
 func capacityOf(agents *masterv1.Response_GetAgents, weights []*mesos.WeightInfo) *pb.Capacity {
-	infos, capacity := agents.GetRecoveredAgents(), &pb.Capacity{Weights: map[string]float64{}}
+	capacity := &pb.Capacity{Weights: map[string]float64{}}
 	for _, weight := range weights {
 		capacity.Weights[weight.GetRole()] = weight.GetWeight()
 	}
-	for _, agent := range agents.GetAgents() {
-		infos = append(infos, agent.GetAgentInfo())
-	}
-	for _, info := range infos {
-		total := resources.New(info.GetResources()...).Filter(resources.Unreserved)
+	add := func(info *mesos.AgentInfo, allocated []*mesos.Resource) {
+		total, used := resources.New(info.GetResources()...).Filter(resources.Unreserved), resources.New(allocated...).Filter(resources.Unreserved)
 		capacity.Agents = append(capacity.Agents, &pb.Capacity_Agent{
 			Id: info.GetId().GetValue(), Cpus: total.CPUs().Float(), Mem: total.Mem().Float(), Gpus: total.GPUs().Float(),
+			UsedCpus: used.CPUs().Float(), UsedMem: used.Mem().Float(), UsedGpus: used.GPUs().Float(),
 		})
+	}
+	for _, info := range agents.GetRecoveredAgents() {
+		add(info, nil)
+	}
+	for _, agent := range agents.GetAgents() {
+		add(agent.GetAgentInfo(), agent.GetAllocatedResources())
 	}
 	return capacity
 }

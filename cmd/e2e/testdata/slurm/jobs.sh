@@ -2,7 +2,7 @@
 cat > job <<'END'
 #!/bin/sh
 #SBATCH -J "two words" --time=1:30 # comment
-#SBATCH --output=ignored -e %x-%4j.err
+#SBATCH --output=ignored -e %x-%04j.err
 #SBATCH -N2 --tasks-per-node 2 -c2 --mem=100
 env > job.env
 echo "$# $1"; echo problem >&2

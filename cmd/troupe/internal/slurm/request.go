@@ -97,6 +97,9 @@ func (r *request) submit(call invocation) (batchjobs.Client, *pb.Status, error) 
 		return c, nil, err
 	}
 	status, err := c.Submit(ctx, r.job)
+	if strings.HasPrefix(status.GetReason(), pb.CrowdedReason) && !r.quiet {
+		fmt.Fprintf(call.ErrOrStderr(), "%s: warning: job %d %s\n", call.Name(), status.Id, status.Reason)
+	}
 	return c, status, err
 }
 

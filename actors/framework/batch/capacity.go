@@ -1,0 +1,85 @@
+package batch
+
+import (
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/batch"
+	"github.com/troupe-project/troupe/messages/resources"
+)
+
+// The queue compares jobs with the sizes of the agents, to refuse those that can never start and to explain why others wait.
+
+// capacityDelay is how much older than its message the usage of the agents can be.
+const capacityDelay = 3 * time.Second
+
+// setCapacity takes what the queue doesn't use for services. An attempt that has just ended may still be counted, so on its agents,
+// that amount can only fall.
+func (q *queue) setCapacity(s *framework.Session, capacity *pb.Capacity) {
+	maps.DeleteFunc(q.lastEnds, func(_ string, end float64) bool { return since(s, end).Abs() >= capacityDelay })
+	own, former := map[string]size{}, q.services
+	for a := range q.attempts.Values() {
+		for _, task := range a.item().Tasks {
+			own[task.AgentId] = own[task.AgentId].plus(a.job.shape().size, 1)
+		}
+	}
+	q.capacity, q.total, q.services = capacity, size{}, map[string]size{}
+	for _, agent := range capacity.Agents {
+		q.total = q.total.plus(sizeOf(agent.Cpus, agent.Mem, agent.Gpus), 1)
+		used := sizeOf(agent.UsedCpus, agent.UsedMem, agent.UsedGpus).plus(own[agent.Id], -1)
+		_, hasEnd := q.lastEnds[agent.Id]
+		for i := range used {
+			if used[i] = max(0, used[i]); hasEnd {
+				used[i] = min(used[i], former[agent.Id][i])
+			}
+		}
+		q.services[agent.Id] = used
+	}
+}
+
+// misfit returns why an item of a job wouldn't start even on an idle cluster; empty if it would, or if no agent is known.
+func (q *queue) misfit(j *job) string {
+	spec, need := j.spec(), j.shape().size
+	for _, quota := range q.quotas {
+		for i, name := range sizeNames {
+			total := need[i].Float() * float64(spec.Tasks)
+			if limit := quota.Limits[name]; quota.Role == j.role() && limit != nil && resources.FromFloat(total) > resources.FromFloat(limit.GetValue()) {
+				return fmt.Sprintf("it needs %s:%v, and the quota of role %s has a limit of %v", name, resources.FromFloat(total), quota.Role, limit.GetValue())
+			}
+		}
+	}
+	switch fitting := q.fittingTasks(j, nil); {
+	case fitting == int(spec.Tasks) || len(q.capacity.GetAgents()) == 0:
+		return ""
+	case fitting == 0:
+		return fmt.Sprintf("no agent has %v; `troupe agents` shows their sizes", j.need().Quantities())
+	default:
+		return fmt.Sprintf("the agents have room for only %d of its %d tasks with %v", fitting, spec.Tasks, j.need().Quantities())
+	}
+}
+
+// crowding returns why an item of a job wouldn't start even after the end of all other jobs; empty if it would.
+func (q *queue) crowding(j *job) string {
+	fitting := q.fittingTasks(j, q.services)
+	if fitting == int(j.spec().Tasks) || len(q.capacity.GetAgents()) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s, which leave room for %d of its %d tasks with %v; `troupe agents` shows the hosts. Submit it again with less for each host",
+		pb.CrowdedReason, fitting, j.spec().Tasks, j.need().Quantities())
+}
+
+// fittingTasks returns how many tasks of an item fit on the agents, without the resources that are taken on each.
+func (q *queue) fittingTasks(j *job, taken map[string]size) (fitting int) {
+	for _, agent := range q.capacity.GetAgents() {
+		free := sizeOf(agent.Cpus, agent.Mem, agent.Gpus)
+		for i, amount := range taken[agent.Id] {
+			free[i] = max(0, free[i]-amount)
+		}
+		if fitting += j.tasksOn(agent.Id, free); fitting >= int(j.spec().Tasks) {
+			return int(j.spec().Tasks)
+		}
+	}
+	return fitting
+}
