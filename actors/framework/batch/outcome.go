@@ -63,6 +63,8 @@ func (q *queue) stopTask(a attempt, rank int, status *mesos.TaskStatus) {
 	j, item, state := a.job, a.item(), status.GetState()
 	task, isKilled := item.Tasks[rank], state == mesos.TaskState_TASK_KILLING || state == mesos.TaskState_TASK_KILLED
 	outcome, message := q.explain(a, rank, status)
+	// The master's report about a returning agent has the time of the return, not that of the kill.
+	isKilled = isKilled && status.GetReason() != mesos.TaskStatus_REASON_AGENT_REREGISTERED
 	isLost := outcome == pb.Outcome_INTERRUPTION && !isKilled // at an unknown time
 	if !hasStopped(task) {
 		own := &pb.Task{Started: task.Started, Stopped: status.GetTimestamp()}
