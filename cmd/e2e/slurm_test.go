@@ -32,6 +32,9 @@ var slurmDifferences = map[string]struct{ slurm, troupe, reason string }{
 	"missing":      {"2", "127", "a shell starts the tasks"},
 }
 
+// stepDelay matches what Slurm prints if its controller hasn't yet noticed the end of the previous step.
+var stepDelay = regexp.MustCompile(`(?m)^srun: (Job \d+ step creation (temporarily|still) disabled, retrying .*|Step created for job \d+)\n`)
+
 // mpiexec is MPICH's launcher, which .ci/setup unpacks.
 const mpiexec = "LD_LIBRARY_PATH=$(echo /usr/local/lib/troupe-mpich/usr/lib/*-gnu) /usr/local/lib/troupe-mpich/usr/bin/mpiexec.hydra"
 
@@ -88,6 +91,7 @@ func compareWithSlurm(t *testing.T, name, expected string) {
 			if err != nil || !regexp.MustCompile(expected).Match(output) {
 				t.Errorf("%s: %v; expected %q in:\n%s", filepath.Base(files[side]), err, expected, output)
 			}
+			output = stepDelay.ReplaceAll(output, nil)
 			for key, d := range slurmDifferences {
 				listed := regexp.MustCompile("(?m)^differs " + key + ": " + regexp.QuoteMeta([]string{d.slurm, d.troupe}[side]) + "$")
 				output = listed.ReplaceAllLiteral(output, []byte(d.reason))
