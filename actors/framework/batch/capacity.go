@@ -66,7 +66,7 @@ func (q *queue) crowding(j *job) string {
 	if fitting == int(j.spec().Tasks) || len(q.capacity.GetAgents()) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s, which leave room for %d of its %d tasks with %v; `troupe agents` shows the hosts. Submit it again with less for each host",
+	return fmt.Sprintf("%s, which leave room for %d of its %d tasks with %v; wait, or cancel it and submit one that needs less on each host",
 		pb.CrowdedReason, fitting, j.spec().Tasks, j.need().Quantities())
 }
 
