@@ -117,7 +117,7 @@ func (j *job) shellLine(item *pb.Item, rank int) (string, error) {
 	spec := j.spec()
 	var steps []string
 	if spec.Image == "" {
-		steps = append(steps, pb.KeepingOldDirectory("cd "+quote(spec.Directory)+" || "+exitWithoutDirectory))
+		steps = append(steps, pb.KeepingOldDirectory("cd -P "+quote(spec.Directory)+" || "+exitWithoutDirectory))
 	}
 	if j.idles(rank) {
 		return strings.Join(append(steps, pb.StepTrap, "command -p sleep 2147483647"), "; "), nil

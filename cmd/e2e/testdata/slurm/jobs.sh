@@ -50,3 +50,10 @@ finish
 try 'cat reopened quoted'
 
 try 'env -u TMPDIR sbatch -QW -o temporary --wrap="echo \$TMPDIR"; cat temporary'
+
+# A job keeps the directory that a link named at its submission, and ".." leads to the real parent.
+mkdir -p real/first real/second; ln -s real/first link
+try '(cd link; sbatch -QW --wrap="ln -sfn real/second ../../link"; sbatch -QW -o ../job --wrap="echo \${SLURM_SUBMIT_DIR##*/}"; ln -sfn real/first ../../link)'
+try '(cd link; srun -Q -o ../step -D .. sh -c "basename \$(pwd -P); echo task > task"); grep . real/job real/step real/task'
+printf '#!/bin/sh\necho inner' > real/job
+try 'srun -Q -D real -o shared echo a; SLURM_OPEN_MODE=a srun -Q -o shared echo b; srun -Q -D real -o own-%t echo c; sbatch -QW -D real -o out job; cat shared real/own-0 real/out'

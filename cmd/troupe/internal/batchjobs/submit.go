@@ -146,8 +146,32 @@ func AsCaller(job *pb.Job) error {
 		return fmt.Errorf("find the name of your user: %w", err)
 	}
 	job.User, job.Env, job.Umask = caller.Username, Environment(), Umask()
-	job.Directory, err = filepath.Abs(job.Directory)
+	job.Directory, err = Absolute(job.Directory)
 	return err
+}
+
+// Absolute returns the path that the kernel would follow now from the working directory. Unlike filepath.Abs, it doesn't use the links
+// through which the shell has entered that directory: they can change while a job waits, and ".." doesn't lead back through them.
+func Absolute(name string) (string, error) {
+	if filepath.IsAbs(name) {
+		return name, nil
+	}
+	directory, err := os.Getwd()
+	if err == nil {
+		directory, err = filepath.EvalSymlinks(directory)
+	}
+	return Below(directory, name), err
+}
+
+// Below returns a name relative to a directory. Unlike filepath.Join, it keeps "..", which can follow a link.
+func Below(directory, name string) string {
+	switch {
+	case filepath.IsAbs(name):
+		return name
+	case name == "" || name == ".":
+		return directory
+	}
+	return strings.TrimSuffix(directory, "/") + "/" + name
 }
 
 // TaskVariables are the beginnings of the names of variables that describe one task. Other tasks must not inherit them.

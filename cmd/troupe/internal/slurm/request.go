@@ -185,7 +185,7 @@ func (r *request) allocate(hosts []host) error {
 // describe adds the variables that identify the job.
 func (r *request) describe() error {
 	job := r.job
-	directory, directoryErr := os.Getwd()
+	directory, directoryErr := batchjobs.Absolute("")
 	host, hostErr := os.Hostname()
 	for name, value := range map[string]string{
 		"JOB_NAME": job.Name, "JOB_USER": job.User, "JOB_ACCOUNT": job.Group, "JOB_PARTITION": partition, "WCKEY": r.wckey,

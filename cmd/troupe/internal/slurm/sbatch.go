@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
 	pb "github.com/troupe-project/troupe/messages/batch"
 )
 
@@ -72,6 +74,9 @@ func (s *submission) read(set *pflag.FlagSet, call invocation) error {
 	if len(call.args) > 0 {
 		name, file, job.Command = filepath.Base(call.args[0]), call.args[0], call.args[1:]
 	}
+	if inDirectory := batchjobs.Below(job.Directory, file); job.Directory != "" && isFile(inDirectory) { // as in Slurm
+		file = inDirectory
+	}
 	if s.wrap != "" && len(call.args) > 0 {
 		return errors.New("--wrap and a script can't be used together")
 	} else if s.wrap != "" {
@@ -89,6 +94,11 @@ func (s *submission) read(set *pflag.FlagSet, call invocation) error {
 	job.Name, job.Output, job.Append = cmp.Or(job.Name, name), cmp.Or(job.Output, "slurm-%j.out"), *s.openMode == "append"
 	job.Array = mergeIndexes(job.Array)
 	return s.addSignal()
+}
+
+func isFile(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && !info.IsDir()
 }
 
 // stepSignalVariable tells srun which signal its tasks get how many seconds after the start of the job, as in "USR2 210".

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
 )
 
 // step contains the options of srun.
@@ -49,6 +49,7 @@ func defineSrun(set *pflag.FlagSet) func(invocation) error {
 		if len(call.args) == 0 {
 			return errors.New("expected a command")
 		}
+		*s.openMode = cmp.Or(*s.openMode, os.Getenv("SLURM_OPEN_MODE"))
 		inJob := currentAttempt().job != 0 && os.Getenv("SLURM_JOB_NODELIST") != ""
 		if !inJob && s.jobID == "" {
 			if err := refuseOptions(set, "outside", "nodelist", "exclude"); err != nil {
@@ -115,7 +116,7 @@ func (s *step) run(ctx context.Context, call invocation) (int, error) {
 		return 0, err
 	}
 	defer l.release(0)
-	if s.job.Directory, err = filepath.Abs(s.job.Directory); err != nil {
+	if s.job.Directory, err = batchjobs.Absolute(s.job.Directory); err != nil {
 		return 0, err
 	}
 	if err := l.acquire(ctx); err != nil {

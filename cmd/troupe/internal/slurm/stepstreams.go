@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +15,9 @@ import (
 
 	"github.com/mattn/go-isatty"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
 	pb "github.com/troupe-project/troupe/messages/batch"
+	"github.com/troupe-project/troupe/messages/pattern"
 )
 
 // The files of a step stay open until srun exits.
@@ -122,6 +123,8 @@ func regularFile(output io.Writer) os.FileInfo {
 	return nil
 }
 
+var perTaskName = pattern.Of(`%[0-9]*[tnN]`)
+
 // fileName replaces the placeholders in the name of a task's file.
 func (s *step) fileName(pattern string, t *stepTask) (string, error) {
 	if pattern == "none" {
@@ -136,8 +139,8 @@ func (s *step) fileName(pattern string, t *stepTask) (string, error) {
 	}
 	values['J'] = values['j'] + "." + values['s']
 	name, err := pb.Expand(pattern, values)
-	if !filepath.IsAbs(name) {
-		name = filepath.Join(s.job.Directory, name)
+	if perTaskName().MatchString(pattern) { // As in Slurm, --chdir doesn't apply to a file that all tasks share.
+		name = batchjobs.Below(s.job.Directory, name)
 	}
 	return name, err
 }

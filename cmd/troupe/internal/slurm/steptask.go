@@ -81,7 +81,7 @@ func (s *step) command(ctx context.Context, call invocation, t *stepTask) (*exec
 	}
 	env[pb.FunctionsVariable] = "" // A session would inherit that of the job.
 	batchjobs.PackFunctions(env)
-	cd := pb.KeepingOldDirectory("cd " + text.Quote(s.job.Directory) + " || exit")
+	cd := pb.KeepingOldDirectory("cd -P " + text.Quote(s.job.Directory) + " || exit")
 	// The arguments of the script are the command. Slurm also finds its program in the working directory.
 	a, script := currentAttempt(), fmt.Sprintf(`umask %s; enter() { %s; }; enter; unset -f enter; export SLURM_TASK_PID=$$
 command -v "$1" > /dev/null || [ ! -f "./$1" ] || %s ./"$@"; %[3]s "$@"`, batchjobs.Umask(), cd, pb.Exec)
