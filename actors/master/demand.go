@@ -180,7 +180,7 @@ func (m *Master) reviewDemands(ctx actors.Context, reporter *framework) {
 // have declined the rest of that agent, which has also filtered the room that they didn't see.
 func (m *Master) reviveIfReleased(ctx actors.Context, former map[string]*demand) {
 	released := false
-	for id, d := range former { // any order
+	for id, d := range former { // any order: the result is a disjunction
 		released = released || d.queued && m.demands.kept[id] != d
 	}
 	for f := range m.frameworks.Values() {

@@ -73,7 +73,7 @@ func TestEncodeAllFields(t *testing.T) {
 // Only the listed fields use the fast ways to start a command. All others, including new fields, require a separate
 // process.
 func TestStartMethods(t *testing.T) {
-	itself := strings.Fields("Directory BootID Path Arguments Environment WorkingDirectory SwitchUser UID GID Groups Sandbox HostMounts DieWithAgent Terminal Recorded Rotation StopSignal StopsFirstOnly Memo Lease LeaseSeconds")
+	itself := strings.Fields("Directory BootID Path Arguments Environment WorkingDirectory SwitchUser UID GID Groups Sandbox HostMounts DieWithAgent Terminal Recorded Rotation StopSignal StopsFirstOnly Lingers Memo Lease LeaseSeconds")
 	thread := append(strings.Fields("Cgroups Namespaces Enter Root Overlay Mounts"), itself...)
 	eachField(t, func(name string, spec *Spec) {
 		spec.Path = "/bin/true" // Without a slash, the search depends on the user, which a thread doesn't switch.
