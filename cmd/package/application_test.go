@@ -54,7 +54,7 @@ type application struct {
 	image string
 	// expectedProblems is a condition of jq for the lasting problems that the test causes on purpose.
 	expectedProblems string
-	// prepare configures the first host before its services start; optional.
+	// prepare configures each host before its services start; optional.
 	prepare func(*host)
 	// firstImage was pushed while the first host was the only one.
 	firstImage string

@@ -13,11 +13,7 @@ import (
 func (a *application) deploy() {
 	a.acme = newAuthority(a.site)
 	a.client = newClient(a.site, a.acme.Roots)
-	h := a.addHost()
-	a.acme.configure(h)
-	if a.prepare != nil {
-		a.prepare(h)
-	}
+	h := a.addPreparedHost()
 	h.enter(tutorial, "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
 	h.await("getting-started", "troupe app list", "^")
 	if a.image == "" {
@@ -33,6 +29,15 @@ func (a *application) deploy() {
 	a.client.addEntry(h.address)
 	a.client.start(a.t)
 	a.awaitVersions("1")
+}
+
+func (a *application) addPreparedHost() *host {
+	h := a.addHost()
+	a.acme.configure(h)
+	if a.prepare != nil {
+		a.prepare(h)
+	}
+	return h
 }
 
 // invite prepares the first host for others. It restarts the services, but the tasks keep running.
@@ -60,8 +65,7 @@ func (a *application) compareShippedLines() {
 func (a *application) grow() {
 	first := a.hosts[0]
 	for range 2 {
-		h := a.addHost()
-		a.acme.configure(h)
+		h := a.addPreparedHost()
 		if output := h.MustRun(asUser(a.join)); !strings.HasPrefix(output, h.address+" joined the cluster") || strings.Contains(output, "warning") {
 			a.t.Errorf("%s joins with the output %s", h.name, output)
 		}
