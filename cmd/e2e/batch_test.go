@@ -114,6 +114,11 @@ func TestSlurmCommands(t *testing.T) {
 	// For scancel, a comma is part of the name.
 	sh(`kept=$(sbatch --parsable -J keep --wrap='sleep 1000'); canceled=$(sbatch --parsable -J keep,other -d afterany:$kept --wrap=true)
 		scancel -n keep,other; squeue -h -j $kept,$canceled -o %j; scancel $kept`, "keep")
+	// The filter of a script finishes. A timer doesn't delay the job, and a filter that never ends does so for ten seconds.
+	sh(`printf '%s\n' '#!/bin/bash' 'eval "$2"' 'exec > >(sleep $1; gzip > filtered)' 'echo result' > filter
+		run() { id=$(sbatch --parsable -W -t 60 --signal=B:USR1 filter "$@"); zcat filtered; rm filtered; troupe batch fetch $id stderr; grep -c 'ten seconds' stderr; }
+		run 1 'sleep 1000 > /dev/null &'; run 0 'sleep 1000 | cat > /dev/null &'`, "result\n0\nresult\n1")
+	sh(`troupe batch show $(sbatch --parsable -W -o missing/%j --wrap=true)`, "…can't write to missing/%j on 127.0.0.1…")
 	sh(`troupe batch retry 4 3 && scancel 3`, "job 3: …job 4: 1 waiting")
 }
 
@@ -229,6 +234,7 @@ func TestBatchUpload(t *testing.T) {
 	sh(`troupe batch submit --image=`+public+` --upload=src --wait -- sh -c 'echo $WORD $(id -u) >> run'; troupe batch fetch 3 run; cat run`, "3\n…entered 1000")
 	sh(`troupe batch submit --image=`+public+` --upload=src --wait -- sh -c 'echo own > stdout'; troupe batch fetch 4 stdout; troupe batch fetch 4 upload/stdout; cat stdout`,
 		"4\nwarning: 4: copied \"stdout\" from $MESOS_SANDBOX…fetch \"upload/stdout\"\nown")
+	sh(`troupe batch submit --image=`+public+` --wait -- sh -c 'echo filtered | (sleep 1; cat) & sleep 0.2'; troupe batch logs 5 2> /dev/null`, "5\nfiltered")
 	sh(`troupe batch submit --image=`+public+` --upload=src/run true`, "…expected a folder, but src/run is a file…")
 	sh(`troupe batch fetch 3 other/file; troupe batch submit --image=`+public+`0 --upload=src true`, "…not in the sandbox…can't find …python:30…`troupe image push`…")
 }

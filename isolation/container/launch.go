@@ -231,8 +231,13 @@ func (ct *container) buildSpec(account *host.Account) error {
 	if err := ct.shapeHostTask(account); err != nil {
 		return err
 	}
+	ct.spec.Lingers = ct.awaitsFilters()
 	ct.findNetworks()
 	return ct.writeInitialDirectory()
+}
+
+func (ct *container) awaitsFilters() bool {
+	return slices.ContainsFunc(ct.order.GetLabels().GetLabels(), func(label *mesos.Label) bool { return label.GetKey() == local.FiltersLabel })
 }
 
 // firstProcess returns the first process of a running container, or 0 if there is none.

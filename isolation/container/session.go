@@ -16,7 +16,6 @@ import (
 	"github.com/troupe-project/troupe/isolation/command"
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
-	"github.com/troupe-project/troupe/messages/hosttask"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
@@ -215,8 +214,7 @@ func (ct *container) join(parentPID int) error {
 	}
 	terminal := ct.order.GetContainer().GetTtyInfo()
 	spec.Terminal = terminal != nil
-	// Such a command is usually a task of srun, whose files can be written by a background process, as in `> >(gzip > FILE)`.
-	spec.Lingers = !spec.Terminal && hosttask.Submitter(parent.order.GetLabels()) != ""
+	spec.Lingers = !spec.Terminal && parent.awaitsFilters() // The tasks of srun are such commands.
 	session, standard, err := openSession(terminal, ownerOf(spec), parentPID)
 	if err != nil {
 		return err

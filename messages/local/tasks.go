@@ -56,3 +56,6 @@ const ImageCheck = "troupe-image-healthcheck"
 // ImageLabel is the label of a task that contains the name of its image. The agent then adds the same label with
 // NAME@DIGEST to the status TASK_RUNNING, and checks daily that the registry still has this image.
 const ImageLabel = "troupe.image"
+
+// FiltersLabel is the label of a task whose filters get time to finish after its command has exited. See framework.AwaitFilters.
+const FiltersLabel = "TROUPE_AWAIT_FILTERS"

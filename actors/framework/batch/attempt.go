@@ -217,7 +217,7 @@ func (q *queue) stateAfter(j *job, item *pb.Item) pb.State {
 	case pb.Outcome_REQUEUE:
 		return pb.State_WAITING
 	case pb.Outcome_UNSUITABLE_HOST:
-		if q.misfit(j) == "" {
+		if q.misfit(j, q.presentAgents()) == "" {
 			return pb.State_WAITING
 		}
 		q.cancelRest(j, "too few hosts have its directory and its user")

@@ -2,7 +2,9 @@ package batch
 
 import (
 	"fmt"
+	"iter"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
@@ -15,10 +17,20 @@ import (
 // capacityDelay is how much older than its message the usage of the agents can be.
 const capacityDelay = 3 * time.Second
 
+// absenceLimit is how long a missing agent is expected to return, for example after a reboot.
+const absenceLimit = time.Hour
+
+// sighting is the latest description of an agent.
+type sighting struct {
+	agent *pb.Capacity_Agent
+	time  float64
+}
+
 // setCapacity takes what the queue doesn't use for services. An attempt that has just ended may still be counted, so on its agents,
 // that amount can only fall.
 func (q *queue) setCapacity(s *framework.Session, capacity *pb.Capacity) {
 	maps.DeleteFunc(q.lastEnds, func(_ string, end float64) bool { return since(s, end).Abs() >= capacityDelay })
+	maps.DeleteFunc(q.sightings, func(_ string, last sighting) bool { return since(s, last.time).Abs() >= absenceLimit })
 	own, former := map[string]size{}, q.services
 	for a := range q.attempts.Values() {
 		for _, task := range a.item().Tasks {
@@ -27,6 +39,7 @@ func (q *queue) setCapacity(s *framework.Session, capacity *pb.Capacity) {
 	}
 	q.capacity, q.total, q.services = capacity, size{}, map[string]size{}
 	for _, agent := range capacity.Agents {
+		q.sightings[agent.Id] = sighting{agent, now(s)}
 		q.total = q.total.plus(sizeOf(agent.Cpus, agent.Mem, agent.Gpus), 1)
 		used := sizeOf(agent.UsedCpus, agent.UsedMem, agent.UsedGpus).plus(own[agent.Id], -1)
 		_, hasEnd := q.lastEnds[agent.Id]
@@ -39,8 +52,21 @@ func (q *queue) setCapacity(s *framework.Session, capacity *pb.Capacity) {
 	}
 }
 
-// misfit returns why an item of a job wouldn't start even on an idle cluster; empty if it would, or if no agent is known.
-func (q *queue) misfit(j *job) string {
+func (q *queue) presentAgents() iter.Seq[*pb.Capacity_Agent] {
+	return slices.Values(q.capacity.GetAgents())
+}
+
+// expectedAgents also returns those that have been missing for less than absenceLimit.
+func (q *queue) expectedAgents(yield func(*pb.Capacity_Agent) bool) {
+	for _, last := range q.sightings { // any order: only sums are computed
+		if !yield(last.agent) {
+			return
+		}
+	}
+}
+
+// misfit returns why an item of a job wouldn't start even if these agents were idle; empty if it would, or if no agent is known.
+func (q *queue) misfit(j *job, agents iter.Seq[*pb.Capacity_Agent]) string {
 	spec, need := j.spec(), j.shape().size
 	for _, quota := range q.quotas {
 		for i, name := range sizeNames {
@@ -50,7 +76,7 @@ func (q *queue) misfit(j *job) string {
 			}
 		}
 	}
-	switch fitting := q.fittingTasks(j, nil); {
+	switch fitting := j.fittingTasks(agents, nil); {
 	case fitting == int(spec.Tasks) || len(q.capacity.GetAgents()) == 0:
 		return ""
 	case fitting == 0:
@@ -62,7 +88,7 @@ func (q *queue) misfit(j *job) string {
 
 // crowding returns why an item of a job wouldn't start even after the end of all other jobs; empty if it would.
 func (q *queue) crowding(j *job) string {
-	fitting := q.fittingTasks(j, q.services)
+	fitting := j.fittingTasks(q.presentAgents(), q.services)
 	if fitting == int(j.spec().Tasks) || len(q.capacity.GetAgents()) == 0 {
 		return ""
 	}
@@ -71,8 +97,8 @@ func (q *queue) crowding(j *job) string {
 }
 
 // fittingTasks returns how many tasks of an item fit on the agents, without the resources that are taken on each.
-func (q *queue) fittingTasks(j *job, taken map[string]size) (fitting int) {
-	for _, agent := range q.capacity.GetAgents() {
+func (j *job) fittingTasks(agents iter.Seq[*pb.Capacity_Agent], taken map[string]size) (fitting int) {
+	for agent := range agents {
 		free := sizeOf(agent.Cpus, agent.Mem, agent.Gpus)
 		for i, amount := range taken[agent.Id] {
 			free[i] = max(0, free[i]-amount)

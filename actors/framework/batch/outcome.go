@@ -159,6 +159,9 @@ func (q *queue) explain(a attempt, rank int, status *mesos.TaskStatus) (outcome 
 			j.progress.Avoided = append(j.progress.Avoided, task.AgentId)
 			q.changed(j)
 		}
+	case strings.HasSuffix(message, noOutputMessage):
+		files := slices.Compact([]string{cmp.Or(j.spec().Output, j.spec().Error), cmp.Or(j.spec().Error, j.spec().Output)})
+		message = fmt.Sprintf("can't write to %s on %s; check that its directory exists and is writable", strings.Join(files, " or "), task.Host)
 	case len(a.item().Tasks) > 1:
 		message = fmt.Sprintf("rank %d: %s", rank, message)
 	}

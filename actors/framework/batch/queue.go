@@ -69,7 +69,8 @@ type queue struct {
 	// rolesChanged means that the master may not know the current roles.
 	rolesChanged bool
 	capacity     *pb.Capacity
-	total        size // of the capacity
+	total        size                // of the capacity
+	sightings    map[string]sighting // by the ID of the agent
 	quotas       []*local.RoleQuota
 	// services contains what other frameworks use on each agent, and lastEnds when an attempt has recently ended there.
 	services map[string]size
@@ -96,7 +97,7 @@ func New(config Config) framework.Scheduler {
 		config: config, byKey: map[string]*job{}, stored: map[string]int{}, running: map[string]int{}, counters: map[string]int64{},
 		used:  map[string]size{},
 		kills: framework.Deadlines{Name: "kills"}, losses: framework.Deadlines{Name: "losses"}, orphanEnds: framework.Deadlines{Name: "orphans"},
-		lastEnds:   map[string]float64{},
+		lastEnds: map[string]float64{}, sightings: map[string]sighting{},
 		gatherings: framework.Deadlines{Name: "gatherings"}, chores: framework.Deadlines{Name: "chores"},
 	}
 }

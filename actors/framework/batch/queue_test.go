@@ -253,6 +253,19 @@ func TestReasonNamesServices(t *testing.T) {
 	}
 }
 
+func TestJobWaitsForMissingAgent(t *testing.T) {
+	s := newScene(t, 1)
+	small, large := &pb.Capacity_Agent{Id: "small", Cpus: 16, Mem: 4096}, &pb.Capacity_Agent{Id: "large", Cpus: 64, Mem: 4096}
+	s.send(&pb.Capacity{Agents: []*pb.Capacity_Agent{small, large}})
+	s.send(&pb.Capacity{Agents: []*pb.Capacity_Agent{small}})
+	if reason := s.job(s.submit("true", &pb.Job{Cpus: 64})).Reason; !strings.Contains(reason, "no agent has") {
+		t.Errorf("the reason is %q", reason)
+	}
+	s.pass(time.Hour)
+	s.send(&pb.Capacity{Agents: []*pb.Capacity_Agent{small}})
+	s.refuses(&pb.Submit{Job: withCommand("true", &pb.Job{Cpus: 64})}, "can never start")
+}
+
 func TestInvalidJobsAreRefused(t *testing.T) {
 	s := newScene(t, 1)
 	s.send(&pb.Capacity{Agents: []*pb.Capacity_Agent{{Cpus: 16, Mem: 4096}}})

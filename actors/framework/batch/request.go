@@ -90,7 +90,7 @@ func (q *queue) submit(s *framework.Session, who rights.Set, msg *pb.Submit) (*j
 	if err = cmp.Or(err, j.validate()); err != nil {
 		return nil, refuse(statusInvalid, "%v", err)
 	}
-	if misfit := q.misfit(j); misfit != "" {
+	if misfit := q.misfit(j, q.expectedAgents); misfit != "" {
 		return nil, refuse(statusInvalid, "the job can never start: %s", misfit)
 	}
 	if r := q.roles.Get(j.role()); confined && r != nil && r.lines.Len() >= maxLines && !r.lines.Has(j.shape()) {

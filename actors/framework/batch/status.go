@@ -60,7 +60,9 @@ func (q *queue) reason(j *job) string {
 }
 
 // impediment returns why a job in a line can't start until an operator acts; empty if it can.
-func (q *queue) impediment(j *job) string { return cmp.Or(q.roles.Get(j.role()).refusal, q.misfit(j)) }
+func (q *queue) impediment(j *job) string {
+	return cmp.Or(q.roles.Get(j.role()).refusal, q.misfit(j, q.presentAgents()))
+}
 
 // pageSize is the stored size of the jobs in a response, which limits the time of a turn.
 const pageSize = 2 << 20

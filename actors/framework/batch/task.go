@@ -20,6 +20,9 @@ const (
 	// A task whose host lacks its directory ends with SIGSTKFLT, which Linux never sends. Any exit status could be the program's own.
 	exitWithoutDirectory = `exit "1$(kill -16 $$)"`
 	noDirectoryMessage   = "terminated with signal Stack fault"
+	// One that can't open a file for its output ends with a signal that Slurm uses for the same purpose.
+	exitWithoutOutput = `exit "1$(kill -53 $$)"`
+	noOutputMessage   = "terminated with signal Real-time signal 19"
 	// overtime is how long after the grace period an agent enforces the time limit itself, in case the queue isn't running.
 	overtime = 5 * time.Second
 )
@@ -55,13 +58,18 @@ func (j *job) task(frameworkID string, item *pb.Item, rank int, taken resources.
 	if spec.User != "" {
 		task.Command.User = new(spec.User)
 	}
-	if spec.Image != "" && spec.Directory != "" {
-		task.Container.Docker.Parameters = []*mesos.Parameter{{Key: new("workdir"), Value: new(spec.Directory)}}
+	if docker := task.GetContainer().GetDocker(); docker != nil {
+		// As process 1, the program would ignore SIGTERM, and its exit would kill its filters.
+		docker.Parameters = []*mesos.Parameter{{Key: new("init"), Value: new("true")}}
+		if spec.Directory != "" {
+			docker.Parameters = append(docker.Parameters, &mesos.Parameter{Key: new("workdir"), Value: new(spec.Directory)})
+		}
 	}
 	task.KillPolicy = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(seconds(spec.GraceSeconds)))}}
 	if spec.TimeSeconds > 0 && !j.idles(rank) { // An idle task outlasts the script.
 		task.MaxCompletionTime = &mesos.DurationInfo{Nanoseconds: new(int64(seconds(spec.TimeSeconds) + seconds(spec.GraceSeconds) + overtime))}
 	}
+	framework.AwaitFilters(task)
 	if spec.Tasks > 1 {
 		framework.SetGang(task, id)
 	}
@@ -169,10 +177,11 @@ func (j *job) redirections(item *pb.Item, rank int) (steps []string, err error) 
 		ofOtherItem, _ := pb.Expand(pattern, pb.Placeholders(j.id(), spec, &pb.Item{Index: item.Index + 1}, rank))
 		own, _ := pb.Expand(pattern, pb.Placeholders(j.id(), spec, &pb.Item{Index: item.Index}, rank))
 		isShared := spec.Tasks > 1 && !spec.FirstOnly && own == ofOtherRank || j.array.Len() > 1 && own == ofOtherItem
+		mode := ">>"
 		if !spec.Append && !isShared && (item.Attempts == 1 || spec.FirstOnly) {
-			steps = append(steps, ": > "+quote(file))
+			mode = ">"
 		}
-		steps = append(steps, fmt.Sprintf("exec %d>> %s", i+1, quote(file)))
+		steps = append(steps, fmt.Sprintf("true %s %s || %s; exec %d>> %[2]s", mode, quote(file), exitWithoutOutput, i+1))
 	}
 	return steps, nil
 }

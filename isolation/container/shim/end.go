@@ -13,7 +13,7 @@ import (
 // time to finish. Spec.StopSignal and Spec.StopsFirstOnly change the first signal and its receivers.
 //
 //	the agent stops the container    the agent sends SIGTERM, and SIGKILL after the grace period (Orders.Stage)
-//	the first process exits          the shim sends the signals that the agent hasn't sent to the remaining processes
+//	the first process exits          the shim sends the signals that the agent hasn't sent to the remaining processes (see Spec.Lingers)
 //	the agent exits                  the shim waits for another agent until the recovery timeout, and then sends all signals
 //	mesos-agent takes over           it can't recover the container and marks it as completed; the shim sends all signals
 
@@ -94,26 +94,6 @@ func (e *ending) kill(after int64) {
 		return
 	}
 	signalAll(syscall.SIGKILL)
-}
-
-// linger waits up to ten seconds for the remaining processes, unless the container is being stopped. It writes a warning to the
-// container's standard error if that time was too short, and closes it.
-func (e *ending) linger(session, stderr int) {
-	defer syscall.Close(stderr)
-	const interval, limit = 20e6, 10e9
-	var left []int // those in a shared PID namespace, which aren't children of the shim
-	for waited := int64(0); waited < limit; waited += interval {
-		if left = process.StillInSession(session, left); len(left) == 0 {
-			left = process.ReadTable().InSession(session)
-		}
-		if hasChildren := (&reaper{command: session}).reap(); !hasChildren && len(left) == 0 || e.agentLost.Load() || e.orders().Stage != Wanted {
-			return
-		}
-		sleep(interval)
-	}
-	setAction(syscall.SIGPIPE, ignored)
-	defer setAction(syscall.SIGPIPE, defaultAction)
-	writeAll(stderr, []byte("troupe: stopping background processes that still run ten seconds after the command has exited\n"))
 }
 
 // stopRemaining stops the processes that remain after the first process has exited, and waits for them. It returns true

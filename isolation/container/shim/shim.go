@@ -129,7 +129,7 @@ func runContainer() (code int, over bool) {
 	spec.awaitThread()
 	spec.pids.leave()
 	if spec.Lingers {
-		end.linger(first, spec.standard[2])
+		end.linger(first, spec.pids.shared, spec.standard[2])
 	}
 	if spec.pids.shared && !spec.Subreaper {
 		end.stopSession(first)

@@ -73,7 +73,7 @@ type Spec struct {
 	// process receives the signal.
 	StopSignal     int
 	StopsFirstOnly bool
-	// Lingers lets the remaining processes run for up to ten seconds after the first one has exited, before they are stopped.
+	// Lingers gives filters up to ten seconds to finish after the first process has exited, before the remaining processes are stopped.
 	Lingers bool
 	// Memo is data that the shim keeps in memory for later agents; see ReadMemo. Unlike the container's files, it can
 	// contain secrets.

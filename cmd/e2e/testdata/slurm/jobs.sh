@@ -57,3 +57,8 @@ try '(cd link; sbatch -QW --wrap="ln -sfn real/second ../../link"; sbatch -QW -o
 try '(cd link; srun -Q -o ../step -D .. sh -c "basename \$(pwd -P); echo task > task"); grep . real/job real/step real/task'
 printf '#!/bin/sh\necho inner' > real/job
 try 'srun -Q -D real -o shared echo a; SLURM_OPEN_MODE=a srun -Q -o shared echo b; srun -Q -D real -o own-%t echo c; sbatch -QW -D real -o out job; cat shared real/own-0 real/out'
+
+# A backslash turns off the placeholders, and `none` is no file.
+mkdir names; printf '#!/bin/sh\n#SLURM -J older\necho $SLURM_JOB_NAME; echo problem >&2' > older
+try '(cd names; sbatch -QW -o "a\\%j" -e none ../older 2> /dev/null; srun -Q -o "b\\%t" echo step; grep . *)'
+try 'sbatch -QW -o missing/file --wrap=true 2> /dev/null'

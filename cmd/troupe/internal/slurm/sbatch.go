@@ -92,8 +92,19 @@ func (s *submission) read(set *pflag.FlagSet, call invocation) error {
 		return err
 	}
 	job.Name, job.Output, job.Append = cmp.Or(job.Name, name), cmp.Or(job.Output, "slurm-%j.out"), *s.openMode == "append"
-	job.Array = mergeIndexes(job.Array)
+	job.Output, job.Error, job.Array = filePattern(job.Output), filePattern(job.Error), mergeIndexes(job.Array)
 	return s.addSignal()
+}
+
+// filePattern translates the name of an output file for pb.Expand. In Slurm, a backslash turns off all placeholders.
+func filePattern(name string) string {
+	switch {
+	case strings.EqualFold(name, "none"):
+		return "/dev/null"
+	case strings.Contains(name, `\`):
+		return strings.NewReplacer(`\\`, `\`, `\`, "", "%", "%%").Replace(name)
+	}
+	return name
 }
 
 func isFile(name string) bool {

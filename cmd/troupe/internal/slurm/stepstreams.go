@@ -80,7 +80,7 @@ func (s *step) connectOutput(call invocation, all []*stepTask) error {
 		all = all[:1]
 	}
 	mode := os.O_WRONLY | os.O_CREATE | os.O_APPEND
-	if !strings.HasPrefix(cmp.Or(*s.openMode, os.Getenv("SLURM_OPEN_MODE")), "a") {
+	if !strings.HasPrefix(*s.openMode, "a") {
 		mode |= os.O_TRUNC
 	}
 	for rank, t := range all {
@@ -126,10 +126,7 @@ func regularFile(output io.Writer) os.FileInfo {
 var perTaskName = pattern.Of(`%[0-9]*[tnN]`)
 
 // fileName replaces the placeholders in the name of a task's file.
-func (s *step) fileName(pattern string, t *stepTask) (string, error) {
-	if pattern == "none" {
-		return os.DevNull, nil
-	}
+func (s *step) fileName(given string, t *stepTask) (string, error) {
 	values := map[byte]string{}
 	for letter, variable := range map[byte]string{
 		'A': "TROUPE_BATCH_JOB", 'a': "TROUPE_BATCH_INDEX", 'j': "SLURM_JOB_ID", 'x': "SLURM_JOB_NAME", 'u': "SLURM_JOB_USER",
@@ -138,8 +135,8 @@ func (s *step) fileName(pattern string, t *stepTask) (string, error) {
 		values[letter] = cmp.Or(t.env[variable], os.Getenv(variable))
 	}
 	values['J'] = values['j'] + "." + values['s']
-	name, err := pb.Expand(pattern, values)
-	if perTaskName().MatchString(pattern) { // As in Slurm, --chdir doesn't apply to a file that all tasks share.
+	name, err := pb.Expand(filePattern(given), values)
+	if perTaskName().MatchString(given) { // As in Slurm, --chdir doesn't apply to a file that all tasks share.
 		name = batchjobs.Below(s.job.Directory, name)
 	}
 	return name, err

@@ -22,6 +22,9 @@ func parseDirectives(set *pflag.FlagSet, script string) error {
 			break
 		}
 		options, isDirective := strings.CutPrefix(line, "#SBATCH")
+		if strings.HasPrefix(line, "#SLURM ") { // Slurm still accepts this older form.
+			options, isDirective = line[len("#SLURM"):], true
+		}
 		if !isDirective {
 			continue
 		}
