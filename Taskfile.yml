@@ -16,6 +16,7 @@ vars:
   PACKAGES: $(($(nproc) + 1))
   # With less garbage collection, the compiler and the linters need less processor time. It has no effect on their results.
   TOOLS: -toolexec='env GOGC=400'
+  LONG_TEST: go test -vet=off -count=1 -timeout 90m
   OPERATOR: go test -vet=off -count=1 -timeout 0 -v ./cmd/package -run TestRandomOperator -args --duration=30m
   # The race detector would find nothing in these packages and take minutes. Actors and messages have no goroutines,
   # which `task lint` checks for actors, a simulated cluster has only one, and the tests of these commands run separate
@@ -105,19 +106,42 @@ tasks:
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)
     cmds:
-      - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease|TestRecoveryProcedures|TestBatch|TestStack|TestApplicationAlerts|TestApplicationIngress|TestApplicationSnapshots' -release
-      - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run TestLargestRequests -repetitions 1000
-      - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run 'TestBackupsOfRunning|TestSnapshotTargets|TestSnapshotsWithFaults|TestSnapshotsSkip' -backups 20
-      - go test -vet=off -count=1 ./cmd/e2e -run TestDistributionConformance -conformance
-      - go test -vet=off -count=1 -timeout 90m ./actors/framework/batch -run TestPromises -seeds 1000 -first_seed $(date +%s)
       - ./.ci/setup --release
-      - go test -vet=off -count=1 -timeout 90m ./cmd/package -run TestApplicationBatch -release
-      - TIME_LIMITS=1 go test -vet=off -count=1 ./cmd/e2e -run TestSlurmOracle
-      - SPARK_PREFIX=/usr/local/lib/troupe-spark go test -vet=off -count=1 ./cmd/e2e -run TestSparkAsTwoApps
+      - task: release-parts
+
+  # The three parts run at the same time. The first two mostly wait, and the third one takes the remaining processor time.
+  release-parts:
+    internal: true
+    deps: [release-packages, release-processes, release-computations-with-low-priority]
+
+  release-computations-with-low-priority:
+    internal: true
+    cmds: ['nice {{shellQuote .TASK_EXE}} release-computations']
+
+  release-packages:
+    desc: Run the part of release-check that installs the package on several machines (root)
+    cmds:
+      - '{{.LONG_TEST}} ./cmd/package -run "TestUpgradeFromRelease|TestRecoveryProcedures|TestBatch|TestStack|TestApplication(Alerts|Ingress|Snapshots)" -release'
+      - '{{.LONG_TEST}} ./cmd/package -run TestApplicationBatch -release'
       - task: chaos-volumes
+
+  release-processes:
+    desc: Run the part of release-check that starts daemons and other programs on this machine (root)
+    cmds:
+      - '{{.LONG_TEST}} ./cmd/e2e -run TestDistributionConformance -conformance'
+      - TIME_LIMITS=1 {{.LONG_TEST}} ./cmd/e2e -run TestSlurmOracle
+      - SPARK_PREFIX=/usr/local/lib/troupe-spark {{.LONG_TEST}} ./cmd/e2e -run TestSparkAsTwoApps
+      - '{{.LONG_TEST}} ./cmd/e2e -run "TestBackupsOfRunning|TestSnapshotTargets|TestSnapshotsWithFaults|TestSnapshotsSkip" -backups 20'
+      - '{{.LONG_TEST}} ./cmd/e2e -run TestLargestRequests -repetitions 1000'
+
+  release-computations:
+    desc: Run the part of release-check that simulates clusters and builds the release twice
+    cmds:
       - task: simulate
         vars: {SEEDS: 250} # for each of five kinds of cluster, so 1,250 new seeds in all
       - go run ./cmd/troupe simulate --seeds=250 --agents=5 --frameworks=0 --volumes --snapshots --pause=1mins --calm=20mins
+      - '{{.LONG_TEST}} ./actors/framework/batch -run TestPromises -seeds 1000 -first_seed $(date +%s)'
+      - '{{.LONG_TEST}} ./cmd/package -run TestRelease -release'
 
   promise:
     desc: Record the Go API, commands, flags, routes, columns and exit statuses of the working tree as released
