@@ -47,7 +47,7 @@ func TestBatchCommands(t *testing.T) {
 		sh -c 'echo "$WORD $0 $TROUPE_BATCH_INDEX" | tee $MESOS_SANDBOX/result; test $TROUPE_BATCH_INDEX = 1 -o -e fixed' '$a;b'; echo $?`,
 		"1\n…1 succeeded, 1 failed; 1_2: Command exited with status 1…\n6")
 	sh(`troupe batch logs 1 --failed; troupe why batch-1`, "==> 1_2 (failed) <==\nit's $a;b 2\n…1_2 has failed…")
-	sh(`troupe batch fetch 1_1 result; troupe batch fetch 1 result`, "warning: 1 of 2 items have not succeeded…")
+	sh(`echo own > result.part; troupe batch fetch 1_1 result; cat result.part; troupe batch fetch 1 result`, "own\nwarning: 1 of 2 items have not succeeded…")
 	sh(`touch fixed; troupe batch retry 1; troupe batch wait 1 && troupe batch fetch 1 result out && cat out/1_*/result`, "job 1: 1 waiting, 1 succeeded\nit's $a;b 1\nit's $a;b 2")
 	sh(`troupe batch submit --tasks=2 --cpus=0.1 --after=1 --output_file=gang-%t --wait -- sh -c 'echo $RANK/$WORLD_SIZE $MASTER_ADDR'; cat gang-*`, "2\n0/2 127.0.0.1\n1/2 127.0.0.1")
 	sh(`troupe batch submit --directory=missing --wait true`, "3\n…has no accessible directory…")
@@ -235,6 +235,16 @@ func TestBatchUpload(t *testing.T) {
 	sh(`troupe batch submit --image=`+public+` --upload=src --wait -- sh -c 'echo own > stdout'; troupe batch fetch 4 stdout; troupe batch fetch 4 upload/stdout; cat stdout`,
 		"4\nwarning: 4: copied \"stdout\" from $MESOS_SANDBOX…fetch \"upload/stdout\"\nown")
 	sh(`troupe batch submit --image=`+public+` --wait -- sh -c 'echo filtered | (sleep 1; cat) & sleep 0.2'; troupe batch logs 5 2> /dev/null`, "5\nfiltered")
+	sh(`troupe batch show 5`, "…/python:3@sha256:…")
+
+	// A job keeps its image when the tag moves.
+	sh(`rm go; troupe batch submit --cpus=0.1 -- sh -c 'until test -e go; do sleep 0.1; done'
+		troupe batch submit --after=6 --group=/lab --image=troupe.internal/lab/train:3 cat /build`, "6\n7")
+	if err := pushToMaster(&daemon{t: t, address: master, scheme: "http"}, "lab/train:3", numberedBuild(t, "later")); err != nil {
+		t.Fatal(err)
+	}
+	sh(`troupe image prune > /dev/null; touch go; troupe batch wait 7; troupe batch logs 7 2> /dev/null`, "base")
+	sh(`troupe batch submit --array=1-2 --image=`+public+`0 true`, "warning: tasks can get different versions of …python:30…")
 	sh(`troupe batch submit --image=`+public+` --upload=src/run true`, "…expected a folder, but src/run is a file…")
 	sh(`troupe batch fetch 3 other/file; troupe batch submit --image=`+public+`0 --upload=src true`, "…not in the sandbox…can't find …python:30…`troupe image push`…")
 }

@@ -3,9 +3,7 @@ package apps
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"net/url"
-	"path"
 	"slices"
 	"strings"
 
@@ -38,8 +36,7 @@ func (s Definition) PushedTags() (reduced Definition, found bool) {
 
 // pushedDigest asks the leading master for the digest of an image. It returns an empty text if that fails.
 func (p marathonAddress) pushedDigest(ctx context.Context, image string) string {
-	name, err := images.Parse(image)
-	if err != nil || !images.IsPushed(image) {
+	if !images.IsPushed(image) {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
@@ -48,12 +45,7 @@ func (p marathonAddress) pushedDigest(ctx context.Context, image string) string 
 	if leader == nil {
 		return ""
 	}
-	body, header, err := leader.AskWith(ctx, http.MethodHead, path.Join(images.DistributionPath, name.Repository, "manifests", name.Reference()), nil, "*/*", nil)
-	if err != nil {
-		return ""
-	}
-	body.Close()
-	return header.Get("Docker-Content-Digest")
+	return preflight.PushedDigest(ctx, *leader, image)
 }
 
 // currentImage returns the image of a tag, as NAME@DIGEST. Agents look up those that the user can't read from the masters.

@@ -51,9 +51,14 @@ Each task has the variables TROUPE_BATCH_JOB, TROUPE_BATCH_INDEX, TROUPE_BATCH_A
 				return fmt.Errorf("flag --upload: %w", err)
 			}
 		}
+		unpinned := c.pinImage(command.Context(), job) // Agents may have the image although its registry can't be asked.
 		status, err := c.Submit(command.Context(), job)
 		if err != nil {
 			return err
+		}
+		if unpinned != nil && (job.Array != "" || job.Tasks > 1) {
+			fmt.Fprintf(command.ErrOrStderr(), "warning: tasks can get different versions of %s, because its digest is unknown: %s\n",
+				cli.Printable(job.Image), cli.Printable(unpinned.Error()))
 		}
 		if _, err := fmt.Fprintln(command.OutOrStdout(), status.Id); err != nil || !*waits {
 			return err

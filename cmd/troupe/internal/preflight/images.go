@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
@@ -69,8 +72,22 @@ func (a Agents) ImageDigest(ctx context.Context, image, group string, preferred 
 	return answer.Digest, err
 }
 
+// PushedDigest asks the leading master for the digest of an image. It returns an empty text if that fails.
+func PushedDigest(ctx context.Context, leader cli.Endpoint, image string) string {
+	name, err := images.Parse(image)
+	if err != nil || !images.IsPushed(image) {
+		return ""
+	}
+	body, header, err := leader.AskWith(ctx, http.MethodHead, path.Join(images.DistributionPath, name.Repository, "manifests", name.Reference()), nil, "*/*", nil)
+	if err != nil {
+		return ""
+	}
+	body.Close()
+	return header.Get("Docker-Content-Digest")
+}
+
 // lookUp sends a request to some agents until one of them answers.
-func (a Agents) lookUp(ctx context.Context, preferred []string, path string, answer any) error {
+func (a Agents) lookUp(ctx context.Context, preferred []string, route string, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var candidates []agent
@@ -83,7 +100,7 @@ func (a Agents) lookUp(ctx context.Context, preferred []string, path string, ans
 	}
 	var first error
 	for _, one := range candidates[:min(len(candidates), lookupAgents)] {
-		err := one.get(ctx, a.access, path, answer)
+		err := one.get(ctx, a.access, route, answer)
 		if err == nil {
 			return nil
 		}
@@ -105,12 +122,12 @@ func StoredImageVolumes(ctx context.Context, leader cli.Endpoint, agentID, image
 	return answer.Volumes
 }
 
-func (one agent) get(ctx context.Context, access cli.Access, path string, answer any) error {
+func (one agent) get(ctx context.Context, access cli.Access, route string, answer any) error {
 	endpoint, err := access.Agent(one.PID)
 	if err != nil {
 		return err
 	}
-	if err := endpoint.Get(ctx, path, answer); err != nil {
+	if err := endpoint.Get(ctx, route, answer); err != nil {
 		return fmt.Errorf("agent on %s: %w", one.Hostname, err)
 	}
 	return nil

@@ -3,6 +3,7 @@ package sandbox
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -141,10 +142,9 @@ func (f Fetching) file(ctx context.Context, from *mesos.FileInfo, siblings []*me
 	return err
 }
 
-// Replace writes a local file, and leaves no partial file after an error.
+// Replace writes a local file, and leaves no partial file after an error. It changes no other file.
 func Replace(root *os.Root, name string, mode fs.FileMode, write func(*os.File) error) error {
-	part := name + ".part"
-	root.Remove(part) // of an interrupted copy, which other users may be able to read
+	part := filepath.Join(filepath.Dir(name), "troupe-"+rand.Text()+".part")
 	file, err := root.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
@@ -153,7 +153,10 @@ func Replace(root *os.Root, name string, mode fs.FileMode, write func(*os.File) 
 		return errors.Join(err, root.Remove(part))
 	}
 	root.Chmod(part, mode) // Not all file systems have modes.
-	return root.Rename(part, name)
+	if err := root.Rename(part, name); err != nil {
+		return errors.Join(err, root.Remove(part))
+	}
+	return nil
 }
 
 // ListFolder returns the sorted files of a directory.

@@ -5,13 +5,33 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/rights"
 )
+
+// pinImage adds the current digest to the image of a job, so that all its tasks run the same code, whenever and wherever they start.
+func (c Client) pinImage(ctx context.Context, job *pb.Job) (err error) {
+	if job.Image == "" || strings.Contains(job.Image, "@") {
+		return nil
+	}
+	digest, group := preflight.PushedDigest(ctx, c.Leader, job.Image), job.Group
+	if digest == "" && group == "" {
+		group, err = c.onlyGroup(ctx)
+	}
+	if digest == "" && err == nil {
+		digest, err = preflight.AgentsAt(ctx, c.Leader).ImageDigest(ctx, job.Image, path.Join("/", group), nil)
+	}
+	if err == nil {
+		job.Image += "@" + digest
+	}
+	return err
+}
 
 // upload replaces the image of a job by one with a folder, which belongs to the job's group.
 func (c Client) upload(ctx context.Context, job *pb.Job, folder string) (err error) {
