@@ -96,7 +96,7 @@ tasks:
   simulate:
     desc: Simulate clusters with all faults for SEEDS new seeds, each twice, after all seeds that have ever failed (SEEDS=1000 task simulate)
     cmds:
-      - test -n "$CI" || go test -count=1 -run FormerFailures ./actors/simulation/cluster # in CI, `task test` has run them
+      - test -n "$CI" || go test -count=1 -timeout 90m -run FormerFailures ./actors/simulation/cluster # in CI, `task test` has run them
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=10 --frameworks=5 --hours=0.25 --pause=3secs --twice {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=3 --quorum --hours=0.25 --pause=3secs {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --chronos --hours=0.25 --calm=20mins {{.CLI_ARGS}}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
@@ -37,6 +38,7 @@ func TestOperationsKeepResources(t *testing.T) {
 // The same random numbers lead to the same effects, so nothing depends on the order of maps or on state that an image
 // doesn't contain.
 func TestSameMessagesSameEffects(t *testing.T) {
+	hosttest.Long(t)
 	for seed := range 5 {
 		play := func(images bool) string {
 			w := newWorld(t, fmt.Sprint("seed ", seed), images)

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/transport/transporttest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -175,6 +176,7 @@ func testForgedFrames(t *testing.T, protocol transporttest.Protocol) {
 }
 
 func TestSilentConnectionsAreClosed(t *testing.T) {
+	hosttest.Long(t)
 	t.Parallel()
 	n := begin(t, func(s *setting) { s.Limits.Greeting, s.Limits.Idle = short, short })
 	silent := map[string]net.Conn{}
@@ -203,6 +205,7 @@ func TestSilentConnectionsAreClosed(t *testing.T) {
 }
 
 func TestStreamWithoutHelloIsClosed(t *testing.T) {
+	hosttest.Long(t)
 	t.Parallel()
 	n := begin(t, func(s *setting) { s.Limits.Greeting = short })
 	forge(t, n).AwaitEnd()

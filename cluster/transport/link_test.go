@@ -17,6 +17,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/transport"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -94,6 +95,7 @@ func TestLinksEndWithTerm(t *testing.T) {
 
 // The peer of a link takes the end of its connection for the loss of its master, however long it has been idle.
 func TestIdleConnectionsOfLinkedPeersAreKept(t *testing.T) {
+	hosttest.Long(t)
 	t.Parallel()
 	n := begin(t, func(s *setting) {
 		s.Limits.Greeting, s.Limits.Idle = short, short

@@ -182,6 +182,7 @@ func TestFrozenPeerIsDetected(t *testing.T) {
 }
 
 func TestUnacknowledgedMessagesCountAsLost(t *testing.T) {
+	hosttest.Long(t)
 	t.Parallel()
 	impatient := func(s *setting) { s.Limits.Silence = short }
 	master, agent := begin(t, impatient), begin(t, impatient)

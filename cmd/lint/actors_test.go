@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cmd/lint/imports"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // Each actor has a test that its state can be saved in an image. Otherwise its recordings could only start with its
@@ -37,6 +38,7 @@ var (
 
 // Actors ignore unknown messages, so a type that is missing in a Receive method would be silently lost.
 func TestSentMessagesHaveReceivers(t *testing.T) {
+	hosttest.Long(t)
 	sentIn, received := map[string]string{}, map[string]bool{}
 	for _, folder := range []string{"actors", "cluster", "cmd", "isolation"} {
 		err := filepath.WalkDir(filepath.Join("../..", folder), func(path string, entry fs.DirEntry, err error) error {

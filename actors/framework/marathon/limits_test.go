@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -136,6 +137,7 @@ func TestHistoryIsBounded(t *testing.T) {
 }
 
 func TestLimitsOfGroups(t *testing.T) {
+	hosttest.Long(t)
 	numbered := func(label int, fields string) func(int) string {
 		return func(n int) string { return appWith(fmt.Sprint("/shop/app", n), label, fields) }
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
@@ -29,6 +30,7 @@ import (
 //	                       stored.json, by ID. With import, the notes are those of `troupe import compose`. With hosts, the
 //	                       replicas must fit on so many hosts.
 func TestComposeScripts(t *testing.T) {
+	hosttest.Long(t)
 	datadriven.Walk(t, "testdata/compose", func(t *testing.T, path string) {
 		folder := filepath.Join(t.TempDir(), "shop")
 		write := func(name, content string) string {

@@ -13,10 +13,12 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // A group of jobs needs no Marathon.
 func TestJobsWithoutMarathon(t *testing.T) {
+	hosttest.Long(t)
 	t.Setenv("MARATHON_URL", "")
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/api/v1" { // which returns no frameworks

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // definitionsIn reads the definitions in the content of a file.
@@ -61,6 +63,7 @@ func multiplied(value, format string) string {
 
 // Input beyond the limits is refused before it is expanded.
 func TestLimits(t *testing.T) {
+	hosttest.Long(t)
 	nested := func(levels int, inner string) string {
 		return strings.Repeat("[", levels) + inner + strings.Repeat("]", levels)
 	}

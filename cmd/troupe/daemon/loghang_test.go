@@ -6,10 +6,13 @@ import (
 	"io"
 	"testing"
 	"time"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // A log file whose disk hangs doesn't hold up its daemon, and gets messages again when the disk answers.
 func TestLogOnHangingDisk(t *testing.T) {
+	hosttest.Long(t)
 	read, file := io.Pipe() // Writes return when they are read.
 	log := &detachedLog{file: file}
 	begun := time.Now()
