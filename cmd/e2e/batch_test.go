@@ -245,6 +245,11 @@ func TestBatchUpload(t *testing.T) {
 	}
 	sh(`troupe image prune > /dev/null; touch go; troupe batch wait 7; troupe batch logs 7 2> /dev/null`, "base")
 	sh(`troupe batch submit --array=1-2 --image=`+public+`0 true`, "warning: tasks can get different versions of …python:30…")
+
+	// The copy keeps the times of the files.
+	sh(`touch -d @1000000000 src/old; job=$(troupe batch submit --image=`+public+` --upload=src --wait -- stat -c '%Y %a' old)
+		troupe batch logs $job 2>&1 | grep -v ^Pull`, "1000000000 644")
+	sh(`touch src/.wh.old; troupe batch submit --image=`+public+` --upload=src true; rm src/.wh.old`, "….wh.old: in an image…")
 	sh(`troupe batch submit --image=`+public+` --upload=src/run true`, "…expected a folder, but src/run is a file…")
 	sh(`troupe batch fetch 3 other/file; troupe batch submit --image=`+public+`0 --upload=src true`, "…not in the sandbox…can't find …python:30…`troupe image push`…")
 }

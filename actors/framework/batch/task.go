@@ -23,6 +23,10 @@ const (
 	// One that can't open a file for its output ends with a signal that Slurm uses for the same purpose.
 	exitWithoutOutput = `exit "1$(kill -53 $$)"`
 	noOutputMessage   = "terminated with signal Real-time signal 19"
+	// enterCopy keeps the times of the uploaded files, which tools such as make compare. BusyBox complains about each owner that it
+	// can't keep, so messages are shown only after a failure. In the upload, everybody may write, because the image's user is unknown.
+	enterCopy = `(errors=$(cp -Rp %s "$MESOS_SANDBOX/%s" 2>&1) || { printf '%%s\n' "$errors" >&2; exit 1; }) && cd "$MESOS_SANDBOX/%[2]s" || exit; ` +
+		`chmod -R go-w . 2> /dev/null`
 	// overtime is how long after the grace period an agent enforces the time limit itself, in case the queue isn't running.
 	overtime = 5 * time.Second
 )
@@ -134,7 +138,7 @@ func (j *job) shellLine(item *pb.Item, rank int) (string, error) {
 		steps = append(steps, "umask "+spec.Umask)
 	}
 	if spec.Upload != "" {
-		steps = append(steps, fmt.Sprintf(`cp -R %s "$MESOS_SANDBOX/%s" && cd "$MESOS_SANDBOX/%[2]s" || exit`, quote(spec.Upload), pb.UploadCopy))
+		steps = append(steps, fmt.Sprintf(enterCopy, quote(spec.Upload), pb.UploadCopy))
 	}
 	redirections, err := j.redirections(item, rank)
 	steps = append(steps, redirections...)

@@ -132,7 +132,11 @@ func newLogsCommand() *cobra.Command {
 				output := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: -1, Warnings: t.warnings(command)}
 				return output.CopyTo(command.Context(), out)
 			}
-			return cmp.Or(copyFile("stdout", command.OutOrStdout()), copyFile("stderr", command.ErrOrStderr()))
+			err := cmp.Or(copyFile("stdout", command.OutOrStdout()), copyFile("stderr", command.ErrOrStderr()))
+			if cli.IsNotFound(err) && t.item.Message != "" { // The message tells why a task has never started.
+				return cli.NotFound(fmt.Errorf("%s has no output; its attempt ended with: %s", t.name(), cli.Printable(t.item.Message)))
+			}
+			return err
 		})
 	})
 	return command

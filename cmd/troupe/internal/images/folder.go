@@ -112,11 +112,15 @@ func writeFolder(ctx context.Context, out *tar.Writer, folder fs.FS) error {
 		if err != nil || entry.IsDir() && entry.Name() == ".git" {
 			return cmp.Or(err, fs.SkipDir)
 		}
+		if strings.HasPrefix(entry.Name(), ".wh.") {
+			return fmt.Errorf("%s: in an image, names that begin with .wh. mark deleted files; rename it", cli.Printable(name))
+		}
 		info, err := entry.Info()
 		if err != nil {
 			return err
 		}
 		header := &tar.Header{Name: path.Join(UploadPath[1:], name), Mode: int64(info.Mode().Perm()>>6) * 0o111, ModTime: info.ModTime()}
+		header.Format = tar.FormatPAX // Other formats round the time to seconds.
 		switch entry.Type() {
 		case fs.ModeDir:
 			header.Typeflag = tar.TypeDir

@@ -73,17 +73,24 @@ func jobIDs(rows []row) (ids []string) {
 	return slices.Compact(ids)
 }
 
-func (r row) name() string           { return r.Job.GetName() }
-func (r row) account() string        { return strings.TrimPrefix(r.Job.GetGroup(), "/") }
-func (r row) directory() string      { return r.Job.GetDirectory() }
-func (r row) nodes() string          { return fmt.Sprint(r.Job.GetTasks()) }
-func (r row) cpuCount() int          { return int(math.Ceil(r.Job.GetCpus() * float64(r.Job.GetTasks()))) }
-func (r row) cpus() string           { return fmt.Sprint(r.cpuCount()) }
-func (r row) memory() string         { return memoryText(r.Job.GetMem() * float64(r.Job.GetTasks())) }
-func (r row) submitted() string      { return timeText(r.Submitted, "") }
-func (r row) elapsed() time.Duration { return batchjobs.Elapsed(r.item) }
-func (r row) owner() string          { return cmp.Or(r.Job.GetUser(), r.Principal) }
-func (r row) waits() bool            { return r.item.State == pb.State_WAITING }
+func (r row) name() string      { return r.Job.GetName() }
+func (r row) account() string   { return strings.TrimPrefix(r.Job.GetGroup(), "/") }
+func (r row) directory() string { return r.Job.GetDirectory() }
+func (r row) nodes() string     { return fmt.Sprint(r.Job.GetTasks()) }
+func (r row) cpuCount() int     { return int(math.Ceil(r.Job.GetCpus() * float64(r.Job.GetTasks()))) }
+func (r row) cpus() string      { return fmt.Sprint(r.cpuCount()) }
+func (r row) memory() string    { return memoryText(r.Job.GetMem() * float64(r.Job.GetTasks())) }
+func (r row) submitted() string { return timeText(r.Submitted, "") }
+func (r row) owner() string     { return cmp.Or(r.Job.GetUser(), r.Principal) }
+func (r row) waits() bool       { return r.item.State == pb.State_WAITING }
+
+// elapsed doesn't count the former attempt of an item that waits again.
+func (r row) elapsed() time.Duration {
+	if r.waits() {
+		return 0
+	}
+	return batchjobs.Elapsed(r.item)
+}
 
 func (r row) state() string {
 	switch state, outcome := r.item.State, r.item.Outcome; {
