@@ -106,21 +106,15 @@ tasks:
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)
     cmds:
-      - ./.ci/setup --release
-      - task: release-parts
-
-  # The three parts run at the same time. The first two mostly wait, and the third one takes the remaining processor time.
-  release-parts:
-    internal: true
-    deps: [release-packages, release-processes, release-computations-with-low-priority]
-
-  release-computations-with-low-priority:
-    internal: true
-    cmds: ['nice {{shellQuote .TASK_EXE}} release-computations']
+      # The parts must not run at the same time: on a busy machine, snapshots exceed the limit of their pause.
+      - task: release-packages
+      - task: release-processes
+      - task: release-computations
 
   release-packages:
     desc: Run the part of release-check that installs the package on several machines (root)
     cmds:
+      - ./.ci/setup --release
       - '{{.LONG_TEST}} ./cmd/package -run "TestUpgradeFromRelease|TestRecoveryProcedures|TestBatch|TestStack|TestApplication(Alerts|Ingress|Snapshots)" -release'
       - '{{.LONG_TEST}} ./cmd/package -run TestApplicationBatch -release'
       - task: chaos-volumes
@@ -128,6 +122,7 @@ tasks:
   release-processes:
     desc: Run the part of release-check that starts daemons and other programs on this machine (root)
     cmds:
+      - ./.ci/setup --release
       - '{{.LONG_TEST}} ./cmd/e2e -run TestDistributionConformance -conformance'
       - TIME_LIMITS=1 {{.LONG_TEST}} ./cmd/e2e -run TestSlurmOracle
       - SPARK_PREFIX=/usr/local/lib/troupe-spark {{.LONG_TEST}} ./cmd/e2e -run TestSparkAsTwoApps
