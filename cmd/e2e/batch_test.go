@@ -249,6 +249,8 @@ func TestBatchUpload(t *testing.T) {
 	// The copy keeps the times of the files.
 	sh(`touch -d @1000000000 src/old; job=$(troupe batch submit --image=`+public+` --upload=src --wait -- stat -c '%Y %a' old)
 		troupe batch logs $job 2>&1 | grep -v ^Pull`, "1000000000 644")
+	sh(`echo ann secret > src/ann; chmod 600 src/ann; troupe batch submit --credential=src/ann --image=`+public+` --upload=src --wait -- test ! -e ann; echo $?; rm src/ann`,
+		"warning: …omits credentials…: ann; …\n0")
 	sh(`touch src/.wh.old; troupe batch submit --image=`+public+` --upload=src true; rm src/.wh.old`, "….wh.old: in an image…")
 	sh(`troupe batch submit --image=`+public+` --upload=src/run true`, "…expected a folder, but src/run is a file…")
 	sh(`troupe batch fetch 3 other/file; troupe batch submit --image=`+public+`0 --upload=src true`, "…not in the sandbox…can't find …python:30…`troupe image push`…")

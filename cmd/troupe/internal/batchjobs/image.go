@@ -34,12 +34,12 @@ func (c Client) pinImage(ctx context.Context, job *pb.Job) (err error) {
 }
 
 // upload replaces the image of a job by one with a folder, which belongs to the job's group.
-func (c Client) upload(ctx context.Context, job *pb.Job, folder string) (err error) {
+func (c Client) upload(ctx context.Context, job *pb.Job, folder images.Folder) (err error) {
 	if job.Image == "" {
 		return cli.UsageError{Err: errors.New("requires --image; a job without one uses the files of its host")}
 	}
-	if info, err := os.Stat(folder); err == nil && !info.IsDir() {
-		return cli.UsageError{Err: fmt.Errorf("expected a folder, but %s is a file", folder)}
+	if info, err := os.Stat(folder.Path); err == nil && !info.IsDir() {
+		return cli.UsageError{Err: fmt.Errorf("expected a folder, but %s is a file", folder.Path)}
 	}
 	if job.Group == "" {
 		if job.Group, err = c.onlyGroup(ctx); err != nil {

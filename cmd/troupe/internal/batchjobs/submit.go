@@ -18,6 +18,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/units"
 )
@@ -47,7 +48,9 @@ Each task has the variables TROUPE_BATCH_JOB, TROUPE_BATCH_INDEX, TROUPE_BATCH_A
 			return cli.UsageError{Err: err}
 		}
 		if *upload != "" {
-			if err := c.upload(command.Context(), job, *upload); err != nil {
+			folder := images.Folder{Path: *upload, Log: command.ErrOrStderr()}
+			folder.Credential, _ = os.Stat(strings.TrimPrefix(command.Flag("credential").Value.String(), "file://")) // There may be none.
+			if err := c.upload(command.Context(), job, folder); err != nil {
 				return fmt.Errorf("flag --upload: %w", err)
 			}
 		}

@@ -8,9 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"io/fs"
 	"math"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -30,7 +28,7 @@ const uploads = "batch-uploads"
 
 // AddFolder stores an image with a folder as a further layer, and returns the name and the entrypoint of the result. That belongs to
 // the group, and has no tag, so it is removed after its last use.
-func AddFolder(ctx context.Context, leader cli.Endpoint, base, folder, group string) (name string, entrypoint []string, err error) {
+func AddFolder(ctx context.Context, leader cli.Endpoint, base string, folder Folder, group string) (name string, entrypoint []string, err error) {
 	group = path.Join("/", group)
 	p := &push{repository: repository{leader, path.Join(group, uploads)[1:]}}
 	if err := cmp.Or(images.CheckRepository(p.name), images.CheckUse(base, group)); err != nil {
@@ -42,12 +40,12 @@ func AddFolder(ctx context.Context, leader cli.Endpoint, base, folder, group str
 	if err != nil {
 		return "", nil, err
 	}
-	defer cli.ShowActivity(func() string { return fmt.Sprintf("uploading %s: %s", cli.Printable(folder), &p.progress) })()
+	defer cli.ShowActivity(func() string { return fmt.Sprintf("uploading %s: %s", cli.Printable(folder.Path), &p.progress) })()
 	var temporary scratch
 	defer temporary.close()
 	layer, digest, diffID, err := folderLayer(ctx, folder, &temporary)
 	if err != nil {
-		return "", nil, fmt.Errorf("read %s: %w", folder, err)
+		return "", nil, fmt.Errorf("read %s: %w", folder.Path, err)
 	}
 	image, err := p.putBase(ctx, base, &temporary)
 	if err != nil {
@@ -92,10 +90,10 @@ func (image storedImage) withLayer(layer v1.Descriptor, diffID v1.Hash) (config,
 	return config, manifest, err
 }
 
-func folderLayer(ctx context.Context, folder string, temporary *scratch) (layer *io.SectionReader, digest, diffID v1.Hash, err error) {
+func folderLayer(ctx context.Context, folder Folder, temporary *scratch) (layer *io.SectionReader, digest, diffID v1.Hash, err error) {
 	plain, err := temporary.create()
 	if err == nil {
-		err = writeFolder(ctx, tar.NewWriter(plain), os.DirFS(folder))
+		err = folder.write(ctx, tar.NewWriter(plain))
 	}
 	if err == nil {
 		diffID, _, err = v1.SHA256(io.NewSectionReader(plain, 0, math.MaxInt64))
@@ -104,44 +102,4 @@ func folderLayer(ctx context.Context, folder string, temporary *scratch) (layer 
 		layer, digest, err = compress(cancelable{ctx, io.NewSectionReader(plain, 0, math.MaxInt64)}, diffID, temporary)
 	}
 	return layer, digest, diffID, err
-}
-
-// writeFolder omits .git. The user of the image is unknown, so all users get the owner's permissions.
-func writeFolder(ctx context.Context, out *tar.Writer, folder fs.FS) error {
-	err := fs.WalkDir(folder, ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() && entry.Name() == ".git" {
-			return cmp.Or(err, fs.SkipDir)
-		}
-		if strings.HasPrefix(entry.Name(), ".wh.") {
-			return fmt.Errorf("%s: in an image, names that begin with .wh. mark deleted files; rename it", cli.Printable(name))
-		}
-		info, err := entry.Info()
-		if err != nil {
-			return err
-		}
-		header := &tar.Header{Name: path.Join(UploadPath[1:], name), Mode: int64(info.Mode().Perm()>>6) * 0o111, ModTime: info.ModTime()}
-		header.Format = tar.FormatPAX // Other formats round the time to seconds.
-		switch entry.Type() {
-		case fs.ModeDir:
-			header.Typeflag = tar.TypeDir
-		case fs.ModeSymlink:
-			header.Typeflag = tar.TypeSymlink
-			header.Linkname, err = fs.ReadLink(folder, name)
-		case 0:
-			header.Typeflag, header.Size = tar.TypeReg, info.Size()
-		default:
-			return fmt.Errorf("%s is not a file, a folder or a link", cli.Printable(name))
-		}
-		if err = cmp.Or(err, out.WriteHeader(header)); err != nil || header.Size == 0 {
-			return err
-		}
-		file, err := folder.Open(name)
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-		_, err = io.CopyN(out, cancelable{ctx, file}, header.Size)
-		return err
-	})
-	return cmp.Or(err, out.Close())
 }
