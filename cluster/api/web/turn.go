@@ -157,7 +157,9 @@ type watchedResponse struct {
 }
 
 func (w *watchedResponse) WriteHeader(status int) {
-	w.status = status
+	if w.status = status; status >= http.StatusBadRequest { // The handler may have waited for longer than the deadline.
+		http.NewResponseController(w.ResponseWriter).SetWriteDeadline(time.Now().Add(WriteTimeout))
+	}
 	w.ResponseWriter.WriteHeader(status)
 }
 

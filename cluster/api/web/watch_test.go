@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 )
@@ -38,5 +39,23 @@ func TestRejectedRequestsAreCountedAndLogged(t *testing.T) {
 		if !strings.Contains(lines[0], want) || len(lines[0]) > 600 {
 			t.Errorf("logged %s, want %s in it", lines[0], want)
 		}
+	}
+}
+
+// A handler that has waited in vain for another server can still tell its client.
+func TestErrorIsSentAfterTheDeadline(t *testing.T) {
+	late := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.NewResponseController(w).SetWriteDeadline(time.Now().Add(-time.Second))
+		Refuse(http.StatusBadGateway, "no response").Send(w)
+	})
+	watch := NewWatch(func(string, int64) {}, zerolog.Nop())
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { watch.Serve(w, r, late) }))
+	defer server.Close()
+	response, err := server.Client().Get(server.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if response.Body.Close(); response.StatusCode != http.StatusBadGateway {
+		t.Error(response.Status)
 	}
 }
