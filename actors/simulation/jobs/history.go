@@ -18,7 +18,7 @@ type Job struct {
 	Epsilon, Duration time.Duration
 	// Acknowledged is the time at which the job was confirmed; zero if it wasn't, so the job may or may not run.
 	Acknowledged time.Time
-	// Over: the scheduler has reported that all runs are finished, some of them according to a wrong clock.
+	// Over: the scheduler has reported that all runs are finished, and either its clock was wrong, or the last two have failed.
 	Over bool
 }
 

@@ -97,7 +97,7 @@ func (l *launch) outOfReach(now time.Time) {
 }
 
 func (t *schedulerTape) Sent(_ actors.PID, msg actors.Message) {
-	if stored, ok := msg.(*local.StoreEntries); ok && !t.misled.IsZero() {
+	if stored, ok := msg.(*local.StoreEntries); ok {
 		t.noteOver(stored)
 	}
 	call, _ := msg.(*schedulerv1.Call)
@@ -119,12 +119,14 @@ func (t *schedulerTape) Sent(_ actors.PID, msg actors.Message) {
 	}
 }
 
-// noteOver looks for jobs without remaining runs.
+// noteOver looks for jobs without remaining runs, whose targets can stay unmet.
 func (t *schedulerTape) noteOver(stored *local.StoreEntries) {
 	for _, entry := range stored.Put {
 		record := &pb.JobRecord{}
 		if job := t.history.Jobs[strings.TrimPrefix(entry.Key, "chronos/job/")]; job != nil && codec.UnmarshalWire(entry.Value, record) == nil {
-			job.Over = record.Left == 0
+			// After a failed run, Chronos doesn't retry the next one. Nothing replaces that if it is the last one.
+			failedTwice := record.GetJob().GetErrorsSinceLastSuccess() >= 2 && len(record.Runs)+len(record.Wishes) == 0
+			job.Over = record.Left == 0 && (failedTwice || !t.misled.IsZero())
 		}
 	}
 }
