@@ -29,6 +29,7 @@ var slurmDifferences = map[string]struct{ slurm, troupe, reason string }{
 	"distribution": {"4,2", "3(x2)", "the tasks of a gang have the same resources"},
 	"dependency":   {"0", "1", "a job must not run because of a mistyped ID"},
 	"paused":       {"0 0 1", "1 1 1", "Slurm drops the output that is unread a minute after the end of a step"},
+	"graceful":     {"0", "1", "a step that is stopped at its time limit has not succeeded"},
 	"missing":      {"2", "127", "a shell starts the tasks"},
 }
 

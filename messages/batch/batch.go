@@ -58,7 +58,7 @@ func (s *Status) AllItems() iter.Seq[*Item] {
 func Placeholders(id uint32, job *Job, item *Item, rank int) map[byte]string {
 	values := map[byte]string{
 		'A': fmt.Sprint(id), 'a': fmt.Sprint(item.Index), 'j': fmt.Sprint(id), 't': fmt.Sprint(rank), 'x': job.Name, 'u': job.User,
-		'r': fmt.Sprint(max(item.Attempts, 1) - 1), 'N': "HOST", 'H': "HOSTS",
+		'r': fmt.Sprint(max(item.Attempts, 1) - 1), 'N': "HOST", 'H': "HOSTS", 's': "batch",
 	}
 	if job.Array != "" {
 		values['j'] += "_" + values['a']

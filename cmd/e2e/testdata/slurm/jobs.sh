@@ -60,5 +60,5 @@ try 'srun -Q -D real -o shared echo a; SLURM_OPEN_MODE=a srun -Q -o shared echo 
 
 # A backslash turns off the placeholders, and `none` is no file.
 mkdir names; printf '#!/bin/sh\n#SLURM -J older\necho $SLURM_JOB_NAME; echo problem >&2' > older
-try '(cd names; sbatch -QW -o "a\\%j" -e none ../older 2> /dev/null; srun -Q -o "b\\%t" echo step; grep . *)'
+try '(cd names; sbatch -QW -o "a\\%j" -e none ../older 2> /dev/null; sbatch -QW -o %s --wrap="echo script"; srun -Q -o "b\\%t" echo step; grep . *)'
 try 'sbatch -QW -o missing/file --wrap=true 2> /dev/null'

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/signal"
 	"slices"
@@ -28,6 +29,8 @@ type step struct {
 	killOnBadExit, label, unbuffered, overlap, terminal bool
 	// owner is the value of ownerVariable.
 	owner string
+	// limit is the time limit of a step in an existing job, or 0. It doesn't include the wait for CPUs.
+	limit time.Duration
 }
 
 func defineSrun(set *pflag.FlagSet) func(invocation) error {
@@ -100,11 +103,8 @@ func (s *step) runInJob(call invocation) (int, error) {
 		return 0, fmt.Errorf("--mem: the job has only %s on each node", memoryText(mem))
 	case !slices.ContainsFunc(splitExport(s.export), isAll):
 		return 0, errors.New("--export without ALL is not supported inside a job")
-	case s.job.TimeSeconds > 0:
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Duration(s.job.TimeSeconds)*time.Second)
-		defer cancel()
 	}
+	s.limit = time.Duration(s.job.TimeSeconds) * time.Second
 	return s.run(ctx, call)
 }
 
@@ -134,6 +134,7 @@ func (s *step) run(ctx context.Context, call invocation) (int, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { terminate(call, l) })()
+	deadline := time.AfterFunc(cmp.Or(s.limit, math.MaxInt64), cancel)
 	go forwardSignals(ctx, call, l)
 	statuses := make([]int, len(all))
 	var running sync.WaitGroup
@@ -159,7 +160,10 @@ func (s *step) run(ctx context.Context, call invocation) (int, error) {
 			}
 		})
 	}
-	running.Wait()
+	if running.Wait(); !deadline.Stop() { // A task that handles SIGTERM can exit with 0.
+		fmt.Fprintln(call.ErrOrStderr(), "srun: error: the step has exceeded its time limit")
+		statuses = append(statuses, 1)
+	}
 	return slices.Max(statuses), nil
 }
 
