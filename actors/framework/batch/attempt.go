@@ -217,6 +217,9 @@ func (q *queue) stateAfter(j *job, item *pb.Item) pb.State {
 	case pb.Outcome_REQUEUE:
 		return pb.State_WAITING
 	case pb.Outcome_UNSUITABLE_HOST:
+		if j.spec().NoRequeue && j.mayHaveBegun(item) {
+			return pb.State_FAILED
+		}
 		if q.misfit(j, q.presentAgents()) == "" {
 			return pb.State_WAITING
 		}
@@ -231,4 +234,14 @@ func (q *queue) stateAfter(j *job, item *pb.Item) pb.State {
 		return pb.State_FAILED
 	}
 	return pb.State_WAITING
+}
+
+// mayHaveBegun reports whether a task with the command was on another host than those that have refused the attempt.
+func (j *job) mayHaveBegun(item *pb.Item) bool {
+	for rank, task := range item.Tasks {
+		if !j.idles(rank) && !slices.Contains(j.progress.Avoided, task.AgentId) {
+			return true
+		}
+	}
+	return false
 }

@@ -117,3 +117,22 @@ func TestSuccessOnLostHostCounts(t *testing.T) {
 	s.restart()
 	s.expect(id, "1 SUCCEEDED")
 }
+
+// A job without requeuing avoids an unsuitable host only if its script can't have begun.
+func TestUnsuitableHostWithoutRequeue(t *testing.T) {
+	for _, c := range []struct {
+		noRequeue  bool
+		unsuitable string
+		want       pb.State
+	}{{true, "first", pb.State_WAITING}, {true, "second", pb.State_FAILED}, {false, "second", pb.State_WAITING}} {
+		j, err := newJob(&pb.Submission{Job: withDefaults(&pb.Job{Tasks: 2, FirstOnly: true, NoRequeue: c.noRequeue})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		j.progress.Avoided = []string{c.unsuitable}
+		item := &pb.Item{Outcome: pb.Outcome_UNSUITABLE_HOST, Tasks: []*pb.Task{{AgentId: "first"}, {AgentId: "second"}}}
+		if got := New(testConfig).(*queue).stateAfter(j, item); got != c.want {
+			t.Errorf("%+v: the state is %v", c, got)
+		}
+	}
+}
