@@ -20,7 +20,7 @@ const (
 	// A task whose host lacks its directory ends with SIGSTKFLT, which Linux never sends. Any exit status could be the program's own.
 	exitWithoutDirectory = `exit "1$(kill -16 $$)"`
 	noDirectoryMessage   = "terminated with signal Stack fault"
-	// One that can't open a file for its output ends with a signal that Slurm uses for the same purpose.
+	// One that can't open a file for its output ends with a real-time signal, for the same reason.
 	exitWithoutOutput = `exit "1$(kill -53 $$)"`
 	noOutputMessage   = "terminated with signal Real-time signal 19"
 	// enterCopy keeps the times of the uploaded files, which tools such as make compare. BusyBox complains about each owner that it
