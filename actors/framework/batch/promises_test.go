@@ -85,6 +85,8 @@ type queueTape struct {
 	running map[uint32]map[int]bool // indexes that this life has stored as running, by job
 	// notified contains the tasks whose TASK_FINISHED this life has received.
 	notified map[string]bool
+	// withoutMaster means that no leader is known, so the SDK ignores all events.
+	withoutMaster bool
 }
 
 func (q *queueTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg actors.Message) {
@@ -93,11 +95,13 @@ func (q *queueTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg acto
 		for _, item := range q.storing[msg.Correlation] {
 			q.succeeded[item] = msg.Error == ""
 		}
+	case *local.MasterDetected:
+		q.withoutMaster = msg.Pid == ""
 	case *schedulerv1.Event:
 		status := msg.GetUpdate().GetStatus()
 		id, state := status.GetTaskId().GetValue(), status.GetState()
 		q.finished[id] = q.finished[id] || state == mesos.TaskState_TASK_FINISHED
-		q.notified[id] = q.notified[id] || state == mesos.TaskState_TASK_FINISHED && (q.active[id] || !q.unreachable[id].IsZero())
+		q.notified[id] = q.notified[id] || state == mesos.TaskState_TASK_FINISHED && !q.withoutMaster && (q.active[id] || !q.unreachable[id].IsZero())
 		if state != mesos.TaskState_TASK_UNREACHABLE && !q.hasExpired(id) {
 			delete(q.unreachable, id)
 		} else if q.unreachable[id].IsZero() {
