@@ -22,7 +22,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-var errNoFile = errors.New("not in the sandbox, which keeps what a task writes below $MESOS_SANDBOX or into its uploaded folder")
+var errNoFile = errors.New("not in the sandbox, which keeps what the latest attempt has written below $MESOS_SANDBOX, or into its copy of an uploaded folder")
 
 // task is a task of an item's latest attempt.
 type task struct {
