@@ -112,12 +112,7 @@ func TestInputsOfWaitingBatchJobsAreProtected(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
 	c := startShared(t)
-	startAt(t, "http", &http.Client{Transport: user{"ops", "secret"}}, "batch-queue", "--master="+c.master.address, "--work_dir="+c.dir+"/batch.d",
-		"--mesos_authentication_principal=service", "--mesos_authentication_secret=secret", "--http_master_credentials")
-	eventually(t, "the queue responds", func() error {
-		got := c.troupe(t, "ops", "batch", "list")
-		return errorUnless(got.status == 0, got)
-	})
+	c.startQueue(t)
 	c.must(t, "ops", "access", "grant", "ann", "deployer", "/tools")
 	submit := func(name, job string) {
 		t.Helper()
@@ -138,4 +133,13 @@ func TestInputsOfWaitingBatchJobsAreProtected(t *testing.T) {
 	c.must(t, "ann", "secret", "set", "tools/own", value)
 	c.must(t, "ops", "batch", "cancel", "1")
 	c.must(t, "ann", "secret", "set", "tools/host", value)
+}
+
+func (c *shared) startQueue(t *testing.T) {
+	startAt(t, "http", &http.Client{Transport: user{"ops", "secret"}}, "batch-queue", "--master="+c.master.address, "--work_dir="+c.dir+"/batch.d",
+		"--mesos_authentication_principal=service", "--mesos_authentication_secret=secret", "--http_master_credentials")
+	eventually(t, "the queue responds", func() error {
+		got := c.troupe(t, "ops", "batch", "list")
+		return errorUnless(got.status == 0, got)
+	})
 }

@@ -400,6 +400,13 @@ func TestCertificates(t *testing.T) {
 	e.must(append([]string{"app", "run", "/moved", "--file=" + e.path("moved.json"), "--domain=" + moved}, webApp(t, "moved")...)...)
 	e.await(moved+" points to 127.0.0.9, whose port "+e.httpPort+" responds with status 404", "why", moved)
 	e.await("domain "+moved+": it has no certificate", "trouble")
+	t.Run("the list of apps shows the problem", func(t *testing.T) {
+		b := openBrowser(t)
+		b.must("Page.navigate", map[string]any{"url": "http://" + e.master.address + "/#/apps"}, nil)
+		b.logIn("admin", "secret-of-admin")
+		b.awaitText("All apps 1", "domain "+moved+": it has no certificate")
+		b.fits("apps-certificate", os.Getenv("PICTURES"))
+	})
 	if e.ca.Orders() > 0 {
 		t.Errorf("got %d orders", e.ca.Orders())
 	}

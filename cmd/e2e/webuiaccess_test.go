@@ -46,6 +46,8 @@ func (c *shared) testPages(t *testing.T) {
 	visit("#/roles", "shop")
 	visit("#/secrets", "shop/db")
 	visit("#/access", "ann")
+	b.visit("#/flags")
+	b.await("only the refusal is shown", "document.querySelector('[role=alert]') && !document.body.innerText.includes('Loading')")
 	b.visit("#/")
 	b.press("Log out")
 
@@ -65,6 +67,7 @@ func (c *shared) testPages(t *testing.T) {
 	b.fill("name", "nightly")
 	b.press("Create")
 	visit("#/access", "token:nightly troupe_", "Grant access…", "Create token…", "Change…", "Revoke…", "Revoke token…")
+	b.fits("access", os.Getenv("PICTURES"))
 	b.pressIn("group:<b>support", "Revoke…")
 	b.press("Revoke")
 	b.awaitGone("group:<b>support")
@@ -103,4 +106,22 @@ func TestWebUIFormsOfDeployer(t *testing.T) {
 	b.fill("instances", "0")
 	b.press("Deploy")
 	b.awaitText("App /shop/worker")
+}
+
+// The page of a batch job without an image links to its output only for those who may read it.
+func TestWebUILinksToOutputOfBatchJob(t *testing.T) {
+	t.Parallel()
+	b := openBrowser(t)
+	c := startShared(t)
+	c.startQueue(t)
+	c.must(t, "ops", "access", "grant", "ann", "viewer", "/shop")
+	c.fails(t, "ops", 6, "1 failed", "batch", "submit", "--group=/shop", "--cpus=0.1", "--mem=32", "--wait", "--credential="+c.dir+"/ops", "--", "false")
+	for name, shown := range map[string]string{"ann": "only for the submitter", "ops": "stdout stderr"} {
+		b.must("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/#/batch/1"}, nil)
+		b.logIn(name, "secret")
+		b.awaitText("Batch job 1", shown)
+		b.fits("batch-job-of-"+name, os.Getenv("PICTURES"))
+		b.press("Log out")
+		b.awaitText("User name")
+	}
 }

@@ -70,7 +70,7 @@ export function accessPage() {
       heading('Access', undefined, mayAnywhere('admin') && [button('Grant access…', () => set()), button('Create token…', create)]),
       created && h('p', {class: 'notice hint'}, 'Copy this line into a file for --credential. It can’t be shown again.\n', h('code', null, created)),
       grants && table({
-        title: 'Grants', rows: grants, changed, text: (grant) => `${grant.principal} ${grant.level} ${grant.group}`,
+        title: 'Grants', rows: grants, changed, stacked: true, text: (grant) => `${grant.principal} ${grant.level} ${grant.group}`,
         empty: 'No grants: all users have the permissions of the ACLs.',
         columns: [
           {title: 'Group', cell: (grant) => grant.group, by: (grant) => grant.group},
@@ -80,11 +80,11 @@ export function accessPage() {
         ],
       }),
       grants && mayAnywhere('admin') && table({
-        title: 'Tokens', rows: tokens, changed, text: (token) => token.name, empty: 'No tokens. A token is a credential for CI or another program.',
+        title: 'Tokens', rows: tokens, changed, stacked: true, text: (token) => token.name, empty: 'No tokens. A token is a credential for CI or another program.',
         columns: [
           {title: 'Name', cell: (token) => token.name, by: (token) => token.name},
           {title: 'Grants', cell: (token) => token.grants.map(({level, group}) => `${level} of ${group}`).join(', ')},
-          {title: 'Created', wide: true, cell: (token) => [ago(token.created), token.creator && ` by ${token.creator}`], by: (token) => token.created},
+          {title: 'Created', cell: (token) => [ago(token.created), token.creator && ` by ${token.creator}`], by: (token) => token.created},
           {title: 'Expires', cell: expiry, by: (token) => token.expires || Infinity},
           {title: 'Change', cell: (token) => button('Revoke token…', () => revokeToken(token), true)},
         ],

@@ -6,7 +6,7 @@ import {h} from './dom.js';
 import {files} from './files.js';
 import {ago, amounts, daemonOf} from './format.js';
 import {flagList} from './master.js';
-import {facts, heading, meters} from './parts.js';
+import {facts, heading, loading, meters} from './parts.js';
 import {read} from './request.js';
 import {browse} from './sandbox.js';
 import {run} from './shell.js';
@@ -39,7 +39,7 @@ const overview = {
     resources(usage('agent').get(self.id?.value) ?? amounts()),
     ...taskTables(() => true, changed),
     facts([['ID', h('code', null, self.id?.value ?? 'Not registered yet')], ['Started', ago(self.start_time)], ['Version of the Mesos API', self.version]]),
-  ] : [heading('Agent'), h('p', {class: 'empty'}, 'Loading…')],
+  ] : [heading('Agent'), loading()],
 };
 
 /** Supports the same addresses as the master's pages, for this agent. @param {string[]} path @param {URLSearchParams} query @returns {import('./shell.js').Page} */

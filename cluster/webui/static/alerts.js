@@ -38,27 +38,27 @@ export const alertsPage = {
     listed = await read('/alerts?history=true');
   },
   show: (changed) => [heading('Alerts'), table({
-    title: 'Receivers', rows: listed.receivers ?? [], changed,
+    title: 'Receivers', rows: listed.receivers ?? [], changed, stacked: true,
     empty: 'Nobody is notified of problems. Add a receiver with “troupe alert add”.',
     text: (receiver) => `${receiver.name} ${destination(receiver)} ${receiver.group}`,
     columns: [
       {title: 'Name', cell: (receiver) => receiver.name, by: (receiver) => receiver.name},
-      {title: 'To', wide: true, cell: (receiver) => h('bdi', null, destination(receiver))},
+      {title: 'To', cell: (receiver) => h('bdi', null, destination(receiver))},
       {title: 'Group', cell: (receiver) => receiver.group, by: (receiver) => receiver.group},
-      {title: 'Gets', wide: true, cell: filters},
+      {title: 'Gets', cell: filters},
       {title: 'Status', cell: status},
     ],
   }), listed.silences && table({
-    title: 'Silences', rows: listed.silences, changed, empty: 'No silences.',
+    title: 'Silences', rows: listed.silences, changed, stacked: true, empty: 'No silences.',
     text: (silence) => `${silence.target ?? ''} ${silence.group}`,
     columns: [
       {title: 'Target', cell: (silence) => h('bdi', null, silence.target ?? 'all problems')},
       {title: 'Receivers in', cell: (silence) => silence.group},
       {title: 'Until', cell: (silence) => time(silence.until), by: (silence) => silence.until},
-      {title: 'Creator', wide: true, cell: (silence) => h('bdi', null, silence.creator ?? '')},
+      {title: 'Creator', cell: (silence) => h('bdi', null, silence.creator ?? '')},
     ],
   }), table({
-    title: 'Problems of the last week', rows: listed.problems ?? [], changed,
+    title: 'Problems of the last week', rows: listed.problems ?? [], changed, stacked: true,
     empty: 'No problem has lasted a minute.',
     text: (problem) => problem.trouble.summary,
     columns: [
@@ -66,7 +66,7 @@ export const alertsPage = {
       {title: 'Problem', cell: (problem) => h('bdi', null, problem.trouble.summary)},
       {title: 'Started', cell: (problem) => time(problem.started), by: (problem) => problem.started},
       {title: 'Ended', cell: (problem) => problem.ended ? time(problem.ended) : badge('ongoing', 'warn'), by: (problem) => problem.ended ?? Infinity},
-      {title: 'Duration', wide: true, cell: (problem) => duration(length(problem)), by: length},
+      {title: 'Duration', cell: (problem) => duration(length(problem)), by: length},
     ],
   })],
 };

@@ -5,13 +5,14 @@ import {h} from './dom.js';
 import {domainsOf} from './domains.js';
 import {ago, bytes, megabytes, number, seconds, stateName} from './format.js';
 import {hasFailed, marathon, stateOf, taskName} from './marathonstate.js';
-import {badge, breakable, button, heading, link, logSearchLink, related} from './parts.js';
+import {apart, badge, breakable, button, heading, link, logSearchLink, related} from './parts.js';
 import {at, read} from './request.js';
 import {mayAnywhere, mayIn} from './rights.js';
 import {scalingLabel} from './scaling.js';
 import {servicesOf} from './services.js';
 import {place, remember} from './shell.js';
 import {compare, table} from './table.js';
+import {readTroubles, troubles} from './troubles.js';
 import {memory, readMemory} from './usage.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
@@ -106,9 +107,11 @@ const otherMarathons = () => servicesOf('marathon').slice(1).map(({name, path}) 
 export const appList = () => ({
   title: 'Apps',
   async read() {
-    [pods] = await Promise.all([read('/v2/pods/::status'), readMemory(servicesOf('marathon')[0]?.framework_id)]);
+    [pods] = await Promise.all([read('/v2/pods/::status'), readMemory(servicesOf('marathon')[0]?.framework_id), !apart && readTroubles()]);
   },
-  show: (changed) => [heading('Apps', undefined, related(['#/deployments', 'Deployments'], ['#/volumes', 'Volumes'], ...otherMarathons())), appTable('All apps', [...marathon.apps.values()], changed), pods.length > 0 && podTable(pods, changed)],
+  show: (changed) => [heading('Apps', undefined, related(['#/deployments', 'Deployments'], ['#/volumes', 'Volumes'], ...otherMarathons())),
+    troubles(({kind}) => /^(domain|certificate)_/.test(kind)), // The state of an app describes only its instances.
+    appTable('All apps', [...marathon.apps.values()], changed), pods.length > 0 && podTable(pods, changed)],
 });
 
 /** @param {string} id @returns {Page} */

@@ -3,6 +3,7 @@
 import {h} from './dom.js';
 import {badge, bar, facts, heading, link, missing, notice, outputLinks, to} from './parts.js';
 import {read, Refused} from './request.js';
+import {mayReadFilesOf} from './rights.js';
 import {table} from './table.js';
 
 const batchPath = '/services/troupe-batch/v1/jobs';
@@ -94,7 +95,8 @@ export function oneBatchJob(id) {
   let status;
   /** @param {any} item */
   const outputs = ({index = 0, attempts, tasks = []}) => tasks.map((/** @type {any} */ task, /** @type {number} */ rank) =>
-    h('div', null, `${task.host} `, outputLinks(status.framework_id, task.agent_id, `batch-${status.id}-${index}.${attempts}.${rank}`)));
+    h('div', null, `${task.host} `, status.job.image || mayReadFilesOf(status.principal) ?
+      outputLinks(status.framework_id, task.agent_id, `batch-${status.id}-${index}.${attempts}.${rank}`) : h('small', null, 'only for the submitter')));
   return {
     title: 'Batch job',
     async read() {

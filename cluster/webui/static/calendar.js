@@ -3,7 +3,7 @@
 import {api, chronos, inBothZones, readJobs} from './chronosstate.js';
 import {h} from './dom.js';
 import {number, time} from './format.js';
-import {heading, link, to} from './parts.js';
+import {heading, link, loading, to} from './parts.js';
 import {read} from './request.js';
 
 /** The number of jobs per hour or day that are shown by default. */
@@ -80,7 +80,7 @@ export function calendar(query) {
           h('a', {class: 'button', href: place(show, later(from, -step))}, 'Previous'), h('a', {class: 'button', href: `#/calendar?show=${show}`}, 'Today'),
           h('a', {class: 'button', href: place(show, later(from, step))}, 'Next'), h('a', {class: 'button', href: place(week ? 'day' : 'week', from)}, week ? 'Day' : 'Week')),
         h('p', {class: 'empty'}, `Scheduled jobs from now on, in the time zone ${zone}. Jobs that run after other jobs are not included.`),
-        !parts ? h('p', {class: 'empty'}, 'Loading…') : busy.length > 0 ? busy.map(section) : h('p', {class: 'empty'}, 'Nothing is scheduled for this day.'),
+        !parts ? loading() : busy.length > 0 ? busy.map(section) : h('p', {class: 'empty'}, 'Nothing is scheduled for this day.'),
       ];
     },
   };

@@ -6,7 +6,7 @@ import {h} from './dom.js';
 import {ago, amounts, amountsText, duration, number, time} from './format.js';
 import {drawing, graph, relatives} from './graph.js';
 import {create, disable, edit, enable, kill, remove, runNow} from './jobforms.js';
-import {badge, button, facts, heading, link, logsOf, missing, notice, outputLinks, related, stateBadge, to} from './parts.js';
+import {badge, button, facts, heading, link, loading, logsOf, missing, notice, outputLinks, related, stateBadge, to} from './parts.js';
 import {read} from './request.js';
 import {mayAnywhere, mayIn} from './rights.js';
 import {compare, table} from './table.js';
@@ -89,7 +89,7 @@ export function oneJob(name) {
     show(changed) {
       const job = chronos.jobs.get(name);
       if (!job) return missing('job', name, 'It was deleted, has never existed, or belongs to a group that you may not view.', h('p', null, link('#/jobs', 'View all jobs')));
-      if (!found) return [heading(['Job ', name], jobState(job)), h('p', {class: 'empty'}, 'Loading…')];
+      if (!found) return [heading(['Job ', name], jobState(job)), loading()];
       const definition = found.job;
       const around = relatives(name);
       const failed = job.last && lastResult(job)[1] === 'bad' && job.last;

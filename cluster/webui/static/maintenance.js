@@ -4,7 +4,7 @@ import {call, cluster} from './cluster.js';
 import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
 import {duration, time} from './format.js';
-import {badge, button, heading} from './parts.js';
+import {badge, button, heading, loading} from './parts.js';
 import {may} from './rights.js';
 import {table} from './table.js';
 
@@ -92,7 +92,7 @@ const end = ({id}) => ask({
 /** @type {import('./shell.js').Page} */
 export const maintenance = {
   title: 'Maintenance', read: readMachines,
-  show: (changed) => [heading('Maintenance', undefined, may('UPDATE_MAINTENANCE_SCHEDULE') && button('Schedule maintenance…', plan)), !machines ? h('p', {class: 'empty'}, 'Loading…') : table({
+  show: (changed) => [heading('Maintenance', undefined, may('UPDATE_MAINTENANCE_SCHEDULE') && button('Schedule maintenance…', plan)), !machines ? loading() : table({
     title: 'Machines', rows: machines, changed, text: (row) => `${row.id.hostname} ${row.id.ip} ${row.state}`, empty: 'No scheduled or current maintenance.',
     columns: [
       {title: 'Host', cell: ({id}) => nameOf(id), by: ({id}) => nameOf(id)},

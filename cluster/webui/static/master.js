@@ -4,7 +4,7 @@ import {call, cluster} from './cluster.js';
 import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
 import {output} from './output.js';
-import {badge, button, heading, link} from './parts.js';
+import {badge, button, heading, link, loading} from './parts.js';
 import {at, read} from './request.js';
 import {may} from './rights.js';
 import {table} from './table.js';
@@ -22,7 +22,7 @@ const flag = (name) => h('code', {class: 'flag'}, `--${name}`.split('_').map((wo
 export const flagList = {
   title: 'Flags', early: true,
   read: readFlags,
-  show: (changed) => [heading('Flags', undefined, h('a', {class: 'button', href: '#/log'}, 'Log')), !flags ? h('p', {class: 'empty'}, 'Loading…') : table({
+  show: (changed) => [heading('Flags', undefined, h('a', {class: 'button', href: '#/log'}, 'Log')), !flags ? loading() : table({
     title: 'All flags', rows: Object.entries(flags).map(([name, value]) => ({name, value})), changed, empty: '', text: ({name, value}) => `${name} ${value}`,
     first: Infinity,
     columns: [{title: 'Flag', cell: ({name}) => flag(name), by: ({name}) => name}, {title: 'Value', cell: ({value}) => h('code', null, value)}],
@@ -48,7 +48,7 @@ export function otherMasters(trouble) {
 export const masterList = {
   title: 'Masters', early: true,
   read: readMasters,
-  show: (changed) => [heading('Masters'), !masters ? h('p', {class: 'empty'}, 'Loading…') : table({
+  show: (changed) => [heading('Masters'), !masters ? loading() : table({
     title: 'All masters', rows: masters, changed, empty: 'No masters known.',
     columns: [
       {title: 'Address', cell: ({address}) => link(`//${address}/`, address), by: ({address}) => address},

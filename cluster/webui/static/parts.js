@@ -66,6 +66,9 @@ export const heading = (title, state, ...actions) => h('div', {class: 'title'}, 
 export const facts = (pairs) => h('dl', null, pairs.filter(([, value]) => value !== undefined && value !== '' && value !== null && value !== false).map(([name, value]) =>
   h('div', null, h('dt', null, name), h('dd', null, value))));
 
+/** Stands for data that has not arrived yet. It disappears if the request fails. */
+export const loading = () => h('p', {class: 'empty loading'}, 'Loading…');
+
 /** @param {...any} text */
 export const notice = (...text) => h('p', {class: 'notice', role: 'alert'}, text);
 

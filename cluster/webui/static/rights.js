@@ -16,6 +16,9 @@ let levels;
 /** Whether only grants give the user permissions. */
 let limited = false;
 
+/** The user's principal; empty without a login. */
+let principal = '';
+
 /** Whether the first request for the rights is running. */
 let awaited = false;
 
@@ -28,7 +31,7 @@ export function awaitRights() {
 export async function readRights(changed) {
   try {
     const own = await read('/rights?grants=true');
-    [allowed, limited] = [new Set(own.actions), !!own.grants];
+    [allowed, limited, principal] = [new Set(own.actions), !!own.grants, own.principal ?? ''];
     // ACLs can allow changes of one service and not of another. An anonymous user is asked to log in.
     levels = limited || own.read_only || own.principal && !may('RUN_TASK') ? own.levels : undefined;
   } catch {
@@ -66,6 +69,9 @@ export const mayEnter = (group, confined) => may('LAUNCH_NESTED_CONTAINER_SESSIO
 
 /** Whether the user may kill a task or remove a framework of a group. @param {string} group @param {boolean} confined */
 export const mayEnd = (group, confined) => may('TEARDOWN_FRAMEWORK') || limited && confined && mayIn('deployer', group);
+
+/** Whether the user may read the files of a batch job that runs without an image. @param {string} submitter */
+export const mayReadFilesOf = (submitter) => operates() || submitter === principal;
 
 /** Whether the user sees only some groups, and therefore nothing that describes the whole cluster. */
 export const seesOnlyGroups = () => limited && !mayIn('viewer', '/');

@@ -4,7 +4,7 @@ import {call} from './cluster.js';
 import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
 import {amountsOf, amountsText, measured, number} from './format.js';
-import {button, heading, resourceColumns} from './parts.js';
+import {button, heading, loading, resourceColumns} from './parts.js';
 import {read} from './request.js';
 import {may} from './rights.js';
 import {table} from './table.js';
@@ -49,7 +49,7 @@ export const roleList = {
   async read() {
     ({roles} = await read('/roles'));
   },
-  show: (changed) => [heading('Roles', undefined, may('UPDATE_QUOTA') && button('Set quota…', () => quota())), !roles ? h('p', {class: 'empty'}, 'Loading…') : table({
+  show: (changed) => [heading('Roles', undefined, may('UPDATE_QUOTA') && button('Set quota…', () => quota())), !roles ? loading() : table({
     title: 'Active roles', rows: roles, changed, text: (role) => role.name,
     empty: 'No roles: no framework has registered, and no weights or quotas are set.',
     columns: [

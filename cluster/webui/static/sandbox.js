@@ -3,7 +3,7 @@
 import {h} from './dom.js';
 import {address, list} from './files.js';
 import {ago, bytes} from './format.js';
-import {heading, link, notice, to} from './parts.js';
+import {heading, link, loading, notice, to} from './parts.js';
 import {explain, output} from './output.js';
 import {at} from './request.js';
 import {table} from './table.js';
@@ -43,7 +43,7 @@ function folderView(agent, path, whose) {
     read: () => list(agent, path).then((answer) => { files = answer; trouble = ''; }, (error) => { trouble = explain(error, path); }),
     show: (changed) => [
       heading(['Files', of(whose())]), h('p', null, agentLink(agent), ' ', h('code', null, path)),
-      trouble ? notice(trouble) : !files ? h('p', {class: 'empty'}, 'Loading…') : table({
+      trouble ? notice(trouble) : !files ? loading() : table({
         title: 'Contents', rows: files, empty: 'The directory is empty.', changed, text: (file) => file.path,
         columns: [
           {title: 'Name', by: (file) => file.path, cell: (file) => file.mode.startsWith('d') ? link(place(agent, file.path), `${nameOf(file.path)}/`) :

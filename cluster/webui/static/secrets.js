@@ -1,9 +1,8 @@
 // The list of stored secrets. Values can be set, but are never shown.
 
 import {ask, field, typed} from './dialog.js';
-import {h} from './dom.js';
 import {ago} from './format.js';
-import {badge, button, heading, link, notice, to} from './parts.js';
+import {badge, button, heading, link, loading, notice, to} from './parts.js';
 import {read, request, send} from './request.js';
 import {mayAnywhere, mayChange} from './rights.js';
 import {table} from './table.js';
@@ -68,7 +67,7 @@ export const secretList = {
   show: (changed) => [
     heading('Secrets', undefined, mayAnywhere('deployer') && button('New secret…', () => set())),
     list?.problem && notice(`Tasks with secrets can’t start: ${list.problem}`),
-    !list ? h('p', {class: 'empty'}, 'Loading…') : table({
+    !list ? loading() : table({
       title: 'Stored secrets', rows: list.secrets ?? [], changed, empty: 'No secrets.',
       text: (secret) => [secret.name, ...(secret.users ?? []).map(({id}) => id)].join(' '),
       columns: [

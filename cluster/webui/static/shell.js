@@ -55,7 +55,7 @@ export function run({name, menu, find, source, help}) {
     showMenu(nav, menu(), place().parts[0]);
     if (page && (known || page.early)) {
       document.title = `${page.title} – ${name()} at ${location.hostname}`;
-      morph(main, h('main', null, page.show(changed), wrong && h('p', {class: 'notice', role: 'alert'}, wrong)));
+      morph(main, h('main', null, page.show(changed), wrong && h('p', {class: 'notice failure', role: 'alert'}, wrong)));
     } else if (problem) morph(main, h('main', null, h('h1', null, page?.title), h('p', {class: 'empty'}, 'This page appears when the connection is back.')));
     return performance.now() - began;
   }

@@ -2,6 +2,7 @@
 
 import {h} from './dom.js';
 import {number} from './format.js';
+import {loading} from './parts.js';
 import {place, remember} from './shell.js';
 
 /** The initial number of rows, because more would slow down the browser. */
@@ -29,11 +30,13 @@ const hasContent = (cell) => Array.isArray(cell) ? cell.some(hasContent) : cell 
  * Returns a table with a heading. Columns without content are left out, such as that of buttons for a user who may only read.
  * @template R
  * @param {{title: string, columns: Column<R>[], rows: R[], text?: (row: R) => string, empty: any, changed: () => void, actions?: any,
- *   first?: number, section?: (row: R) => string, sectionTitle?: (section: string) => any, above?: any}} options
+ *   first?: number, section?: (row: R) => string, sectionTitle?: (section: string) => any, above?: any, stacked?: boolean}} options
  * text: the text to which the filter applies; first: the initial number of rows; section: returns the same text for
- * consecutive rows that have a title, unless the user sorts them; above: is shown before the rows
+ * consecutive rows that have a title, unless the user sorts them; above: is shown before the rows; stacked: on narrow
+ * screens, each row is a paragraph
  */
-export function table({title, columns: allColumns, rows, text, empty, changed, actions, first: atFirst = rowsAtFirst, section, sectionTitle, above}) {
+export function table({title, columns: allColumns, rows, text, empty, changed, actions, first: atFirst = rowsAtFirst, section, sectionTitle, above, stacked}) {
+  const awaited = rows.length === 0 && empty === 'Loading…';
   const name = title.toLowerCase().replaceAll(' ', '-');
   const {parts, query} = place();
   const key = [...parts, name].join('/');
@@ -62,17 +65,17 @@ export function table({title, columns: allColumns, rows, text, empty, changed, a
   };
   return h('section', {'data-key': title},
     h('div', {class: 'heading'},
-      h('h2', null, title, ' ', (rows.length > 0 || empty !== 'Loading…') && h('span', {class: 'count'}, (found.length === rows.length ? '' : `${number(found.length)} of `) + number(rows.length))),
+      h('h2', null, title, ' ', !awaited && h('span', {class: 'count'}, (found.length === rows.length ? '' : `${number(found.length)} of `) + number(rows.length))),
       text && (rows.length > 10 || filter) && h('input', {type: 'search', value: filter, placeholder: 'Filter', 'aria-label': `Filter ${title.toLowerCase()}`,
         oninput: (/** @type {any} */ event) => set(name, event.target.value)}),
       actions),
     above,
-    found.length === 0 ? h('p', {class: 'empty'}, rows.length > 0 ? 'No matches for the filter.' : empty) :
-      h('div', {class: 'scroll', tabindex: 0, role: 'region', 'aria-label': title}, h('table', null,
+    awaited ? loading() : found.length === 0 ? h('p', {class: 'empty'}, rows.length > 0 ? 'No matches for the filter.' : empty) :
+      h('div', {class: 'scroll', tabindex: 0, role: 'region', 'aria-label': title}, h('table', {class: stacked && 'stacked'},
         h('thead', null, h('tr', null, columns.map(head))),
         [...sections].map(([name, indexes]) => h('tbody', null,
           sections.size > 1 && h('tr', {class: 'section'}, h('th', {scope: 'rowgroup', colspan: columns.length}, sectionTitle?.(name) ?? name)),
-          indexes.map((i) => h('tr', null, columns.map((c) => h('td', {class: kind(c)}, cells.get(c)?.[i])))))))),
+          indexes.map((i) => h('tr', null, columns.map((c) => h('td', {class: kind(c), 'data-title': stacked && c.title}, cells.get(c)?.[i])))))))),
     found.length > shown && h('button', {type: 'button', onclick: () => { asked.set(key, shown * 5); changed(); }},
       `Show more (${number(found.length - shown)} remaining)`));
 }

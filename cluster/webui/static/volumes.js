@@ -33,17 +33,17 @@ export const readVolumes = async (app) => persistent(app).some((volume) => volum
 export const volumeTable = (title, rows, changed) => [
   rows.filter(({problem}) => problem).map(({problem}) => notice(`${capital(problem)}.`.split('`').map((part, i) => i % 2 ? h('code', null, part) : part))),
   table({
-    title, rows, changed, text: ({id, host, state}) => `${id} ${host} ${state}`,
+    title, rows, changed, stacked: true, text: ({id, host, state}) => `${id} ${host} ${state}`,
     empty: 'No named volumes. An app gets one with “troupe app run --volume”, or with a name in its persistent volume.',
     columns: [
       {title: 'Volume', cell: ({id}) => breakable(id), by: ({id}) => id},
       {title: 'State', cell: ({state}) => badge(state, kinds[state] ?? 'warn'), by: ({state}) => state},
       {title: 'Host', cell: ({host}) => host || '–', by: ({host}) => host},
-      {title: 'Used', number: true, wide: true, cell: ({used}) => used !== undefined && bytes(used), by: ({used}) => used ?? -1},
-      {title: 'Size', number: true, wide: true, cell: ({size}) => size ? megabytes(size) : 'no limit', by: ({size}) => size},
-      {title: 'Apps', wide: true, cell: ({apps}) => apps.length ? apps.map((id, i) => [i > 0 && ', ', link(`#/apps${id}`, breakable(id))]) : '–'},
-      {title: 'Created', wide: true, cell: ({createdAt}) => ago(seconds(createdAt)), by: ({createdAt}) => createdAt},
-      {title: 'Last snapshot', wide: true, cell: ({setUp, last}) => setUp && ago(last), by: ({last}) => last ?? 0},
+      {title: 'Used', number: true, cell: ({used}) => used !== undefined && bytes(used), by: ({used}) => used ?? -1},
+      {title: 'Size', number: true, cell: ({size}) => size ? megabytes(size) : 'no limit', by: ({size}) => size},
+      {title: 'Apps', cell: ({apps}) => apps.length ? apps.map((id, i) => [i > 0 && ', ', link(`#/apps${id}`, breakable(id))]) : '–'},
+      {title: 'Created', cell: ({createdAt}) => ago(seconds(createdAt)), by: ({createdAt}) => createdAt},
+      {title: 'Last snapshot', cell: ({setUp, last}) => setUp && ago(last), by: ({last}) => last ?? 0},
       {title: 'Change', cell: snapshotButtons},
     ],
   }),
