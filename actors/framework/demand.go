@@ -42,12 +42,6 @@ func SetGang(task *mesos.TaskInfo, gang string) {
 	task.Labels = withLabel(task.Labels, demands.GangLabel, gang)
 }
 
-// AwaitFilters gives the remaining processes of a task up to ten seconds to finish after its command has exited, if they read a pipe
-// or are busy. Otherwise, a script with `exec > >(tee FILE)` can lose the end of its output.
-func AwaitFilters(task *mesos.TaskInfo) {
-	task.Labels = withLabel(task.Labels, local.FiltersLabel, "true")
-}
-
 func withLabel(labels *mesos.Labels, key, value string) *mesos.Labels {
 	return &mesos.Labels{Labels: append(slices.Clip(labels.GetLabels()), &mesos.Label{Key: &key, Value: &value})}
 }

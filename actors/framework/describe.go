@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
@@ -117,6 +118,12 @@ func SetGroup(info *mesos.FrameworkInfo, group string) *mesos.FrameworkInfo {
 	labels := slices.DeleteFunc(slices.Clone(info.GetLabels().GetLabels()), func(label *mesos.Label) bool { return label.GetKey() == secrets.GroupLabel })
 	info.Labels = &mesos.Labels{Labels: append(labels, &mesos.Label{Key: new(secrets.GroupLabel), Value: new(path.Join("/", group))})}
 	return info
+}
+
+// AwaitFilters gives the remaining processes of a task up to ten seconds to finish after its command has exited, if they read a pipe
+// or are busy. Otherwise, a script with `exec > >(tee FILE)` can lose the end of its output.
+func AwaitFilters(task *mesos.TaskInfo) {
+	task.Labels = withLabel(task.Labels, local.FiltersLabel, "true")
 }
 
 // MustParse parses resources in text form and panics if they are invalid.

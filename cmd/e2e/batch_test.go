@@ -118,6 +118,7 @@ func TestSlurmCommands(t *testing.T) {
 	sh(`printf '%s\n' '#!/bin/bash' 'eval "$2"' 'exec > >(sleep $1; gzip > filtered)' 'echo result' > filter
 		run() { id=$(sbatch --parsable -W -t 60 --signal=B:USR1 filter "$@"); zcat filtered; rm filtered; troupe batch fetch $id stderr; grep -c 'ten seconds' stderr; }
 		run 1 'sleep 1000 > /dev/null &'; run 0 'sleep 1000 | cat > /dev/null &'`, "result\n0\nresult\n1")
+	sh(`sacct -o ALL`, "…the field ALL is not supported…")
 	sh(`troupe batch show $(sbatch --parsable -W -o missing/%j --wrap=true)`, "…can't write to missing/%j on 127.0.0.1…")
 	sh(`troupe batch retry 4 3 && scancel 3`, "job 3: …job 4: 1 waiting")
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -140,6 +141,9 @@ func (c *shared) token(t *testing.T, by, name string, flags ...string) (principa
 	principal, secret, _ := strings.Cut(strings.TrimSpace(line), " ")
 	if err := os.WriteFile(filepath.Join(c.dir, principal), []byte(line), 0o600); err != nil {
 		t.Fatal(err)
+	}
+	if !regexp.MustCompile(`^troupe_[a-z2-7]{26}$`).MatchString(secret) {
+		t.Errorf("the secret %s has a new format, which `troupe batch submit --upload` must recognize", secret)
 	}
 	c.secrets[principal] = secret
 	return principal

@@ -61,11 +61,14 @@ var token = pattern.Of(`\btroupe_[a-z2-7]{26}\b`)
 // isCredential reports whether a file is the credential in use, or is small and contains a token.
 func (f Folder) isCredential(file string, info fs.FileInfo) bool {
 	const maxSize = 1 << 10
+	if os.SameFile(info, f.Credential) {
+		return true
+	}
 	if !info.Mode().IsRegular() || info.Size() > maxSize {
 		return false
 	}
 	content, _ := os.ReadFile(file) // writeEntry reports the error.
-	return os.SameFile(info, f.Credential) || token().Match(content)
+	return token().Match(content)
 }
 
 func writeEntry(ctx context.Context, out *tar.Writer, file, name string, info fs.FileInfo) (err error) {

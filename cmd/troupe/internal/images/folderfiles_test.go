@@ -17,7 +17,7 @@ func TestUploadOmitsCredentials(t *testing.T) {
 		mode    fs.FileMode
 		content string
 	}{
-		"ann.credential": {0o644, "token:ann troupe_" + strings.Repeat("a2", 13) + "\n"}, "own": {0o644, "ann password\n"},
+		"ann.credential": {0o644, "token:ann troupe_" + strings.Repeat("a2", 13) + "\n"}, "own": {0o644, "ann " + strings.Repeat("long", 500)},
 		".netrc": {0o600, "machine a"}, ".config/troupe/contexts": {0o600, "a"}, ".git/HEAD": {0o644, "a"},
 		".python-version": {0o644, "3"}, "caf\xe9.csv": {0o644, ""}, "run": {0o700, "true"},
 	} {

@@ -7,9 +7,11 @@ import (
 	"os/user"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	pb "github.com/troupe-project/troupe/messages/batch"
 )
 
 // A job in an image has no Unix user, and belongs to the principal that has submitted it.
@@ -40,6 +42,14 @@ func TestOwnJobsIncludeThoseInImages(t *testing.T) {
 		rows, err := test.filter.rows(t.Context(), c)
 		if got := strings.Join(jobIDs(rows), " "); err != nil || got != test.want {
 			t.Errorf("%+v: got the jobs %q, %v; want %q", test.filter, got, err, test.want)
+		}
+	}
+}
+
+func TestRequeuedItemHasNoElapsedTime(t *testing.T) {
+	for state, want := range map[pb.State]time.Duration{pb.State_FAILED: time.Minute, pb.State_WAITING: 0} {
+		if got := (row{item: &pb.Item{State: state, Started: 100, Ended: 160}}).elapsed(); got != want {
+			t.Errorf("an item in the state %v has run for %v, want %v", state, got, want)
 		}
 	}
 }

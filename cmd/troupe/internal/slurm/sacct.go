@@ -123,7 +123,7 @@ func (t *accountTable) parse(format string) error {
 			return name != "" && strings.HasPrefix(strings.ToLower(f.name), strings.ToLower(name))
 		})
 		width, err := strconv.ParseInt(cmp.Or(digits, "0"), 10, 12)
-		if at < 0 || err != nil || strings.EqualFold(name, "ALL") { // That is no abbreviation of AllocCPUS.
+		if at < 0 || err != nil || strings.EqualFold(name, "ALL") { // ALL must not match AllocCPUS as an abbreviation.
 			return fmt.Errorf("the field %s is not supported", column)
 		}
 		f := accountFields[at]
