@@ -70,3 +70,21 @@ func TestBusyNodeKeepsPeer(t *testing.T) {
 		t.Errorf("the session ends with %v", cause)
 	}
 }
+
+// A node that stops doesn't wait for the peer's next keepalive, even if an actor sends something after the stop has begun.
+func TestDrainCoversLaterItems(t *testing.T) {
+	s := newSession(&Transport{limits: Limits{}.withDefaults(), start: time.Now()}, Peer{}, true, nil, nil)
+	s.writing = true // The test takes the frames.
+	for i := range 2 {
+		if err := s.putWatch(itemWatch, watch{"a", "b"}); err != nil {
+			t.Fatal(err)
+		}
+		if i == 0 {
+			s.drain()
+		}
+		out, _ := s.nextFrame()
+		if f, err := parseFrame(append(out.head, out.items...)); err != nil || !f.urgent {
+			t.Errorf("frame %d doesn't request an acknowledgment: %v", i, err)
+		}
+	}
+}

@@ -40,11 +40,10 @@ type session struct {
 	mu       sync.Mutex
 	broken   error // why the session ended; nil while it is open
 	queue    []chunk
-	queued   int    // bytes in queue
-	enqueued uint64 // total number of items ever queued
-	writing  bool   // whether a goroutine is writing
-	due      bool   // whether to send a frame even if the queue is empty
-	urgent   bool
+	queued   int                // bytes in queue
+	enqueued uint64             // total number of items ever queued
+	writing  bool               // whether a goroutine is writing
+	due      bool               // whether to send a frame even if the queue is empty
 	drained  chan struct{}      // closed when everything is acknowledged; nil unless drain was called
 	watches  map[watch][]string // by local actors on the peer's, with the addresses they used
 	held     map[watch]struct{} // by the peer's actors on local ones
@@ -210,7 +209,7 @@ func (s *session) nextFrame() (out outgoing, ok bool) {
 	}
 	s.due = false
 	if len(s.queue) == 0 { // earlier frames can't request the acknowledgment of items in this one
-		f.urgent, s.urgent = s.urgent, false
+		f.urgent = s.drained != nil
 	}
 	s.confirmed.Store(f.acknowledged)
 	s.wrote.Store(s.t.clock())
@@ -238,13 +237,13 @@ func (s *session) tell() {
 	s.wakeLocked()
 }
 
-// drain asks the peer to acknowledge all items. The channel is closed when it has, or when the session ends.
+// drain asks the peer to acknowledge all items at once, including later ones. The channel is closed when it has, or when the session ends.
 func (s *session) drain() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	drained := make(chan struct{})
 	s.drained = drained
-	s.urgent, s.due = true, true
+	s.due = true
 	s.wakeLocked()
 	s.noteDrainedLocked()
 	return drained
