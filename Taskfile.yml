@@ -106,10 +106,10 @@ tasks:
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)
     cmds:
-      # The parts must not run at the same time: on a busy machine, snapshots exceed the limit of their pause.
+      # These need the machine for themselves: under load, snapshots exceed the limit of their pause.
       - task: release-packages
       - task: release-processes
-      - task: release-computations
+      - task: release-stress
 
   release-packages:
     desc: Run the part of release-check that installs the package on several machines (root)
@@ -117,7 +117,6 @@ tasks:
       - ./.ci/setup --release
       - '{{.LONG_TEST}} ./cmd/package -run "TestUpgradeFromRelease|TestRecoveryProcedures|TestBatch|TestStack|TestApplication(Alerts|Ingress|Snapshots)" -release'
       - '{{.LONG_TEST}} ./cmd/package -run TestApplicationBatch -release'
-      - task: chaos-volumes
 
   release-processes:
     desc: Run the part of release-check that starts daemons and other programs on this machine (root)
@@ -127,10 +126,18 @@ tasks:
       - TIME_LIMITS=1 {{.LONG_TEST}} ./cmd/e2e -run TestSlurmOracle
       - SPARK_PREFIX=/usr/local/lib/troupe-spark {{.LONG_TEST}} ./cmd/e2e -run TestSparkAsTwoApps
       - '{{.LONG_TEST}} ./cmd/e2e -run "TestBackupsOfRunning|TestSnapshotTargets|TestSnapshotsWithFaults|TestSnapshotsSkip" -backups 20'
+
+  release-stress:
+    desc: Run the part of release-check with random faults, floods of requests and two builds of the release (root)
+    deps: [chaos-volumes, release-requests, release-computations] # at the same time, because the first one mostly waits
+
+  release-requests:
+    internal: true
+    cmds:
       - '{{.LONG_TEST}} ./cmd/e2e -run TestLargestRequests -repetitions 1000'
 
   release-computations:
-    desc: Run the part of release-check that simulates clusters and builds the release twice
+    internal: true
     cmds:
       - task: simulate
         vars: {SEEDS: 250} # for each of five kinds of cluster, so 1,250 new seeds in all
