@@ -1,6 +1,7 @@
 package live
 
 import (
+	"maps"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -57,14 +58,16 @@ func (n *Node) refer(pid actors.PID) *reference {
 	return &reference{pid: pid, proto: actor.NewPID(addressText(pid), pid.Name), foreign: true}
 }
 
-// maxReferences limits the cache of an actor that communicates with very many others.
-const maxReferences = 1024
+// A cache is pruned when it has doubled, but not below minReferences. maxReferences limits that of an actor that communicates
+// with very many others.
+const minReferences, maxReferences = 64, 1024
 
 // references caches the addresses used by one actor or adapter. It is not safe for concurrent use.
 type references struct {
 	node  *Node
 	last  *reference // the last result, since actors often send several messages to the same receiver
 	known map[actors.PID]*reference
+	limit int // the size at which known is pruned
 }
 
 func (r *references) find(pid actors.PID) *reference {
@@ -73,14 +76,27 @@ func (r *references) find(pid actors.PID) *reference {
 	}
 	found, ok := r.known[pid]
 	if !ok {
-		if r.known == nil || len(r.known) >= maxReferences {
-			r.known = map[actors.PID]*reference{}
+		if len(r.known) >= r.limit {
+			r.prune()
 		}
 		found = r.node.refer(pid)
 		r.known[pid] = found
 	}
 	r.last = found
 	return found
+}
+
+// prune keeps only the addresses of other nodes and of running actors. The others would hold ended actors and answered
+// questions in memory.
+func (r *references) prune() {
+	if r.known == nil || len(r.known) >= maxReferences {
+		r.known = map[actors.PID]*reference{}
+	}
+	maps.DeleteFunc(r.known, func(_ actors.PID, known *reference) bool {
+		box := known.mailbox.Load()
+		return !known.foreign && (box == nil || box.shell.ended.Load())
+	})
+	r.limit = min(max(2*len(r.known), minReferences), maxReferences)
 }
 
 // deliver sends a message.
