@@ -147,8 +147,8 @@ type parcelFormat struct {
 	multiRole, refinement bool
 }
 
-// maxConverted is the number of parcels at which all are discarded.
-const maxConverted = 2048
+// maxConverted returns the number of parcels at which all are discarded. In a small cluster, more of them would be outdated.
+func (m *Master) maxConverted() int { return min(64+8*m.agents.Len(), 2048) }
 
 // convertBatch converts the batch to the format that the framework supports. Frameworks without MULTI_ROLE don't
 // support allocation infos, and those without RESERVATION_REFINEMENT only the older format of reservations.
@@ -182,7 +182,7 @@ func (m *Master) visible(f *framework, parcel *local.RoleResources) *local.RoleR
 	if multiRole {
 		visible.AllocationInfo = parcel.GetAllocationInfo()
 	}
-	if m.converted == nil || len(m.converted) == maxConverted {
+	if m.converted == nil || len(m.converted) >= m.maxConverted() {
 		m.converted = convertedParcels{}
 	}
 	m.converted[key] = visible
