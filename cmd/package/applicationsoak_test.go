@@ -66,10 +66,12 @@ func TestSoak(t *testing.T) {
 }
 
 // exposeLeaks removes two reasons for which the memory of a daemon grows without a leak. With the default limits, the lists of completed
-// tasks would fill during the whole test, and a master keeps up to four times as much garbage as data.
+// tasks, their sandboxes and ended jobs would fill during the whole test, and a master keeps up to four times as much garbage as data.
 func (h *host) exposeLeaks() {
 	h.MustRun("echo 'max_completed_tasks_per_framework: 10' >> /etc/troupe/master.yaml")
 	h.MustRun("echo 'max_completed_executors_per_framework: 5' >> /etc/troupe/agent.yaml")
+	h.MustRun("echo 'gc_delay: 10mins' >> /etc/troupe/agent.yaml")
+	h.MustRun("echo 'retention: 10mins' >> /etc/troupe/batch.yaml")
 	h.MustRun("systemctl set-environment GOGC=50")
 }
 
