@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"strconv"
 	"testing"
@@ -23,6 +24,10 @@ func TestFirstSessionInBrowser(t *testing.T) {
 	}
 	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
+	}
+	// The interface of each container would get an address, and Chromium aborts its requests when an address appears.
+	if err := os.WriteFile("/proc/sys/net/ipv6/conf/default/disable_ipv6", []byte("1"), 0); err != nil && !errors.Is(err, os.ErrNotExist) {
+		t.Fatal(err)
 	}
 	registry := imagetest.Serve(t, nil)
 	image := registry.Push("web", imagetest.Image(t, v1.Config{
