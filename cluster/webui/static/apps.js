@@ -55,7 +55,7 @@ function failures(app, framework, errors) {
 
 /** @param {App} app @param {{versions: string[], definitions: any[], failed: string[], authors?: Record<string, string>}} history @param {() => void} changed */
 const versionTable = (app, {versions, definitions, failed, authors}, changed) => table({
-  title: 'Versions', rows: versions.map((version, i) => ({version, i})), first: 10, changed, empty: 'Loading…', columns: [
+  title: 'Versions', rows: versions.map((version, i) => ({version, i})), first: 10, changed, columns: [
     {title: 'Created', cell: ({version}) => h('span', {title: `Version ${version}`}, ago(seconds(version)))},
     ...authors ? [{title: 'Author', wide: true, cell: (/** @type {{version: string}} */ {version}) => authors[version]}] : [],
     {title: 'Result', cell: ({version}) => failed.includes(version) ? badge('unfinished', 'bad') : version !== app.version || stateOf(app)[1] !== 'bad' && app.deployments.length === 0 ? badge('worked', 'good') : badge(...stateOf(app))},
@@ -75,7 +75,7 @@ function instances(app, framework, changed) {
     task.healthCheckResults.every((/** @type {any} */ result) => result.alive) ? badge('healthy', 'good') :
       [badge('unhealthy', 'bad'), ' ', task.healthCheckResults.map((/** @type {any} */ result) => result.lastFailureCause).filter(Boolean).join('; ')];
   return table({
-    title: 'Instances', rows: app.tasks ?? [], first: 20, changed, empty: !app.tasks ? 'Loading…' : app.instances === 0 && !isComputed(app) ? `The app is suspended.${mayChange(app.id) ? ' Use “Scale…” to start it again.' : ''}` : 'No running instances.',
+    title: 'Instances', rows: app.tasks ?? [], first: 20, changed, empty: !app.tasks ? undefined : app.instances === 0 && !isComputed(app) ? `The app is suspended.${mayChange(app.id) ? ' Use “Scale…” to start it again.' : ''}` : 'No running instances.',
     columns: [
       {title: 'Instance', cell: (task) => instanceLink(framework, task.id)},
       {title: 'Host', wide: true, cell: (task) => !task.ports?.length ? task.host : task.ports.map((/** @type {number} */ port) => h('span', {class: 'whole'}, h('a', {href: `http://${task.host}:${port}/`}, `${task.host}:${port}`), ' '))},

@@ -2,7 +2,7 @@
 
 import {field} from './dialog.js';
 import {h} from './dom.js';
-import {send} from './request.js';
+import {query} from './request.js';
 
 /** @typedef {{path: string, before: any, after: any}} Difference undefined: the field is missing */
 
@@ -64,7 +64,7 @@ export const changeList = (all) => h('ul', {class: 'changes'}, all.map(({path, b
 
 /** Describes what a definition of a job would change. @param {any} definition */
 export async function planJob(definition) {
-  const {changes: [{before, after}]} = await (await send('POST', '/v1/scheduler/plan', [definition])).json();
+  const {changes: [{before, after}]} = await query('/v1/scheduler/plan', [definition]);
   const all = differences(before, after);
   return all.length === 0 ? h('p', null, 'Nothing to change.') : changeList(all);
 }
@@ -75,7 +75,7 @@ const volumeEffects = (effects) => effects.map(({text, warning}, index) =>
 
 /** Describes what a definition of an app would change. @param {any} definition */
 export async function plan(definition) {
-  const {changes: [{before, after, same, replaced, volumes = []}]} = await (await send('POST', '/v2/plan?instances=force', [definition])).json();
+  const {changes: [{before, after, same, replaced, volumes = []}]} = await query('/v2/plan?instances=force', [definition]);
   const all = differences(before, after);
   if (!before) return h('div', null, h('p', null, `Creates the app with ${after.instances} ${after.instances === 1 ? 'instance' : 'instances'}.`), volumeEffects(volumes));
   if (same || all.length === 0) return h('p', null, 'Nothing to change.');

@@ -3,7 +3,6 @@
 import {ask, field} from './dialog.js';
 import {h} from './dom.js';
 import {button} from './parts.js';
-import {Refused} from './request.js';
 
 /**
  * Opens an editor with a form and a JSON view. Each shows the changes made in the other.
@@ -22,9 +21,7 @@ export function define(value, {title, button: go, more, form, fromForm, plan, ac
     await new Promise((resolve) => setTimeout(resolve, 400));
     const dialog = /** @type {HTMLFormElement|null} */ (planned.closest('form'));
     if (!plan || !dialog || turn !== typedLast) return;
-    const attempt = async () => plan(fromValues(new FormData(dialog)));
-    // A plan changes nothing, and browsers abort their requests when a network interface of their machine changes.
-    const text = await attempt().catch((error) => error instanceof Refused ? Promise.reject(error) : attempt()).catch((error) => h('p', {class: 'notice hint'}, error.message));
+    const text = await Promise.resolve().then(() => plan(fromValues(new FormData(dialog)))).catch((error) => h('p', {class: 'notice hint'}, error.message));
     if (turn === typedLast) planned.replaceChildren(text);
   }
   let described = Promise.resolve();

@@ -36,7 +36,7 @@ export function eventTable({framework, name, versions, authors, runs, abort}, ch
     ...abort ? [{at: seconds(abort.timestamp), what: 'aborted', kind: 'bad', details: () => h('bdi', null, abort.reason)}] : [],
   ];
   return table({
-    title: 'Events', rows: rows.sort((a, b) => (b.at ?? 0) - (a.at ?? 0)), first: 8, changed, empty: 'Loading…',
+    title: 'Events', rows: rows.sort((a, b) => (b.at ?? 0) - (a.at ?? 0)), first: 8, changed,
     columns: [{title: 'Time', cell: ({at}) => ago(at)}, {title: 'Event', cell: ({what, kind}) => badge(what, kind)}, {title: 'Details', cell: ({details}) => details()}],
   });
 }

@@ -47,12 +47,14 @@ const hasLogin = !!globalThis.document?.querySelector('meta[name=login]') || /\/
 export const logIn = () => location.assign(`${at('/ui/login.html')}?${new URLSearchParams({to: location.pathname + location.hash})}`);
 
 /**
- * Sends a request, and throws an error if the response is not successful.
- * @param {string} path @param {RequestInit} [init]
+ * Sends a request, and throws an error if the response is not successful. A harmless request, which changes nothing, is sent again
+ * if it gets no response, because browsers abort their requests when a network interface of their machine changes.
+ * @param {string} path @param {RequestInit} [init] @param {boolean} [isHarmless]
  */
-export async function request(path, init) {
+export async function request(path, init, isHarmless = (init?.method ?? 'GET') === 'GET') {
   // With this header, the browser doesn't ask for a password itself.
-  const response = await fetch(at(path), hasLogin ? {...init, headers: {...init?.headers, 'Troupe-Page': '1'}} : init).catch((error) => {
+  const attempt = () => fetch(at(path), hasLogin ? {...init, headers: {...init?.headers, 'Troupe-Page': '1'}} : init);
+  const response = await (isHarmless ? attempt().catch(attempt) : attempt()).catch((error) => {
     throw init?.signal?.aborted ? error : new Error('No response. Check that the daemon is running and that this browser can reach it.');
   });
   if (response.ok || response.type === 'opaqueredirect') return response;
@@ -63,11 +65,17 @@ export async function request(path, init) {
 /** Reads JSON. @param {string} path @param {RequestInit} [init] @returns {Promise<any>} */
 export const read = async (path, init) => (await request(path, {...init, headers: {Accept: 'application/json', ...init?.headers}})).json();
 
-/** Sends JSON. @param {string} method @param {string} path @param {any} [body] @param {AbortSignal} [signal] */
-export const send = (method, path, body, signal) => request(path, {
-  method, signal, body: body === undefined ? undefined : typeof body === 'string' ? body : JSON.stringify(body),
+/** @param {any} body @returns {RequestInit} */
+const withJSON = (body) => ({
+  body: body === undefined ? undefined : typeof body === 'string' ? body : JSON.stringify(body),
   headers: {'Content-Type': 'application/json', Accept: 'application/json'},
 });
+
+/** Sends JSON. @param {string} method @param {string} path @param {any} [body] @param {AbortSignal} [signal] */
+export const send = (method, path, body, signal) => request(path, {method, signal, ...withJSON(body)});
+
+/** Posts JSON that changes nothing, and reads the answer. @param {string} path @param {any} body @returns {Promise<any>} */
+export const query = async (path, body) => (await request(path, {method: 'POST', ...withJSON(body)}, true)).json();
 
 /** Sends a form. @param {string} path @param {Record<string, string>} values */
 export const submit = (path, values) => request(path, {method: 'POST', body: new URLSearchParams(values)});

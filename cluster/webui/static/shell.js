@@ -2,6 +2,7 @@
 
 import {h, morph} from './dom.js';
 import {closeMenuWhenDone, showMenu} from './menu.js';
+import {loading} from './parts.js';
 import {mayAnywhere} from './rights.js';
 
 /**
@@ -97,7 +98,7 @@ export function run({name, menu, find, source, help}) {
     const {parts, query} = place();
     page?.leave?.();
     wrong = '';
-    main.replaceChildren(h('p', {class: 'empty'}, 'Loading…'));
+    main.replaceChildren(loading());
     scrollTo(0, 0);
     page = find(parts, query);
     show();

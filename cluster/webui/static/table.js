@@ -29,14 +29,14 @@ const hasContent = (cell) => Array.isArray(cell) ? cell.some(hasContent) : cell 
 /**
  * Returns a table with a heading. Columns without content are left out, such as that of buttons for a user who may only read.
  * @template R
- * @param {{title: string, columns: Column<R>[], rows: R[], text?: (row: R) => string, empty: any, changed: () => void, actions?: any,
+ * @param {{title: string, columns: Column<R>[], rows: R[], text?: (row: R) => string, empty?: any, changed: () => void, actions?: any,
  *   first?: number, section?: (row: R) => string, sectionTitle?: (section: string) => any, above?: any, stacked?: boolean}} options
- * text: the text to which the filter applies; first: the initial number of rows; section: returns the same text for
- * consecutive rows that have a title, unless the user sorts them; above: is shown before the rows; stacked: on narrow
- * screens, each row is a paragraph
+ * text: the text to which the filter applies; empty: is shown if there are no rows, and without it they are still being loaded;
+ * first: the initial number of rows; section: returns the same text for consecutive rows that have a title, unless the user sorts
+ * them; above: is shown before the rows; stacked: on narrow screens, each row is a paragraph
  */
 export function table({title, columns: allColumns, rows, text, empty, changed, actions, first: atFirst = rowsAtFirst, section, sectionTitle, above, stacked}) {
-  const awaited = rows.length === 0 && empty === 'Loading…';
+  const awaited = rows.length === 0 && empty === undefined;
   const name = title.toLowerCase().replaceAll(' ', '-');
   const {parts, query} = place();
   const key = [...parts, name].join('/');

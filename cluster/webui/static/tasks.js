@@ -169,7 +169,7 @@ export function oneTask(framework, id) {
           ['Executor', task.executor], ['ID', h('code', null, id)],
         ]),
         table({
-          title: 'History', rows: /** @type {any[]} */ (more?.statuses ?? []), empty: more ? 'No status updates yet.' : 'Loading…', changed,
+          title: 'History', rows: /** @type {any[]} */ (more?.statuses ?? []), empty: more ? 'No status updates yet.' : undefined, changed,
           columns: [
             {title: 'Time', cell: (status) => time(status.timestamp)}, {title: 'State', cell: (status) => stateBadge(status.state)},
             {title: 'Message', cell: (status) => status.timestamp === task.time ? task.message : ''}, // This is only known for the last status.
