@@ -86,8 +86,8 @@ func (r *references) find(pid actors.PID) *reference {
 	return found
 }
 
-// prune keeps only the addresses of other nodes and of running actors. The others would hold ended actors and answered
-// questions in memory.
+// prune keeps only the addresses of other nodes and those with the mailbox of a running actor, so that no ended actor or
+// answered question stays in memory. Other addresses that are still in use, such as those of adapters, are created again.
 func (r *references) prune() {
 	if r.known == nil || len(r.known) >= maxReferences {
 		r.known = map[actors.PID]*reference{}
