@@ -88,8 +88,9 @@ func (m *Machine) begin() *Machine {
 		}
 		if m.t.Failed() && m.system == debian && m.init.ProcessState == nil {
 			journal, _, _ := m.Run(`systemctl list-units --failed --plain --no-legend
+				! command -v troupe > /dev/null || timeout 10 troupe trouble --all
 				journalctl --no-pager --output=cat --lines=30 --unit='mesos-*' --unit='troupe-*' --unit=marathon --unit=chronos`)
-			m.t.Logf("the journal of %s:\n%s", m.name, journal)
+			m.t.Logf("the problems and the journal of %s:\n%s", m.name, journal)
 			m.awaitInspection()
 		}
 		m.stop()
