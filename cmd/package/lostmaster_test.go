@@ -1,6 +1,10 @@
 package main
 
-import "testing"
+import (
+	"slices"
+	"strings"
+	"testing"
+)
 
 // A host joined as an agent when the cluster had one master, which is lost after two others have joined. Marathon on the
 // remaining masters and the tools of the agent's host continue, also after a restart.
@@ -34,4 +38,28 @@ func TestLostFirstMaster(t *testing.T) {
 	hosts[2].MustRun("systemctl restart troupe-marathon")
 	agent.MustRun("systemctl restart troupe-agent troupe-dns")
 	agent.Await("troupe app scale clock 3")
+}
+
+// Changes that the single master acknowledges during `troupe invite --master` are in the registry of the quorum.
+func TestChangesWhileQuorumBegins(t *testing.T) {
+	first := newSite(t).addHost()
+	first.MustRun("systemctl enable --now troupe-master troupe-agent; troupe invite")
+	first.Await("echo value | troupe secret set shop/first")
+	first.MustRun(`
+		for writer in a b c d; do
+			while [ ! -e finished ]; do
+				name=shop/$writer$((++count))
+				echo value | troupe secret set $name > /dev/null 2>&1 && echo $name >> acknowledged
+			done &
+		done
+		until [ -s acknowledged ]; do sleep 0.1; done
+		troupe invite --master; status=$?
+		touch finished; wait; exit $status`)
+	stored := strings.Fields(first.Await("troupe secret list"))
+	for _, name := range strings.Fields(first.MustRun("cat acknowledged")) {
+		if !slices.Contains(stored, name) {
+			t.Errorf("the secret %s was acknowledged, but is lost", name)
+		}
+	}
+	first.Await("troupe trouble | grep -x 'all is well'")
 }

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/batch"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -76,14 +78,13 @@ func beginQuorum(ctx context.Context, ip string) error {
 		return nil
 	}
 	workDir := set.Lookup("work_dir").Value.String()
-	backup := filepath.Join(workDir, "registry-of-single-master-"+time.Now().UTC().Format("20060102-150405"))
-	if err := runTroupe(ctx, "backup", "--only_masters", backup); err != nil {
+	if set.Lookup("zk").Value.String() != "" || !registry.Exists(workDir) {
+		return fmt.Errorf("this master doesn't store its registry in %s; move it to a quorum as docs/zookeeper.md describes", workDir)
+	}
+	if err := systemctl("stop", "troupe-master"); err != nil { // first, so that it acknowledges no change that the copy lacks
 		return err
 	}
-	if err := systemctl("stop", "troupe-master"); err != nil {
-		return err
-	}
-	err := runTroupe(ctx, "restore", backup, "--quorum", "--work_dir="+workDir)
+	err := copyToLog(ctx, workDir, net.JoinHostPort(ip, masterPort))
 	if err == nil { // Otherwise, the quorum would begin with an empty registry.
 		err = configureMaster(ip, net.JoinHostPort(ip, masterPort))
 	}
@@ -91,6 +92,27 @@ func beginQuorum(ctx context.Context, ip string) error {
 		return err
 	}
 	return awaitLeader(ctx)
+}
+
+// copyToLog creates the log of a quorum from the registry of a stopped single master, and leaves a backup of that registry.
+func copyToLog(ctx context.Context, workDir, address string) error {
+	now, build := time.Now(), cli.Build()
+	backup := registry.Backup{Header: &local.BackupHeader{Build: build.Version + " " + build.GitSHA, Node: address, MadeNanos: now.UnixNano()}}
+	if err := registry.EditFile(workDir, func(store registry.Store) (err error) {
+		backup.Entries, err = store.Fetch()
+		return err
+	}); err != nil {
+		return err
+	}
+	var content bytes.Buffer
+	if err := backup.Write(&content); err != nil {
+		return err
+	}
+	path := filepath.Join(workDir, "registry-of-single-master-"+now.UTC().Format("20060102-150405"))
+	if err := text.ReplaceFile(path, content.Bytes(), 0o600); err != nil {
+		return err
+	}
+	return runTroupe(ctx, "restore", path, "--quorum", "--work_dir="+workDir)
 }
 
 // rememberMasters returns a function that updates the list which invite or join has written into the configuration of the master.
