@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cmd/internal/natroute"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -177,6 +178,7 @@ func openCluster(ctx context.Context, address string, isFixed bool) error {
 		return err
 	}
 	_, reader := hosts.Credentials(name)
+	awaitAgentID(ctx)
 	if err := errors.Join(
 		os.WriteFile(cli.HostReaderFile, reader, 0o644),
 		configureNode("agent", "hostname: "+agentName(address), "advertise_ip: "+address),
@@ -189,11 +191,25 @@ func openCluster(ctx context.Context, address string, isFixed bool) error {
 	return systemctl(append([]string{"try-restart"}, troupeServices...)...)
 }
 
+// storedAgent returns what this host's agent has stored when it registered.
+func storedAgent() *mesos.AgentInfo {
+	set, _, _ := configuredWith("agent", "--defaults=/usr/share/troupe/agent.yaml")
+	return checkpoint.PreviousAgent(set.Lookup("work_dir").Value.String())
+}
+
+// awaitAgentID gives an agent that has just started some seconds to register. If it restarted before storing the ID that the
+// master has assigned, the master would report that ID as unreachable.
+func awaitAgentID(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	for storedAgent().GetId() == nil && isService("is-active", "troupe-agent") && sleep.For(ctx, 100*time.Millisecond) {
+	}
+}
+
 // agentName returns the hostname for this host's agent. An agent that has registered with a name can't change it without
 // losing its tasks. Others take the proposed one.
 func agentName(proposed string) string {
-	set, _, _ := configuredWith("agent", "--defaults=/usr/share/troupe/agent.yaml")
-	if former := checkpoint.PreviousAgent(set.Lookup("work_dir").Value.String()).GetHostname(); former != "" && !mesos.IsAddress(former) {
+	if former := storedAgent().GetHostname(); former != "" && !mesos.IsAddress(former) {
 		return former
 	}
 	return proposed
