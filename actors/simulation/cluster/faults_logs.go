@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -130,9 +131,28 @@ func (s *storm) spoil(i int, change func(*coordination.LogDisk)) {
 	s.cluster.World.After(s.between(time.Second, followAdviceAfter), look)
 	s.during(30*time.Second, 5*time.Minute, func() {
 		if !mended && (disk.Damaged() || disk.Empty() || !isSameNode(disk.Log(), former.Log())) {
-			s.whileDown(i, func() { disk.Restore(former) })
+			s.whileDown(i, func() {
+				s.returnToOriginal(disk)
+				disk.Restore(former)
+			})
 		}
 	})
+}
+
+// returnToOriginal saves a disk that is about to be overwritten, if it is a copy that has replaced its original. This happens
+// if the original is silent for some time, and the copy then has acknowledged changes that the original lacks.
+func (s *storm) returnToOriginal(disk *coordination.LogDisk) {
+	if disk.Damaged() {
+		return
+	}
+	index, term := lastEntry(disk.Log())
+	for i, other := range s.cluster.members {
+		itsIndex, itsTerm := lastEntry(other.disk.Log())
+		if isSameMember(disk.Log(), other.disk.Log()) && cmp.Or(cmp.Compare(term, itsTerm), cmp.Compare(index, itsIndex)) > 0 {
+			copied := disk.Copy()
+			s.whileDown(i, func() { other.disk.Restore(copied) })
+		}
+	}
 }
 
 func (s *storm) anySpoiled() bool {
