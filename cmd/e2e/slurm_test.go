@@ -36,6 +36,10 @@ var slurmDifferences = map[string]struct{ slurm, troupe, reason string }{
 // stepDelay matches what Slurm prints if its controller hasn't yet noticed the end of the previous step.
 var stepDelay = regexp.MustCompile(`(?m)^srun: (Job \d+ step creation (temporarily|still) disabled, retrying .*|Step created for job \d+)\n`)
 
+// lostStepOutput matches what Slurm sometimes prints if the output of a step is still open after its tasks have ended.
+var lostStepOutput = regexp.MustCompile(`(?m)^srun: error: _server_read: fd \d+ error reading header: Connection reset by peer\n` +
+	`srun: error: step_launch_notify_io_failure: .*\nsrun: Job step aborted: Waiting up to .*\n`)
+
 // mpiexec is MPICH's launcher, which .ci/setup unpacks.
 const mpiexec = "LD_LIBRARY_PATH=$(echo /usr/local/lib/troupe-mpich/usr/lib/*-gnu) /usr/local/lib/troupe-mpich/usr/bin/mpiexec.hydra"
 
@@ -92,7 +96,7 @@ func compareWithSlurm(t *testing.T, name, expected string) {
 			if err != nil || !regexp.MustCompile(expected).Match(output) {
 				t.Errorf("%s: %v; expected %q in:\n%s", filepath.Base(files[side]), err, expected, output)
 			}
-			output = stepDelay.ReplaceAll(output, nil)
+			output = lostStepOutput.ReplaceAll(stepDelay.ReplaceAll(output, nil), nil)
 			for key, d := range slurmDifferences {
 				listed := regexp.MustCompile("(?m)^differs " + key + ": " + regexp.QuoteMeta([]string{d.slurm, d.troupe}[side]) + "$")
 				output = listed.ReplaceAllLiteral(output, []byte(d.reason))
