@@ -72,6 +72,7 @@ func (al *Allocator) addAgent(ctx actors.Context, msg *local.AddAgent) {
 		total: nothing, free: nothing, place: len(al.agents), alarm: -1,
 	}
 	al.agents = append(al.agents, a)
+	al.bundles.sizeFor(len(al.agents))
 	al.agentsByID[a.id] = a
 	al.agentsByNumber[a.number] = a
 	al.describeAgent(a, msg.GetAgent(), msg.GetCapabilities())

@@ -253,6 +253,8 @@ type bundles struct {
 	kinds *kinds
 	// recent contains recent bundles by fingerprint. A replaced bundle remains valid, but is no longer found.
 	recent [1 << recentBits]*bundle
+	// filled is the number of bundles in recent. All are discarded when it reaches limit.
+	filled, limit int
 	// lastTotal and lastUsed are the total and used resources of the last added agent, and difference is the last
 	// result of minus.
 	lastTotal, lastUsed *bundle
@@ -260,8 +262,14 @@ type bundles struct {
 }
 
 func newBundles(k *kinds) *bundles {
-	return &bundles{kinds: k, lastTotal: nothing, lastUsed: nothing}
+	m := &bundles{kinds: k, lastTotal: nothing, lastUsed: nothing}
+	m.sizeFor(0)
+	return m
 }
+
+// sizeFor limits the cache for a number of agents. Tasks with random ports produce new bundles all the time, so a small cluster
+// would otherwise fill it with outdated ones over many hours.
+func (m *bundles) sizeFor(agents int) { m.limit = 32 + 8*agents }
 
 // recentBits determines the size of the cache, which is enough for a few hundred types of agents.
 const recentBits = 9
@@ -275,6 +283,13 @@ func (m *bundles) of(all resources.Resources) *bundle {
 		return newBundle(m.kinds, all)
 	}
 	recent := &m.recent[fingerprint(all)>>(64-recentBits)]
+	if *recent == nil {
+		if m.filled >= m.limit {
+			clear(m.recent[:])
+			m.filled = 0
+		}
+		m.filled++
+	}
 	if *recent == nil || !(*recent).all.Equal(all) {
 		*recent = newBundle(m.kinds, all)
 	} else {

@@ -1,6 +1,8 @@
 package allocator
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -31,6 +33,21 @@ func TestEqualBundlesAreShared(t *testing.T) {
 	}
 	if rest := m.of(parse(t, "cpus:7;mem:64;ports:[1-30]")).minus(m, m.of(parse(t, "cpus:3;ports:[10-19]"))); rest != first {
 		t.Errorf("the remainder is %s, want the bundle of %s", rest.all, usual)
+	}
+}
+
+// The number of cached bundles depends on the size of the cluster.
+func TestCachedBundlesAreLimited(t *testing.T) {
+	for agents, want := range map[int]struct{ least, most int }{3: {1, 56}, 1000: {400, 512}} {
+		m := newBundles(newKinds(nil))
+		m.sizeFor(agents)
+		for port := range 2000 {
+			m.of(parse(t, fmt.Sprintf("cpus:1;ports:[%d-%d]", port, port)))
+		}
+		cached := len(slices.DeleteFunc(slices.Clone(m.recent[:]), func(b *bundle) bool { return b == nil }))
+		if cached < want.least || cached > want.most {
+			t.Errorf("with %d agents, %d bundles are cached, want %d to %d", agents, cached, want.least, want.most)
+		}
 	}
 }
 

@@ -245,6 +245,7 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.heartbeat(ctx)
 	case *local.RegistryPruningDue:
 		m.pruneRegistry(ctx)
+		m.sums = resources.Sums{} // It refers to the resources of tasks that have ended.
 
 	default:
 		if m.receiveNetwork(ctx, msg) {

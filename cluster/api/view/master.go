@@ -42,6 +42,7 @@ type OfMaster struct {
 
 	mu                sync.RWMutex
 	sums              resources.Sums
+	sumsSince         time.Time
 	agents            ordered.Map[string, *agentNode] // includes placeholders for agents of which only tasks or offers are known
 	recovering        ordered.Map[string, *local.AgentRecovering]
 	unreachable       map[string]*local.AgentForgotten    // by agent ID
@@ -81,6 +82,9 @@ func NewOfMaster() *OfMaster {
 	return v
 }
 
+// sumsLifetime is the time after which the cache of sums is discarded, because it refers to the resources of tasks that have ended.
+const sumsLifetime = 5 * time.Minute
+
 // Receive applies the changes of a turn.
 func (v *OfMaster) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
 	v.opened(messenger, from, msg)
@@ -90,6 +94,9 @@ func (v *OfMaster) Receive(messenger actors.Messenger, from actors.PID, msg acto
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	if time.Since(v.sumsSince) > sumsLifetime {
+		v.sums, v.sumsSince = resources.Sums{}, time.Now()
+	}
 	for _, fact := range changed.Facts {
 		v.applyAndTell(fact)
 	}
