@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -104,12 +103,13 @@ func copyToLog(ctx context.Context, workDir, address string) error {
 	}); err != nil {
 		return err
 	}
-	var content bytes.Buffer
-	if err := backup.Write(&content); err != nil {
+	path := filepath.Join(workDir, "registry-of-single-master-"+now.UTC().Format("20060102-150405"))
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
 		return err
 	}
-	path := filepath.Join(workDir, "registry-of-single-master-"+now.UTC().Format("20060102-150405"))
-	if err := text.ReplaceFile(path, content.Bytes(), 0o600); err != nil {
+	if err := cmp.Or(backup.Write(file), file.Sync(), file.Close()); err != nil {
+		os.Remove(path) // A full disk can leave a part.
 		return err
 	}
 	return runTroupe(ctx, "restore", path, "--quorum", "--work_dir="+workDir)
