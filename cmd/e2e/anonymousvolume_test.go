@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -40,9 +39,6 @@ func TestComposeKeepsAnonymousVolumes(t *testing.T) {
 	t.Parallel()
 	if !networktest.Alone(t) {
 		return
-	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
 	}
 	image := imagetest.Serve(t, nil).Push("store:1", imageWithVolume(t))
 	c := startVolumeCluster(t, "--isolation=filesystem/linux,docker/runtime,network/cni,namespaces/pid", "--image_providers=docker")
@@ -161,9 +157,6 @@ func TestComposeReturnsToItsHostPath(t *testing.T) {
 	t.Parallel()
 	if !networktest.Alone(t) {
 		return
-	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
 	}
 	image := imagetest.Serve(t, nil).Push("store:1", imageWithVolume(t))
 	c := startVolumeCluster(t, "--isolation=filesystem/linux,docker/runtime,network/cni,namespaces/pid", "--image_providers=docker")

@@ -216,9 +216,6 @@ func TestBatchUpload(t *testing.T) {
 	if !networktest.Alone(t) {
 		return
 	}
-	if got := run(t, "ip", nil, "link", "set", "lo", "up"); got.status != 0 {
-		t.Fatal(got)
-	}
 	sh, master := batchShell(t)
 	eventually(t, "the master stores the image", func() error {
 		return pushToMaster(&daemon{t: t, address: master, scheme: "http"}, "lab/train:3", numberedBuild(t, "base"))

@@ -29,7 +29,7 @@ func TestComposeNeighbors(t *testing.T) {
 	if !networktest.Alone(t) {
 		return
 	}
-	if output, err := exec.Command("sh", "-c", "ip link set lo up && ip address add 192.0.2.53/32 dev lo").CombinedOutput(); err != nil {
+	if output, err := exec.Command("ip", "address", "add", "192.0.2.53/32", "dev", "lo").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}
 	serveOneAddress(t, "192.0.2.53:53", "192.0.2.77")

@@ -31,9 +31,6 @@ func startComposeProject(t *testing.T, masterFlags ...string) *composeProject {
 	if !networktest.Alone(t) {
 		return nil
 	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
-	}
 	p := &composeProject{folder: t.TempDir()}
 	registry := imagetest.Serve(t, func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

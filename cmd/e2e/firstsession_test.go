@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strconv"
 	"testing"
 
@@ -21,9 +20,6 @@ func TestFirstSessionInBrowser(t *testing.T) {
 	t.Parallel()
 	if !networktest.Alone(t) {
 		return
-	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
 	}
 	// The interface of each container would get an address, and Chromium aborts its requests when an address appears.
 	if err := os.WriteFile("/proc/sys/net/ipv6/conf/default/disable_ipv6", []byte("1"), 0); err != nil && !errors.Is(err, os.ErrNotExist) {

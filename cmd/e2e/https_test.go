@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -642,9 +641,6 @@ func TestDomainOnNetwork(t *testing.T) {
 	t.Parallel()
 	if !networktest.Alone(t) {
 		return
-	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
 	}
 	image := imagetest.Serve(t, nil).Push("web", imagetest.Image(t, v1.Config{
 		Env: []string{"PATH=/bin"}, Cmd: []string{"sh", "-c", "trap exit TERM; busybox httpd -p 80 -h /www; sleep 1000 & wait"},

@@ -25,7 +25,7 @@ func TestRunningAppWithoutPasswordIsReported(t *testing.T) {
 	if !networktest.Alone(t) {
 		return
 	}
-	if output, err := exec.Command("sh", "-c", "ip link set lo up && ip address add 10.9.0.1/32 dev lo").CombinedOutput(); err != nil {
+	if output, err := exec.Command("ip", "address", "add", "10.9.0.1/32", "dev", "lo").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}
 	var private atomic.Bool

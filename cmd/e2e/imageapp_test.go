@@ -25,9 +25,6 @@ func TestAppFromImage(t *testing.T) {
 	if !networktest.Alone(t) {
 		return
 	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
-	}
 	registry := imagetest.Serve(t, nil)
 	image := registry.Push("web", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{"busybox", "httpd", "-f", "-p", "80", "-h", "/www"}},
 		imagetest.Busybox(t), imagetest.Layer(t, imagetest.Folder("www"), imagetest.File("www/index.html", "hello"))))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -191,9 +190,6 @@ func TestInterruptedLocalLeavesNothing(t *testing.T) {
 	t.Parallel()
 	if !networktest.Alone(t) {
 		return
-	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
 	}
 	image := imagetest.Serve(t, nil).Push("web", imagetest.Image(t, v1.Config{
 		Env: []string{"PATH=/bin"}, Cmd: []string{"sh", "-c", "trap exit TERM; busybox httpd -p 80; sleep 1000 & wait"},

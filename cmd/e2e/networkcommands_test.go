@@ -63,9 +63,6 @@ func TestCommandsOfNetwork(t *testing.T) {
 	if !networktest.Alone(t) {
 		return
 	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
-	}
 	image := imagetest.Serve(t, nil).Push("web", imagetest.Image(t, v1.Config{
 		Env: []string{"PATH=/bin"}, Cmd: []string{"sh", "-c", "trap exit TERM; busybox httpd -p 80; sleep 1000 & wait"},
 	}, imagetest.Busybox(t)))

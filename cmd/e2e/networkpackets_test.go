@@ -23,9 +23,6 @@ func TestServicesReachEachOther(t *testing.T) {
 	if !networktest.Alone(t) {
 		return
 	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
-	}
 	registry := imagetest.Serve(t, nil)
 	image := registry.Push("shell", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
 	first, err := strconv.Atoi(freePorts(t, 5))

@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -110,9 +109,6 @@ func TestComposeDayByDay(t *testing.T) {
 	if !networktest.Alone(t) {
 		return
 	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
-	}
 	image := imagetest.Serve(t, nil).Push("tools:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
 	c, _ := startImageCluster(t, "--isolation=filesystem/linux,docker/runtime,namespaces/pid,network/cni", "--image_providers=docker")
 	folder, socket := t.TempDir(), filepath.Join(t.TempDir(), "docker.sock")
@@ -148,9 +144,6 @@ func TestComposeSharesImages(t *testing.T) {
 	t.Parallel()
 	if !networktest.Alone(t) {
 		return
-	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
 	}
 	registry, busybox := imagetest.Serve(t, nil), imagetest.Busybox(t)
 	push := func(build string) string {
@@ -197,9 +190,6 @@ func TestRepeatedPullOfFailingImage(t *testing.T) {
 	if !networktest.Alone(t) {
 		return
 	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
-	}
 	registry, busybox := imagetest.Serve(t, nil), imagetest.Busybox(t)
 	push := func(command ...string) string {
 		return registry.Push("shop", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: command}, busybox))
@@ -229,9 +219,6 @@ func TestComposeUpgradeWhileStopped(t *testing.T) {
 	t.Parallel()
 	if !networktest.Alone(t) {
 		return
-	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
 	}
 	registry := imagetest.Serve(t, nil)
 	image := registry.Push("tools:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))

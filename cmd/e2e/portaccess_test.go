@@ -29,7 +29,7 @@ func TestWhoReachesPorts(t *testing.T) {
 	spaces := routertest.New(t.TempDir(), "", func(err error) { t.Fatal(err) })
 	defer spaces.Close()
 	outside := spaces.NewNamespace()
-	setUp := `ip link set lo up; ip link add other type veth peer name eth0 netns $0; ip address add 198.51.100.1/24 dev other; ip link set other up
+	setUp := `ip link add other type veth peer name eth0 netns $0; ip address add 198.51.100.1/24 dev other; ip link set other up
 		ip address add 2001:db8::1/64 nodad dev other; nsenter --net=$0 ip address add 2001:db8::2/64 nodad dev eth0
 		nsenter --net=$0 sh -ec 'ip address add 198.51.100.2/24 dev eth0; ip link set eth0 up'
 		nft 'add table inet wall; add chain inet wall input { type filter hook input priority 0; policy drop; }

@@ -33,12 +33,11 @@ var slurmDifferences = map[string]struct{ slurm, troupe, reason string }{
 	"missing":      {"2", "127", "a shell starts the tasks"},
 }
 
-// stepDelay matches what Slurm prints if its controller hasn't yet noticed the end of the previous step.
-var stepDelay = regexp.MustCompile(`(?m)^srun: (Job \d+ step creation (temporarily|still) disabled, retrying .*|Step created for job \d+)\n`)
-
-// lostStepOutput matches what Slurm sometimes prints if the output of a step is still open after its tasks have ended.
-var lostStepOutput = regexp.MustCompile(`(?m)^srun: error: _server_read: fd \d+ error reading header: Connection reset by peer\n` +
-	`srun: error: step_launch_notify_io_failure: .*\nsrun: Job step aborted: Waiting up to .*\n`)
+// sporadicErrors matches what Slurm's srun prints if the controller hasn't yet noticed the end of the previous step, or if the
+// output of a step is still open after its tasks have ended.
+var sporadicErrors = regexp.MustCompile(`(?m)^srun: (Job \d+ step creation (temporarily|still) disabled, retrying .*|Step created for job \d+|` +
+	`error: _server_read: fd \d+ error reading header: Connection reset by peer\n` +
+	`srun: error: step_launch_notify_io_failure: .*\nsrun: Job step aborted: Waiting up to .*)\n`)
 
 // mpiexec is MPICH's launcher, which .ci/setup unpacks.
 const mpiexec = "LD_LIBRARY_PATH=$(echo /usr/local/lib/troupe-mpich/usr/lib/*-gnu) /usr/local/lib/troupe-mpich/usr/bin/mpiexec.hydra"
@@ -53,9 +52,6 @@ func TestSlurmOracle(t *testing.T) {
 	}
 	if !networktest.Alone(t) { // MPICH looks up the names of the hosts.
 		return
-	}
-	if got := run(t, "ip", nil, "link", "set", "lo", "up"); got.status != 0 {
-		t.Fatal(got)
 	}
 	// Each script has a text that shows that it hasn't failed on both sides.
 	scripts := map[string]string{"jobs": "1 3 sub", "lists": `4_\[2,5,9%1]`, "steps": "0/4 0\n1/4 0\n2/4 1\n3/4 1", "signals": "task 1 USR2"}
@@ -96,7 +92,9 @@ func compareWithSlurm(t *testing.T, name, expected string) {
 			if err != nil || !regexp.MustCompile(expected).Match(output) {
 				t.Errorf("%s: %v; expected %q in:\n%s", filepath.Base(files[side]), err, expected, output)
 			}
-			output = lostStepOutput.ReplaceAll(stepDelay.ReplaceAll(output, nil), nil)
+			if side == 0 {
+				output = sporadicErrors.ReplaceAll(output, nil)
+			}
 			for key, d := range slurmDifferences {
 				listed := regexp.MustCompile("(?m)^differs " + key + ": " + regexp.QuoteMeta([]string{d.slurm, d.troupe}[side]) + "$")
 				output = listed.ReplaceAllLiteral(output, []byte(d.reason))

@@ -20,9 +20,6 @@ func TestSparkAsTwoApps(t *testing.T) {
 	if !networktest.Alone(t) { // The example has fixed ports.
 		return
 	}
-	if got := run(t, "ip", nil, "link", "set", "lo", "up"); got.status != 0 {
-		t.Fatal(got)
-	}
 	homes, _ := filepath.Glob(prefix + "/lib/python3*/site-packages/pyspark")
 	page, err := os.ReadFile("../../docs/batch.md")
 	if err != nil || len(homes) == 0 {

@@ -21,7 +21,7 @@ func TestUnreachableAddress(t *testing.T) {
 			t.Fatalf("%s: %v: %s", line, err, output)
 		}
 	}
-	run("ip link set lo up; ip link add eth0 type veth peer name peer; ip address add 192.0.2.2/24 dev eth0; ip link set eth0 up")
+	run("ip link add eth0 type veth peer name peer; ip address add 192.0.2.2/24 dev eth0; ip link set eth0 up")
 	place := Place{Bind: "0.0.0.0:0", IP: "192.0.2.2"}
 	n, err := listen(place, kindAgent, agentRules, Recording{}, API{}, zerolog.Nop())
 	if err != nil {

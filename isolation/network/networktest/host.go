@@ -38,12 +38,15 @@ func Main(m *testing.M) int {
 	return 0
 }
 
-// Alone runs a single test in its own network namespace, in a new process. The caller must return if the result is
-// false, because the test has already run.
+// Alone runs a single test in a new process, whose network namespace has only a working loopback interface. The caller must
+// return if the result is false, because the test has already run.
 func Alone(t *testing.T) bool {
 	t.Helper()
 	hosttest.NeedRoot(t, "to create networks")
 	if os.Getenv(inNamespaceVariable) != "" {
+		if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, output)
+		}
 		return true
 	}
 	// A pipe would make the test wait for the processes that have inherited it.
