@@ -63,3 +63,14 @@ func TestChangesWhileQuorumBegins(t *testing.T) {
 	}
 	first.Await("troupe trouble | grep -x 'all is well'")
 }
+
+// A master without a registry file has nothing that a quorum could begin with. It must keep running.
+func TestQuorumNeedsRegistryFile(t *testing.T) {
+	first := newSite(t).addHost()
+	first.MustRun("echo 'registry: in_memory' >> /etc/troupe/master.yaml; systemctl enable --now troupe-master troupe-agent")
+	first.Await("troupe agents -o json | jq -e 'length == 1'")
+	if output := first.MustRun("! troupe invite --master 2>&1"); !strings.Contains(output, "doesn't store its registry in") {
+		t.Errorf("got %q, want a refusal", output)
+	}
+	first.MustRun("systemctl is-active troupe-master && ! grep '^masters:' /etc/troupe/master.yaml")
+}
