@@ -19,10 +19,14 @@ import (
 // For active tasks in the master, only acknowledged updates are checked: an agent may crash before it has stored the
 // reported latest state, and return with an earlier one. A task can also be unreachable or lost for the master, and
 // return in any state. Only a terminal state from the agent, with a UUID, is final.
-type States struct{ verdict }
+type States struct {
+	verdict
+	// inMaster contains the tasks of the master that has last changed one.
+	inMaster map[taskKey]masterState
+}
 
 // NewStates creates the checker.
-func NewStates() *States { return &States{verdict{name: "states"}} }
+func NewStates() *States { return &States{verdict: verdict{name: "states"}} }
 
 func (s *States) newListener(life actors.Life, at *turn) listener {
 	baseListener := baseListener{turn: at}
@@ -101,6 +105,7 @@ func (t *masterStates) starts(framework *mesos.FrameworkInfo, task *mesos.TaskIn
 }
 
 func (t *masterStates) changed(changed *local.TaskChanged) {
+	t.inMaster = t.tasks
 	task := changed.GetTask()
 	key := taskKey{task.GetFrameworkId().GetValue(), task.GetTaskId().GetValue()}
 	agent := task.GetAgentId().GetValue()
@@ -241,7 +246,9 @@ func (t *frameworkStates) Sent(msg actors.Message) {
 	call, _ := msg.(*schedulerv1.Call)
 	for _, task := range launchedBy(call) {
 		id := task.GetTaskId().GetValue()
-		if _, ok := t.tasks[id]; ok {
+		_, told := t.tasks[id]
+		_, untold := t.inMaster[taskKey{call.GetFrameworkId().GetValue(), id}] // An update of the earlier task may be on its way.
+		if told || untold {
 			t.tasks[id] = toldState{again: true}
 		}
 	}
