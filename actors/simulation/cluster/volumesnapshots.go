@@ -47,8 +47,10 @@ func (w *volumeWorkload) drawSnapshot() actors.Message {
 	}
 	name := dataVolumes[w.dice.Intn(len(dataVolumes))]
 	current := w.find(name)
+	// An older backup of Marathon's state can bring back a restore that had finished.
+	unfinished := slices.ContainsFunc(w.listed, func(v *pb.VolumeStatus) bool { return v.Name == name && v.State == "restoring" })
 	switch n := w.dice.Intn(60); {
-	case current == nil && n < 4 && w.data[name].discarded: // Its apps wait until the command is repeated.
+	case current == nil && n < 4 && (w.data[name].discarded || unfinished): // Its apps wait until the command is repeated.
 		return w.beginRestore(name, "", "")
 	case w.resting || !current.GetAvailable():
 	case n < 4:
