@@ -21,8 +21,8 @@ import (
 // return in any state. Only a terminal state from the agent, with a UUID, is final.
 type States struct {
 	verdict
-	// inMaster contains the tasks of the master that has last changed one.
-	inMaster map[taskKey]masterState
+	// leader is the master that has last changed a task; nil if none has.
+	leader *masterStates
 }
 
 // NewStates creates the checker.
@@ -105,7 +105,7 @@ func (t *masterStates) starts(framework *mesos.FrameworkInfo, task *mesos.TaskIn
 }
 
 func (t *masterStates) changed(changed *local.TaskChanged) {
-	t.inMaster = t.tasks
+	t.leader = t
 	task := changed.GetTask()
 	key := taskKey{task.GetFrameworkId().GetValue(), task.GetTaskId().GetValue()}
 	agent := task.GetAgentId().GetValue()
@@ -246,9 +246,11 @@ func (t *frameworkStates) Sent(msg actors.Message) {
 	call, _ := msg.(*schedulerv1.Call)
 	for _, task := range launchedBy(call) {
 		id := task.GetTaskId().GetValue()
-		_, told := t.tasks[id]
-		_, untold := t.inMaster[taskKey{call.GetFrameworkId().GetValue(), id}] // An update of the earlier task may be on its way.
-		if told || untold {
+		_, reused := t.tasks[id]
+		if !reused && t.leader != nil { // The first update of an earlier task may be on its way.
+			_, reused = t.leader.tasks[taskKey{call.GetFrameworkId().GetValue(), id}]
+		}
+		if reused {
 			t.tasks[id] = toldState{again: true}
 		}
 	}
