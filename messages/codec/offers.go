@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"strconv"
 	"sync/atomic"
+	"time"
 	"unsafe"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -40,10 +41,29 @@ const (
 	keptBits = 17
 	// keptLimit is the maximum length of a cached encoding, which limits the total size.
 	keptLimit = 4 << 10
+	// keptLifetime is the interval at which the cache is cleared. Each task changes the offer of its agent, so the cache would
+	// otherwise fill with outdated offers, even in a small cluster.
+	keptLifetime = time.Minute
 )
 
 // keptOffers has one entry per hash value. In case of a collision, the newer offer replaces the older one.
 var keptOffers [1 << keptBits]atomic.Pointer[keptOffer]
+
+// keptSince is the time at which keptOffers was last cleared; nil if it never was.
+var keptSince atomic.Pointer[time.Time]
+
+// expireOffers clears the cache if keptLifetime has passed.
+func expireOffers() {
+	since := keptSince.Load()
+	if since != nil && time.Since(*since) < keptLifetime || !keptSince.CompareAndSwap(since, new(time.Now())) {
+		return
+	}
+	for i := range keptOffers {
+		if keptOffers[i].Load() != nil { // Pages that were never written need no memory.
+			keptOffers[i].Store(nil)
+		}
+	}
+}
 
 // encodedOffer returns the encoded part of an offer after the IDs of offer and framework.
 func encodedOffer(batch *offers.Batch, agents offers.Directory, place int, inJSON bool) []byte {
@@ -64,6 +84,7 @@ func encodedOffer(batch *offers.Batch, agents offers.Directory, place int, inJSO
 	}
 	encoded := encodeOffer(agent, parcel, nil, inJSON)
 	if len(encoded) <= keptLimit {
+		expireOffers()
 		there.Store(&keptOffer{agent, parcel, inJSON, encoded})
 	}
 	return encoded
