@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/quorum"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/internal/backupfile"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -84,7 +84,7 @@ func (d *dailyBackups) update(ctx context.Context, now time.Time) error {
 	}
 	backup, err := d.read(ctx)
 	if err == nil {
-		err = d.write(backup, today)
+		err = backupfile.Save(filepath.Join(d.directory, today), backup)
 	}
 	if err != nil {
 		return err
@@ -98,26 +98,6 @@ func (d *dailyBackups) update(ctx context.Context, now time.Time) error {
 		err = errors.Join(err, os.Remove(filepath.Join(d.directory, entry.Name())))
 	}
 	return err
-}
-
-// write creates a file that appears only after it is on disk.
-func (d *dailyBackups) write(backup registry.Backup, name string) error {
-	if err := os.MkdirAll(d.directory, 0o700); err != nil {
-		return err
-	}
-	file, err := os.OpenFile(filepath.Join(d.directory, "unfinished"), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	defer os.Remove(file.Name()) // A full disk gets its space back.
-	if err := cmp.Or(backup.Write(file), file.Sync(), file.Close()); err != nil {
-		return err
-	}
-	directory, err := os.Open(d.directory)
-	if err != nil {
-		return err
-	}
-	return cmp.Or(os.Rename(file.Name(), filepath.Join(d.directory, name)), directory.Sync(), directory.Close())
 }
 
 // find is the finder for a failed backup.

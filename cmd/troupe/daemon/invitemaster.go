@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cmd/internal/backupfile"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/local"
@@ -104,12 +105,7 @@ func copyToLog(ctx context.Context, workDir, address string) error {
 		return err
 	}
 	path := filepath.Join(workDir, "registry-of-single-master-"+now.UTC().Format("20060102-150405"))
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	if err := cmp.Or(backup.Write(file), file.Sync(), file.Close()); err != nil {
-		os.Remove(path) // A full disk can leave a part.
+	if err := backupfile.Save(path, backup); err != nil {
 		return err
 	}
 	return runTroupe(ctx, "restore", path, "--quorum", "--work_dir="+workDir)
