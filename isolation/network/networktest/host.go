@@ -44,9 +44,7 @@ func Alone(t *testing.T) bool {
 	t.Helper()
 	hosttest.NeedRoot(t, "to create networks")
 	if os.Getenv(inNamespaceVariable) != "" {
-		if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, output)
-		}
+		startLoopback(t)
 		return true
 	}
 	// A pipe would make the test wait for the processes that have inherited it.
@@ -62,6 +60,13 @@ func Alone(t *testing.T) bool {
 		t.Error(err)
 	}
 	return false
+}
+
+func startLoopback(t testing.TB) {
+	t.Helper()
+	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Fatalf("start the interface lo: %v: %s", err, output)
+	}
 }
 
 // rerun runs this test program in new network and mount namespaces.
@@ -86,9 +91,7 @@ func Bridge(t testing.TB, folder, name string, subnet int) {
 	if _, err := os.Stat(filepath.Join(Plugins, "bridge")); err != nil {
 		hosttest.Need(t, "the standard CNI plugins (Debian: containernetworking-plugins)")
 	}
-	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("start the interface lo: %v: %s", err, output)
-	}
+	startLoopback(t)
 	text := fmt.Sprintf(`{"cniVersion": "0.4.0", "name": %q, "plugins": [
 		{"type": "bridge", "bridge": "br%d", "isGateway": true, "ipMasq": false,
 		 "ipam": {"type": "host-local", "dataDir": %q, "ranges": [[{"subnet": "10.%d.0.0/24"}]], "routes": [{"dst": "0.0.0.0/0"}]}},
