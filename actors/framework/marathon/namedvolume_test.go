@@ -22,7 +22,10 @@ import (
 // sync responds to a request about volumes, unless the master would hold it.
 func (w *world) sync(request *wire.SyncVolumes) {
 	if revision := w.reports + 1; request.KnownRevision != revision {
-		w.receive(master, &wire.VolumesSynced{Sequence: request.Sequence, Revision: revision, Copies: w.report.GetCopies(), Returning: w.report.GetReturning()})
+		w.receive(master, &wire.VolumesSynced{
+			Sequence: request.Sequence, Revision: revision, Copies: w.report.GetCopies(), Returning: w.report.GetReturning(),
+			ConnectedAgents: w.report.GetConnectedAgents(),
+		})
 	}
 }
 
@@ -34,11 +37,16 @@ func (w *world) copiesOn(agent, host string) (copies []*wire.VolumeCopy) {
 }
 
 // reportVolumes reports the volumes of the hosts in a script's command. With the argument incomplete, an agent is missing.
+// With empty=HOST, that host is connected without any volumes.
 func (w *world) reportVolumes(d *datadriven.TestData) {
 	w.report = &wire.VolumesSynced{}
 	for _, arg := range d.CmdArgs {
 		if arg.Key == "incomplete" {
 			w.report.Returning = []string{"h9"}
+			continue
+		}
+		if arg.Key == "empty" {
+			w.report.ConnectedAgents = []string{"S-" + arg.Vals[0]}
 			continue
 		}
 		agent := "S-" + arg.Key

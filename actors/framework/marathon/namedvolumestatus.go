@@ -72,6 +72,9 @@ func (m *Marathon) problemOf(g *pb.VolumeRecord) string {
 			ifText(g.State == pb.VolumeRecord_CURRENT, ", and `troupe volume create "+id+" --host=HOST` chooses another one"))
 	case g.Id == "":
 		return fmt.Sprintf("volume %s is waiting for an active, upgraded agent with %s that has room for its apps and meets their constraints", id, disk)
+	case g.State == pb.VolumeRecord_RESTORING && m.volumes.Absence(g) != "":
+		return fmt.Sprintf("volume %s was being restored on %s, which is connected but doesn't have it; mount its disk, or repeat `troupe volume restore %s`",
+			id, g.Host, g.Name)
 	case g.State == pb.VolumeRecord_RESTORING && !m.volumes.Available(g):
 		return fmt.Sprintf("volume %s is being created on %s", id, g.Host)
 	case g.State == pb.VolumeRecord_CURRENT && m.volumes.Obstacle(g) != "":
