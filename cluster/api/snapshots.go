@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -230,9 +231,21 @@ func (m *Master) checkSetup(r *http.Request, request *snapshots.Setup) error {
 		return fmt.Errorf("invalid schedule: %w", err)
 	}
 	if m.config.Versions != nil {
-		if err := version.Snapshots.Check(m.config.Versions(r.Context(), "")); err != nil {
-			return web.Refuse(http.StatusConflict, err.Error())
+		return checkSnapshotsGate(m.config.Versions(r.Context(), ""))
+	}
+	return nil
+}
+
+// checkSnapshotsGate refuses a setup that an earlier version couldn't continue. The refusal is temporary if a server has never reported
+// its version, as in the first seconds after a restore.
+func checkSnapshotsGate(versions *local.ClusterVersions) error {
+	for _, server := range versions.GetServers() {
+		if server.Missing && server.Version == "" {
+			return web.Unavailable(fmt.Sprintf("snapshots can't be set up until %s at %s has reported its version; see `troupe masters`", server.Name, server.Address))
 		}
+	}
+	if err := version.Snapshots.Check(versions); err != nil {
+		return web.Refuse(http.StatusConflict, err.Error())
 	}
 	return nil
 }

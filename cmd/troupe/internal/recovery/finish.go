@@ -58,7 +58,7 @@ func (p *Plan) Finish(ctx context.Context, out io.Writer, leader cli.Endpoint, m
 		if err := await(ctx, "the agents", func() error { return p.checkAgents(ctx, leader) }); err != nil {
 			return err
 		}
-		if _, err := snapshot.Configure(ctx, leader, &snapshots.Setup{Settings: proto.CloneOf(settings), Target: p.kit.Target}); err != nil {
+		if err := storeTarget(ctx, leader, &snapshots.Setup{Settings: proto.CloneOf(settings), Target: p.kit.Target}); err != nil {
 			return err
 		}
 	}
@@ -67,6 +67,17 @@ func (p *Plan) Finish(ctx context.Context, out io.Writer, leader cli.Endpoint, m
 	}
 	p.printRest(out)
 	return nil
+}
+
+// storeTarget repeats the setup while the masters are unavailable. They restart with the restored state, and the first one that leads
+// needs the versions of the others.
+func storeTarget(ctx context.Context, leader cli.Endpoint, setup *snapshots.Setup) error {
+	for began := time.Now(); ; {
+		_, err := snapshot.Configure(ctx, leader, setup)
+		if cli.StatusOf(cli.ForScripts(err)) != cli.StatusUnreachable || time.Since(began) > returnTimeout || !sleep.For(ctx, pollInterval) {
+			return err
+		}
+	}
 }
 
 // checkAgents returns an error while the leading master waits for agents. Those that it has given up on get no volumes.

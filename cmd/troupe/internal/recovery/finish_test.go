@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -39,6 +40,28 @@ func TestFailedRollbackIsNotRepeated(t *testing.T) {
 	}
 	if got := plan.NextStep(); !strings.Contains(got, "without --force") {
 		t.Errorf("the advice is %q", got)
+	}
+}
+
+// A master can still be restarting when another one leads. Other failures of the setup are reported at once.
+func TestSetupWaitsForMasters(t *testing.T) {
+	for last, wantFailure := range map[int]bool{http.StatusOK: false, http.StatusConflict: true, http.StatusBadGateway: true} {
+		var requests atomic.Int32
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			status := last
+			if requests.Add(1) == 1 {
+				status = http.StatusServiceUnavailable
+			}
+			w.Header().Set("Content-Type", "application/json")
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, "{}")
+		}))
+		leader := cli.Endpoint{Access: cli.Access{Scheme: "http", Client: server.Client()}, Address: server.Listener.Addr().String()}
+		err := storeTarget(t.Context(), leader, &snapshots.Setup{})
+		server.Close()
+		if (err != nil) != wantFailure || requests.Load() != 2 {
+			t.Errorf("with the status %d, the result after %d requests is %v", last, requests.Load(), err)
+		}
 	}
 }
 
