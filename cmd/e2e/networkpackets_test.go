@@ -60,18 +60,24 @@ func TestServicesReachEachOther(t *testing.T) {
 		return nil
 	})
 
-	// The server listens on its own name. One of its two instances is on the client's agent.
+	// The server listens on its own name. One of its two instances is on the client's agent. After SIGTERM, it finishes the
+	// requests that it already has, which httpd alone would cut off. It then refuses new ones for a second before it exits.
 	const db = `{id: /shop/db, SMALL, instances: 2, networks: [{mode: container, name: troupe, labels: {aliases: postgres}}],
-  cmd: "mkdir /www; echo VERSION > /www/index.html; exec busybox httpd -f -p $(busybox nslookup -type=a db | busybox sed -n 's/^Address: //p'):5432 -h /www",
+  cmd: "mkdir /www; echo VERSION > /www/index.html; address=$(busybox nslookup -type=a db | busybox sed -n 's/^Address: //p');
+    trap '' TERM; busybox httpd -f -p $address:5432 -h /www & trap : TERM; wait;
+    while busybox netstat -tn | busybox grep -q -e ESTABLISHED -e SYN_RECV; do sleep 0.05; done; kill -KILL $!; sleep 1",
+  taskKillGracePeriodSeconds: 30,
   container: {type: DOCKER, docker: {image: IMAGE}},
   healthChecks: [{protocol: COMMAND, command: {value: "busybox wget -qO- http://db:5432"}, intervalSeconds: 1}]}`
 	apply(strings.Replace(db, "VERSION", "first", 1))
 	apply(`{id: /shop/web, SMALL, NETWORK, container: {type: DOCKER, docker: {image: IMAGE}},
-  cmd: "trap exit TERM; while true; do busybox wget -qO- http://postgres:5432 || echo failed; sleep 0.1; done"}`)
+  cmd: "trap exit TERM; while true; do busybox wget -qO- http://postgres:5432 2>&1; sleep 0.1; done"}`)
 	await("first", "app", "logs", "/shop/web")
 	apply(strings.Replace(db, "VERSION", "second", 1))
-	if output := await("second", "app", "logs", "/shop/web"); strings.Contains(output, "failed") {
-		t.Errorf("requests during the update:\n%s", output)
+	for line := range strings.Lines(await("second", "app", "logs", "/shop/web")) {
+		if strings.Contains(line, "wget:") {
+			t.Errorf("a request failed during the update: %s", line)
+		}
 	}
 	if got := command("why", "/shop/web", "--to=db:5432"); got.status != 0 {
 		t.Error(got)
