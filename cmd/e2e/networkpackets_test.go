@@ -71,7 +71,7 @@ func TestServicesReachEachOther(t *testing.T) {
   healthChecks: [{protocol: COMMAND, command: {value: "busybox wget -qO- http://db:5432"}, intervalSeconds: 1}]}`
 	apply(strings.Replace(db, "VERSION", "first", 1))
 	apply(`{id: /shop/web, SMALL, NETWORK, container: {type: DOCKER, docker: {image: IMAGE}},
-  cmd: "trap exit TERM; while true; do busybox wget -qO- http://postgres:5432 2>&1; sleep 0.1; done"}`)
+  cmd: "trap exit TERM; while true; do busybox wget -qO- http://postgres:5432 2>&1 || echo wget: status $?; sleep 0.1; done"}`)
 	await("first", "app", "logs", "/shop/web")
 	apply(strings.Replace(db, "VERSION", "second", 1))
 	for line := range strings.Lines(await("second", "app", "logs", "/shop/web")) {
