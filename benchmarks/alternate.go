@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"syscall"
@@ -53,7 +54,27 @@ func medians(runs, formerRuns [][]report.Measurement) (combined []report.Measure
 		combined[row].Rate = first.Rate
 	}
 	combined[0].GoalRatio = cpuTolerance
+	if len(runs) > 1 {
+		ratio, standardError := ratioPerRound(sample(runs, 0), sample(formerRuns, 0))
+		combined[0].Note += fmt.Sprintf("; ratio per round %.2f ± %.2f", ratio, standardError)
+	}
 	return combined
+}
+
+// ratioPerRound returns the geometric mean of the ratios of at least two rounds, and its standard error. The speed of a
+// virtual machine changes from minute to minute. This affects the medians, but hardly two runs that follow each other.
+func ratioPerRound(values, former report.Sample) (ratio, standardError float64) {
+	rounds := float64(len(values))
+	var mean, variance float64
+	for i := range values {
+		mean += math.Log(values[i]/former[i]) / rounds
+	}
+	for i := range values {
+		deviation := math.Log(values[i]/former[i]) - mean
+		variance += deviation * deviation / (rounds - 1)
+	}
+	ratio = math.Exp(mean)
+	return ratio, ratio * math.Sqrt(variance/rounds)
 }
 
 // runApart runs a benchmark in a new process. The first measurement is the CPU time. It is divided by the

@@ -45,3 +45,23 @@ func TestVersionsAreComparedByMedians(t *testing.T) {
 		t.Errorf("got %+v, want 20 over 12 without a goal", rate)
 	}
 }
+
+func TestRatioPerRoundIgnoresTheSpeedOfTheMachine(t *testing.T) {
+	for _, c := range []struct {
+		cpu, former report.Sample
+		want        string
+	}{
+		{report.Sample{11, 22, 33}, report.Sample{10, 20, 30}, "median of 3: 11.0 to 33.0; ratio per round 1.10 ± 0.00"},
+		{report.Sample{10, 22}, report.Sample{11, 20}, "median of 2: 10.0 to 22.0; ratio per round 1.00 ± 0.10"},
+		{report.Sample{11}, report.Sample{10}, "median of 1: 11.0 to 11.0"},
+	} {
+		var runs, formerRuns [][]report.Measurement
+		for round := range c.cpu {
+			runs = append(runs, []report.Measurement{{Value: c.cpu[round]}})
+			formerRuns = append(formerRuns, []report.Measurement{{Value: c.former[round]}})
+		}
+		if got := medians(runs, formerRuns)[0].Note; got != c.want {
+			t.Errorf("%v over %v: got %q, want %q", c.cpu, c.former, got, c.want)
+		}
+	}
+}
