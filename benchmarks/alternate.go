@@ -62,7 +62,7 @@ func medians(runs, formerRuns [][]report.Measurement) (combined []report.Measure
 }
 
 // ratioPerRound returns the geometric mean of the ratios of at least two rounds, and its standard error. The speed of a
-// virtual machine changes from minute to minute. This affects the medians, but hardly two runs that follow each other.
+// virtual machine changes from minute to minute. This affects the medians more than two consecutive runs.
 func ratioPerRound(values, former report.Sample) (ratio, standardError float64) {
 	rounds := float64(len(values))
 	var mean, variance float64
