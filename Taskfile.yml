@@ -134,6 +134,9 @@ tasks:
       - TIME_LIMITS=1 {{.LONG_TEST}} ./cmd/e2e -run TestSlurmOracle
       - SPARK_PREFIX=/usr/local/lib/troupe-spark {{.LONG_TEST}} ./cmd/e2e -run TestSparkAsTwoApps
       - '{{.LONG_TEST}} ./cmd/e2e -run "TestBackupsOfRunning|TestSnapshotTargets|TestSnapshotsWithFaults|TestSnapshotsSkip" -backups 20'
+      # The tests above and those of CI use restic 0.14. Only cmd/internal/restic tests both versions by itself.
+      - PATH=/usr/local/lib/troupe-restic/bin:$PATH {{.LONG_TEST}} ./cmd/e2e -run 'Snapshot|Kit|Restore|Rollback|TestBackupsOfRunning' -backups 20
+      - PATH=/usr/local/lib/troupe-restic/bin:$PATH {{.LONG_TEST}} ./cmd/package -run TestApplicationSnapshots -release
 
   release-stress:
     desc: Run the part of release-check with random faults, floods of requests and two builds of the release (root)
