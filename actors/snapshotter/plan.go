@@ -17,7 +17,7 @@ const (
 	listInterval = time.Hour
 	// stateInterval leaves time for the job, so that a change is saved within an hour.
 	stateInterval = 50 * time.Minute
-	// freshTime is how long the saved state counts as that of a volume's time, and a list as a basis for removals.
+	// freshTime is how long the saved state counts as that of a volume's time.
 	freshTime     = 5 * time.Minute
 	pruneInterval = 24 * time.Hour
 	checkInterval = 7 * 24 * time.Hour
@@ -97,13 +97,8 @@ func (s *Snapshotter) planMaintenance(now time.Time) {
 	switch {
 	case (isDue(record.Checked, checkInterval) || s.mayBeDamaged() && isDue(record.Checked, pruneInterval)) && s.mayStart(subjectCheck):
 		s.enqueue(&job{kind: snapshots.Job_CHECK})
-	case !isDue(record.Pruned, pruneInterval) || !s.mayStart(subjectPrune) || s.settings().AppendOnly || s.mayBeDamaged() || s.survey.Error != "":
-	case s.uptime-s.catalog.listedAt >= freshTime:
-		if s.mayStart(subjectList) {
-			s.enqueue(&job{kind: snapshots.Job_LIST})
-		}
-	case s.usurper() == nil && s.catalog.incomplete == "" && len(record.Missing) == 0:
-		s.enqueue(&job{kind: snapshots.Job_PRUNE, snapshots: s.expired(s.catalog.snapshots, now)})
+	case isDue(record.Pruned, pruneInterval):
+		s.planPrune()
 	}
 }
 

@@ -24,6 +24,8 @@ type job struct {
 	snapshots []*snapshots.Snapshot
 	// stateRetried means that the agent of the volumes was asked to save the state, after a failure.
 	stateRetried bool
+	// listed means that the last job to start was the list for this prune.
+	listed bool
 	// agent and persistenceID are the destination of a restore.
 	agent         *snapshots.Agent
 	persistenceID string
@@ -127,6 +129,9 @@ func (s *Snapshotter) start(ctx actors.Context, j *job, order *snapshots.Job) {
 	order.Id, order.Kind, order.Secret = ctx.NewID(), j.kind, s.settings().Secret
 	order.Verify = s.mayBeDamaged()
 	j.sent, j.startSerial, j.started = order, s.serial, s.uptime
+	for _, other := range s.jobs {
+		other.listed = false
+	}
 	if j.kind == snapshots.Job_LIST {
 		s.catalog.recent = nil
 	}
@@ -156,6 +161,8 @@ func (s *Snapshotter) prepare(ctx actors.Context, j *job) (order *snapshots.Job,
 		if refusal := s.refuseDeletion(j.snapshots[0]); refusal != nil {
 			return nil, refusal.Error
 		}
+	case snapshots.Job_PRUNE:
+		return s.preparePrune(ctx, j, order)
 	case snapshots.Job_CHECK:
 		if order.Part, order.Parts = record.Checks%checkParts+1, checkParts; j.manual || s.mayBeDamaged() {
 			order.Part, order.Parts = 1, 1
@@ -238,6 +245,9 @@ func (s *Snapshotter) jobFinished(ctx actors.Context, result *snapshots.JobFinis
 		return
 	}
 	s.finish(ctx, j, result)
+	if s.storage.record.Pruned == 0 && len(s.jobs) == 0 { // The target may be full, so the next snapshot must not come first.
+		s.planPrune()
+	}
 	if (j.canceled != "" || result.Error != "") && s.survey != nil { // A new list is due.
 		s.plan(ctx)
 	}

@@ -81,7 +81,7 @@ func (s *Snapshotter) repositoryTroubles(now time.Time) (found []*trouble.Troubl
 	for _, one := range []struct{ subject, kind, text, next string }{
 		{subjectList, "repository_unreadable", "the snapshots in " + repository + " can't be read", "troupe snapshot list"},
 		{subjectState, "state_snapshot_failed", "the state of the masters can't be saved", "troupe snapshot create"},
-		{subjectPrune, "repository_prune_failed", "old snapshots can't be removed from " + repository, "troupe snapshot check"},
+		{subjectPrune, "repository_prune_failed", "unused data can't be removed from " + repository, "troupe snapshot prune"},
 		{subjectCheck, "repository_check_failed", "the repository " + repository + " can't be checked", "troupe snapshot check"},
 	} {
 		if f := s.failures.Get(one.subject); f != nil {
@@ -97,8 +97,8 @@ func (s *Snapshotter) repositoryTroubles(now time.Time) (found []*trouble.Troubl
 	}
 	if record.Damage != "" {
 		add("repository_damaged", trouble.Severity_CRITICAL, record.Checked, "troupe snapshot list", fmt.Sprintf(
-			"some snapshots in %s may not be restorable, none are removed, and new ones can fail. First restore the volumes that need it, from earlier "+
-				"snapshots if necessary. Then repeat `sudo troupe snapshot setup` with a new --to and --kit, and keep the former kit: %s",
+			"some snapshots in %s may not be restorable, none are removed, and new ones can fail. `troupe snapshot check` ends this problem if it finds no damage. "+
+				"Otherwise, first restore the volumes that need it, from earlier snapshots if necessary. Then repeat `sudo troupe snapshot setup` with a new --to and --kit, and keep the former kit: %s",
 			repository, record.Damage))
 	} else if s.catalog.incomplete != "" {
 		add("repository_incomplete", trouble.Severity_WARNING, s.catalog.listed, "troupe snapshot check",
@@ -124,7 +124,7 @@ func (s *Snapshotter) missingText() string {
 		len(s.storage.record.Missing), s.settings().Repository)
 }
 
-// stalled returns the job for a subject if it should have ended long ago; nil otherwise. restic waits without a limit for a target.
+// stalled returns the job for a subject if it should have ended long ago; nil otherwise. Agents of version 0.2.0 don't end it.
 func (s *Snapshotter) stalled(subject string) *job {
 	return ordered.First(s.jobs, func(j *job) bool {
 		return j.sent != nil && !j.isExclusive() && subjects[j.kind] == subject && s.uptime-j.started > stallTime

@@ -90,6 +90,8 @@ func (s *Snapshotter) respond(ctx actors.Context, j *job, result *snapshots.JobF
 	switch j.kind {
 	case snapshots.Job_SAVE_STATE, snapshots.Job_SAVE_VOLUMES:
 		r.outcome.Snapshots = append(r.outcome.Snapshots, result.Snapshots...)
+	case snapshots.Job_PRUNE:
+		r.outcome.Expired = uint32(len(j.snapshots))
 	case snapshots.Job_CHECK:
 		if r.outcome.Part, r.outcome.Parts = j.sent.GetPart(), j.sent.GetParts(); r.outcome.Status == 0 && len(s.storage.record.Missing) > 0 {
 			r.outcome.Status, r.outcome.Error = statusFailed, s.missingText()
@@ -187,14 +189,10 @@ func (s *Snapshotter) delete(id uint64, msg *snapshots.DeleteSnapshot) *snapshot
 }
 
 func (s *Snapshotter) refuseDeletion(one *snapshots.Snapshot) *snapshots.Outcome {
-	switch dependent := ordered.First(s.catalog.snapshots, func(other *snapshots.Snapshot) bool { return other.State == one.Id }); {
-	case s.settings().ReadOnly:
-		return refuse(statusConflict, readOnly)
-	case s.settings().AppendOnly:
-		return refuse(statusConflict, "Troupe removes nothing from this repository, because it was set up with --append_only")
-	case s.usurper() != nil:
-		return refuse(statusConflict, "another cluster has taken over the repository; see `troupe trouble`")
-	case dependent != nil:
+	if reason := s.refuseRemoval(); reason != "" {
+		return refuse(statusConflict, "%s", reason)
+	}
+	if dependent := ordered.First(s.catalog.snapshots, func(other *snapshots.Snapshot) bool { return other.State == one.Id }); dependent != nil {
 		return refuse(statusConflict, "%s is the state that belongs to the snapshot %s of %s; delete that one first", one.Id, dependent.Id, dependent.Volume)
 	}
 	return nil

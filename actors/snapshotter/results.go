@@ -45,7 +45,7 @@ func (s *Snapshotter) finish(ctx actors.Context, j *job, result *snapshots.JobFi
 	s.jobs = slices.DeleteFunc(s.jobs, func(other *job) bool { return other == j })
 	if j.canceled != "" {
 		result = &snapshots.JobFinished{Error: "canceled: " + j.canceled}
-	} else {
+	} else if j.sent != nil || j.kind != snapshots.Job_PRUNE { // The reason for a refused prune is a problem of its own.
 		s.apply(ctx, j, result)
 	}
 	if j.isRestore() {
@@ -66,7 +66,11 @@ func (s *Snapshotter) apply(ctx actors.Context, j *job, result *snapshots.JobFin
 		record.Checked, record.Damage = now, result.Error
 		s.store(ctx)
 	}
-	if subject := subjects[j.kind]; result.Damaged && j.kind == snapshots.Job_CHECK {
+	if result.UnusedData && record.Pruned != 0 {
+		record.Pruned = 0
+		s.store(ctx)
+	}
+	if subject := subjects[j.kind]; result.Damaged && j.isExclusive() {
 		s.failures.Delete(subject)
 	} else if subject != "" {
 		s.record(ctx, subject, result.Error, firstRetry)

@@ -11,7 +11,7 @@
 //   - New snapshots are read back while the repository may be damaged: after damage was found or a used repository was adopted,
 //     until a check has read all data.
 //   - Nothing is removed if the list of snapshots is old or incomplete, the repository may be damaged or has lost snapshots, or
-//     another cluster has taken it over. retention.go lists what is never removed automatically.
+//     another cluster has taken it over (prune.go). retention.go lists what is never removed automatically.
 package snapshotter
 
 import (
@@ -92,6 +92,8 @@ func (s *Snapshotter) Receive(ctx actors.Context, msg actors.Message) {
 		s.handle(ctx, func(id uint64) *snapshots.Outcome { return s.delete(id, msg) })
 	case *snapshots.CheckRepository:
 		s.handle(ctx, func(id uint64) *snapshots.Outcome { return s.check(id, msg) })
+	case *snapshots.PruneRepository:
+		s.handle(ctx, func(id uint64) *snapshots.Outcome { return s.prune(ctx, id, msg) })
 	case *snapshots.AcceptVolume:
 		s.accept(ctx, msg)
 	case *snapshots.CancelRestore:

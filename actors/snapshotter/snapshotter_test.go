@@ -23,8 +23,11 @@ type world struct {
 	counts     map[snapshots.Job_Kind]int
 	saved      int
 	report     *snapshots.Report
+	outcome    *snapshots.Outcome
 	// failure is the error of all backups of volumes.
 	failure string
+	// fills means that these backups leave unused data.
+	fills bool
 	// damaged is the repository whose data can't be read.
 	damaged string
 	// hangs means that no job ends.
@@ -66,6 +69,8 @@ func (w *world) handle(effects actortest.Effects) {
 			}})
 		case *snapshots.Report:
 			w.report = msg
+		case *snapshots.Outcome:
+			w.outcome = msg
 		case *snapshots.Job:
 			w.running, w.counts[msg.Kind] = append(w.running, msg), w.counts[msg.Kind]+1
 			if len(w.running) > 1 && slices.ContainsFunc(w.running, func(j *snapshots.Job) bool { return j.Kind == snapshots.Job_PRUNE || j.Kind == snapshots.Job_CHECK }) {
@@ -93,7 +98,7 @@ func (w *world) wait(duration time.Duration) {
 		case job.Kind == snapshots.Job_SAVE_STATE && slices.Contains(w.broken, job.Agent):
 			result.Error = "the agent has stopped responding"
 		case job.Kind == snapshots.Job_SAVE_VOLUMES && w.failure != "":
-			result.Error = w.failure
+			result.Error, result.UnusedData = w.failure, w.fills
 		default:
 			for _, one := range job.Snapshots {
 				w.saved++ // The IDs of the actor repeat in each of its lives.
@@ -132,7 +137,8 @@ func TestScheduleSurvivesFailovers(t *testing.T) {
 	}
 	w.wait(time.Hour)
 	w.expectTroubles()
-	if c := w.counts; c[snapshots.Job_SAVE_VOLUMES] != 8 || c[snapshots.Job_CHECK] != 1 || c[snapshots.Job_PRUNE] != 8 || len(w.report.Latest) != 3 {
+	// A failover interrupts the first prune, which the next term repeats.
+	if c := w.counts; c[snapshots.Job_SAVE_VOLUMES] != 8 || c[snapshots.Job_CHECK] != 1 || c[snapshots.Job_PRUNE] != 1+8 || len(w.report.Latest) != 3 {
 		t.Fatalf("jobs in eight days: %v; latest: %v", c, w.report.Latest)
 	}
 

@@ -31,7 +31,7 @@ import (
 func (m *Master) snapshotEndpoints() []endpoint {
 	return []endpoint{
 		{snapshots.Path, access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
-			"The snapshots of volumes and of the masters' state. POST /snapshots/create, /restore, /delete, /check, /accept and /setup change them.", m.withSecrets(m.serveSnapshots)},
+			"The snapshots of volumes and of the masters' state. POST /snapshots/create, /restore, /delete, /check, /prune, /accept and /setup change them.", m.withSecrets(m.serveSnapshots)},
 		{snapshots.JobsPath, access.Rule{}, "POST claims, renews or finishes a job of an agent, which authenticates with a token from its registration.",
 			m.withSecrets(m.snapshotJobs)},
 	}
@@ -41,7 +41,7 @@ func (m *Master) snapshotEndpoints() []endpoint {
 func deployerOfAnyGroup(r *http.Request) error {
 	if len(access.Rights(r).Groups(rights.Deployer)) == 0 {
 		//lint:ignore ST1005 Errors for clients of Mesos begin with a capital letter.
-		return errors.New("Not authorized: snapshots require at least the level deployer for the group of their volume; setup and check require admin for /")
+		return errors.New("Not authorized: snapshots require at least the level deployer for the group of their volume; setup, check and prune require admin for /")
 	}
 	return nil
 }
@@ -111,10 +111,10 @@ func (m *Master) serveSnapshots(w http.ResponseWriter, r *http.Request) error {
 	action, who := nameBelow(r, snapshots.Path), access.Rights(r)
 	request := map[string]proto.Message{
 		"setup": &snapshots.Setup{}, "create": &snapshots.CreateSnapshots{}, "restore": &snapshots.RestoreSnapshot{}, "delete": &snapshots.DeleteSnapshot{},
-		"check": &snapshots.CheckRepository{}, "accept": &snapshots.AcceptVolume{},
+		"check": &snapshots.CheckRepository{}, "prune": &snapshots.PruneRepository{}, "accept": &snapshots.AcceptVolume{},
 	}[action]
 	if request == nil || m.config.Snapshotter.Name == "" {
-		return web.Refuse(http.StatusNotFound, "expected /snapshots/create, /restore, /delete, /check, /accept or /setup")
+		return web.Refuse(http.StatusNotFound, "expected /snapshots/create, /restore, /delete, /check, /prune, /accept or /setup")
 	}
 	err := readSmallBody(w, r, request)
 	if err != nil {
@@ -141,6 +141,10 @@ func (m *Master) serveSnapshots(w http.ResponseWriter, r *http.Request) error {
 				m.config.Messenger.Send(m.config.Snapshotter, &snapshots.CancelRestore{PersistenceId: request.PersistenceId})
 			}
 			return outcome
+		}
+	case *snapshots.PruneRepository:
+		if err = requireFor(who, rights.Admin, ""); err == nil {
+			request.Survey = m.surveyVolumes(r.Context())
 		}
 	case *snapshots.AcceptVolume:
 		request.Volume = path.Clean("/" + request.Volume)

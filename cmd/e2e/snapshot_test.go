@@ -88,6 +88,7 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	rows("xyx")
 	c.await(`SNAPSHOT\n/shop/data@1 .*\n/shop/data .*\n$`, "volume", "list")
 	c.succeeds("deleted the snapshot "+first, "snapshot", "delete", first)
+	c.succeeds("removed the unused data; expired snapshots: 0", "snapshot", "prune")
 	c.fails("no snapshot", "volume", "restore", "shop/data", "--snapshot="+first)
 
 	c.succeeds("of /shop/data ", "snapshot", "create", "shop/data")
@@ -103,7 +104,7 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	c.succeeds("of /shop/data ", "snapshot", "create", "shop/data")
 	c.succeeds("no damage found", "snapshot", "check", "--all")
 	packs, _ := filepath.Glob(filepath.Join(repository, "data", "*", "*"))
-	for _, pack := range packs { // restic would wait almost a minute for a missing one.
+	for _, pack := range packs { // restic 0.14 would retry a missing one.
 		content, err := os.ReadFile(pack)
 		if err := errors.Join(err, os.Remove(pack), os.WriteFile(pack, make([]byte, len(content)), 0o400)); err != nil {
 			t.Fatal(err)
@@ -114,6 +115,7 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	rows("xyx")
 	c.await(`may\s+not\s+be\s+restorable`, "trouble")
 	c.succeeds("warning: the repository is damaged", "snapshot", "list")
+	c.fails("may be damaged", "snapshot", "prune")
 	c.fails("damaged", "snapshot", "check")
 	c.succeeds("", "exec", "shop/db", "--", "sh", "-c", "printf xy > files/rows") // restic believes that it has this content.
 	c.fails("/shop/data was not saved: .*can't be read back", "snapshot", "create", "shop/data")
@@ -195,6 +197,7 @@ func TestSnapshotPermissions(t *testing.T) {
 	c.fails(t, deployer, 5, "deployer for /blog", "snapshot", "accept", "blog/data")
 	c.fails(t, deployer, 5, "admin", "snapshot", "create")
 	c.fails(t, deployer, 5, "admin", "snapshot", "check")
+	c.fails(t, deployer, 5, "admin", "snapshot", "prune")
 	c.fails(t, deployer, 5, "admin", "snapshot", "delete", own)
 	c.fails(t, deployer, 5, "deployer for /blog", "volume", "restore", "shop/copy", "--snapshot="+other)
 	c.fails(t, deployer, 5, "deployer for /blog", "volume", "restore", "blog/data", "--snapshot="+own, "--yes")

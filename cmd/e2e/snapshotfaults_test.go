@@ -14,19 +14,19 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// killRestic kills the processes of restic that a daemon has started, and returns their number.
-func killRestic(parent *daemon) (killed int) {
+// signalRestic sends a signal to the processes of restic that a daemon has started, and returns their number.
+func signalRestic(parent *daemon, signal syscall.Signal) (found int) {
 	threads, _ := filepath.Glob("/proc/" + strconv.Itoa(parent.command.Process.Pid) + "/task/*/children")
 	for _, thread := range threads {
 		children, _ := os.ReadFile(thread)
 		for child := range strings.FieldsSeq(string(children)) {
 			pid, err := strconv.Atoi(child)
-			if name, _ := os.ReadFile("/proc/" + child + "/comm"); err == nil && string(name) == "restic\n" && syscall.Kill(pid, syscall.SIGKILL) == nil {
-				killed++
+			if name, _ := os.ReadFile("/proc/" + child + "/comm"); err == nil && string(name) == "restic\n" && syscall.Kill(pid, signal) == nil {
+				found++
 			}
 		}
 	}
-	return killed
+	return found
 }
 
 // restic, the agent or the target is killed at a random moment of a snapshot. The app continues, no lock needs an operator, and each
@@ -51,7 +51,7 @@ func TestSnapshotsWithFaults(t *testing.T) {
 	c.succeeds("of /data ", "snapshot", "create", "data")
 	duration, agent, failed := time.Since(began), c.hosts["host1"], 0
 	faults := []func(){
-		func() { killRestic(agent) },
+		func() { signalRestic(agent, syscall.SIGKILL) },
 		func() { agent.kill(syscall.SIGKILL); agent.restart() },
 		func() { target.Kill(); target.Wait(); target = serve() },
 	}
@@ -73,8 +73,19 @@ func TestSnapshotsWithFaults(t *testing.T) {
 	c.await("of /data ", "snapshot", "create", "data")
 
 	// A job can take longer than its lease and the timeouts of requests.
+	created := make(chan result)
+	go func() {
+		created <- troupe(t, []string{"MESOS_MASTER=" + c.master.address}, "snapshot", "create", "data")
+	}()
+	eventually(t, "restic runs", func() error { return errorUnless(signalRestic(agent, syscall.SIGSTOP) > 0) })
+	time.AfterFunc(snapshots.MasterLease+5*time.Second, func() { signalRestic(agent, syscall.SIGCONT) })
+	if got := <-created; got.status != 0 {
+		t.Errorf("the slow snapshot: %v", got)
+	}
+
 	target.Signal(syscall.SIGSTOP)
-	time.AfterFunc(snapshots.MasterLease+5*time.Second, func() { target.Signal(syscall.SIGCONT) })
+	c.fails("the target doesn't respond", "snapshot", "create", "data")
+	target.Signal(syscall.SIGCONT)
 	c.succeeds("of /data ", "snapshot", "create", "data")
 
 	c.succeeds("no damage found", "snapshot", "check", "--all")

@@ -232,7 +232,7 @@ type Record struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unset before the first setup.
 	Settings *Settings `protobuf:"bytes,1,opt,name=settings" json:"settings,omitempty"`
-	// Times of the last complete prune and check.
+	// Times of the last complete prune and check. A failed backup that has left unused data resets the first one to 0.
 	Pruned  int64 `protobuf:"varint,2,opt,name=pruned" json:"pruned,omitempty"`
 	Checked int64 `protobuf:"varint,3,opt,name=checked" json:"checked,omitempty"`
 	// Number of successful checks, which selects the part of the data for the next one.
@@ -1368,7 +1368,9 @@ type Job struct {
 	Part  uint32 `protobuf:"varint,9,opt,name=part" json:"part,omitempty"`
 	Parts uint32 `protobuf:"varint,10,opt,name=parts" json:"parts,omitempty"`
 	// The repository may be damaged, so a new snapshot is read completely before it gets its mark.
-	Verify        bool `protobuf:"varint,11,opt,name=verify" json:"verify,omitempty"`
+	Verify bool `protobuf:"varint,11,opt,name=verify" json:"verify,omitempty"`
+	// For PRUNE: Settings.owner. No backup of this cluster is running, so its snapshots without a mark will never get one.
+	Owner         string `protobuf:"bytes,12,opt,name=owner" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1480,6 +1482,13 @@ func (x *Job) GetVerify() bool {
 	return false
 }
 
+func (x *Job) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 // The runner still responds to the job.
 type CancelJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1536,8 +1545,10 @@ type JobFinished struct {
 	// The error is damage of the repository.
 	Damaged bool `protobuf:"varint,5,opt,name=damaged" json:"damaged,omitempty"`
 	// Why a list may lack snapshots.
-	Incomplete    string        `protobuf:"bytes,6,opt,name=incomplete" json:"incomplete,omitempty"`
-	Sizes         []*VolumeSize `protobuf:"bytes,7,rep,name=sizes" json:"sizes,omitempty"`
+	Incomplete string        `protobuf:"bytes,6,opt,name=incomplete" json:"incomplete,omitempty"`
+	Sizes      []*VolumeSize `protobuf:"bytes,7,rep,name=sizes" json:"sizes,omitempty"`
+	// A backup has failed although the target responds. What it has written may have filled the target.
+	UnusedData    bool `protobuf:"varint,8,opt,name=unused_data,json=unusedData" json:"unused_data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1619,6 +1630,13 @@ func (x *JobFinished) GetSizes() []*VolumeSize {
 		return x.Sizes
 	}
 	return nil
+}
+
+func (x *JobFinished) GetUnusedData() bool {
+	if x != nil {
+		return x.UnusedData
+	}
+	return false
 }
 
 // The disk space that the files of a named volume use.
@@ -2252,6 +2270,52 @@ func (x *CheckRepository) GetAll() bool {
 	return false
 }
 
+// Removes the expired snapshots, and the data that no snapshot uses. Response: Outcome.
+type PruneRepository struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The master sets this field.
+	Survey        *Surveyed `protobuf:"bytes,1,opt,name=survey" json:"survey,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PruneRepository) Reset() {
+	*x = PruneRepository{}
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PruneRepository) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PruneRepository) ProtoMessage() {}
+
+func (x *PruneRepository) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PruneRepository.ProtoReflect.Descriptor instead.
+func (*PruneRepository) Descriptor() ([]byte, []int) {
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *PruneRepository) GetSurvey() *Surveyed {
+	if x != nil {
+		return x.Survey
+	}
+	return nil
+}
+
 // Confirms that a volume has the right files, although it has shrunk or wasn't rolled back. Response: Outcome, after this is durable.
 type AcceptVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2262,7 +2326,7 @@ type AcceptVolume struct {
 
 func (x *AcceptVolume) Reset() {
 	*x = AcceptVolume{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2274,7 +2338,7 @@ func (x *AcceptVolume) String() string {
 func (*AcceptVolume) ProtoMessage() {}
 
 func (x *AcceptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2287,7 +2351,7 @@ func (x *AcceptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptVolume.ProtoReflect.Descriptor instead.
 func (*AcceptVolume) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AcceptVolume) GetVolume() string {
@@ -2314,14 +2378,16 @@ type Outcome struct {
 	// The secret of the replaced settings; not sent to clients.
 	UnusedSecret string `protobuf:"bytes,8,opt,name=unused_secret,json=unusedSecret" json:"unused_secret,omitempty"`
 	// The volumes that a request for all has left out, with the reasons.
-	Skipped       []*Failure `protobuf:"bytes,9,rep,name=skipped" json:"skipped,omitempty"`
+	Skipped []*Failure `protobuf:"bytes,9,rep,name=skipped" json:"skipped,omitempty"`
+	// After a prune: the number of expired snapshots that it has removed.
+	Expired       uint32 `protobuf:"varint,10,opt,name=expired" json:"expired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[30]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2333,7 +2399,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[30]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2346,7 +2412,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{30}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Outcome) GetStatus() uint32 {
@@ -2412,6 +2478,13 @@ func (x *Outcome) GetSkipped() []*Failure {
 	return nil
 }
 
+func (x *Outcome) GetExpired() uint32 {
+	if x != nil {
+		return x.Expired
+	}
+	return 0
+}
+
 // Response: Status.
 type GetStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2421,7 +2494,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[31]
+	mi := &file_snapshots_snapshots_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2433,7 +2506,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[31]
+	mi := &file_snapshots_snapshots_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2446,7 +2519,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{31}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{32}
 }
 
 // Also the response to GET /snapshots.
@@ -2474,7 +2547,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[32]
+	mi := &file_snapshots_snapshots_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2486,7 +2559,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[32]
+	mi := &file_snapshots_snapshots_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2499,7 +2572,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{32}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Status) GetSettings() *Settings {
@@ -2571,7 +2644,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[33]
+	mi := &file_snapshots_snapshots_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2583,7 +2656,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[33]
+	mi := &file_snapshots_snapshots_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2596,7 +2669,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{33}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Report) GetSettings() *Settings {
@@ -2738,7 +2811,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06policy\x18\b \x01(\v2\x18.troupe.snapshots.PolicyR\x06policy\x12\x16\n" +
 	"\x06unused\x18\t \x01(\bR\x06unused\x12\x18\n" +
 	"\aproblem\x18\n" +
-	" \x01(\tR\aproblem\"\xb1\x04\n" +
+	" \x01(\tR\aproblem\"\xc7\x04\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.troupe.snapshots.Job.KindR\x04kind\x12-\n" +
@@ -2751,7 +2824,8 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x04part\x18\t \x01(\rR\x04part\x12\x14\n" +
 	"\x05parts\x18\n" +
 	" \x01(\rR\x05parts\x12\x16\n" +
-	"\x06verify\x18\v \x01(\bR\x06verify\"\x9b\x01\n" +
+	"\x06verify\x18\v \x01(\bR\x06verify\x12\x14\n" +
+	"\x05owner\x18\f \x01(\tR\x05owner\"\x9b\x01\n" +
 	"\x04Kind\x12\b\n" +
 	"\x04LIST\x10\x00\x12\x10\n" +
 	"\fSAVE_VOLUMES\x10\x01\x12\x0e\n" +
@@ -2770,7 +2844,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06VERIFY\x10\n" +
 	"\"\x1b\n" +
 	"\tCancelJob\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"\x92\x02\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xb3\x02\n" +
 	"\vJobFinished\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x128\n" +
 	"\tsnapshots\x18\x02 \x03(\v2\x1a.troupe.snapshots.SnapshotR\tsnapshots\x125\n" +
@@ -2780,7 +2854,9 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\n" +
 	"incomplete\x18\x06 \x01(\tR\n" +
 	"incomplete\x122\n" +
-	"\x05sizes\x18\a \x03(\v2\x1c.troupe.snapshots.VolumeSizeR\x05sizes\"d\n" +
+	"\x05sizes\x18\a \x03(\v2\x1c.troupe.snapshots.VolumeSizeR\x05sizes\x12\x1f\n" +
+	"\vunused_data\x18\b \x01(\bR\n" +
+	"unusedData\"d\n" +
 	"\n" +
 	"VolumeSize\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12%\n" +
@@ -2820,9 +2896,11 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x0eDeleteSnapshot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"#\n" +
 	"\x0fCheckRepository\x12\x10\n" +
-	"\x03all\x18\x01 \x01(\bR\x03all\"&\n" +
+	"\x03all\x18\x01 \x01(\bR\x03all\"E\n" +
+	"\x0fPruneRepository\x122\n" +
+	"\x06survey\x18\x01 \x01(\v2\x1a.troupe.snapshots.SurveyedR\x06survey\"&\n" +
 	"\fAcceptVolume\x12\x16\n" +
-	"\x06volume\x18\x01 \x01(\tR\x06volume\"\xc2\x02\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\"\xdc\x02\n" +
 	"\aOutcome\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\rR\x06status\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x128\n" +
@@ -2832,7 +2910,9 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x04part\x18\x06 \x01(\rR\x04part\x12\x14\n" +
 	"\x05parts\x18\a \x01(\rR\x05parts\x12#\n" +
 	"\runused_secret\x18\b \x01(\tR\funusedSecret\x123\n" +
-	"\askipped\x18\t \x03(\v2\x19.troupe.snapshots.FailureR\askipped\"\v\n" +
+	"\askipped\x18\t \x03(\v2\x19.troupe.snapshots.FailureR\askipped\x12\x18\n" +
+	"\aexpired\x18\n" +
+	" \x01(\rR\aexpired\"\v\n" +
 	"\tGetStatus\"\xaa\x02\n" +
 	"\x06Status\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x128\n" +
@@ -2861,7 +2941,7 @@ func file_snapshots_snapshots_proto_rawDescGZIP() []byte {
 }
 
 var file_snapshots_snapshots_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_snapshots_snapshots_proto_goTypes = []any{
 	(Job_Kind)(0),             // 0: troupe.snapshots.Job.Kind
 	(*SnapshotterConfig)(nil), // 1: troupe.snapshots.SnapshotterConfig
@@ -2893,12 +2973,13 @@ var file_snapshots_snapshots_proto_goTypes = []any{
 	(*CancelRestore)(nil),     // 27: troupe.snapshots.CancelRestore
 	(*DeleteSnapshot)(nil),    // 28: troupe.snapshots.DeleteSnapshot
 	(*CheckRepository)(nil),   // 29: troupe.snapshots.CheckRepository
-	(*AcceptVolume)(nil),      // 30: troupe.snapshots.AcceptVolume
-	(*Outcome)(nil),           // 31: troupe.snapshots.Outcome
-	(*GetStatus)(nil),         // 32: troupe.snapshots.GetStatus
-	(*Status)(nil),            // 33: troupe.snapshots.Status
-	(*Report)(nil),            // 34: troupe.snapshots.Report
-	(*trouble.Trouble)(nil),   // 35: troupe.trouble.Trouble
+	(*PruneRepository)(nil),   // 30: troupe.snapshots.PruneRepository
+	(*AcceptVolume)(nil),      // 31: troupe.snapshots.AcceptVolume
+	(*Outcome)(nil),           // 32: troupe.snapshots.Outcome
+	(*GetStatus)(nil),         // 33: troupe.snapshots.GetStatus
+	(*Status)(nil),            // 34: troupe.snapshots.Status
+	(*Report)(nil),            // 35: troupe.snapshots.Report
+	(*trouble.Trouble)(nil),   // 36: troupe.trouble.Trouble
 }
 var file_snapshots_snapshots_proto_depIdxs = []int32{
 	6,  // 0: troupe.snapshots.Record.settings:type_name -> troupe.snapshots.Settings
@@ -2927,20 +3008,21 @@ var file_snapshots_snapshots_proto_depIdxs = []int32{
 	6,  // 23: troupe.snapshots.Configure.settings:type_name -> troupe.snapshots.Settings
 	13, // 24: troupe.snapshots.CreateSnapshots.survey:type_name -> troupe.snapshots.Surveyed
 	14, // 25: troupe.snapshots.RestoreSnapshot.agent:type_name -> troupe.snapshots.Agent
-	9,  // 26: troupe.snapshots.Outcome.snapshots:type_name -> troupe.snapshots.Snapshot
-	20, // 27: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
-	20, // 28: troupe.snapshots.Outcome.skipped:type_name -> troupe.snapshots.Failure
-	6,  // 29: troupe.snapshots.Status.settings:type_name -> troupe.snapshots.Settings
-	9,  // 30: troupe.snapshots.Status.snapshots:type_name -> troupe.snapshots.Snapshot
-	19, // 31: troupe.snapshots.Status.sizes:type_name -> troupe.snapshots.VolumeSize
-	6,  // 32: troupe.snapshots.Report.settings:type_name -> troupe.snapshots.Settings
-	35, // 33: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
-	9,  // 34: troupe.snapshots.Report.latest:type_name -> troupe.snapshots.Snapshot
-	35, // [35:35] is the sub-list for method output_type
-	35, // [35:35] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	13, // 26: troupe.snapshots.PruneRepository.survey:type_name -> troupe.snapshots.Surveyed
+	9,  // 27: troupe.snapshots.Outcome.snapshots:type_name -> troupe.snapshots.Snapshot
+	20, // 28: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
+	20, // 29: troupe.snapshots.Outcome.skipped:type_name -> troupe.snapshots.Failure
+	6,  // 30: troupe.snapshots.Status.settings:type_name -> troupe.snapshots.Settings
+	9,  // 31: troupe.snapshots.Status.snapshots:type_name -> troupe.snapshots.Snapshot
+	19, // 32: troupe.snapshots.Status.sizes:type_name -> troupe.snapshots.VolumeSize
+	6,  // 33: troupe.snapshots.Report.settings:type_name -> troupe.snapshots.Settings
+	36, // 34: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
+	9,  // 35: troupe.snapshots.Report.latest:type_name -> troupe.snapshots.Snapshot
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_snapshots_snapshots_proto_init() }
@@ -2954,7 +3036,7 @@ func file_snapshots_snapshots_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_snapshots_snapshots_proto_rawDesc), len(file_snapshots_snapshots_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   34,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2,16 +2,15 @@ package restic
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
@@ -25,23 +24,34 @@ type summary struct {
 	Bytes   int64  `json:"total_bytes_processed"`
 	Added   int64  `json:"data_added"`
 	Skipped int64  `json:"files_unmodified"`
-	// removed means that the snapshot lacks files that were removed during the backup.
-	removed bool
 }
 
 // lostLock are the warnings with which restic continues after its lock was removed.
 var lostLock = []string{"unable to refresh lock", "failed to refresh", "error while unlocking"}
 
+// abortedBackup is the error of a backup that has failed although the target responds.
+type abortedBackup struct{ error }
+
+// LeftUnusedData reports whether the backup with this error may have filled the target. If the target was unreachable instead,
+// the next attempt can use what was uploaded.
+func LeftUnusedData(err error) bool { return errors.As(err, new(abortedBackup)) }
+
+// dataTags returns the tags for the data of a snapshot.
+func dataTags(snapshot *snapshots.Snapshot, content string) []string {
+	return []string{tagData, tagKey + snapshot.Key, tagOwner + snapshot.Owner, content}
+}
+
 func (r Repository) backUp(ctx context.Context, c call, tags []string) (result summary, err error) {
 	c.args = append([]string{"backup", "--json", "--quiet", "--tag=" + strings.Join(tags, ",")}, c.args...)
 	out, err := r.run(ctx, c)
-	if err != nil {
+	if r.failedAtRespondingTarget(ctx, err) {
+		return result, abortedBackup{err}
+	} else if err != nil {
 		return result, err
 	}
 	if slices.ContainsFunc(lostLock, func(warning string) bool { return strings.Contains(out.warnings, warning) }) {
 		return result, fmt.Errorf("restic may have lost its lock during the backup: %s", summarize(out.warnings))
 	}
-	result.removed = out.removed
 	for line := range bytes.Lines(out.result) {
 		if json.Unmarshal(line, &result) == nil && result.Type == "summary" && result.ID != "" {
 			return result, nil
@@ -57,41 +67,32 @@ type Parent struct {
 	OtherInodes bool
 }
 
-// SaveFolder stores the files of a volume, and adds the results to its snapshot, which still needs a Mark. A live snapshot omits
-// the files that are removed meanwhile, and may get another key.
+// SaveFolder stores the files of a volume, and adds the results to its snapshot, which still needs a Mark. A live snapshot may get
+// another key.
 func (r Repository) SaveFolder(ctx context.Context, snapshot *snapshots.Snapshot, folder string, parent Parent) error {
-	removed, err := r.saveFolderOnce(ctx, snapshot, folder, parent)
-	if err != nil || !removed {
-		return err
+	if snapshot.Live {
+		return r.saveLiveFolder(ctx, snapshot, folder, parent)
 	}
-	// A file that was renamed, such as a finished dump, may be missing under both names. A second pass reads only the changes, so it
-	// rarely misses one. The first snapshot never gets a mark, and Prune removes it.
-	added := snapshot.AddedBytes
-	snapshot.Key += "-2"
-	_, err = r.saveFolderOnce(ctx, snapshot, folder, Parent{ID: snapshot.Id})
-	snapshot.AddedBytes += added
-	return err
+	return r.saveFolderOnce(ctx, snapshot, folder, parent)
 }
 
-// saveFolderOnce also reports whether files were removed before restic could read them.
-func (r Repository) saveFolderOnce(ctx context.Context, snapshot *snapshots.Snapshot, folder string, parent Parent) (removed bool, err error) {
+func (r Repository) saveFolderOnce(ctx context.Context, snapshot *snapshots.Snapshot, folder string, parent Parent) error {
 	// The argument "." would omit the owner and the mode of the folder, and fail for an empty one.
 	snapshot.Folder = filepath.Base(folder)
-	tags := []string{tagData, tagKey + snapshot.Key, tagVolume + snapshot.Volume}
 	c := call{dir: filepath.Dir(folder)}
 	if snapshot.Live {
 		c.live = folder
 	}
-	save := func(flags ...string) (bool, error) {
+	save := func(flags ...string) error {
 		c.args = append(flags, "--", snapshot.Folder)
-		result, err := r.backUp(ctx, c, tags)
+		result, err := r.backUp(ctx, c, dataTags(snapshot, tagVolume+snapshot.Volume))
 		snapshot.Id, snapshot.Bytes, snapshot.AddedBytes, snapshot.SkippedFiles = shortID(result.ID), result.Bytes, result.Added, result.Skipped
-		return result.removed, err
+		return err
 	}
 	if parent.ID != "" {
-		removed, err := save("--parent="+parent.ID, fmt.Sprint("--ignore-inode=", parent.OtherInodes))
+		err := save("--parent="+parent.ID, fmt.Sprint("--ignore-inode=", parent.OtherInodes))
 		if err == nil || !strings.Contains(err.Error(), parent.ID) { // It may have been deleted.
-			return removed, err
+			return err
 		}
 	}
 	return save("--force")
@@ -99,7 +100,7 @@ func (r Repository) saveFolderOnce(ctx context.Context, snapshot *snapshots.Snap
 
 // SaveState is like SaveFolder for the state of the masters.
 func (r Repository) SaveState(ctx context.Context, snapshot *snapshots.Snapshot, state []byte) error {
-	result, err := r.backUp(ctx, call{args: []string{"--stdin", "--stdin-filename=" + stateFile}, input: state}, []string{tagData, tagKey + snapshot.Key, tagState})
+	result, err := r.backUp(ctx, call{args: []string{"--stdin", "--stdin-filename=" + stateFile}, input: state}, dataTags(snapshot, tagState))
 	if err == nil && result.Bytes != int64(len(state)) {
 		err = fmt.Errorf("restic has read %d of %d bytes", result.Bytes, len(state))
 	}
@@ -110,33 +111,19 @@ func (r Repository) SaveState(ctx context.Context, snapshot *snapshots.Snapshot,
 // Restore writes the files of a snapshot into a directory, in which Snapshot.Folder is the volume's root. It takes no lock, so
 // it also works with a read-only target, or next to the lock of a killed restic. It fails if data is removed meanwhile.
 func (r Repository) Restore(ctx context.Context, snapshot *snapshots.Snapshot, directory string) error {
-	out, err := r.run(ctx, call{args: []string{"restore", "--no-lock", "--quiet", "--target=" + directory, "--", snapshot.Id}})
+	args := []string{"restore", "--no-lock", "--quiet", "--target=" + directory}
+	help, err := r.run(ctx, call{args: []string{"restore", "--help"}})
+	if err != nil {
+		return err
+	}
+	if bytes.Contains(help.result, []byte("--sparse")) { // since restic 0.15
+		args = append(args, "--sparse")
+	}
+	out, err := r.run(ctx, call{args: append(args, "--", snapshot.Id)})
 	if err == nil && strings.Contains(out.warnings, "ignoring error") {
-		err = fmt.Errorf("restic restore: %s", summarize(out.warnings))
+		err = failure("restic restore: " + summarize(out.warnings))
 	}
-	return noteDamage(err, out)
-}
-
-// damagedData matches restic's warnings about stored data that is changed or missing, as opposed to an unreachable target.
-var damagedData = pattern.Of(`ciphertext verification failed|nonce is invalid|not found in (repository|index)|Load\(<data/.*(not exist|no such file)`)
-
-// noteDamage adds ErrDamaged to the error of a command that has read a snapshot, if that is its cause.
-func noteDamage(err error, out output) error {
-	if err != nil && damagedData().MatchString(out.warnings) {
-		return fmt.Errorf("%w: %w", ErrDamaged, err)
-	}
-	return err
-}
-
-// Verify reads all files of a snapshot, without storing them. It takes no lock.
-func (r Repository) Verify(ctx context.Context, snapshot *snapshots.Snapshot) error {
-	r.Cache = "" // It could hide the loss of a directory's entries.
-	// dump ends with status 0 at a directory that it can't read, so ls reads the directories first.
-	if out, err := r.run(ctx, call{args: []string{"ls", "--no-lock", "--quiet", "--", snapshot.Id}, output: io.Discard}); err != nil {
-		return noteDamage(err, out)
-	}
-	out, err := r.run(ctx, call{args: []string{"dump", "--no-lock", "--quiet", "--", snapshot.Id, "/"}, output: io.Discard})
-	return noteDamage(err, out)
+	return cmp.Or(r.diagnose(ctx, err, readSnapshot(snapshot)...), err)
 }
 
 // ReadState returns the content of a snapshot of the state: a file of `troupe backup`. It takes no lock.
@@ -145,22 +132,10 @@ func (r Repository) ReadState(ctx context.Context, snapshot *snapshots.Snapshot)
 	return out.result, err
 }
 
-// ErrDamaged means that a check or restore has found errors.
-var ErrDamaged = errors.New("the repository is damaged")
-
-// Check verifies the structure of the repository, and one of several parts of its data, counted from 1.
-func (r Repository) Check(ctx context.Context, part, parts uint32) error {
-	out, err := r.run(ctx, call{args: []string{"check", "--quiet", fmt.Sprintf("--read-data-subset=%d/%d", part, parts)}})
-	if err != nil && ctx.Err() == nil && (strings.Contains(out.warnings, "contains errors") || strings.Contains(out.warnings, "returned errors")) {
-		return fmt.Errorf("%w: %w", ErrDamaged, err)
-	}
-	return err
-}
-
 // WriteProbe creates the repository if it doesn't exist, and stores a snapshot without a mark.
 func (r Repository) WriteProbe(ctx context.Context, key string) error {
 	// init never overwrites a repository. It fails at once with wrong credentials, which other commands retry for minutes.
-	if out, err := r.run(ctx, call{args: []string{"init"}}); err != nil && !strings.Contains(out.warnings, " already ") {
+	if out, err := r.run(ctx, call{args: []string{"init"}, isContact: true}); err != nil && !strings.Contains(out.warnings, " already ") {
 		return err
 	}
 	_, err := r.backUp(ctx, call{args: []string{"--stdin", "--stdin-filename=probe"}, input: []byte("probe\n")}, []string{tagData, tagKey + key})

@@ -19,13 +19,13 @@ func (r Repository) SaveStateWithImages(ctx context.Context, snapshot *snapshots
 	if err := os.WriteFile(file, state, 0o600); err != nil {
 		return err
 	}
-	result, err := r.backUp(ctx, call{args: []string{"--", stateFile, ImagesFolder}, dir: directory}, []string{tagData, tagKey + snapshot.Key, tagState})
+	result, err := r.backUp(ctx, call{args: []string{"--", stateFile, ImagesFolder}, dir: directory}, dataTags(snapshot, tagState))
 	snapshot.Id, snapshot.Bytes, snapshot.AddedBytes, snapshot.SkippedFiles = shortID(result.ID), result.Bytes, result.Added, result.Skipped
 	return err
 }
 
 // DumpImages writes a tar file with the ImagesFolder of a snapshot. It takes no lock.
 func (r Repository) DumpImages(ctx context.Context, snapshot *snapshots.Snapshot, to io.Writer) error {
-	out, err := r.run(ctx, call{args: []string{"dump", "--no-lock", "--quiet", "--", snapshot.Id, "/" + ImagesFolder}, output: to})
-	return noteDamage(err, out)
+	_, err := r.run(ctx, call{args: []string{"dump", "--no-lock", "--quiet", "--", snapshot.Id, "/" + ImagesFolder}, output: to})
+	return err
 }

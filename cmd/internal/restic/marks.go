@@ -21,6 +21,8 @@ const (
 	tagMark = "troupe-mark"
 	// tagKey relates a snapshot to its mark.
 	tagKey = "key="
+	// tagOwner identifies the cluster that may still mark a snapshot.
+	tagOwner = "owner="
 	// tagVolume and tagState are for people who use restic directly.
 	tagVolume = "volume="
 	tagState  = "state"
@@ -51,7 +53,7 @@ func shortID(id string) string { return id[:min(len(id), 8)] }
 
 // stored returns Troupe's snapshots and marks. restic skips those that it can't read, and incomplete then has its warning.
 func (r Repository) stored(ctx context.Context) (all []stored, incomplete string, err error) {
-	out, err := r.run(ctx, call{args: []string{"snapshots", "--json", "--no-lock", "--tag=" + tagData, "--tag=" + tagMark}})
+	out, err := r.run(ctx, call{args: []string{"snapshots", "--json", "--no-lock", "--tag=" + tagData, "--tag=" + tagMark}, skipsUnreadable: true})
 	if err != nil {
 		return nil, "", err
 	}
@@ -112,27 +114,36 @@ func (r Repository) Mark(ctx context.Context, snapshot *snapshots.Snapshot) erro
 
 // Delete removes snapshots with their marks. Their data remains until Prune.
 func (r Repository) Delete(ctx context.Context, list []*snapshots.Snapshot) error {
-	return r.forget(ctx, list, false)
+	return r.forget(ctx, list, nil)
 }
 
-// unmarkedAge is the age from which a snapshot without a mark is removed. Until then, another cluster may be about to mark it.
+// unmarkedAge is the age from which another cluster's snapshot without a mark is removed. Until then, it may be about to get one.
 const unmarkedAge = 7 * 24 * time.Hour
 
-// Prune is like Delete. It also removes old snapshots without a mark, and then the data that no snapshot uses.
-func (r Repository) Prune(ctx context.Context, list []*snapshots.Snapshot) error {
-	if err := r.forget(ctx, list, true); err != nil {
+// Prune is like Delete. It also removes abandoned snapshots without a mark, and then the data that no snapshot uses. The cluster
+// that is named by owner must have no running backup.
+func (r Repository) Prune(ctx context.Context, list []*snapshots.Snapshot, owner string) error {
+	isAbandoned := func(one stored) bool {
+		return owner != "" && one.value(tagOwner) == owner || time.Since(one.Time) > unmarkedAge
+	}
+	if err := r.forget(ctx, list, isAbandoned); err != nil {
 		return err
 	}
 	_, err := r.run(ctx, call{args: []string{"prune", "--quiet"}})
-	return err
+	if r.failedAtRespondingTarget(ctx, err) {
+		// restic copies the used parts of files before it deletes any, which fails on a full target. The next prune does that.
+		_, err = r.run(ctx, call{args: []string{"prune", "--quiet", "--max-repack-size=0"}})
+	}
+	return cmp.Or(r.diagnose(ctx, err, []string{"check"}), err)
 }
 
-func (r Repository) forget(ctx context.Context, list []*snapshots.Snapshot, unmarked bool) error {
+// forget removes the snapshots of a list. If isAbandoned isn't nil, it selects further ones among those without a mark.
+func (r Repository) forget(ctx context.Context, list []*snapshots.Snapshot, isAbandoned func(stored) bool) error {
 	all, incomplete, err := r.stored(ctx)
 	if err != nil {
 		return err
 	}
-	if unmarked && incomplete != "" { // A missing mark may only be unreadable.
+	if isAbandoned != nil && incomplete != "" { // A missing mark may only be unreadable.
 		return fmt.Errorf("the list of snapshots is incomplete: %s", incomplete)
 	}
 	selected, parts := map[string]bool{}, map[string]int{}
@@ -145,7 +156,7 @@ func (r Repository) forget(ctx context.Context, list []*snapshots.Snapshot, unma
 	var ids []string
 	for _, one := range all {
 		key := one.value(tagKey)
-		if key != "" && (selected[key] || unmarked && parts[key] == 1 && time.Since(one.Time) > unmarkedAge) {
+		if key != "" && (selected[key] || isAbandoned != nil && parts[key] == 1 && isAbandoned(one)) {
 			ids = append(ids, one.ID)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 // statusUnread is the exit status of a backup that has stored a snapshot without some files.
 const statusUnread = 3
 
-// unreadFiles filters the error output of `restic backup --json`. It turns the reports of unread files into text, and omits those
-// of files that were removed from a live folder. It sees every line, whereas only both ends of the output are kept.
+// unreadFiles filters restic's error output. It turns the reports of --json into text, and omits those of files that were removed
+// from a live folder. It sees every line, whereas only both ends of the output are kept.
 type unreadFiles struct {
 	// live is the folder whose files may be removed or renamed during the backup; empty: none may.
 	live string
@@ -31,9 +31,11 @@ type unreadFiles struct {
 
 // fileError is restic's report of an unread file. Depending on the version and the operation, Error has a number, a text or neither.
 type fileError struct {
-	Type  string `json:"message_type"`
-	Item  string
-	Error struct {
+	Type string `json:"message_type"`
+	Item string
+	// Message is set instead of the other fields in the report of the final error.
+	Message string
+	Error   struct {
 		Err     any
 		Message string
 	}
@@ -66,6 +68,8 @@ func (u *unreadFiles) filter(line []byte) {
 	var report fileError
 	_ = json.Unmarshal(line, &report) // It fills the other fields even if one has another type.
 	switch {
+	case report.Type == "exit_error":
+		fmt.Fprintln(u.next, report.Message)
 	case report.Type != "error":
 		u.next.Write(line)
 	case u.wasRemoved(report):

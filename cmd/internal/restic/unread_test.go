@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// A live snapshot omits the files that are removed while restic runs, after a second pass. Any other unread file fails it. A script prints
+// A live snapshot omits the files that are removed while restic runs. Any other unread file fails it. A script prints
 // restic's output, because a test can't choose the moment at which restic reads a file.
 func TestFilesRemovedDuringBackup(t *testing.T) {
 	report := func(item, details string) string {
@@ -36,31 +36,28 @@ func TestFilesRemovedDuringBackup(t *testing.T) {
 		"root removed":             {warnings: removed, script: "rm -r data", want: "could not be read"},
 		"lock lost":                {warnings: many + "unable to refresh lock\n" + many, want: "lost its lock"},
 		"other status":             {warnings: removed, script: "exit 1", want: "restic backup: "},
+		"final error as JSON":      {warnings: `{"message_type":"exit_error","code":1,"message":"Fatal: access denied\nIs there a repository?"}` + "\n", want: "restic backup: access denied"},
 		"no report":                {want: "could not be read"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
 			folder := filepath.Join(root, "data")
 			warnings := strings.ReplaceAll(test.warnings, "FOLDER", folder) + "Warning: at least one source file could not be read\n"
-			script := "#!/bin/sh\necho \"$@\" > arguments\ncat warnings >&2\n" + `echo '{"message_type":"summary","snapshot_id":"1a2b3c4d"}'` + "\n" + test.script + "\nexit 3\n"
+			script := "#!/bin/sh\ncat warnings >&2\n" + `echo '{"message_type":"summary","snapshot_id":"1a2b3c4d"}'` + "\n" + test.script + "\nexit 3\n"
 			if err := errors.Join(os.MkdirAll(filepath.Join(folder, "kept"), 0o700), os.WriteFile(filepath.Join(root, "warnings"), []byte(warnings), 0o600),
 				os.WriteFile(filepath.Join(root, "restic"), []byte(script), 0o700)); err != nil {
 				t.Fatal(err)
 			}
-			t.Setenv("PATH", root+":"+os.Getenv("PATH"))
 			saved := &snapshots.Snapshot{Key: "k", Live: !test.isCopy}
-			err := Repository{Target: &snapshots.Target{}}.SaveFolder(t.Context(), saved, folder, Parent{})
+			err := Repository{Target: &snapshots.Target{}, program: filepath.Join(root, "restic")}.SaveFolder(t.Context(), saved, folder, Parent{})
 			if test.want != "" {
 				if err == nil || !strings.Contains(err.Error(), test.want) {
 					t.Errorf("got %v, want %q", err, test.want)
 				}
 				return
 			}
-			if err != nil || saved.Id != "1a2b3c4d" || saved.Key == "k" {
+			if err != nil || saved.Id != "1a2b3c4d" {
 				t.Errorf("got the snapshot %v, %v", saved, err)
-			}
-			if last, err := os.ReadFile(filepath.Join(root, "arguments")); !strings.Contains(string(last), "key="+saved.Key+",volume= --parent=1a2b3c4d") {
-				t.Errorf("want a second pass with its own key; the last one had the arguments %q, %v", last, err)
 			}
 		})
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// restic waits without a limit for a server that doesn't respond. An interrupted backup keeps most of what it has uploaded.
+// These limits apply to a restic that keeps making progress. An interrupted backup keeps most of what it has uploaded.
 const (
 	shortTimeout = 10 * time.Minute
 	longTimeout  = 24 * time.Hour
@@ -58,6 +58,7 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 		for i := 0; err == nil && i < len(job.Snapshots); i++ {
 			if err := mark(job.Snapshots[i]); err != nil {
 				result.Failures = append(result.Failures, &snapshots.Failure{Volume: job.Snapshots[i].Volume, Error: strings.ToValidUTF8(err.Error(), "?")})
+				result.UnusedData = result.UnusedData || restic.LeftUnusedData(err)
 			}
 		}
 	case snapshots.Job_SAVE_STATE:
@@ -78,7 +79,7 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 	case snapshots.Job_DELETE:
 		err = repository.Delete(ctx, job.Snapshots)
 	case snapshots.Job_PRUNE:
-		err = repository.Prune(ctx, job.Snapshots)
+		err = repository.Prune(ctx, job.Snapshots, job.Owner)
 	case snapshots.Job_CHECK:
 		err = repository.Check(ctx, job.Part, job.Parts)
 	case snapshots.Job_WRITE_PROBE:
@@ -95,7 +96,7 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 		err = fmt.Errorf("unknown kind of job %d; upgrade the agent", job.Kind)
 	}
 	if err != nil {
-		result.Error, result.Damaged = err.Error(), errors.Is(err, restic.ErrDamaged)
+		result.Error, result.Damaged, result.UnusedData = err.Error(), errors.Is(err, restic.ErrDamaged), restic.LeftUnusedData(err)
 	}
 	return result
 }

@@ -42,7 +42,7 @@ func TestRetentionInRepository(t *testing.T) {
 		must(os.WriteFile(filepath.Join(folder, "file"), []byte(key), 0o600), r.SaveFolder(ctx, one, folder, restic.Parent{}), r.Mark(ctx, one))
 	}
 	policy := &snapshots.Policy{Keep: &snapshots.Keep{Hours: new(uint32(1)), Daily: new(uint32(1))}}
-	record, err := proto.Marshal(&snapshots.Record{Settings: &snapshots.Settings{Secret: "target", Defaults: policy}, Checked: runtime.Now().Unix()})
+	record, err := proto.Marshal(&snapshots.Record{Settings: &snapshots.Settings{Secret: "target", Defaults: policy}, Checked: runtime.Now().Unix(), Pruned: 1})
 	must(err)
 
 	var handle func(actortest.Effects)

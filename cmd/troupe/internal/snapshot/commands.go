@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
@@ -28,7 +30,7 @@ func NewCommand(keys DataKeys) *cobra.Command {
 		Long: `After "troupe snapshot setup", the agents save all named volumes every night with the program restic, and the state of the
 masters within an hour after a change. "troupe volume restore --snapshot" restores a volume.`,
 	}
-	command.AddCommand(newSetupCommand(keys), newListCommand(), newCreateCommand(), newDeleteCommand(), newCheckCommand(), newAcceptCommand())
+	command.AddCommand(newSetupCommand(keys), newListCommand(), newCreateCommand(), newDeleteCommand(), newCheckCommand(), newPruneCommand(), newAcceptCommand())
 	return command
 }
 
@@ -145,7 +147,7 @@ func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateS
 	began := time.Now()
 	end := cli.ShowActivity(func() string {
 		if time.Since(began) > time.Minute {
-			return "still taking snapshots, which continue without this command; `troupe trouble` reports a target that doesn't respond"
+			return "still taking snapshots, which continue without this command"
 		}
 		return "taking snapshots"
 	})
@@ -176,7 +178,7 @@ func newDeleteCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "delete ID",
 		Short: "Delete a snapshot",
-		Long:  "Delete a snapshot. Its space is freed within a day. On a terminal, the command asks for confirmation.",
+		Long:  "Delete a snapshot. Its space is freed within a day, or by \"troupe snapshot prune\". On a terminal, the command asks for confirmation.",
 		Args:  cli.Arguments(1, 1, "the ID of a snapshot"),
 	}
 	yes := command.Flags().BoolP("yes", "y", false, "don't ask for confirmation")
@@ -220,6 +222,31 @@ func newCheckCommand() *cobra.Command {
 		if end(); err == nil {
 			_, err = fmt.Fprintf(command.OutOrStdout(), "no damage found; read part %d of %d of the data\n", outcome.Part, outcome.Parts)
 		}
+		return err
+	})
+	return command
+}
+
+func newPruneCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "prune",
+		Short: "Free unused space in the repository",
+		Long: `Remove the expired snapshots, and the data of deleted and failed ones. The leading master does this every day, and after a
+snapshot has failed to write to the target.`,
+		Args: cli.NoArguments,
+	}
+	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) error {
+		if _, err := Status(command.Context(), leader); err != nil {
+			return err
+		}
+		end := cli.ShowActivity(func() string { return "pruning the repository" })
+		outcome, err := request(command.Context(), leader, "prune", &snapshots.PruneRepository{})
+		if end(); rest.StatusOf(err) == http.StatusNotFound {
+			return cli.NotFound(errors.New("this cluster prunes only once a day; upgrade its masters"))
+		} else if err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(command.OutOrStdout(), "removed the unused data; expired snapshots: %d\n", outcome.Expired)
 		return err
 	})
 	return command

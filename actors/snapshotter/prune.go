@@ -1,0 +1,74 @@
+package snapshotter
+
+import (
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// A prune removes the expired snapshots and the unused data. It runs daily, after a backup has failed at a responding target, and on
+// request.
+
+// refuseRemoval returns why this cluster may remove nothing from the repository; empty if it may.
+func (s *Snapshotter) refuseRemoval() string {
+	switch {
+	case s.settings().ReadOnly:
+		return readOnly
+	case s.settings().AppendOnly:
+		return "Troupe removes nothing from this repository, because it was set up with --append_only"
+	case s.usurper() != nil:
+		return "another cluster has taken over the repository; see `troupe trouble`"
+	}
+	return ""
+}
+
+// refusePrune returns why it is unknown which data is still needed; empty if a prune is safe.
+func (s *Snapshotter) refusePrune() string {
+	switch reason := s.refuseRemoval(); {
+	case reason != "":
+		return reason
+	case s.mayBeDamaged():
+		return "nothing is removed while the repository may be damaged; first run `troupe snapshot check`"
+	case len(s.storage.record.Missing) > 0:
+		return s.missingText()
+	case s.failures.Has(subjectList):
+		return "the repository can't be read: " + s.failures.Get(subjectList).text
+	case s.catalog.incomplete != "":
+		return "nothing is removed while some snapshots can't be read: " + s.catalog.incomplete
+	}
+	return s.survey.GetError() // Volumes can have their own retention.
+}
+
+// planPrune adds a prune to the empty queue, where no other job has to wait for the running ones because of it.
+func (s *Snapshotter) planPrune() {
+	if s.catalog.listed != 0 && s.mayStart(subjectPrune) && s.refusePrune() == "" {
+		s.enqueue(&job{kind: snapshots.Job_PRUNE})
+	}
+}
+
+func (s *Snapshotter) prune(ctx actors.Context, id uint64, msg *snapshots.PruneRepository) *snapshots.Outcome {
+	s.takeSurvey(ctx, msg.Survey)
+	if reason := s.refusePrune(); reason != "" && !s.failures.Has(subjectList) { // Otherwise its own list may succeed.
+		return refuse(statusConflict, "%s", reason)
+	}
+	s.enqueue(&job{kind: snapshots.Job_PRUNE, request: id})
+	return &snapshots.Outcome{}
+}
+
+// preparePrune is the end of prepare for a prune, which decides by a list of its own. No other job is running.
+func (s *Snapshotter) preparePrune(ctx actors.Context, j *job, order *snapshots.Job) (_ *snapshots.Job, refusal string) {
+	if !j.listed {
+		list := &job{kind: snapshots.Job_LIST}
+		s.enqueue(list)
+		s.start(ctx, list, order)
+		j.listed = true
+		return nil, ""
+	}
+	if refusal := s.refusePrune(); refusal != "" {
+		return nil, refusal
+	}
+	if j.request != 0 || s.uptime >= settleTime { // Until then, the survey may lack volumes with their own retention.
+		j.snapshots = s.expired(s.catalog.snapshots, ctx.Now())
+	}
+	order.Snapshots, order.Owner = j.snapshots, s.settings().Owner
+	return order, ""
+}

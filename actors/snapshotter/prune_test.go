@@ -1,0 +1,78 @@
+package snapshotter
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+func newPruneWorld(t *testing.T, settings *snapshots.Settings) (*world, *snapshots.Surveyed) {
+	w, agent := &world{t: t, counts: map[snapshots.Job_Kind]int{}}, &snapshots.Agent{Id: "a"}
+	w.failOver()
+	settings.Repository, settings.Defaults = "/backups", snapshots.Defaults()
+	w.send(&snapshots.Configure{Settings: settings})
+	w.wait(5 * time.Minute)
+	return w, &snapshots.Surveyed{Agents: []*snapshots.Agent{agent}, Volumes: []*snapshots.Volume{{Name: "/shop/data", Agent: agent}}}
+}
+
+// Only a backup that has left unused data causes a prune, which comes before the next backup and survives a failover.
+func TestFailedBackupIsPruned(t *testing.T) {
+	for name, test := range map[string]struct {
+		fills, appendOnly, failOver bool
+		want                        int
+	}{
+		"full target":        {fills: true, want: 1},
+		"failover":           {fills: true, failOver: true, want: 1},
+		"unreachable target": {},
+		"append-only target": {fills: true, appendOnly: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, survey := newPruneWorld(t, &snapshots.Settings{AppendOnly: test.appendOnly})
+			w.failure, w.fills = "no space left on device", test.fills
+			w.send(&snapshots.CreateSnapshots{Volume: "/shop/data", Survey: survey})
+			w.wait(2 * surveyInterval) // the state and the volume
+			if len(w.outcome.Failures) != 1 {
+				t.Fatalf("the outcome is %v", w.outcome)
+			}
+			if w.failure = ""; test.failOver {
+				w.failOver()
+				w.wait(surveyInterval)
+			}
+			w.send(&snapshots.CreateSnapshots{Volume: "/shop/data", Survey: survey})
+			for backups := w.counts[snapshots.Job_SAVE_VOLUMES]; w.counts[snapshots.Job_SAVE_VOLUMES] == backups; {
+				w.wait(surveyInterval)
+			}
+			before := w.counts[snapshots.Job_PRUNE]
+			if w.wait(time.Hour); before != test.want || w.counts[snapshots.Job_PRUNE] != test.want {
+				t.Errorf("%d prunes before the next backup, and the jobs %v; want %d", before, w.counts, test.want)
+			}
+			w.expectTroubles()
+		})
+	}
+}
+
+// A requested prune decides by a new list.
+func TestRequestedPrune(t *testing.T) {
+	w, survey := newPruneWorld(t, &snapshots.Settings{})
+	prune := func() *snapshots.Outcome {
+		w.outcome = nil
+		w.send(&snapshots.PruneRepository{Survey: survey})
+		w.wait(5 * time.Minute)
+		return w.outcome
+	}
+	for i, id := range []string{"expired", "daily", "latest"} {
+		w.repository = append(w.repository, &snapshots.Snapshot{Id: id, Key: id, Volume: "/old", Time: int64(i+1) * 7200, Keep: &snapshots.Keep{
+			Hours: new(uint32(1)), Daily: new(uint32(1)), Weekly: new(uint32(0)), Monthly: new(uint32(0)),
+		}})
+	}
+	if got := prune(); got.Status != 0 || got.Expired != 1 || w.counts[snapshots.Job_PRUNE] != 1 {
+		t.Errorf("the outcome is %v after the jobs %v", got, w.counts)
+	}
+	w.repository = nil
+	if got := prune(); !strings.Contains(got.Error, "disappeared") || w.counts[snapshots.Job_PRUNE] != 1 {
+		t.Errorf("the outcome is %v after the jobs %v", got, w.counts)
+	}
+	w.expectTroubles("snapshots_disappeared")
+}

@@ -1,0 +1,48 @@
+package restic
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// maxPasses ends the backup of a folder whose entries never stop changing.
+const maxPasses = 4
+
+// saveLiveFolder repeats the backup until no directory has changed during a pass. restic lists a directory before it reads the files,
+// so one that is renamed in between, such as a finished dump, is missing under both names. Not all versions report that. A further pass
+// reads only the changes. The earlier ones never get a mark, and Prune removes them.
+func (r Repository) saveLiveFolder(ctx context.Context, snapshot *snapshots.Snapshot, folder string, parent Parent) error {
+	key, added, before := snapshot.Key, int64(0), hashDirectories(ctx, folder)
+	for pass := 1; ; pass++ {
+		if err := r.saveFolderOnce(ctx, snapshot, folder, parent); err != nil {
+			return err
+		}
+		snapshot.AddedBytes += added
+		after := hashDirectories(ctx, folder)
+		if after == before || pass == maxPasses {
+			return context.Cause(ctx)
+		}
+		snapshot.Key, added, before, parent = fmt.Sprint(key, "-", pass+1), snapshot.AddedBytes, after, Parent{ID: snapshot.Id}
+	}
+}
+
+// hashDirectories returns a hash of all names in a folder, and of the times at which its directories were modified. restic reports
+// those that can't be read.
+func hashDirectories(ctx context.Context, folder string) uint64 {
+	hash := fnv.New64a()
+	_ = filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
+		fmt.Fprint(hash, path, "\x00")
+		if err == nil && entry.IsDir() {
+			if info, err := entry.Info(); err == nil {
+				fmt.Fprint(hash, info.ModTime().UnixNano())
+			}
+		}
+		return ctx.Err()
+	})
+	return hash.Sum64()
+}
