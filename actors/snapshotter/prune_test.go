@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-func newPruneWorld(t *testing.T, settings *snapshots.Settings) (*world, *snapshots.Surveyed) {
+func newConfiguredWorld(t *testing.T, settings *snapshots.Settings) (*world, *snapshots.Surveyed) {
 	w, agent := &world{t: t, counts: map[snapshots.Job_Kind]int{}}, &snapshots.Agent{Id: "a"}
 	w.failOver()
 	settings.Repository, settings.Defaults = "/backups", snapshots.Defaults()
@@ -29,7 +29,7 @@ func TestFailedBackupIsPruned(t *testing.T) {
 		"append-only target": {fills: true, appendOnly: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, survey := newPruneWorld(t, &snapshots.Settings{AppendOnly: test.appendOnly})
+			w, survey := newConfiguredWorld(t, &snapshots.Settings{AppendOnly: test.appendOnly})
 			w.failure, w.fills = "no space left on device", test.fills
 			w.send(&snapshots.CreateSnapshots{Volume: "/shop/data", Survey: survey})
 			w.wait(2 * surveyInterval) // the state and the volume
@@ -55,7 +55,7 @@ func TestFailedBackupIsPruned(t *testing.T) {
 
 // A requested prune decides by a new list.
 func TestRequestedPrune(t *testing.T) {
-	w, survey := newPruneWorld(t, &snapshots.Settings{})
+	w, survey := newConfiguredWorld(t, &snapshots.Settings{})
 	prune := func() *snapshots.Outcome {
 		w.outcome = nil
 		w.send(&snapshots.PruneRepository{Survey: survey})

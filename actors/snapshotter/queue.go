@@ -65,6 +65,11 @@ func (j *job) isRestore() bool {
 	return j.kind == snapshots.Job_RESTORE || j.kind == snapshots.Job_VERIFY
 }
 
+// isUnverifiedBackup reports whether a running job trusts the data that the repository already has.
+func (j *job) isUnverifiedBackup() bool {
+	return (j.kind == snapshots.Job_SAVE_VOLUMES || j.kind == snapshots.Job_SAVE_STATE) && j.sent != nil && !j.sent.Verify
+}
+
 func (s *Snapshotter) enqueue(j *job) {
 	s.serial++
 	j.serial = s.serial

@@ -65,6 +65,7 @@ func (s *Snapshotter) apply(ctx actors.Context, j *job, result *snapshots.JobFin
 	if result.Damaged && record.Damage == "" && j.kind != snapshots.Job_CHECK {
 		record.Checked, record.Damage = now, result.Error
 		s.store(ctx)
+		s.abort(ctx, (*job).isUnverifiedBackup, "damage was found in the repository meanwhile; the next snapshot is read back")
 	}
 	if result.UnusedData && record.Pruned != 0 {
 		record.Pruned = 0

@@ -258,3 +258,20 @@ func TestAdoptedRepositoryIsNotTrusted(t *testing.T) {
 	w.wait(surveyInterval)
 	expectReadBack(false)
 }
+
+// A running backup may have reused the data at which a restore has just failed.
+func TestDamageCancelsRunningBackups(t *testing.T) {
+	w, survey := newConfiguredWorld(t, &snapshots.Settings{})
+	w.send(&snapshots.CreateSnapshots{Volume: "/shop/data", Survey: survey})
+	w.wait(5 * time.Minute)
+	saved := w.outcome.Snapshots[0]
+	w.send(&snapshots.CreateSnapshots{Volume: "/shop/data", Survey: survey})
+	w.wait(surveyInterval) // the state
+	w.send(&snapshots.RestoreSnapshot{Id: saved.Id, Agent: survey.Agents[0]})
+	backup, restore := w.running[0], w.running[1]
+	w.send(&snapshots.JobFinished{Id: restore.Id, Error: "the repository is damaged", Damaged: true})
+	w.send(&snapshots.JobFinished{Id: backup.Id, Snapshots: backup.Snapshots})
+	if len(w.outcome.Snapshots) != 0 || len(w.outcome.Failures) != 1 {
+		t.Errorf("the outcome of the backup is %v", w.outcome)
+	}
+}
