@@ -3,6 +3,7 @@ package master
 import (
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/internal/confidential"
 	"github.com/troupe-project/troupe/messages/codec"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -233,7 +234,7 @@ func (acc *acceptance) validateExecutor(info *mesos.ExecutorInfo) error {
 // executorText returns JSON, because protobuf's text format differs between builds and couldn't be replayed. Long texts
 // are truncated.
 func executorText(info *mesos.ExecutorInfo) string {
-	text := codec.AppendJSON(nil, secrets.Without(info))
+	text := codec.AppendJSON(nil, confidential.Without(secrets.Without(info)))
 	if len(text) > longestExecutorText {
 		return strings.ToValidUTF8(string(text[:longestExecutorText]), "") + "…"
 	}

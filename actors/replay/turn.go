@@ -199,7 +199,8 @@ func (t *turn) same(payload *tracepb.Payload, msg actors.Message) bool {
 	if msg == nil {
 		return payload.GetType() == ""
 	}
-	if name := string(msg.ProtoReflect().Descriptor().FullName()); name != payload.GetType() && name != currentName(payload) {
+	name := string(msg.ProtoReflect().Descriptor().FullName())
+	if name != payload.GetType() && name != currentName(payload) {
 		return false
 	}
 	encoded, err := deterministic.MarshalAppend(t.buffer[:0], msg)
@@ -207,21 +208,16 @@ func (t *turn) same(payload *tracepb.Payload, msg actors.Message) bool {
 		return false
 	}
 	t.buffer = encoded
-	if bytes.Equal(encoded, payload.GetContent()) || t.sameContent(payload, trace.Marshal(msg)) {
+	if bytes.Equal(encoded, payload.GetContent()) {
 		return true
 	}
 	recorded, err := trace.Unmarshal(payload)
-	return err == nil && t.sameContent(payload, trace.Marshal(trace.AdoptMasks(msg, recorded)))
-}
-
-func (t *turn) sameContent(recorded, came *tracepb.Payload) bool {
-	if bytes.Equal(recorded.GetContent(), came.GetContent()) {
-		return true
-	}
-	first, err := trace.Unmarshal(recorded)
-	if err != nil {
+	if err != nil || recorded == nil {
 		return false
 	}
-	second, err := t.cast.asRecorded(came)
-	return err == nil && proto.Equal(first, second)
+	if encoded, err = deterministic.Marshal(trace.AdoptMasks(msg, recorded)); err != nil {
+		return false
+	}
+	replayed, err := t.cast.asRecorded(&tracepb.Payload{Type: name, Content: encoded})
+	return err == nil && proto.Equal(recorded, replayed)
 }

@@ -7,31 +7,47 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/internal/confidential"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // AdoptMasks returns a copy of a replayed message whose unmasked secrets have the replacements at the same places in the
 // recorded message. An actor can create secrets from data that isn't masked, as Marathon does from the definition of an
-// app. A replay can't compare them, because the key of the recording's mask is unknown.
+// app. A replay can compare only their lengths, because the key of the recording's mask is unknown.
 func AdoptMasks(replayed, recorded actors.Message) actors.Message {
 	masks := map[string]protoreflect.Value{}
-	eachSecret(recorded, func(place string, _ protoreflect.Message, _ protoreflect.FieldDescriptor, value protoreflect.Value) {
-		masks[place] = value
+	eachValue(recorded, func(at protopath.Values, _ bool, _ func(protoreflect.Value)) {
+		masks[at.Path[1:].String()] = at.Index(-1).Value
 	})
 	adopted := proto.Clone(replayed)
-	eachSecret(adopted, func(place string, parent protoreflect.Message, field protoreflect.FieldDescriptor, value protoreflect.Value) {
-		if mask, found := masks[place]; found && isMasked(textOf(mask)) && textOf(value) != "" && !isMasked(textOf(value)) {
-			parent.Set(field, mask)
+	eachValue(adopted, func(at protopath.Values, isSecret bool, set func(protoreflect.Value)) {
+		mask, found := masks[at.Path[1:].String()]
+		text := textOf(at.Index(-1).Value)
+		if !found || text == "" || isMasked(text) {
+			return
+		}
+		// Up to version 0.2.0, all replacements were digests, and references were masked, too.
+		if masked := textOf(mask); isSecret && len(masked) == len(text) || len(masked) == digestLength && isMasked(masked) {
+			set(mask)
 		}
 	})
 	return adopted
 }
 
-// eachSecret visits the fields in secretFields that have a single value.
-func eachSecret(msg actors.Message, visit func(place string, parent protoreflect.Message, field protoreflect.FieldDescriptor, value protoreflect.Value)) {
+// eachValue visits the values of confidential fields, for which isSecret is true, and of references to secrets.
+func eachValue(msg actors.Message, visit func(at protopath.Values, isSecret bool, set func(protoreflect.Value))) {
 	protorange.Range(msg.ProtoReflect(), func(at protopath.Values) error {
-		last := at.Index(-1)
-		if field := last.Step.FieldDescriptor(); field != nil && !field.IsList() && secretFields[secretField{field.ContainingMessage().FullName(), field.Name()}] {
-			visit(at.Path[1:].String(), at.Index(-2).Value.Message(), field, last.Value)
+		switch step := at.Index(-1).Step; step.Kind() {
+		case protopath.ListIndexStep:
+			if list := at.Index(-2); confidential.Field(list.Step.FieldDescriptor()) {
+				visit(at, true, func(mask protoreflect.Value) { list.Value.List().Set(step.ListIndex(), mask) })
+			}
+		case protopath.FieldAccessStep:
+			parent, field := at.Index(-2).Value.Message(), step.FieldDescriptor()
+			_, isReference := parent.Interface().(*mesos.Secret_Reference)
+			if isReference || !field.IsList() && confidential.FieldOf(parent, field) {
+				visit(at, !isReference, func(mask protoreflect.Value) { parent.Set(field, mask) })
+			}
 		}
 		return nil
 	})

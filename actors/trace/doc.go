@@ -12,8 +12,8 @@
 //     order. Turns of different actors are numbered in the order in which they ended.
 //   - Recording never blocks an actor and never stops the node. If the recorder is overloaded, it omits complete
 //     turns, and continues with an image of the actor. If the disk fails, recording stops with a log message.
-//   - Files contain no secrets (see mask.go). The same secret is always replaced by the same text, so that actors make
-//     the same decisions in a replay.
+//   - Files contain no secrets (see mask.go). Masking changes no decision, because a replacement has all properties by
+//     which actors may decide (see actors/internal/confidential).
 //   - For any input, a Reader returns the readable parts, and a DamageError for the rest.
 //
 // # Encoding of messages

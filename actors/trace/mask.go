@@ -4,7 +4,9 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
+	"slices"
 	"strings"
 	"sync"
 
@@ -12,13 +14,14 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/actors"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/actors/internal/confidential"
 )
 
-// The replacement for a secret consists of this prefix and the first hex digits of its HMAC.
+// The digest of a secret consists of this prefix and the first hex digits of its HMAC.
 const (
-	maskPrefix = "***"
-	maskDigits = 8
+	maskPrefix   = "***"
+	maskDigits   = 8
+	digestLength = len(maskPrefix) + maskDigits
 )
 
 // mask replaces secrets. Its random key is created for each recording and never stored. Equal secrets therefore have
@@ -37,40 +40,41 @@ func newMask(seed []byte) *mask {
 // processMask is the mask used by Marshal.
 var processMask = sync.OnceValue(func() *mask { return newMask(nil) })
 
-// text returns the replacement for a secret. Empty strings and replacements don't change, so a replay doesn't mask
-// values twice.
+// text returns the replacement for a secret, with the properties that package confidential promises: the digest followed
+// by stars, or only characters of the HMAC if the secret is too short for that. A digest doesn't change again.
 func (m *mask) text(secret string) string {
 	if secret == "" || isMasked(secret) {
 		return secret
 	}
+	var replacement string
+	if len(secret) > digestLength {
+		replacement = m.digest(secret) + strings.Repeat("*", len(secret)-digestLength)
+	} else {
+		replacement = base64.RawURLEncoding.EncodeToString(m.sum(secret))[:len(secret)]
+	}
+	if strings.Contains(secret, "\x00") {
+		return replacement[:len(secret)-1] + "\x00"
+	}
+	return replacement
+}
+
+func (m *mask) digest(secret string) string {
+	return maskPrefix + hex.EncodeToString(m.sum(secret))[:maskDigits]
+}
+
+func (m *mask) sum(secret string) []byte {
 	h := hmac.New(sha256.New, m.key)
 	h.Write([]byte(secret))
-	return maskPrefix + hex.EncodeToString(h.Sum(nil))[:maskDigits]
+	return h.Sum(nil)
 }
 
+// isMasked reports whether a text is a digest with optional padding.
 func isMasked(text string) bool {
-	digits, found := strings.CutPrefix(text, maskPrefix)
-	if !found || len(digits) != maskDigits {
+	if len(text) < digestLength || !strings.HasPrefix(text, maskPrefix) || strings.Trim(text[digestLength:], "*\x00") != "" {
 		return false
 	}
-	_, err := hex.DecodeString(digits)
+	_, err := hex.DecodeString(text[len(maskPrefix):digestLength])
 	return err == nil
-}
-
-// secretField is a field that is always masked.
-type secretField struct {
-	message protoreflect.FullName
-	field   protoreflect.Name
-}
-
-// secretFields are string and bytes fields that always contain secrets. The values of environment variables are only
-// masked if their type requires it.
-var secretFields = map[secretField]bool{
-	{"mesos.v1.Credential", "secret"}:                                                true,
-	{"mesos.v1.Secret.Value", "data"}:                                                true,
-	{"mesos.v1.Secret.Reference", "name"}:                                            true,
-	{"mesos.v1.Secret.Reference", "key"}:                                             true,
-	{"mesos.v1.Volume.Source.CSIVolume.VolumeCapability.MountVolume", "mount_flags"}: true,
 }
 
 const environmentVariable protoreflect.FullName = "mesos.v1.Environment.Variable"
@@ -86,15 +90,9 @@ func (m *mask) apply(msg actors.Message) actors.Message {
 }
 
 func (m *mask) walk(msg protoreflect.Message) {
-	name := msg.Descriptor().FullName()
-	if variable, ok := msg.Interface().(*mesos.Environment_Variable); ok && variable.GetType() == mesos.Environment_Variable_SECRET {
-		if variable.Value != nil {
-			variable.Value = new(m.text(variable.GetValue()))
-		}
-	}
 	msg.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
 		switch {
-		case secretFields[secretField{name, field.Name()}]:
+		case confidential.FieldOf(msg, field):
 			m.maskField(msg, field, value)
 		case field.IsMap():
 			if child := field.MapValue().Message(); child != nil && mayHoldSecrets(child) {
@@ -153,7 +151,7 @@ func reachesSecret(message protoreflect.MessageDescriptor, seen map[protoreflect
 	fields := message.Fields()
 	for i := range fields.Len() {
 		field := fields.Get(i)
-		if secretFields[secretField{message.FullName(), field.Name()}] {
+		if confidential.Field(field) {
 			return true
 		}
 		if child := field.Message(); child != nil && reachesSecret(child, seen) {
@@ -170,10 +168,8 @@ var secretFlags = []string{"credential", "secret", "password", "docker_config"}
 func (m *mask) flags(flags map[string]string) map[string]string {
 	masked := make(map[string]string, len(flags))
 	for name, value := range flags {
-		for _, word := range secretFlags {
-			if strings.Contains(name, word) {
-				value = m.text(value)
-			}
+		if value != "" && slices.ContainsFunc(secretFlags, func(word string) bool { return strings.Contains(name, word) }) {
+			value = m.digest(value)
 		}
 		masked[name] = value
 	}

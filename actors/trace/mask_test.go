@@ -18,7 +18,7 @@ const hidden = "hunter2-hunter2"
 // secretCommand returns a command with all kinds of secrets that a task can contain.
 func secretCommand() *mesos.CommandInfo {
 	value := &mesos.Secret{Type: mesos.Secret_VALUE.Enum(), Value: &mesos.Secret_Value{Data: []byte(hidden)}}
-	reference := &mesos.Secret{Type: mesos.Secret_REFERENCE.Enum(), Reference: &mesos.Secret_Reference{Name: proto.String(hidden), Key: proto.String("key-" + hidden)}}
+	reference := &mesos.Secret{Type: mesos.Secret_REFERENCE.Enum(), Reference: &mesos.Secret_Reference{Name: proto.String("shop/db"), Key: proto.String("user")}}
 	secret := mesos.Environment_Variable_SECRET.Enum()
 	return &mesos.CommandInfo{Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{
 		{Name: proto.String("PLAIN"), Value: proto.String("seen")},
@@ -65,7 +65,7 @@ func TestSecretsAreMasked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if flags := r.Header().GetFlags(); flags["credentials"] != masked || flags["ip"] != "10.0.0.1" {
+	if flags := r.Header().GetFlags(); flags["credentials"] != masked[:digestLength] || flags["ip"] != "10.0.0.1" {
 		t.Errorf("flags: %v", flags)
 	}
 	all := ""
@@ -81,8 +81,52 @@ func TestSecretsAreMasked(t *testing.T) {
 			all += string(effect.GetSent().GetMessage().GetContent())
 		}
 	}
-	if strings.Contains(all, hidden) || strings.Count(all, masked) != 9 || !strings.Contains(all, "seen") {
+	if strings.Contains(all, hidden) || strings.Count(all, masked) != 7 || !strings.Contains(all, "seen") || !strings.Contains(all, "shop/db") {
 		t.Errorf("%d masks in\n%q", strings.Count(all, masked), all)
+	}
+}
+
+// A replacement has the properties by which actors may decide.
+func TestMaskKeepsLengthAndNullBytes(t *testing.T) {
+	m, seen := newMask([]byte("key")), map[string]bool{}
+	for _, length := range []int{2, 3, digestLength - 1, digestLength, digestLength + 1, 100_000} {
+		for _, start := range []string{"ro", "rw", "\x00a"} {
+			secret := start + strings.Repeat("x", length-2)
+			got := m.text(secret)
+			if got == secret || len(got) != length || strings.Contains(got, "\x00") != (start[0] == 0) || got != m.text(secret) || seen[got] {
+				t.Errorf("%.20q with %d bytes is replaced by %.20q with %d bytes", secret, length, got, len(got))
+			}
+			seen[got] = true
+		}
+	}
+}
+
+// A replay accepts the secrets that an actor creates, also in recordings of version 0.2.0, but no other values.
+func TestAdoptMasks(t *testing.T) {
+	volume := func(name, value, flag string) *mesos.Volume_Source {
+		mount := &mesos.Volume_Source_CSIVolume_VolumeCapability_MountVolume{MountFlags: []string{flag}}
+		return &mesos.Volume_Source{
+			Secret: &mesos.Secret{Reference: &mesos.Secret_Reference{Name: &name}, Value: &mesos.Secret_Value{Data: []byte(value)}},
+			CsiVolume: &mesos.Volume_Source_CSIVolume{StaticProvisioning: &mesos.Volume_Source_CSIVolume_StaticProvisioning{
+				VolumeCapability: &mesos.Volume_Source_CSIVolume_VolumeCapability{AccessType: &mesos.Volume_Source_CSIVolume_VolumeCapability_Mount{Mount: mount}},
+			}},
+		}
+	}
+	m := newMask(nil)
+	recorded := m.apply(volume("shop/db", hidden, "ro"))
+	for name, test := range map[string]struct {
+		replayed, recorded actors.Message
+		same               bool
+	}{
+		"created":           {volume("shop/db", hidden, "ro"), recorded, true},
+		"version 0.2.0":     {volume("shop/db", hidden, "ro"), volume(m.digest("shop/db"), m.digest(hidden), m.digest("ro")), true},
+		"another name":      {volume("shop/dc", hidden, "ro"), recorded, false},
+		"another length":    {volume("shop/db", hidden+"x", "ro"), recorded, false},
+		"another passed on": {volume("shop/db", m.text(strings.ToUpper(hidden)), "ro"), recorded, false},
+	} {
+		if same := proto.Equal(AdoptMasks(test.replayed, test.recorded), test.recorded); same != test.same {
+			t.Errorf("%s: equal is %v, want %v", name, same, test.same)
+		}
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/internal/confidential"
 	"github.com/troupe-project/troupe/messages/codec"
 )
 
@@ -194,7 +195,7 @@ func (p plans) completeField(f *fieldPlan, field protoreflect.FieldDescriptor, e
 	f.begin = string(protowire.AppendTag(nil, field.Number(), protowire.StartGroupType))
 	f.end = string(protowire.AppendTag(nil, field.Number(), protowire.EndGroupType))
 	owner := field.ContainingMessage().FullName()
-	f.secret = secretFields[secretField{owner, field.Name()}]
+	f.secret = confidential.Field(field)
 	f.value = owner == environmentVariable && field.Name() == "value"
 	if f.kind == protoreflect.MessageKind {
 		if element.Kind() != reflect.Pointer || element.Elem().Kind() != reflect.Struct || !element.Implements(messageInterface) {

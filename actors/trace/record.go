@@ -186,8 +186,8 @@ func (w *Writer) Close() error {
 // deterministic always encodes the same message in the same way. Received messages may lack required fields.
 var deterministic = proto.MarshalOptions{Deterministic: true, AllowPartial: true}
 
-// Marshal encodes a message in the format of recordings: deterministically, and with masked secrets. Masked values
-// don't change. For nil, it returns nil.
+// Marshal encodes a message in the format of recordings: deterministically, and with masked secrets. Digests of
+// secrets don't change. For nil, it returns nil.
 func Marshal(msg actors.Message) *tracepb.Payload {
 	if msg == nil {
 		return nil
