@@ -4,7 +4,7 @@
 // Libprocess processes are actors that communicate over HTTP/1.1. A message is a request POST /process/message with the
 // sender's address in the header Libprocess-From. The response only confirms its arrival. To reply, the receiver opens
 // its own connection to the sender. Each peer therefore has two connections. When the one that this node opened ends,
-// the peer counts as disconnected.
+// the peer counts as disconnected. Every message that has arrived is handled, even if its sender has closed the connection.
 //
 // The package handles requests before the port's HTTP server does:
 //

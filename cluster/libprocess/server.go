@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"net/http"
@@ -85,8 +86,12 @@ func (s *Server) Before(next http.Handler) http.Handler {
 	})
 }
 
-// ServeHTTP receives a message. Peers ignore the response, which is only useful for debugging.
+// ServeHTTP receives a message. Peers ignore the response, which is only useful for debugging. Without a lasting
+// connection, they send their queued messages on a new one, and close it immediately.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	r, finish := s.config.Transport.OneWay(r)
+	defer finish()
+	defer io.Copy(io.Discard, r.Body) // After a large unread body, the HTTP server would drop the following messages.
 	e, err := readEnvelope(r)
 	if err != nil {
 		web.BadRequest("%v", err).Send(w)

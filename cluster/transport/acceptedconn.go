@@ -3,9 +3,11 @@ package transport
 import (
 	"container/list"
 	"context"
+	"errors"
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"sync/atomic"
 	"time"
 )
@@ -22,6 +24,7 @@ type acceptedConn struct {
 	served      bool // whether it has had a response
 	purpose     purpose
 	linked      atomic.Bool            // see Linked
+	oneWay      atomic.Bool            // see Transport.OneWay
 	unheard     atomic.Pointer[string] // short description of data that no handler received; nil: none
 	closed      atomic.Bool
 }
@@ -31,6 +34,7 @@ func (v *acceptedConn) says(what string) { v.unheard.Store(&what) }
 
 func (v *acceptedConn) heard() {
 	v.unheard.Store(nil)
+	v.oneWay.Store(false)
 	v.port.connections.serving(v)
 }
 
@@ -45,6 +49,16 @@ func (v *acceptedConn) rests() {
 
 // NetConn returns the underlying connection, like tls.Conn.
 func (v *acceptedConn) NetConn() net.Conn { return v.Conn }
+
+// Write discards the response to a one-way request if the client has closed the connection. After an error, the HTTP server
+// would not read the requests that have arrived since.
+func (v *acceptedConn) Write(p []byte) (int, error) {
+	n, err := v.Conn.Write(p)
+	if err != nil && v.oneWay.Load() && !errors.Is(err, os.ErrDeadlineExceeded) {
+		return len(p), nil
+	}
+	return n, err
+}
 
 func (v *acceptedConn) Close() error {
 	if v.closed.CompareAndSwap(false, true) {
@@ -78,6 +92,21 @@ func Subscribed(request context.Context) {
 func Linked(request context.Context) {
 	if v, ok := request.Value(visitorKey{}).(*acceptedConn); ok && !v.linked.Swap(true) {
 		v.port.use(v, linking)
+	}
+}
+
+// OneWay declares that the client of a request may close its connection without reading the response. This affects neither
+// the request nor those that have arrived after it. The context of the returned request ends only with the transport, or
+// with a call of finish, which must precede the handler's return.
+func (t *Transport) OneWay(r *http.Request) (_ *http.Request, finish func()) {
+	if v, ok := r.Context().Value(visitorKey{}).(*acceptedConn); ok {
+		v.oneWay.Store(true)
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
+	stop := context.AfterFunc(t.ctx, cancel)
+	return r.WithContext(ctx), func() {
+		stop()
+		cancel()
 	}
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -231,4 +232,35 @@ func TestMessagesAfterFailover(t *testing.T) {
 	e.speaksWith(t, successor, "3333333333333333")
 	e.scheduler.Write(e.agentPID, "mesos.internal.FrameworkToExecutorMessage", e.message("from the former scheduler"))
 	e.speaksWith(t, successor, "4444444444444444") // and has not received that message
+}
+
+// Masters and agents handle all messages of a connection that its sender closes immediately.
+func TestMessagesOnShortConnections(t *testing.T) {
+	master := startBrittleMaster(t, "", "127.0.0.1:0")
+	e := launchOldExecutor(t, master, filepath.Join(processtest.TempDir(t), "agent"))
+	e.Scheduler = libprocesstest.New(t, e.agent.Address(), "executor(1)")
+	e.register(t)
+	var messages []proto.Message
+	for i := range 50 {
+		messages = append(messages, e.message(strconv.Itoa(i)))
+	}
+	for _, receiver := range []string{e.agentPID, "master@" + master.Address()} {
+		e.scheduler.Burst(receiver, "mesos.internal.FrameworkToExecutorMessage", messages...)
+		for i := range messages {
+			got := &wire.FrameworkMessage{}
+			if e.Hear("FrameworkToExecutorMessage", got); string(got.Data) != strconv.Itoa(i) {
+				t.Fatalf("message %d through %s is %q", i, receiver, got.Data)
+			}
+		}
+	}
+
+	// The master connects back to a new scheduler after that has closed its connection.
+	other := libprocesstest.New(t, master.Address(), "scheduler-2")
+	other.Burst("master@"+master.Address(), "mesos.internal.RegisterFrameworkMessage", &v0.RegisterFrameworkMessage{Framework: oldFramework()})
+	other.Hear("FrameworkRegisteredMessage", &v0.FrameworkRegisteredMessage{})
+
+	// A large message that is refused unread doesn't end the connection.
+	e.scheduler.Say("master", "mesos.internal.UnknownMessage", e.scheduler.ID, make([]byte, 1<<20))
+	e.scheduler.Tell("mesos.internal.FrameworkToExecutorMessage", e.message("last"))
+	e.Hear("FrameworkToExecutorMessage", &wire.FrameworkMessage{})
 }

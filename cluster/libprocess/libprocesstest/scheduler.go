@@ -127,6 +127,25 @@ func (s *Scheduler) Write(pid, name string, message proto.Message) {
 	}
 }
 
+// Burst sends messages with one name to a process on a new connection, and closes it without reading the responses, as a
+// driver does that has no connection to that node.
+func (s *Scheduler) Burst(pid, name string, messages ...proto.Message) {
+	s.t.Helper()
+	to, address, _ := strings.Cut(pid, "@")
+	var requests []byte
+	for _, message := range messages {
+		requests = append(requests, request(s.PID(), to, address, name, s.encode(message))...)
+	}
+	conn, err := s.dial(address)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := conn.Write(requests); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
 // Cut closes the oldest open connection of the master.
 func (s *Scheduler) Cut() { (<-s.masters).Close() }
 
