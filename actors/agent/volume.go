@@ -309,3 +309,17 @@ func (a *Agent) useVolumes(ctx actors.Context, as *assignment) {
 		}
 	}
 }
+
+// countKilledTask records the use of volumes by a recovered task that was killed before the timer has counted it. It had a
+// process, which may have written while no agent was running.
+func (a *Agent) countKilledTask(ctx actors.Context, t *task) {
+	if t.state.GetState() != mesos.TaskState_TASK_KILLED {
+		return
+	}
+	for _, mount := range volumes.Mounts(t.state.GetContainer(), t.executor.info.GetContainer()) {
+		if v := a.volumes.byID.Get(mount.ID); v != nil && v.period == "" {
+			v.due = true
+			a.syncVolumes(ctx)
+		}
+	}
+}

@@ -137,11 +137,13 @@ func TestNamedVolumeOutlivesAppsAndHosts(t *testing.T) {
 	rows("shop/db", "xxxx") // three from the backup
 	c.hosts["host1"].restart()
 	c.await("xxxx", "volume", "backup", "shop/data@1", "-", "--max_pause=0secs") // after its task was killed
+	c.await("volume /shop/data@1 on host1 .* has writes that were unknown when it was replaced", "trouble")
+	c.succeeds("no volumes to delete", "volume", "prune", "--yes")
 
 	c.succeeds("", "app", "delete", "shop/db")
 	c.marathon.kill(syscall.SIGKILL)
 	c.marathon = startMarathon(t, c.master, "--decline_offer_duration=100") // without its state
-	c.await(`/shop/data@1 +replaced +host1 .*\n/shop/data +ready +host2`, "volume", "list")
+	c.await(`/shop/data@1 +copy +host1 .*\n/shop/data +ready +host2`, "volume", "list")
 	runDB()
 	rows("shop/db", "xxxxx")
 	c.succeeds("/shop/data@1: deleted", "volume", "delete", "shop/data@1")

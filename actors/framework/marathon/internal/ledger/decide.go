@@ -132,6 +132,19 @@ func (l *Ledger) fullerCopy(current *Entry) *Entry {
 	})
 }
 
+// hasLaterWrites reports whether a replaced copy has writes that were unknown when it was replaced, for example because its task
+// continued during a partition. No request has given them up. The disk's own counter and clock are compared with what the
+// decision has recorded.
+func (l *Ledger) hasLaterWrites(g *Entry) bool {
+	current, r := l.Current(g.Name), g.Seen
+	known := ordered.First(current.GetPredecessors(), func(p *wire.Predecessor) bool { return p.Id == g.Id })
+	if g.State != Replaced || known == nil || r.GetCounter() <= known.Counter || volumes.Contains(intended(current), r) {
+		return false
+	}
+	isNewPeriod := slices.ContainsFunc(r.Periods, func(p *wire.UsePeriod) bool { return p.Start >= known.Counter })
+	return isNewPeriod || r.Counter > known.Counter+lateCounts || r.LastUse > known.LastUse+lateSeconds
+}
+
 func (l *Ledger) nextDecision(name string) (next uint64) {
 	for _, g := range l.Of(name) {
 		if g.Id != "" {
@@ -149,6 +162,9 @@ func (l *Ledger) Choose(s Scheduler, g *Entry) {
 	for _, other := range l.Of(g.Name) {
 		if other.Id == "" || other.Lost || other.State == Foreign || other.State == Deleted || other == g && (g.State != Current || l.isIntact(g)) {
 			continue
+		}
+		if other != g && l.hasLaterWrites(other) && other.Seen.State == wire.DiskRecord_REPLACED {
+			continue // It is no candidate any more, so this request doesn't decide about its writes.
 		}
 		p := ordered.First(predecessors, func(p *wire.Predecessor) bool { return p.Id == other.Id })
 		if p == nil {

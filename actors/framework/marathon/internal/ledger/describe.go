@@ -20,6 +20,8 @@ func (l *Ledger) State(g *Entry) string {
 	switch current := l.Current(g.Name); {
 	case g.State == Copy && g.Id != current.GetId() && covers(current, g):
 		return "replaced"
+	case l.hasLaterWrites(g): // Clients prune replaced entries.
+		return "copy"
 	case g.State == Replaced && g.Abandoned && g.Seen.GetCounter() == 0: // A backup of the masters can lack the commit.
 		return "abandoned"
 	case isOfOtherFramework(g):
@@ -268,6 +270,9 @@ func (l *Ledger) Note(g *Entry) string {
 	case state == "orphaned":
 		return fmt.Sprintf("volume %s on %s belongs to an instance that Marathon doesn't know; `troupe volume use %[1]s --host=%[2]s` gives it back to "+
 			"its app, and `troupe volume delete %[1]s` deletes it", id, g.Host)
+	case l.hasLaterWrites(g):
+		return fmt.Sprintf("volume %s on %s has writes that were unknown when it was replaced, so the current generation lacks them. "+
+			"`troupe volume backup %[1]s FILE` saves its files; afterwards, `troupe volume delete %[1]s` deletes it", id, volumes.Describe(g.Host, g.Generation, g.Seen))
 	case state == "copy" && current != nil && l.State(current) != "ready":
 		return fmt.Sprintf("volume %s on %s may have the latest data; %s continues on it", id, volumes.Describe(g.Host, g.Generation, g.Seen), use)
 	case state == "copy", state == "replaced" && g.Id == current.GetId() && g.Present:

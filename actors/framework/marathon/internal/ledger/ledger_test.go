@@ -323,7 +323,51 @@ func TestDeletionOfReplacedCopyWithUnknownWrites(t *testing.T) {
 	w.disks["h1"] = lost
 	w.write("h1")
 	w.expect("h2")
-	w.expectState("h1", "replaced")
+	w.expectState("h1", "copy")
+}
+
+// A replaced copy is reported, and no longer offered to `troupe volume prune`, if it was used beyond the last counts of its task.
+func TestReplacedCopyWithLaterWrites(t *testing.T) {
+	for title, test := range map[string]struct {
+		counts    int
+		interval  time.Duration
+		newPeriod bool
+		want      string
+	}{
+		"power failure":   {0, 0, false, "replaced"},
+		"last counts":     {lateCounts, 2 * time.Second, false, "replaced"},
+		"partition":       {lateCounts + 1, 0, false, "copy"},
+		"frozen agent":    {1, time.Minute, false, "copy"},
+		"restarted agent": {1, 0, true, "copy"},
+	} {
+		t.Run(title, func(t *testing.T) {
+			w := newWorld(t)
+			lost := w.disconnect("h1")
+			w.Choose(w, w.create(Restoring, "h2"))
+			w.expect("h2")
+			period := volumes.LastPeriod(lost.Found.Record)
+			if test.newPeriod {
+				period = "new"
+			}
+			for range test.counts {
+				w.now = w.now.Add(test.interval)
+				lost.Found.Record = volumes.Count(lost.Found.Record, period, w.now)
+			}
+			w.disks["h1"] = lost
+			for range 2 { // The disks suffice.
+				w.expect("h2")
+				w.expectState("h1", test.want)
+				if found := w.Troubles(); (len(found) == 1) != (test.want == "copy") {
+					t.Errorf("the problems are %v", found)
+				}
+				w.Ledger = &Ledger{}
+			}
+			w.sync()
+			w.Choose(w, w.create(Restoring, "h3"))
+			w.expect("h3")
+			w.expectState("h1", test.want)
+		})
+	}
 }
 
 // A restore that was never seen on its agent is abandoned, but its generation may have been used since a backup.

@@ -16,8 +16,8 @@ import (
 const (
 	// storedCounts is how far the counter of a volume in use grows before its entry is stored again.
 	storedCounts = 15
-	// lateCounts is how far the reported counter can still grow after the end of the last task.
-	lateCounts = 2
+	// lateCounts is how far the reported counter can still grow after the end of the last task, and lateSeconds how far its time can.
+	lateCounts, lateSeconds = 2, 6
 	// silenceTimeout is how long the counter of a volume in use may stand still before this is reported.
 	silenceTimeout = 30 * time.Second
 	// deletedTimeout is how long a deleted volume is remembered, so that it is deleted again if it reappears.
