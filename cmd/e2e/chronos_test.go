@@ -46,8 +46,7 @@ func TestChronosRunsDueJobs(t *testing.T) {
 	t.Parallel()
 	master, _ := cluster(t, 1)
 	dir := processtest.TempDir(t)
-	recording := filepath.Join(t.TempDir(), "trace")
-	chronos := start(t, "chronos", "--master="+master.address, "--work_dir="+filepath.Join(dir, "chronos"), "--trace="+recording)
+	chronos := start(t, "chronos", "--master="+master.address, "--work_dir="+filepath.Join(dir, "chronos"))
 
 	begins := time.Now().Add(time.Second).UTC().Format("2006-01-02T15:04:05.000Z")
 	chronos.request("POST", "/v1/scheduler/iso8601", fmt.Sprintf(
@@ -76,11 +75,6 @@ func TestChronosRunsDueJobs(t *testing.T) {
 	chronos.request("GET", "/scheduler/jobs", "", http.StatusOK, &jobs)
 	if len(jobs) != 1 || jobs[0].Name != "due" {
 		t.Errorf("the jobs are %+v", jobs)
-	}
-
-	chronos.kill(syscall.SIGTERM)
-	if got := troupe(t, nil, "trace", "replay", recording); got.status != 0 || !strings.Contains(got.stdout, "identical") || strings.Contains(got.stdout, "skipped") {
-		t.Errorf("replay: %v", got)
 	}
 }
 

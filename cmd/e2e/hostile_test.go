@@ -107,7 +107,7 @@ func TestSlowClients(t *testing.T) {
 func TestUnresponsiveScheduler(t *testing.T) {
 	t.Parallel()
 	dir, port := processtest.TempDir(t), freePort(t)
-	master := asDaemon(t, "master", []string{"master", "--ip=127.0.0.1", "--port=" + port, "--work_dir=" + dir + "/master", "--allocation_interval=10ms"})
+	master := asDaemon(t, "master", []string{"master", "--ip=127.0.0.1", "--port=" + port, "--work_dir=" + dir + "/master", "--allocation_interval=10ms", notRecorded})
 	// By default, a master allows four times its live heap in garbage, so its peak would depend on the moment of a collection.
 	master.address, master.env = "127.0.0.1:"+port, []string{"GOGC=50"}
 	master.restart()

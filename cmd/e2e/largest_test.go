@@ -156,6 +156,7 @@ func startFlooded(t *testing.T) *flooded {
 			"master", "--masters=" + e.zk, "--ip=127.0.0.1", "--hostname=127.0.0.1", "--port=" + port, "--work_dir=" + filepath.Join(dir, "master-"+port),
 			"--credentials=" + dir + "/credentials", "--credential=" + dir + "/service", "--service_principals=service", "--secrets_key=" + dir + "/key",
 			"--authenticate_agents", "--authenticate_http_readonly", "--authenticate_http_readwrite", "--authenticate_frameworks", "--authenticate_http_frameworks",
+			notRecorded,
 		})
 		d.address, d.client = "127.0.0.1:"+port, client
 		d.restart()
@@ -163,7 +164,7 @@ func startFlooded(t *testing.T) *flooded {
 	}
 	c.master = e.leader()
 	run := func(name string, args ...string) *daemon {
-		return startAt(t, "http", client, name, append(args, "--master="+e.zk)...)
+		return startAt(t, "http", client, name, append(args, "--master="+e.zk, notRecorded)...)
 	}
 	c.agent = run("agent", "--work_dir="+dir+"/agent", "--resources=cpus:1;mem:256;disk:64", "--registration_backoff_factor=10ms", "--http_authenticators=master",
 		"--credential="+dir+"/service", "--authenticate_http_readonly", "--authenticate_http_readwrite", "--isolation=posix/cpu,posix/mem,disk/du", "--enforce_container_disk_quota")

@@ -98,9 +98,7 @@ func settled(t *testing.T, marathon *daemon, id string, instances int) marathonA
 func TestMarathonKeepsAppsRunning(t *testing.T) {
 	t.Parallel()
 	master, _ := cluster(t, 1)
-	recording := filepath.Join(t.TempDir(), "trace")
-	marathon := start(t, "marathon", "--master="+master.address, "--work_dir="+filepath.Join(processtest.TempDir(t), "marathon"),
-		"--trace="+recording, "--mesos_role=web")
+	marathon := start(t, "marathon", "--master="+master.address, "--work_dir="+filepath.Join(processtest.TempDir(t), "marathon"), "--mesos_role=web")
 	marathon.request("POST", "/v2/apps", `{"id": "/web", "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32, "instances": 2}`, http.StatusCreated, nil)
 	marathon.kill(syscall.SIGKILL)
 	marathon.restart()
@@ -131,11 +129,6 @@ func TestMarathonKeepsAppsRunning(t *testing.T) {
 		return nil
 	})
 	marathon.request("GET", "/v2/apps/web", "", http.StatusNotFound, nil)
-
-	marathon.kill(syscall.SIGTERM)
-	if got := troupe(t, nil, "trace", "replay", recording); got.status != 0 || !strings.Contains(got.stdout, "identical") || strings.Contains(got.stdout, "skipped") {
-		t.Errorf("replay: %v", got)
-	}
 }
 
 // Tests the API for clients: the event stream, nested groups, and clear errors.

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/loopback"
+	"github.com/troupe-project/troupe/cmd/internal/tracetest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
@@ -100,6 +101,8 @@ type daemon struct {
 	command *exec.Cmd
 	lives   int // number of starts
 	log     *log
+	// recording is the directory to which a node writes its recordings; empty means none.
+	recording string
 }
 
 // freePort returns an unused loopback port.
@@ -143,12 +146,15 @@ func startAt(t *testing.T, scheme string, client *http.Client, name string, args
 	return d
 }
 
-// asDaemon returns a daemon that is not started yet.
+// asDaemon returns a daemon that is not started yet. If it is a node, its recording is replayed at the end of the test.
 func asDaemon(t *testing.T, name string, args []string) *daemon {
 	t.Helper()
 	d := &daemon{t: t, name: name, args: args, scheme: "http", client: http.DefaultClient}
+	if slices.Contains([]string{"master", "agent", "marathon", "chronos", "batch-queue", "local"}, name) {
+		d.recording = t.TempDir()
+	}
 	t.Cleanup(func() {
-		d.kill(syscall.SIGKILL)
+		d.killAndReplay()
 		if t.Failed() {
 			t.Logf("%s %s:\n%s", d.name, d.address, d.log)
 		}
@@ -163,7 +169,7 @@ func (d *daemon) restart() {
 		d.log = &log{}
 	}
 	d.lives++
-	d.command = exec.Command(cmp.Or(d.program, binary), d.args...)
+	d.command = exec.Command(cmp.Or(d.program, binary), d.recordingArgs()...)
 	d.command.Env, d.command.Dir = slices.Concat(os.Environ(), []string{"E2E_OF_DAEMON=not for tasks"}, d.env), d.dir
 	d.command.Stdout, d.command.Stderr = d.log, d.log
 	if err := d.command.Start(); err != nil {
@@ -176,6 +182,39 @@ func (d *daemon) restart() {
 		}
 		return response.Body.Close()
 	})
+}
+
+// notRecorded is the flag for a node whose memory a test measures.
+const notRecorded = "--trace="
+
+// recordingArgs returns the arguments with --trace. The test's own flag has priority.
+func (d *daemon) recordingArgs() []string {
+	if d.recording == "" || d.program != "" {
+		return d.args
+	}
+	for _, arg := range d.args {
+		if dir, found := strings.CutPrefix(arg, "--trace="); found {
+			d.recording = dir
+			return d.args
+		}
+	}
+	return slices.Insert(slices.Clone(d.args), 1, "--trace="+d.recording)
+}
+
+// killAndReplay ends the process, and checks that the recordings of all its lives replay without a difference.
+func (d *daemon) killAndReplay() {
+	files, _ := os.ReadDir(d.recording)
+	if len(files) == 0 || d.program != "" || d.t.Failed() {
+		d.kill(syscall.SIGKILL)
+		return
+	}
+	if command := d.command; command != nil {
+		// A node writes the rest of its recording when it stops, or else after a second.
+		defer time.AfterFunc(2*time.Second, func() { command.Process.Kill() }).Stop()
+		d.kill(syscall.SIGTERM)
+	}
+	got := troupe(d.t, nil, "trace", "replay", d.recording)
+	tracetest.CheckReplay(d.t, d.name+" "+d.address, got.status, got.stdout+got.stderr)
 }
 
 // kill sends a signal and waits for the end of the process.

@@ -206,6 +206,7 @@ func TestStoredSecrets(t *testing.T) {
 	c.await("app logs shop/web", "length 10")
 	c.run(0, "", "job run report")
 	c.await("job logs report", "length 10")
+	c.run(0, "", "execute --name=probe --group=/shop --env_secret=P=shop/db --command=true") // The master decides by the name, also in a replay.
 
 	// Another group gets the secret neither by a plan nor by a launch.
 	blog := `{"id": "/blog/web", "cmd": "sleep 1000", "cpus": 0.1, "mem": 32, "secrets": {"db": {"source": "shop/db"}}, "env": {"P": {"secret": "db"}}}`

@@ -17,7 +17,7 @@ import (
 // rows all the time, and none that was acknowledged may be missing after any step. To add a scenario, write a step that
 // leaves all hosts running. With INSPECT=1, the machines of a failed test keep running.
 func TestApplication(t *testing.T) {
-	a := &application{site: newSite(t)}
+	a := newApplication(t)
 	a.serveImages(applicationImages(t))
 	a.deploy()
 	a.firstImage = strings.TrimSpace(a.hosts[0].MustRun("troupe image list -o name"))
@@ -60,6 +60,13 @@ type application struct {
 	firstImage string
 	// lostFrom and lostUntil are the times between which acknowledged rows may be lost, because the dump is older.
 	lostFrom, lostUntil time.Time
+}
+
+// newApplication returns an application without hosts. Those that are added record all their nodes.
+func newApplication(t *testing.T) *application {
+	a := &application{site: newSite(t)}
+	a.recorded = true
+	return a
 }
 
 // failures says which requests of the client may fail during a step.

@@ -27,7 +27,7 @@ func TestApplicationAlerts(t *testing.T) {
 	if !*releaseCheck {
 		t.Skip("runs only with -release")
 	}
-	a := &application{site: newSite(t)}
+	a := newApplication(t)
 	a.serveImages(applicationImages(t))
 	o := &onCall{application: a}
 	o.serveMail()

@@ -23,7 +23,7 @@ func TestApplicationBatch(t *testing.T) {
 	if err := os.CopyFS(home, os.DirFS("testdata/batch")); err != nil {
 		t.Fatal(err)
 	}
-	a := &application{site: newSite(t)}
+	a := newApplication(t)
 	a.Share(home, "/home/ada")
 	a.Share(batchTools, batchTools)
 	a.Share(snakemakeRoot, snakemakeRoot)

@@ -29,7 +29,7 @@ func TestApplicationIngress(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	a := &application{site: newSite(t)}
+	a := newApplication(t)
 	a.serveImages(applicationImages(t))
 	a.deploy()
 	f := &front{application: a, host: a.hosts[0]}

@@ -17,7 +17,7 @@ func TestApplicationSnapshots(t *testing.T) {
 	if !*releaseCheck {
 		t.Skip("runs only with -release")
 	}
-	a := &application{site: newSite(t)}
+	a := newApplication(t)
 	a.serveImages(applicationImages(t))
 	a.serveRepository()
 	a.deploy()

@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/troupe-project/troupe/cmd/internal/tracetest"
 	"github.com/troupe-project/troupe/cmd/package/machine"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
@@ -49,6 +50,8 @@ type site struct {
 	hosts []*host
 	// added counts the hosts, including those that were removed from the list.
 	added int
+	// recorded makes the services of new hosts write recordings, which are replayed at the end of the test.
+	recorded bool
 }
 
 // parallelWithPackage lets the test continue in parallel with others. It returns the path of the package, in a new folder.
@@ -127,7 +130,29 @@ func (s *site) addHost() *host {
 	h.enter(tutorial, "sudo apt-get install -y ./dist/troupe_*.deb")
 	h.enter(tutorial, "sudo usermod --append --groups=troupe $USER")
 	h.enter(tutorial, "echo 'docker_registry: http://10.0.0.254:5000' | sudo tee --append /etc/troupe/agent.yaml")
+	if s.recorded {
+		h.MustRun("for node in master agent marathon chronos batch; do echo trace: " + recordings + "/$node >> /etc/troupe/$node.yaml; done")
+		s.t.Cleanup(h.replay)
+	}
 	return h
+}
+
+// recordings is the folder of a host with one recording for each service.
+const recordings = "/var/lib/recordings"
+
+// replay checks that the recordings of a host replay without a difference, also if the test has switched it off.
+func (h *host) replay() {
+	if h.t.Failed() {
+		return
+	}
+	if !h.IsOn() {
+		h.PowerOn()
+	}
+	output, status, err := h.Run("systemctl stop troupe-{master,agent,marathon,chronos,batch} && troupe trace replay " + recordings)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	tracetest.CheckReplay(h.t, h.name, status, output)
 }
 
 // asUser returns a script that runs a command in a login shell of eve.

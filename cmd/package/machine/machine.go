@@ -86,7 +86,7 @@ func (m *Machine) begin() *Machine {
 		if m.init == nil {
 			return
 		}
-		if m.t.Failed() && m.system == debian && m.init.ProcessState == nil {
+		if m.t.Failed() && m.system == debian && m.IsOn() {
 			journal, _, _ := m.Run(`systemctl list-units --failed --plain --no-legend
 				! command -v troupe > /dev/null || timeout 10 troupe trouble --all
 				journalctl --no-pager --output=cat --lines=30 --unit='mesos-*' --unit='troupe-*' --unit=marathon --unit=chronos`)
@@ -109,6 +109,9 @@ func (m *Machine) awaitInspection() {
 		m.init.Wait()
 	}
 }
+
+// IsOn reports whether the machine is running.
+func (m *Machine) IsOn() bool { return m.init.ProcessState == nil }
 
 // PowerOn boots a machine that is off, with the files that it had. It returns when the boot is complete.
 func (m *Machine) PowerOn() {
