@@ -139,7 +139,7 @@ func (a *Agent) addContainerStatus(e *executor, status *mesos.TaskStatus) {
 	}
 	nested := c.GetContainerId().GetParent() != nil
 	if !nested && c.ExecutorPid == nil && e.pid != 0 {
-		c.ExecutorPid = &e.pid
+		c.ExecutorPid = new(e.pid)
 	}
 	if c.CgroupInfo == nil && !nested {
 		c.CgroupInfo = e.cgroup

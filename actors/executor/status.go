@@ -31,7 +31,7 @@ func (e *Executor) newStatus(ctx actors.Context, t *task, state mesos.TaskState,
 	if t.container != nil {
 		status.ContainerStatus = &mesos.ContainerStatus{ContainerId: t.container, NetworkInfos: t.networks, CgroupInfo: t.cgroup}
 		if t.pid != 0 {
-			status.ContainerStatus.ExecutorPid = &t.pid
+			status.ContainerStatus.ExecutorPid = new(t.pid)
 		}
 	}
 	report.Stamp(ctx, status)

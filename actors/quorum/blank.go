@@ -24,9 +24,9 @@ import (
 func (q *Quorum) addBlankFields(to *member, message *wire.ConsultMember) {
 	switch {
 	case q.blank:
-		message.Blank, message.Life = new(true), &q.life
+		message.Blank, message.Life = new(true), new(q.life)
 	case to.vouched != "" && to.vouchedIn == message.GetTerm():
-		message.Life = &to.vouched
+		message.Life = new(to.vouched)
 		if message.GetKind() == wire.ConsultMember_HEARTBEAT {
 			message.Committed = new(q.raft.BasicStatus().GetCommit())
 		}

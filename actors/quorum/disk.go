@@ -87,7 +87,7 @@ func (q *Quorum) diskChecked(ctx actors.Context, failure string) {
 func (q *Quorum) reportProblem(ctx actors.Context) {
 	for _, m := range q.with(voter, joining) {
 		if m != q.self {
-			ctx.Send(m.pid, q.addressed(&wire.ConsultMember{Kind: wire.ConsultMember_UNABLE.Enum(), Problem: &q.problem}, m.id))
+			ctx.Send(m.pid, q.addressed(&wire.ConsultMember{Kind: wire.ConsultMember_UNABLE.Enum(), Problem: new(q.problem)}, m.id))
 		}
 	}
 }

@@ -134,14 +134,14 @@ func (c *Chronos) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscrib
 				j.unheard[run.TaskId] = s.Now().UnixMilli()
 				c.dirty.Set(name, true)
 			}
-			s.Adopt(run.TaskId, &mesos.AgentID{Value: &run.AgentId})
+			s.Adopt(run.TaskId, &mesos.AgentID{Value: new(run.AgentId)})
 			if run.Killed {
 				s.Kill(run.TaskId)
 			}
 		}
 	}
 	for id, run := range c.doomed.All() {
-		s.Adopt(id, &mesos.AgentID{Value: &run.AgentId})
+		s.Adopt(id, &mesos.AgentID{Value: new(run.AgentId)})
 		s.Kill(id)
 	}
 	c.settle(s)

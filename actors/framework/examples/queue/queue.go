@@ -61,7 +61,7 @@ func (q *Queue) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscribed
 	defer q.Write(s)
 	for _, job := range q.jobs.All() {
 		if job.State == Running {
-			s.Adopt(job.task(), &mesos.AgentID{Value: &job.Agent})
+			s.Adopt(job.task(), &mesos.AgentID{Value: new(job.Agent)})
 		}
 		if job.Stopped != "" {
 			q.stop(s, job, "")
