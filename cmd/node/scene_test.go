@@ -24,6 +24,8 @@ import (
 	"github.com/troupe-project/troupe/messages/named"
 )
 
+func TestMain(m *testing.M) { os.Exit(processtest.Main(m)) }
+
 const patience = hosttest.Patience
 
 // brittle replaces each actor and adapter with one that does the same, but panics on request.

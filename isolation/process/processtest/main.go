@@ -23,7 +23,8 @@ const depthVariable = "TROUPE_TEST_SUPERVISORS"
 const supervisors = 2
 
 // Main runs the tests of a package, and kills all processes that they left. Cleanup functions can't do this after a
-// panic, after -timeout, or if the tests are killed. Call it in TestMain:
+// panic, after -timeout, or if the tests are killed. The temporary files of the tests are in memory, because daemons
+// report a full disk and delete sandboxes and images there. Call it in TestMain:
 //
 //	func TestMain(m *testing.M) { os.Exit(processtest.Main(m)) }
 func Main(m *testing.M) int {
@@ -56,8 +57,16 @@ func supervise(depth int) (status int, err error) {
 	tests.Stdin, tests.Stdout, tests.Stderr = os.Stdin, os.Stdout, os.Stderr
 	// The kernel sends the signal when the thread that started the process exits, so the thread must be kept.
 	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
 	tests.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: unix.SIGTERM}
+	if depth == 1 {
+		directory, err := memoryDirectory()
+		if err != nil {
+			return 0, fmt.Errorf("create a temporary directory in memory: %w", err)
+		}
+		defer os.RemoveAll(directory)
+		defer unix.Unmount(directory, unix.MNT_DETACH)
+		tests.Env = append(tests.Env, "TMPDIR="+directory)
+	}
 	if err := tests.Start(); err != nil {
 		return 0, err
 	}
@@ -80,6 +89,26 @@ func supervise(depth int) (status int, err error) {
 			return ended.ExitStatus(), nil
 		}
 	}
+}
+
+// memoryDirectory creates a directory for the temporary files of processes that the calling thread starts. If the thread may
+// mount file systems, the directory has its own. Otherwise it is in shared memory, unless that is unsuitable, as in Docker.
+func memoryDirectory() (string, error) {
+	const sharedMemory, needed = "/dev/shm", 4 << 30
+	canMount := unix.Unshare(unix.CLONE_NEWNS) == nil && unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "") == nil
+	parent := os.TempDir()
+	var shared unix.Statfs_t
+	if !canMount && unix.Statfs(sharedMemory, &shared) == nil && shared.Flags&unix.ST_NOEXEC == 0 && shared.Bavail*uint64(shared.Bsize) >= needed {
+		parent = sharedMemory
+	}
+	directory, err := os.MkdirTemp(parent, "") // The name is short, because the paths of sockets are limited.
+	if err == nil {
+		err = os.Chmod(directory, os.ModeSticky|0o777)
+	}
+	if err == nil && canMount {
+		err = unix.Mount("tmpfs", directory, "tmpfs", 0, "size=64g")
+	}
+	return directory, err
 }
 
 // killDescendants returns when this process has no more children.

@@ -7,6 +7,10 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"github.com/moby/sys/mountinfo"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 func TestMain(m *testing.M) { os.Exit(Main(m)) }
@@ -80,5 +84,14 @@ func TestLeaveProcess(t *testing.T) {
 		panic("as requested")
 	default:
 		select {}
+	}
+}
+
+// The temporary files of the tests don't share a file system with those of other programs.
+func TestTemporaryFilesAreInMemory(t *testing.T) {
+	hosttest.NeedRoot(t, "to mount a file system")
+	mounts, err := mountinfo.GetMounts(mountinfo.SingleEntryFilter(os.TempDir()))
+	if err != nil || len(mounts) != 1 || mounts[0].FSType != "tmpfs" {
+		t.Errorf("%s has the mounts %v, %v", os.TempDir(), mounts, err)
 	}
 }
