@@ -67,21 +67,13 @@ tasks:
       - GOGC=200 go run {{.STATICCHECK}} -checks=inherit,-SA1019 ./...
 
   test:
-    desc: Run all tests; with arguments for `go test`, omit test-guest
+    desc: Run all tests except those of release-check
     cmds:
       # These begin first, because they take the longest. Most of them wait while others use the processors. `task lint`
       # runs vet. In CI, `task race` runs most of the other packages. The listed ones of isolation also run here,
       # because some of their tests need a static binary or measure memory.
-      - go test {{.TOOLS}} -vet=off -p {{.PACKAGES}} -timeout 40m -skip '^TestRealHost$' {{.CLI_ARGS}} ./cmd/e2e ./cmd/chaos ./cmd/package ./actors/simulation/...
+      - go test {{.TOOLS}} -vet=off -p {{.PACKAGES}} -timeout 40m {{.CLI_ARGS}} ./cmd/e2e ./cmd/chaos ./cmd/package ./actors/simulation/...
         $(test -z "$CI" && echo ./... || go list ./... | grep -E '{{.WITHOUT_RACES}}|/isolation/(cgroups|container|disk)$')
-      - task: test-guest
-        if: '{{not .CLI_ARGS}}'
-
-  test-guest:
-    desc: Test the package in an emulated machine
-    cmds:
-      # This runs alone. The guest's clock keeps running while other tests use the processors, so its timeouts would expire.
-      - go test {{.TOOLS}} -vet=off -timeout 20m ./cmd/package -run '^TestRealHost$'
 
   race:
     desc: Run the tests with the race detector, except those without goroutines or with separate processes (needs a C compiler)
@@ -125,6 +117,8 @@ tasks:
       - ./.ci/setup --release
       - '{{.LONG_TEST}} ./cmd/package -run "TestUpgradeFromRelease|TestRecoveryProcedures|TestBatch|TestStack|TestApplication(Alerts|Ingress|Snapshots)" -release'
       - '{{.LONG_TEST}} ./cmd/package -run TestApplicationBatch -release'
+      # This runs alone. The guest's clock keeps running while other tests use the processors, so its timeouts would expire.
+      - '{{.LONG_TEST}} ./cmd/package -run TestRealHost -release'
 
   release-processes:
     desc: Run the part of release-check that starts daemons and other programs on this machine (root)

@@ -19,7 +19,7 @@ func typed(line string) string {
 		// of the greeter build and run the same code.
 		return "go list -deps -test . > /dev/null"
 	case strings.HasSuffix(line, "go test -short ./..."):
-		return `grep -q '^go test -short ./... ' "$REPOSITORY/.ci/run"`
+		return `grep -q '^[^#]*go test -short ./... ' "$REPOSITORY/.ci/run"`
 	case words[0] == "./mine":
 		return "grep -q program.Main main.go"
 	case isTroupe && words[1] == "simulate" && !strings.Contains(line, "--seed="):
@@ -65,7 +65,7 @@ done
 	"in-ci": `#!/bin/bash
 for task; do
 	[ "$task" != -- ] || exit 0
-	grep -Eq "^\s*task( .*)? $task( |$)" "$REPOSITORY/.ci/run" || { echo "CI does not run task $task"; exit 1; }
+	grep -Eq "^[^#]*\btask( .*)? $task( |$)" "$REPOSITORY/.ci/run" || { echo "CI does not run task $task"; exit 1; }
 done
 `,
 }

@@ -13,7 +13,7 @@ import (
 
 // The README, the Taskfile and CI must use the same build settings. Otherwise users who follow the README compile
 // everything twice, because Go caches packages by their settings. The test compares the IDs of cached packages. The
-// race detector always needs separate ones.
+// race detector always needs separate ones. CI adds -trimpath to GOFLAGS, which applies to all its commands alike.
 func TestBuildSettingsAreEqual(t *testing.T) {
 	readme, tasks := exports(read(t, "README.md")), taskEnvironment(t)
 	commands := slices.Concat(goCommands(t, "README.md", readme), goCommands(t, "Taskfile.yml", tasks),

@@ -38,7 +38,9 @@ busybox sleep 10000 & wait`
 // The package works in a virtual machine with Debian's kernel, systemd and cgroup v2. The other tests of the package share
 // the kernel of their host, which can lack controllers and swap. The steps are in testdata/guest/check.
 func TestRealHost(t *testing.T) {
-	hosttest.Long(t)
+	if !*releaseCheck {
+		t.Skip("runs only with -release")
+	}
 	kernels, _ := filepath.Glob(guestKernel + "/boot/vmlinuz-*")
 	_, errQEMU := exec.LookPath("qemu-system-x86_64")
 	if _, err := os.Stat(guestSystem); err != nil || errQEMU != nil || len(kernels) == 0 || runtime.GOARCH != "amd64" {
@@ -82,9 +84,8 @@ task before the network stops: up saved
 // port when the guest is off or has been silent for too long.
 func runGuest(t *testing.T, folder, kernel string) string {
 	const bootPatience, stepPatience = 3 * time.Minute, 6 * time.Minute
-	// The guest's clock keeps running while other tests use the processors, so it gets a larger share of them.
-	// It has one processor, because QEMU 7.2 can hang with several when the kernel patches its own code.
-	qemu := exec.Command("nice", "-n", "-5", "qemu-system-x86_64", "-M", "q35", "-accel", "tcg", "-smp", "1", "-m", "1536",
+	// The guest has one processor, because QEMU 7.2 can hang with several when the kernel patches its own code.
+	qemu := exec.Command("qemu-system-x86_64", "-M", "q35", "-accel", "tcg", "-smp", "1", "-m", "1536",
 		"-nodefaults", "-no-user-config", "-display", "none", "-no-reboot", "-serial", "file:console", "-serial", "stdio",
 		"-drive", "if=none,id=disk,format=raw,snapshot=on,file=disk.img", "-device", "nvme,serial=disk,drive=disk", "-kernel", kernel,
 		"-append", "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet panic=-1 no_timer_check mitigations=off systemd.unit=check.service")
