@@ -427,11 +427,24 @@ func (s *composeService) setInstances() {
 		if restart != "" {
 			s.remark("restart", "a global service is restarted whenever it exits")
 		}
+	case s.keepsRestarting(restart):
+		if restart != "" {
+			s.remark("restart", "it is restarted whenever it exits, because an earlier version has created it; to change that, give it the label %s=on-failure", restartLabel)
+		}
 	default:
 		if s.setLabel(restartLabel, "on-failure"); restart == "no" || restart == "none" {
 			s.remark("restart", "it is restarted if it fails, but not if it exits with 0")
 		}
 	}
+}
+
+// keepsRestarting reports whether a service is restarted after it has exited with 0 despite its policy, as in version 0.1.0 and
+// before. A policy in the file that version 0.2.0 has put into effect stays in effect.
+func (s *composeService) keepsRestarting(policy string) bool {
+	stored := s.stored[s.idOf(s.Name)]
+	isFormer := s.hasFormerRules(s.Name) || stored != nil && field(stored, "labels", composeLabel) == nil
+	isInEffect := policy != "" && field(stored, "labels", restartLabel) == "on-failure"
+	return isFormer && !isInEffect && field(s.app, "labels", restartLabel) == nil
 }
 
 // swarmFields are the fields of constraints for the properties of Swarm's nodes. Their labels are attributes of agents.
