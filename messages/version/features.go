@@ -37,7 +37,7 @@ var Features = []Feature{
 	{2, "ports on one address", "container.portMappings.hostIp", Servers | Agents},
 	JobFields,
 	Network,
-	{3, "private ports", "container.portMappings.private", Servers | PreferredAgents},
+	{3, "private ports", "container.portMappings.private=true", Servers | PreferredAgents},
 	JoinedHosts,
 	Notifications,
 	Routing,

@@ -100,6 +100,20 @@ func TestJobGate(t *testing.T) {
 	}
 }
 
+// Earlier versions run an app with a public port correctly, so that app doesn't prevent a downgrade.
+func TestOnlyPrivatePortsNeedUpgrade(t *testing.T) {
+	for private, want := range map[string]int{"true": 3, "false": 0} {
+		definition := []byte(`{"container": {"portMappings": [{"hostPort": 0}, {"private": ` + private + `}]}}`)
+		app, body := &marathon.App{}, any(nil)
+		if err := errors.Join(protojson.Unmarshal(definition, app), json.Unmarshal(definition, &body)); err != nil {
+			t.Fatal(err)
+		}
+		if _, inJSON := App.NewestField(body); App.Level(app, Servers) != want || inJSON != want {
+			t.Errorf("private: %s: level %d, and %d in JSON; want %d", private, App.Level(app, Servers), inJSON, want)
+		}
+	}
+}
+
 func TestPushedImagesNeedUpgrade(t *testing.T) {
 	for image, want := range map[string]int{"troupe.internal/shop/web": PushedImages.Level, "troupe.internal.example/web": 0} {
 		app, pod, job := &marathon.App{}, &marathon.App{}, &chronos.Job{}

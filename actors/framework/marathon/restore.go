@@ -32,6 +32,7 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 	m.restored, m.rolesChanged = true, true
 	for _, a := range m.apps {
 		a.ready = a.readyInstances()
+		m.keepLevel(a) // An earlier version may have stored a higher one than necessary.
 		m.resumeShortfall(s, a)
 		m.indexServicePorts(a)
 		m.watchPublishedPorts(a)
