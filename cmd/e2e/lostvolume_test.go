@@ -39,13 +39,21 @@ func TestVolumeOnLostHost(t *testing.T) {
 	settled(t, marathon, "/db", 1)
 }
 
-// The volume of a host that is gone can be removed from the list, and the command reports this as a success.
+// Marking a host as gone names its volume, and asks on a terminal. The volume can then be removed from the list, and the command
+// reports this as a success.
 func TestVolumeOnGoneHostIsRemoved(t *testing.T) {
 	t.Parallel()
 	c := startVolumeCluster(t)
 	c.succeeds("ready on host1", "volume", "create", "data", "--host=host1")
+	user := sitDown(t, "drain", "--mark_gone", "host1", "--master="+c.master.address)
+	user.sees("left behind on host1: volume /data (the only copy)")
+	user.sees("Remove host1 anyway? [y/N]")
+	user.types("n\n")
+	user.leavesWith(1)
+	c.succeeds("host1 +active", "agents")
+
 	c.hosts["host1"].kill(syscall.SIGKILL)
-	c.succeeds("gone", "drain", "--mark_gone", "host1")
+	c.succeeds("(?s)agent host1: gone.*volume /data ", "drain", "--mark_gone", "host1")
 	c.await("/data +unavailable", "volume", "list")
 	c.succeeds("/data: deleted from the list; its files were not found, and are deleted if they return to host1", "volume", "delete", "data")
 	c.succeeds("^VOLUME .*\n$", "volume", "list")

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
@@ -31,13 +32,16 @@ continues if it is interrupted.
 With --move, Marathon first replaces the instances of its apps on other agents, within the limits of each upgradeStrategy, and one-off
 commands and releases can finish. If an instance can't move, it keeps running, the agent stays deactivated, and the exit status is 6.
 
-With --mark_gone, agents that are disconnected or unreachable are removed at once. Their tasks and persistent volumes count as lost.`,
+With --mark_gone, the agents are removed with their persistent volumes, whose files stay on the hosts. The command lists these volumes first,
+and asks on a terminal if one is the only copy. The service troupe-agent then stays stopped until "sudo troupe join --again" on its host.
+Disconnected and unreachable agents are removed at once, and their tasks count as lost. If their host returns, it gets a new agent ID.`,
 		Args: cli.Arguments(1, cli.Any, "ids or hostnames of agents"),
 	}
 	set := flags.On(command.Flags())
 	grace := set.Duration("grace", 0, "maximum grace period for tasks (default: that of each task)")
 	set.Lookup("grace").DefValue = "" // The help describes the default.
 	gone := set.Bool("mark_gone", false, "permanently remove the agents from the cluster when they are drained")
+	yes := set.BoolP("yes", "y", false, "with --mark_gone, don't ask before the only copy of a volume is left behind")
 	detach := set.Bool("detach", false, "don't wait until the agents are drained")
 	all := set.Bool("all", false, "apply a hostname to all agents of that host")
 	move := set.Bool("move", false, "replace the instances of apps on other agents before they stop")
@@ -58,8 +62,13 @@ With --mark_gone, agents that are disconnected or unreachable are removed at onc
 		if err := checkUnambiguous(chosen, args); err != nil && !*all {
 			return err
 		}
+		if *gone && listLeftVolumes(ctx, command.ErrOrStderr(), leader, marathon.In(cluster), chosen) && !*yes {
+			if err := terminal.Confirm("Remove " + hosts(chosen) + " anyway?"); err != nil {
+				return err
+			}
+		}
+		present := slices.DeleteFunc(slices.Clone(chosen), func(a *agent) bool { return absent[agentID(a)] })
 		if *move {
-			present := slices.DeleteFunc(slices.Clone(chosen), func(a *agent) bool { return absent[agentID(a)] })
 			if err := moveInstances(ctx, leader, marathon.In(cluster), present, *timeout); err != nil {
 				return err
 			}
@@ -76,6 +85,9 @@ With --mark_gone, agents that are disconnected or unreachable are removed at onc
 			if err := leader.Call(ctx, call, nil); err != nil {
 				return err
 			}
+		}
+		if *gone && len(present) > 0 {
+			fmt.Fprintf(command.ErrOrStderr(), "note: to start troupe-agent on %s again later, run `sudo troupe join --again` there\n", hosts(present))
 		}
 		if *detach {
 			return printAgentStates(command, chosen, "draining")
