@@ -68,6 +68,8 @@ type Agent struct {
 	network        network
 	volumes        namedVolumes
 
+	// retired means that the agent ends, and that later ones with its work directory must not register.
+	retired bool
 	// ended is set after the node was notified that the agent stops.
 	ended bool
 

@@ -11,7 +11,8 @@ import (
 // Shutdown of an agent. Its last message is local.AgentEnded, after which its node exits the process.
 //
 //	ShutdownAgent (from the master), LeaveCluster (SIGUSR1), --recover=cleanup: executors and their containers are stopped first,
-//	and the agent's ID becomes invalid, so that the next agent in this work directory gets a new one
+//	and the agent's ID becomes invalid, so that the next agent in this work directory gets a new one; with --stay_gone,
+//	the successors of a retired agent only remove its remaining containers, and end
 //	StopNode (SIGTERM): immediately; executors with checkpoints continue and are recovered, others are stopped within their grace period
 //	a permanent error: immediately, with a failure status
 
@@ -22,6 +23,12 @@ func (a *Agent) shutdownAgent(ctx actors.Context, msg *wire.ShutdownAgent) {
 		return
 	}
 	ctx.Log().Info().Str("why", msg.GetMessage()).Msg("asked by the master to shut down")
+	if msg.GetRetired() && a.config.GetStayGone() {
+		a.retired = true
+		if a.frameworks.Len() > 0 { // The host can restart before the executors have exited.
+			ctx.Send(a.checkpoint, &local.StoreDeparture{Retired: true, Correlation: a.whenStored(logOnly{})})
+		}
+	}
 	a.terminate(ctx)
 }
 
@@ -62,7 +69,7 @@ func (a *Agent) endWhenIdle(ctx actors.Context) {
 }
 
 func (a *Agent) storeDeparture(ctx actors.Context, backoff time.Duration) {
-	ctx.Send(a.checkpoint, &local.StoreDeparture{Correlation: a.whenStored(departure{backoff})})
+	ctx.Send(a.checkpoint, &local.StoreDeparture{Retired: a.retired, Correlation: a.whenStored(departure{backoff})})
 }
 
 // departure is the last write of an agent that leaves permanently.
@@ -73,7 +80,7 @@ func (w departure) stored(ctx actors.Context, a *Agent, answer *local.Checkpoint
 		a.retryStore(ctx, w.backoff, w)
 		return
 	}
-	a.sendEnded(ctx, &local.AgentEnded{Reason: "all executors have exited"})
+	a.sendEnded(ctx, &local.AgentEnded{Reason: "all executors have exited", Retired: a.retired})
 }
 
 func (w departure) again(ctx actors.Context, a *Agent) {

@@ -58,6 +58,7 @@ func (a *Agent) checkpointLoaded(ctx actors.Context, msg *local.CheckpointLoaded
 		return
 	}
 	a.total = total
+	a.retired = msg.GetRetired() && a.config.GetStayGone()
 	if former := msg.GetAgent(); former != nil {
 		if a.config.GetAnyPort() {
 			former = proto.CloneOf(former)
@@ -292,7 +293,7 @@ func (a *Agent) containersRecovered(ctx actors.Context, msg *local.ContainersRec
 			a.terminateTasks(ctx, e, found)
 		}
 	}
-	if a.config.GetRecover() == recoverCleanup {
+	if a.config.GetRecover() == recoverCleanup || a.retired {
 		a.terminate(ctx)
 		return
 	}

@@ -274,7 +274,7 @@ func (m *Master) reportGoneTasks(ctx actors.Context, id *mesos.AgentID, u *unrea
 
 func (m *Master) endGoneAgent(ctx actors.Context, a *agent) {
 	ctx.Count("master/slave_removals", 1)
-	ctx.Send(a.pid, &wire.ShutdownAgent{Message: proto.String(markedGone)})
+	ctx.Send(a.pid, &wire.ShutdownAgent{Message: proto.String(markedGone), Retired: new(a.connected)})
 	m.unlistAgent(ctx, a)
 	for _, t := range slices.Clone(a.tasks.list) {
 		reason := mesos.TaskStatus_REASON_AGENT_REMOVED

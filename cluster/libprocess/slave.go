@@ -79,6 +79,9 @@ func (s *slave) Carry(_ string, message proto.Message) {
 		// connected=false makes the agent report its actual resources.
 		message = &wire.PingAgent{Connected: new(false)}
 	}
+	if shutdown, is := message.(*wire.ShutdownAgent); is {
+		message = &wire.ShutdownAgent{Message: shutdown.Message} // Mesos has no other field.
+	}
 	if _, ping := message.(*wire.PingAgent); ping {
 		from = observer
 	}

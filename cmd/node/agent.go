@@ -129,6 +129,9 @@ type AgentOptions struct {
 	pushedImages *imagestore.Client
 }
 
+// ErrRetired is the result of Wait for an agent with StayGone whose host an operator has removed from the cluster.
+var ErrRetired = errors.New("this agent was marked as gone")
+
 // StartAgent starts an agent with its actor, containers, disk and port. Wait returns when the agent's actor reports
 // that it has ended.
 func StartAgent(ctx context.Context, options AgentOptions) (*Node, error) {
@@ -323,9 +326,12 @@ type keeper struct{ node *Node }
 func (k keeper) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *local.AgentEnded:
-		if msg.Failed {
+		switch {
+		case msg.Failed:
 			k.node.end(fmt.Errorf("%s", msg.Reason))
-		} else {
+		case msg.Retired:
+			k.node.end(ErrRetired)
+		default:
 			k.node.end(nil)
 		}
 	case *local.MeasureLoad:

@@ -267,6 +267,7 @@ func (o *operator) awaitRecovery() {
 	began, advised, isApplied := time.Now(), time.Now(), false
 	for ; ; pause(2 * time.Second) {
 		o.checkFiles()
+		o.reinstateAgents()
 		if !isApplied {
 			isApplied = o.apply("--prune --instances=file --force --detach")
 		} else if o.hasRecovered() {

@@ -270,6 +270,15 @@ func (o *operator) join(h *host) {
 	}
 }
 
+// reinstateAgents adds the hosts again whose agents stay stopped because they were marked as gone.
+func (o *operator) reinstateAgents() {
+	for _, h := range o.running() {
+		if _, status, _ := h.Run("test -L " + workDir + "/meta/slaves/retired"); status == 0 {
+			o.troupeOn(h, "join --again")
+		}
+	}
+}
+
 var (
 	joinCommand  = regexp.MustCompile(`join \S+ --token=\S+`)
 	agentAdvice  = regexp.MustCompile(`troupe ((?:reactivate|drain --mark_gone) [\w.-]+)`)

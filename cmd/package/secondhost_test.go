@@ -124,8 +124,13 @@ func TestSecondHost(t *testing.T) {
 	if output, status, _ := first.Run("troupe revoke host3"); status == 0 || !strings.Contains(output, "hosts: host2") {
 		t.Errorf("an unknown host: status %d, %s", status, output)
 	}
-	// A host that renews its certificate keeps its principal.
-	second.MustRun("systemctl stop troupe-agent; " + line + " && grep ^root@host2.troupe /etc/troupe/credential")
+	// An agent that is marked as gone stays stopped, also after a restart, until its host joins. The host keeps its principal.
+	const stopped = "[ $(systemctl show troupe-agent --property=SubState --value) = dead ]"
+	first.MustRun("troupe drain 10.0.0.2 --mark_gone --grace=0secs")
+	second.Await(stopped)
+	second.MustRun("systemctl restart troupe-agent")
+	second.Await(stopped)
+	second.MustRun(line + " && grep ^root@host2.troupe /etc/troupe/credential")
 	first.MustRun("troupe revoke host2")
 	first.Await(`troupe agents -o json | jq -e 'map(select(.active)) | length == 1'`)
 	second.Await("! troupe agents && ! su bob -c 'troupe agents' && [ $(" + marathon + asHost + ") = 401 ]")
@@ -178,4 +183,10 @@ func TestSecondHost(t *testing.T) {
 	first.MustRun("systemctl stop troupe-master && troupe app scale clock 3 && su bob -c 'troupe agents'")
 	first.MustRun("systemctl restart troupe-marathon")
 	first.Await("troupe app scale clock 1")
+
+	// The agent of a master's host returns without an invitation.
+	second.MustRun("! troupe join --again && troupe drain 10.0.0.2 --mark_gone --grace=0secs")
+	second.Await(stopped)
+	second.enter("operating", "sudo troupe join --again")
+	second.MustRun(`troupe agents -o json | jq -e 'map(select(.active)) | length == 2'`)
 }

@@ -53,7 +53,7 @@ func (a adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors
 	case *local.StoreDrainConfig:
 		stored(msg.GetCorrelation(), func(b *batch, op *operation) { s.storeDrainConfig(b, op, msg) })
 	case *local.StoreDeparture:
-		stored(msg.GetCorrelation(), func(b *batch, op *operation) { b.remove(op, s.meta(slavesFolder, latestLink)) })
+		stored(msg.GetCorrelation(), func(b *batch, op *operation) { s.storeDeparture(b, op, msg) })
 	case *local.LoadCheckpoint:
 		loaded := &local.CheckpointLoaded{}
 		s.enqueue(&operation{messenger: messenger, to: from,

@@ -51,8 +51,12 @@ func (s *Store) load(ended *local.LoadCheckpoint_Ended) *local.CheckpointLoaded 
 		if !errors.Is(err, os.ErrNotExist) {
 			l.report(err)
 		}
-		loaded.Errors = l.errors
+		loaded.Retired, loaded.Errors = IsRetired(s.workDir), l.errors
 		return loaded
+	}
+	// An agent of an earlier version, or one without --stay_gone, may have registered after a retired one.
+	if err := Reinstate(s.workDir); err != nil {
+		s.log.Warn().Err(err).Msg("failed to remove the link of a retired agent")
 	}
 	at := run{agent: filepath.Base(agentID)}
 	agent := &mesos.AgentInfo{}

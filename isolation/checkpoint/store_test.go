@@ -65,6 +65,37 @@ func TestLoad(t *testing.T) {
 	}
 }
 
+// A retirement lasts until the operator ends it, or until another agent has registered in spite of it.
+func TestRetirement(t *testing.T) {
+	work := ramFolder(t)
+	a := newAgent(t, work)
+	expect := func(when string, hasID, retired bool) {
+		t.Helper()
+		if loaded := newAgent(t, work).load(); (loaded.Agent != nil) != hasID || loaded.Retired != retired || IsRetired(work) != retired {
+			t.Errorf("%s: %v", when, loaded)
+		}
+	}
+	a.load()
+	a.stored(&local.StoreAgent{Agent: agentInfo})
+	a.stored(&local.StoreDeparture{})
+	expect("after a departure", false, false)
+
+	a.stored(&local.StoreAgent{Agent: agentInfo})
+	for range 2 {
+		a.stored(&local.StoreDeparture{Retired: true})
+		expect("after a retirement", false, true)
+	}
+	if err := Reinstate(work); err != nil {
+		t.Fatal(err)
+	}
+	expect("after Reinstate", false, false)
+
+	a.stored(&local.StoreAgent{Agent: agentInfo})
+	a.stored(&local.StoreDeparture{Retired: true})
+	a.stored(&local.StoreAgent{Agent: agentInfo})
+	expect("after another registration", true, false)
+}
+
 // If storing a task failed, a later update TASK_LOST can still succeed. After a restart, the agent sends it to the
 // framework.
 func TestUpdateOfUnstoredTask(t *testing.T) {

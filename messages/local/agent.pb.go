@@ -95,7 +95,9 @@ type AgentConfig struct {
 	// The router of the network "troupe"; see network.proto. Empty: the agent has none.
 	RouterPid string `protobuf:"bytes,56,opt,name=router_pid,json=routerPid" json:"router_pid,omitempty"`
 	// Reported to the master: tasks can name ports outside the agent's resources.
-	NamedPorts    bool `protobuf:"varint,80,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
+	NamedPorts bool `protobuf:"varint,80,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
+	// After ShutdownAgent.retired, no agent with this work directory registers until the operator allows it.
+	StayGone      bool `protobuf:"varint,81,opt,name=stay_gone,json=stayGone" json:"stay_gone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -442,6 +444,13 @@ func (x *AgentConfig) GetNamedPorts() bool {
 	return false
 }
 
+func (x *AgentConfig) GetStayGone() bool {
+	if x != nil {
+		return x.StayGone
+	}
+	return false
+}
+
 // Load averages of the host, or thresholds for them.
 type LoadAverages struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -507,8 +516,10 @@ func (x *LoadAverages) GetFifteenMinutes() float64 {
 type AgentEnded struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Exit with status 1 and print `reason` to standard error.
-	Failed        bool   `protobuf:"varint,1,opt,name=failed" json:"failed,omitempty"`
-	Reason        string `protobuf:"bytes,2,opt,name=reason" json:"reason,omitempty"`
+	Failed bool   `protobuf:"varint,1,opt,name=failed" json:"failed,omitempty"`
+	Reason string `protobuf:"bytes,2,opt,name=reason" json:"reason,omitempty"`
+	// The agent must not be started again; see AgentConfig.stay_gone.
+	Retired       bool `protobuf:"varint,3,opt,name=retired" json:"retired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -555,6 +566,13 @@ func (x *AgentEnded) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *AgentEnded) GetRetired() bool {
+	if x != nil {
+		return x.Retired
+	}
+	return false
 }
 
 // Stop all executors, unregister permanently and exit (SIGUSR1).
@@ -1304,7 +1322,7 @@ var File_local_agent_proto protoreflect.FileDescriptor
 
 const file_local_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"\xeb\x13\n" +
+	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"\x88\x14\n" +
 	"\vAgentConfig\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x12B\n" +
 	"\fcapabilities\x18\x02 \x03(\v2\x1e.mesos.v1.AgentInfo.CapabilityR\fcapabilities\x12\x18\n" +
@@ -1355,7 +1373,8 @@ const file_local_agent_proto_rawDesc = "" +
 	"\n" +
 	"router_pid\x188 \x01(\tR\trouterPid\x12\x1f\n" +
 	"\vnamed_ports\x18P \x01(\bR\n" +
-	"namedPorts\x1aO\n" +
+	"namedPorts\x12\x1b\n" +
+	"\tstay_gone\x18Q \x01(\bR\bstayGone\x1aO\n" +
 	"!ExecutorEnvironmentVariablesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +
@@ -1363,11 +1382,12 @@ const file_local_agent_proto_rawDesc = "" +
 	"\n" +
 	"one_minute\x18\x01 \x01(\x01B\x05\xaa\x01\x02\b\x01R\toneMinute\x12(\n" +
 	"\ffive_minutes\x18\x02 \x01(\x01B\x05\xaa\x01\x02\b\x01R\vfiveMinutes\x12.\n" +
-	"\x0ffifteen_minutes\x18\x03 \x01(\x01B\x05\xaa\x01\x02\b\x01R\x0efifteenMinutes\"<\n" +
+	"\x0ffifteen_minutes\x18\x03 \x01(\x01B\x05\xaa\x01\x02\b\x01R\x0efifteenMinutes\"V\n" +
 	"\n" +
 	"AgentEnded\x12\x16\n" +
 	"\x06failed\x18\x01 \x01(\bR\x06failed\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"&\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
+	"\aretired\x18\x03 \x01(\bR\aretired\"&\n" +
 	"\fLeaveCluster\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\"\x11\n" +
 	"\x0fRegistrationDue\"\x10\n" +

@@ -88,8 +88,10 @@ type CheckpointLoaded struct {
 	SinceNanos int64 `protobuf:"varint,9,opt,name=since_nanos,json=sinceNanos" json:"since_nanos,omitempty"`
 	// Persistent volumes that are on the disk, but not in the resources, as after a new installation of the host.
 	UnknownVolumes []*v1.Resource `protobuf:"bytes,10,rep,name=unknown_volumes,json=unknownVolumes" json:"unknown_volumes,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The last agent with this work_dir has left with StoreDeparture.retired, and the operator hasn't undone that.
+	Retired       bool `protobuf:"varint,11,opt,name=retired" json:"retired,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CheckpointLoaded) Reset() {
@@ -190,6 +192,13 @@ func (x *CheckpointLoaded) GetUnknownVolumes() []*v1.Resource {
 		return x.UnknownVolumes
 	}
 	return nil
+}
+
+func (x *CheckpointLoaded) GetRetired() bool {
+	if x != nil {
+		return x.Retired
+	}
+	return false
 }
 
 type FrameworkCheckpoint struct {
@@ -1121,8 +1130,10 @@ func (x *StoreDrainConfig) GetDrainConfig() *v1.DrainConfig {
 
 // The agent unregistered permanently. The next agent with this work directory registers as a new one.
 type StoreDeparture struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Correlation   uint64                 `protobuf:"varint,1,opt,name=correlation" json:"correlation,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Correlation uint64                 `protobuf:"varint,1,opt,name=correlation" json:"correlation,omitempty"`
+	// Sets CheckpointLoaded.retired.
+	Retired       bool `protobuf:"varint,2,opt,name=retired" json:"retired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1162,6 +1173,13 @@ func (x *StoreDeparture) GetCorrelation() uint64 {
 		return x.Correlation
 	}
 	return 0
+}
+
+func (x *StoreDeparture) GetRetired() bool {
+	if x != nil {
+		return x.Retired
+	}
+	return false
 }
 
 type CheckpointStored struct {
@@ -1496,7 +1514,7 @@ const file_local_checkpoint_proto_rawDesc = "" +
 	"\n" +
 	"frameworks\x18\x01 \x01(\rR\n" +
 	"frameworks\x12\x12\n" +
-	"\x04runs\x18\x02 \x01(\rR\x04runs\"\xd0\x03\n" +
+	"\x04runs\x18\x02 \x01(\rR\x04runs\"\xea\x03\n" +
 	"\x10CheckpointLoaded\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12A\n" +
 	"\n" +
@@ -1513,7 +1531,8 @@ const file_local_checkpoint_proto_rawDesc = "" +
 	"\vsince_nanos\x18\t \x01(\x03R\n" +
 	"sinceNanos\x12;\n" +
 	"\x0funknown_volumes\x18\n" +
-	" \x03(\v2\x12.mesos.v1.ResourceR\x0eunknownVolumes\"\x82\x01\n" +
+	" \x03(\v2\x12.mesos.v1.ResourceR\x0eunknownVolumes\x12\x18\n" +
+	"\aretired\x18\v \x01(\bR\aretired\"\x82\x01\n" +
 	"\x13FrameworkCheckpoint\x12+\n" +
 	"\x04info\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\x04info\x12>\n" +
 	"\texecutors\x18\x02 \x03(\v2 .troupe.local.ExecutorCheckpointR\texecutors\"\xd8\x02\n" +
@@ -1590,9 +1609,10 @@ const file_local_checkpoint_proto_rawDesc = "" +
 	"\x10StoreDrainConfig\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12,\n" +
 	"\bagent_id\x18\x02 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x128\n" +
-	"\fdrain_config\x18\x03 \x01(\v2\x15.mesos.v1.DrainConfigR\vdrainConfig\"2\n" +
+	"\fdrain_config\x18\x03 \x01(\v2\x15.mesos.v1.DrainConfigR\vdrainConfig\"L\n" +
 	"\x0eStoreDeparture\x12 \n" +
-	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\"h\n" +
+	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12\x18\n" +
+	"\aretired\x18\x02 \x01(\bR\aretired\"h\n" +
 	"\x10CheckpointStored\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1c\n" +

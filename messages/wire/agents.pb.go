@@ -1045,8 +1045,10 @@ func (x *DrainAgent) GetConfig() *v1.DrainConfig {
 
 // Stop all executors and exit. `message` contains the reason. Mesos: ShutdownMessage.
 type ShutdownAgent struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Message       *string                `protobuf:"bytes,1,opt,name=message" json:"message,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Message *string                `protobuf:"bytes,1,opt,name=message" json:"message,omitempty"`
+	// An operator has marked the agent as gone while it was connected, so its host is not meant to return.
+	Retired       *bool `protobuf:"varint,120,opt,name=retired" json:"retired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1086,6 +1088,13 @@ func (x *ShutdownAgent) GetMessage() string {
 		return *x.Message
 	}
 	return ""
+}
+
+func (x *ShutdownAgent) GetRetired() bool {
+	if x != nil && x.Retired != nil {
+		return *x.Retired
+	}
+	return false
 }
 
 type AgentReregistered_Scheduler struct {
@@ -1409,9 +1418,10 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\tproviders\x18\x01 \x03(\v2).troupe.wire.UpdateAgent.ResourceProviderR\tproviders\";\n" +
 	"\n" +
 	"DrainAgent\x12-\n" +
-	"\x06config\x18\x01 \x02(\v2\x15.mesos.v1.DrainConfigR\x06config\")\n" +
+	"\x06config\x18\x01 \x02(\v2\x15.mesos.v1.DrainConfigR\x06config\"C\n" +
 	"\rShutdownAgent\x12\x18\n" +
-	"\amessage\x18\x01 \x01(\tR\amessageB5Z3github.com/troupe-project/troupe/messages/wire;wire"
+	"\amessage\x18\x01 \x01(\tR\amessage\x12\x18\n" +
+	"\aretired\x18x \x01(\bR\aretiredB5Z3github.com/troupe-project/troupe/messages/wire;wire"
 
 var (
 	file_wire_agents_proto_rawDescOnce sync.Once

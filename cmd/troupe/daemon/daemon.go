@@ -91,6 +91,9 @@ func newAgentCommand(line []string) *cobra.Command {
 			return cli.PrintMesosVersion(command)
 		}
 		err := f.run(command.Context(), config)
+		if errors.Is(err, node.ErrRetired) { // The status keeps systemd from restarting troupe-agent.
+			return cli.ForScripts(cli.Refused(fmt.Errorf("%w; to add this host to the cluster again, run `sudo troupe join --again`", err)))
+		}
 		if err != nil && command.Context().Err() == nil {
 			f.reportFailure(command.Context(), err)
 		}

@@ -119,7 +119,7 @@ func newInvitation(ctx context.Context, ip string, asMaster bool) (invitation.To
 // checkMaster returns an error unless the user can change the services and this host runs a master of its cluster.
 func checkMaster() error {
 	if os.Geteuid() != 0 {
-		return errors.New("this changes the services of this host; run it with sudo")
+		return errNeedsRoot
 	}
 	_, hasCertificate := os.Stat(filepath.Join(sslDir, "ca.crt"))
 	_, hasKey := os.Stat(filepath.Join(sslDir, "ca.key"))
@@ -192,9 +192,12 @@ func openCluster(ctx context.Context, address string, isFixed bool) error {
 }
 
 // storedAgent returns what this host's agent has stored when it registered.
-func storedAgent() *mesos.AgentInfo {
+func storedAgent() *mesos.AgentInfo { return checkpoint.PreviousAgent(agentWorkDir()) }
+
+// agentWorkDir returns the work directory of the service troupe-agent.
+func agentWorkDir() string {
 	set, _, _ := configuredWith("agent", "--defaults=/usr/share/troupe/agent.yaml")
-	return checkpoint.PreviousAgent(set.Lookup("work_dir").Value.String())
+	return set.Lookup("work_dir").Value.String()
 }
 
 // awaitAgentID gives an agent that has just started some seconds to register. If it restarted before storing the ID that the

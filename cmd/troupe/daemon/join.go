@@ -22,12 +22,13 @@ import (
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/isolation/checkpoint"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
 func newJoinCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:   "join MASTER",
+		Use:   "join [MASTER]",
 		Short: "Add this host to a cluster, with the command that `troupe invite` prints",
 		Long: `Add this host as an agent to the cluster of a master. The token comes from "sudo troupe invite" on the master's host. With a token of
 "sudo troupe invite --master", the host also becomes a master, and runs Marathon and Chronos if the inviting host does.
@@ -36,14 +37,22 @@ The command stores a certificate and credentials for this host in ` + configDir 
 the agent. If another host has the same name, this one gets its own principal, with a number.
 
 With --again, a host that was revoked, or whose masters were lost and restored on new hosts, gets a new certificate and new credentials.
-Its agent keeps its ID, tasks and volumes.`,
-		Example: "  sudo troupe join host1:5050 --token=…",
-		Args:    cli.Arguments(1, 1, "the address of a master"),
+Its agent keeps its ID, tasks and volumes.
+
+With --again and without a master and a token, a host whose agent was marked as gone returns to its cluster, with a new agent ID.`,
+		Example: "  sudo troupe join host1:5050 --token=…\n  sudo troupe join --again",
+		Args:    cli.Arguments(0, 1, ""),
 	}
 	var text string
 	flags.On(command.Flags()).TextVar(&text, "token", "token that `troupe invite` printed")
-	again := flags.On(command.Flags()).Bool("again", false, "replace the certificate and credentials of a host that has already joined")
+	again := flags.On(command.Flags()).Bool("again", false, "add a host that has joined before; with a token, replace its certificate and credentials")
 	command.RunE = func(command *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			if !*again || text != "" {
+				return cli.Arguments(1, 1, "the address of a master")(command, args)
+			}
+			return reinstateAgent(command)
+		}
 		token, err := invitation.ParseToken(text)
 		if err != nil {
 			return cli.UsageError{Err: fmt.Errorf("flag --token: %w", err)}
@@ -70,11 +79,10 @@ Its agent keeps its ID, tasks and volumes.`,
 		if err := becomeMember(command.Context(), master, member); err != nil {
 			return err
 		}
-		agents, err := awaitAgent(command.Context())
+		agents, err := awaitAgent(command.Context(), command.OutOrStdout())
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(command.OutOrStdout(), "%s joined the cluster, which has %d agents\n", ownAgentName(), len(agents))
 		if member.Name != "" && member.Name != name {
 			fmt.Fprintf(command.ErrOrStderr(), "warning: the name %s is taken, so this host is %s for `troupe revoke`, with the principal root@%[2]s.troupe\n",
 				name, cli.Printable(member.Name))
@@ -90,10 +98,35 @@ Its agent keeps its ID, tasks and volumes.`,
 	return command
 }
 
+// reinstateAgent starts the agent of a host that was marked as gone. The host still has its certificate and credentials.
+func reinstateAgent(command *cobra.Command) error {
+	if os.Geteuid() != 0 {
+		return errNeedsRoot
+	}
+	if !checkpoint.IsRetired(agentWorkDir()) {
+		return cli.UsageError{Err: errors.New("the agent of this host isn't marked as gone; for new credentials, add --again to the command that `sudo troupe invite` prints")}
+	}
+	if err := startServices("troupe-agent"); err != nil {
+		return err
+	}
+	_, err := awaitAgent(command.Context(), command.OutOrStdout())
+	return err
+}
+
+// startServices enables and restarts services, which include the agent. It registers even if it was marked as gone.
+func startServices(services ...string) error {
+	if err := checkpoint.Reinstate(agentWorkDir()); err != nil {
+		return err
+	}
+	return errors.Join(systemctl(append([]string{"enable"}, services...)...), systemctl(append([]string{"restart"}, services...)...))
+}
+
+var errNeedsRoot = errors.New("this changes the services of this host; run it with sudo")
+
 // checkNoCluster returns an error if this host already belongs to a cluster. With again, its agent may.
 func checkNoCluster(again bool) error {
 	if os.Geteuid() != 0 {
-		return errors.New("this changes the services of this host; run it with sudo")
+		return errNeedsRoot
 	}
 	set, _, _ := configuredWith("agent") // Without a master, it is incomplete.
 	configuredHere := set.Changed("master") || set.Changed("ssl_cert_file")
@@ -102,7 +135,11 @@ func checkNoCluster(again bool) error {
 			if again && service == "troupe-master" { // Its frameworks would compete with those of the restored cluster.
 				service += " troupe-marathon troupe-chronos troupe-batch"
 			}
-			return fmt.Errorf("this host already belongs to a cluster; to leave it, run `sudo systemctl disable --now %s`", service)
+			err := fmt.Errorf("this host already belongs to a cluster; to leave it, run `sudo systemctl disable --now %s`", service)
+			if checkpoint.IsRetired(agentWorkDir()) {
+				err = fmt.Errorf("%w. To add only its agent again, run `sudo troupe join --again` without a master and a token", err)
+			}
+			return err
 		}
 	}
 	if configuredHere && !again && isService("is-active", "troupe-agent") {
@@ -174,11 +211,7 @@ func becomeMember(ctx context.Context, master string, member *invitation.Members
 	); err != nil {
 		return err
 	}
-	err := errors.Join(
-		systemctl(append([]string{"enable"}, services...)...),
-		systemctl(append([]string{"restart"}, services...)...),
-		systemctl(append([]string{"try-restart"}, others...)...),
-	)
+	err := errors.Join(startServices(services...), systemctl(append([]string{"try-restart"}, others...)...))
 	if err != nil || !isMaster {
 		return err
 	}
@@ -263,18 +296,12 @@ func hostClusterLeader(ctx context.Context) (cli.Endpoint, error) {
 
 // listedAgent is an agent in /slaves.
 type listedAgent struct {
-	Hostname, PID string
-	Active        bool
+	ID, Hostname, PID string
+	Active            bool
 }
 
-func ownAgentName() string {
-	set, _, _ := configuredWith("agent") // The agent reports errors.
-	return set.Lookup("hostname").Value.String()
-}
-
-// awaitAgent waits until the master lists this host's agent, and returns all agents.
-func awaitAgent(ctx context.Context) ([]listedAgent, error) {
-	name := ownAgentName()
+// awaitAgent waits until the master lists this host's agent, reports that, and returns all agents.
+func awaitAgent(ctx context.Context, out io.Writer) ([]listedAgent, error) {
 	var answer struct{ Slaves []listedAgent }
 	err := await(ctx, "the agent isn't registered; `journalctl --unit=troupe-agent` shows why", func(ctx context.Context) error {
 		leader, err := hostClusterLeader(ctx)
@@ -284,9 +311,12 @@ func awaitAgent(ctx context.Context) ([]listedAgent, error) {
 		if err := leader.Get(ctx, "/slaves", &answer); err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(answer.Slaves, func(a listedAgent) bool { return a.Hostname == name && a.Active }) {
-			return errors.New("no agent " + name)
+		id := storedAgent().GetId().GetValue()
+		own := slices.IndexFunc(answer.Slaves, func(a listedAgent) bool { return a.ID == id && a.Active })
+		if own < 0 {
+			return errors.New("the master doesn't list it as active")
 		}
+		fmt.Fprintf(out, "%s joined the cluster, which has %d agents\n", cli.Printable(answer.Slaves[own].Hostname), len(answer.Slaves))
 		return nil
 	})
 	return answer.Slaves, err

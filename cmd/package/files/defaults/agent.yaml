@@ -12,6 +12,7 @@ refuse_other_sites: true
 isolation: auto
 private_task_files: true
 named_ports: true
+stay_gone: true
 cgroups_limit_swap: true
 cgroups_max_processes_percent: 15
 container_logger: rotate
