@@ -284,6 +284,8 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		w.reportVolumes(d)
 	case "writer": // the app that a record in the last report names, and the time of its configuration
 		w.reportWriter(d.CmdArgs[0].Key, d.CmdArgs[1].Key, d.Input)
+	case "mounted": // the tasks on a volume in the last report, one per line
+		w.reportTasks(d.CmdArgs[0].Key, d.Input)
 	case "unused": // the volumes with data of an app that it doesn't use
 		w.showUnusedVolumes(d.CmdArgs[0].Key)
 	case "lose": // The last operations on a host have not reached it.

@@ -72,6 +72,18 @@ func (w *world) reportWriter(name, app, input string) {
 	w.receive(client, &local.SyncVolumesDue{})
 }
 
+// reportTasks sets the tasks that use the reported copies of a volume.
+func (w *world) reportTasks(name, input string) {
+	w.report = proto.CloneOf(w.report)
+	for _, c := range w.report.Copies {
+		if volumes.Label(c).Name == name {
+			c.Tasks = strings.Fields(input)
+		}
+	}
+	w.reports++
+	w.receive(client, &local.SyncVolumesDue{})
+}
+
 // reportVolumesOf updates the named volumes of one host in the report; none if they are lost.
 func (w *world) reportVolumesOf(host string, isLost bool) {
 	copies := slices.DeleteFunc(slices.Clone(w.report.GetCopies()), func(c *wire.VolumeCopy) bool { return c.AgentId == "S-"+host })

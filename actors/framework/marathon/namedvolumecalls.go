@@ -214,7 +214,7 @@ func (m *Marathon) refuseMounted(name string) *pb.Refused {
 	}
 	for _, r := range m.runsOn(name) {
 		if !r.hasResult() {
-			return refuse(conflict, "Volume %s is in use by the task %s; wait for its end, or kill it", name, r.record.Run.TaskId)
+			return refuse(conflict, "Volume %s is in use by the task %s; %s", name, r.record.Run.TaskId, killAdvice(r.record.Run.TaskId))
 		}
 	}
 	return m.refuseUsed(m.volumes.Current(name))
@@ -223,7 +223,7 @@ func (m *Marathon) refuseMounted(name string) *pb.Refused {
 // refuseUsed returns an error if the master knows a task of any framework on a copy, which can be nil.
 func (m *Marathon) refuseUsed(g *pb.VolumeRecord) *pb.Refused {
 	if tasks := m.volumes.Tasks(g); len(tasks) > 0 {
-		return refuse(conflict, "Volume %s is in use by the task %s on %s; wait for its end, or kill it", m.volumes.ID(g), tasks[0], g.Host)
+		return refuse(conflict, "Volume %s is in use by the task %s on %s; %s", m.volumes.ID(g), tasks[0], g.Host, killAdvice(tasks[0]))
 	}
 	return nil
 }
@@ -261,7 +261,7 @@ func (m *Marathon) commitVolumes(s *framework.Session, msg *pb.ChangeVolume) act
 	for _, g := range pending {
 		if refused := m.refuseMounted(g.Name); refused != nil && msg.Online {
 			m.stopForSwitch(s, names...)
-			return m.switchStatus(s, own, g.Name)
+			return m.switchStatus(s, own, names...)
 		} else if refused != nil {
 			return refused
 		}

@@ -11,6 +11,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -50,17 +51,24 @@ func backupOf(name string, users []*app) (backup *pb.VolumeBackup) {
 // former generation again.
 const switchTime = 15 * time.Second
 
+// otherTasks returns the tasks on a volume that aren't instances, such as those of jobs and frameworks. A switch doesn't stop them.
+func (m *Marathon) otherTasks(name string) []string {
+	instances := m.instancesOn(name)
+	return slices.DeleteFunc(slices.Clone(m.volumes.Tasks(m.volumes.Current(name))), func(task string) bool {
+		return slices.ContainsFunc(instances, func(i *instance) bool { return slices.Contains(i.taskIDs(), task) })
+	})
+}
+
+// killAdvice returns the next step for a task that keeps a volume in use.
+func killAdvice(task string) string {
+	return "wait for its end, or stop it with `" + text.ShellLine("troupe", "kill", task) + "`"
+}
+
 // stopForSwitch stops the instances on volumes, and keeps new ones from starting. It does nothing while other tasks use one of the
 // volumes, because the apps would be down until those have ended.
 func (m *Marathon) stopForSwitch(s *framework.Session, names ...string) {
-	for _, name := range names {
-		instances := m.instancesOn(name)
-		for _, task := range m.volumes.Tasks(m.volumes.Current(name)) {
-			isInstance := slices.ContainsFunc(instances, func(i *instance) bool { return slices.Contains(i.taskIDs(), task) })
-			if !isInstance && !m.volumes.switching.Has(name) {
-				return
-			}
-		}
+	if slices.ContainsFunc(names, func(name string) bool { return len(m.otherTasks(name)) > 0 && !m.volumes.switching.Has(name) }) {
+		return
 	}
 	for _, name := range names {
 		s.Cancel(m.volumes.switching.Get(name))
@@ -77,12 +85,15 @@ func (m *Marathon) stopForSwitch(s *framework.Session, names ...string) {
 	}
 }
 
-// switchStatus is the response to a request for g that has to be repeated until the tasks on the volume with this name have ended.
-func (m *Marathon) switchStatus(s *framework.Session, g *pb.VolumeRecord, name string) *pb.VolumeStatus {
+// switchStatus is the response to a request for g that has to be repeated until the tasks on the volumes with these names have ended.
+func (m *Marathon) switchStatus(s *framework.Session, g *pb.VolumeRecord, names ...string) *pb.VolumeStatus {
 	status := m.volumeStatus(s, g, m.usersByVolume())
-	status.Problem = "waiting for the tasks on volume " + name + " to end"
-	if tasks := m.volumes.Tasks(m.volumes.Current(name)); len(tasks) > 0 {
-		status.Problem += ": " + strings.Join(tasks, ", ")
+	status.Problem = "waiting for the tasks on volume " + strings.Join(names, ", ") + " to end"
+	for _, name := range names {
+		if tasks := m.otherTasks(name); len(tasks) > 0 {
+			status.Problem = fmt.Sprintf("volume %s is in use by the task %s; %s", name, tasks[0], killAdvice(tasks[0]))
+			break
+		}
 	}
 	return status
 }
