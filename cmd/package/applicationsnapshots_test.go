@@ -84,8 +84,10 @@ func (a *application) installCluster(hosts int, kit string) {
 			continue
 		}
 		h.enter("snapshots", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
-		h.await("getting-started", "troupe app list", "^")
-		join = h.enter("snapshots", "sudo troupe invite --master")
+		if hosts > 1 {
+			h.await("getting-started", "troupe app list", "^")
+			join = h.MustRun(asUser("sudo troupe invite --master"))
+		}
 		h.MustRun(asUser("cat > recovery.kit <<'END'\n" + kit + "END"))
 	}
 }

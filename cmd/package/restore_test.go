@@ -1,8 +1,11 @@
 package main
 
 import (
+	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // The only master's host is lost. Two new hosts restore the cluster from a backup and the data key, and from nothing else.
@@ -51,4 +54,39 @@ END`)
 	agent.Await("troupe app list -o json | jq -e '.[0].tasksHealthy == 1'")
 	agent.Await("troupe app restart shop/db")
 	agent.Await("test $(cat /var/lib/mesos/volumes/roles/*/*/starts | grep -c 'started with 10') = 2")
+}
+
+// A host with the usual installation restores the kit of a master with a quorum, and stays closed to other hosts.
+func TestKitOnOneHost(t *testing.T) {
+	if _, err := exec.LookPath("restic"); err != nil {
+		hosttest.Need(t, "restic (.ci/setup)")
+	}
+	s := newSite(t)
+	lost, h := s.addHost(), s.addHost()
+	lost.installRestic()
+	lost.MustRun("systemctl enable --now troupe-master troupe-agent troupe-marathon")
+	lost.Await("troupe app list")
+	lost.MustRun("troupe invite --master && echo a-password | troupe secret set shop/db")
+	lost.MustRun(`troupe apply - <<'END'
+id: /shop/db
+cmd: printf "$PASSWORD," >> data/starts; exec sleep 10000
+cpus: 0.1
+mem: 32
+secrets: {db: {source: shop/db}}
+env: {PASSWORD: {secret: db}}
+container: {volumes: [{containerPath: data, persistent: {name: data}}]}
+healthChecks: [{protocol: COMMAND, command: {value: test -s data/starts}, delaySeconds: 0, intervalSeconds: 1}]
+END`)
+	lost.Await(`troupe volume list -o json | grep '"lastUsedAt": "2'`)
+	lost.MustRun("troupe snapshot setup --to=/srv/backups --kit=/home/eve/recovery.kit")
+	h.MustRun("base64 -d <<'END' | tar -xz -C /\n" + lost.MustRun("tar -cz -C / srv/backups home/eve/recovery.kit | base64") + "END")
+	lost.PowerOff()
+
+	h.installRestic()
+	h.enter("snapshots", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
+	h.enter("snapshots", "sudo troupe restore --kit=recovery.kit")
+	h.Await("troupe exec shop/db -- cat data/starts | grep -x a-password,a-password,")
+	h.Await("troupe job list") // The kit has no state for Chronos.
+	h.MustRun("troupe restore --kit=/home/eve/recovery.kit | grep 'nothing is left to do'")
+	h.MustRun("test ! -e /etc/troupe/ssl/host.crt")
 }

@@ -1,13 +1,17 @@
 package operator
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
@@ -69,18 +73,11 @@ func (k kitRestore) run(command *cobra.Command, r restore) error {
 	if err != nil {
 		return cli.UsageError{Err: err}
 	}
-	leader, err := k.master.Leader(ctx, k.way)
+	target, err := k.awaitTarget(ctx)
 	if err != nil {
 		return err
 	}
-	masters := survey(ctx, []cli.Endpoint{leader})
-	if masters[0].shown == nil && !masters[0].missing {
-		return cli.Refused(errors.New("--kit requires masters with a built-in quorum, and the level admin in /; on a single master's host, run `sudo troupe invite --master` first"))
-	}
-	present, err := backupAtMasters(ctx, leader.Access, masters)
-	if err != nil {
-		return fmt.Errorf("read the state of the masters: %w", err)
-	}
+	leader, present := target.leader, target.state
 	end := cli.ShowActivity(func() string { return "reading the repository" })
 	plan, err := recovery.NewPlan(ctx, kit, present, options)
 	if end(); err != nil {
@@ -96,7 +93,7 @@ func (k kitRestore) run(command *cobra.Command, r restore) error {
 	}
 	if !plan.Resumed {
 		r.force = new(true) // The plan has checked that the cluster may be replaced.
-		if err := r.checkMasters(masters, len(masters)); err != nil {
+		if err := target.check(r, plan.State); err != nil {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 		if !*k.yes {
@@ -107,11 +104,7 @@ func (k kitRestore) run(command *cobra.Command, r restore) error {
 	}
 	plan.RestoreImages(ctx, out, leader)
 	if !plan.Resumed {
-		var all []cli.Endpoint
-		for _, address := range membersOf(masters) {
-			all = append(all, cli.Endpoint{Access: leader.Access, Address: address})
-		}
-		if leader, err = r.beginCluster(ctx, out, all, masters, plan.State); err != nil {
+		if leader, err = target.replace(ctx, out, r, plan.State); err != nil {
 			return fmt.Errorf("%w\nRepeat the command with --force", err)
 		}
 	}
@@ -119,4 +112,67 @@ func (k kitRestore) run(command *cobra.Command, r restore) error {
 		return fmt.Errorf("%w\n%s", err, plan.NextStep())
 	}
 	return nil
+}
+
+// kitTarget is the cluster whose state a kit replaces. It has either masters or single.
+type kitTarget struct {
+	leader  cli.Endpoint
+	state   registry.Backup
+	masters []surveyed
+	single  *singleMaster
+}
+
+// installationTime is how long the services of a new host may take to start and register.
+const installationTime = 15 * time.Second
+
+// awaitTarget reads the cluster. The services of this host may just have been started.
+func (k kitRestore) awaitTarget(ctx context.Context) (kitTarget, error) {
+	single := findSingleMaster()
+	for began := time.Now(); ; {
+		target, err := k.readTarget(ctx, single)
+		if single == nil || err == nil && len(agentKeys(target.state.Entries)) > 0 || time.Since(began) > installationTime || !sleep.For(ctx, changeInterval) {
+			return target, err
+		}
+	}
+}
+
+func (k kitRestore) readTarget(ctx context.Context, single *singleMaster) (t kitTarget, err error) {
+	if t.leader, err = k.master.Leader(ctx, k.way); err != nil {
+		return t, err
+	}
+	switch masters := survey(ctx, []cli.Endpoint{t.leader}); {
+	case masters[0].shown != nil || masters[0].missing:
+		t.masters = masters
+		t.state, err = backupAtMasters(ctx, t.leader.Access, masters)
+	case single != nil:
+		t.single = single
+		t.state, err = single.read(ctx, t.leader)
+	default:
+		return t, errNoQuorum
+	}
+	if err != nil {
+		return t, fmt.Errorf("read the state of the masters: %w", err)
+	}
+	return t, nil
+}
+
+// check returns an error if the cluster can't get a state.
+func (t kitTarget) check(r restore, state registry.Backup) error {
+	if t.single != nil {
+		return t.single.check(state)
+	}
+	return r.checkMasters(t.masters, len(t.masters))
+}
+
+// replace gives the cluster a state, and returns its leader.
+func (t kitTarget) replace(ctx context.Context, out io.Writer, r restore, state registry.Backup) (cli.Endpoint, error) {
+	if t.single != nil {
+		fmt.Fprintln(out, "restarting the services of this host with the saved state")
+		return t.leader, t.single.replace(state)
+	}
+	var all []cli.Endpoint
+	for _, address := range membersOf(t.masters) {
+		all = append(all, cli.Endpoint{Access: t.leader.Access, Address: address})
+	}
+	return r.beginCluster(ctx, out, all, t.masters, state)
 }
