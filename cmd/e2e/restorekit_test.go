@@ -85,9 +85,12 @@ func TestRestoreFromKit(t *testing.T) {
 	repository := filepath.Join(c.dir, "repository")
 	c.run(0, "", "snapshot setup --kit=recovery.kit --to="+repository, "of /shop/wal", "skipped /shop/cache: its backup is off", "skipped /shop/unused: no task")
 	c.run(5, "", "restore --kit=recovery.kit", "built-in quorum")
+	saved := time.Now().Unix()
+	eventually(t, "the secret gets a later time than the snapshots", func() error { return errorUnless(time.Now().Unix() > saved) })
 	c.run(0, "second", "secret set shop/db")
 	c.awaitMatch("exec shop/db -- cat data/rows", "^first,second,$")
 	c.run(0, "", "snapshot create shop/mail")
+	c.run(5, "", "volume restore shop/data --snapshot=latest --alone --discard_current", "since the snapshots of /shop/data: secret shop/db")
 
 	c.write("masters.key", strings.Repeat("random", 8))
 	e := startQuorumWith(t, c.dir, "--service_principals=ops", "--secrets_key="+filepath.Join(c.files, "masters.key"))
@@ -106,7 +109,7 @@ func TestRestoreFromKit(t *testing.T) {
 
 	// The drill has the password that fits the data, starts nothing by itself, and leaves the repository as it is.
 	before := filesBelow(t, repository)
-	c.run(0, "", "restore --kit=recovery.kit --drill "+at, "the drill is ready", "/shop/cache has no snapshot", "/shop/unused: ready")
+	c.run(0, "", "restore --kit=recovery.kit --drill --wait_for=old2 "+at, "the drill is ready", "/shop/cache has no snapshot", "/shop/unused: ready")
 	checkRestoredImages(c, e.masters[0], pushed)
 	c.awaitMatch("why shop/web", "this cluster is a drill")
 	c.awaitMatch("job list", "report .*disabled")
@@ -151,7 +154,8 @@ func TestRestoreFromKit(t *testing.T) {
 	rejoin(former[1])
 	c.awaitMatch("trouble", `(?si)critical.*volume /shop/data has copies that were written separately`)
 	c.run(0, "", "volume use shop/data@3", "ready on new")
-	c.run(0, "", "volume restore shop/data --snapshot=latest --alone --host=old2", "/shop/db can't start until its volume /shop/wal is also moved")
+	c.run(0, "", "volume restore shop/data --snapshot=latest --alone --host=old2", "/shop/db can't start until its volume /shop/wal is also moved",
+		"/shop/db hasn't started")
 }
 
 // The state was saved while a volume had only a restore in progress, for which no host had room.

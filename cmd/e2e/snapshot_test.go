@@ -128,19 +128,24 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	c.succeeds("warning: the repository is damaged", "snapshot", "list")
 }
 
-// The app records the contents of its two volumes at each start. They never differ, unless the user asks for that.
+// The app records the contents of its two volumes at each start. They never differ, unless the user asks for that. The app then fails, and
+// the restore is undone as its error advises.
 func TestVolumesOfAnAppAreRestoredTogether(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
 	needProgram(t, "restic")
 	c := startVolumeCluster(t)
 	folder := t.TempDir()
-	c.succeeds("", "apply", "--yes", writeTemporary(t, fmt.Appendf(nil, `{"id": "/db", "cpus": 0.1, "mem": 32, "portDefinitions": [], %s,
-		"cmd": "touch data/v log/v; echo $(cat data/v log/v) >> starts/all; exec sleep 1000",
+	apply := func(starts string) {
+		c.succeeds("", "apply", "--yes", writeTemporary(t, fmt.Appendf(nil, `{"id": "/db", "cpus": 0.1, "mem": 32, "portDefinitions": [],
+		"cmd": "touch data/v log/v; echo $(cat data/v log/v) >> starts/all; cmp data/v log/v && touch ready && exec sleep 1000",
+		"healthChecks": [{"protocol": "COMMAND", "command": {"value": "test -e ready"}, "delaySeconds": 0, "intervalSeconds": 1}],
 		"container": {"type": "MESOS", "volumes": [
 			{"containerPath": "data", "mode": "RW", "persistent": {"name": "data", "backup": {"maxPauseSeconds": 60}}},
 			{"containerPath": "log", "mode": "RW", "persistent": {"name": "log"}},
-			{"containerPath": "starts", "mode": "RW", "persistent": {"name": "starts", "backup": {"off": true}}}]}}`, startedOnce)))
+			{"containerPath": "starts", "mode": "RW", "persistent": {"name": "starts", "backup": %s}}]}}`, starts)))
+	}
+	apply(`{"off": true}`)
 	write := func(value string) {
 		c.succeeds("", "exec", "db", "--", "sh", "-c", "printf "+value+" | tee data/v > log/v")
 	}
@@ -153,13 +158,22 @@ func TestVolumesOfAnAppAreRestoredTogether(t *testing.T) {
 	write("2")
 
 	c.succeeds("also use /log, /starts. If the volumes must fit", "volume", "backup", "data", filepath.Join(folder, "data.tar"), "--max_pause=1mins")
+	c.fails("also use /starts, without a snapshot of the same moment", "volume", "restore", "data", first, "--together")
+	apply(`{"off": true, "live": true}`)
 	c.fails("also use /log. Add --together", "volume", "restore", "data", first)
-	c.succeeds("(?s)/data: ready .*generation 2.*/log: ready .*generation 2", "volume", "restore", "data", first, "--together")
+	c.succeeds("(?s)/data: ready .*generation 2.*/log: ready .*generation 2.*/db: .*1 of 1", "volume", "restore", "data", first, "--together")
 	starts("\n11\n")
 	write("3")
-	c.succeeds("/data: ready .*generation 3", "volume", "restore", "data", first, "--alone")
-	starts("\n11\n13\n")
-	c.succeeds("also use /log, /starts. .*matching copy", "volume", "use", "data@3")
+	failed := troupe(t, []string{"MESOS_MASTER=" + c.master.address}, "volume", "restore", "data", first, "--alone")
+	_, undo, _ := strings.Cut(failed.stderr, "undo the restore: ")
+	if failed.status != 6 || !strings.Contains(failed.stdout, "generation 3") || !strings.Contains(undo, "troupe volume use /data@2 ") {
+		t.Fatalf("the restore of files on which the app fails: %v", failed)
+	}
+	for command := range strings.SplitSeq(undo, "&&") {
+		c.succeeds("", strings.Fields(command)[1:]...)
+	}
+	starts("\n11\n(13\n)+33\n")
+	c.succeeds("also use /log, /starts. .*matching copy", "volume", "use", "data@2")
 }
 
 // Users see the snapshots of their groups. A restore needs the level deployer for both volumes.

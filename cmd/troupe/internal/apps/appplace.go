@@ -27,8 +27,8 @@ type marathonAddress struct {
 	builtin.MarathonClient
 	force *bool // nil for commands that change nothing
 	quiet *bool // as force
-	// concurrent means that the caller shows the activity of several requests itself.
-	concurrent bool
+	// waiting is set if the caller shows the activity of several requests itself. See RestoreLost.
+	waiting func(problem string)
 }
 
 var marathon = builtin.Marathon
@@ -43,7 +43,7 @@ func defineMarathonPlace(set *flags.Set) marathonAddress {
 
 // showActivity is cli.ShowActivity for requests that may run concurrently.
 func (p marathonAddress) showActivity(at func() string) (end func()) {
-	if p.concurrent {
+	if p.waiting != nil {
 		return func() {}
 	}
 	return cli.ShowActivity(at)

@@ -344,8 +344,7 @@ func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err err
 		}
 	}
 	exited := hasFailed && failure.State == "TASK_FINISHED"
-	// An image may have no check, and is then healthy as soon as it runs.
-	checked := slices.ContainsFunc(app.HealthChecks, func(check struct{ Protocol string }) bool { return check.Protocol != "IMAGE" })
+	checked := app.isChecked()
 	if app.computed() { // The change doesn't fail if some instances lack resources.
 		app.Instances = min(app.Instances, len(app.running(r.begun.Version, true)))
 	}
@@ -353,6 +352,11 @@ func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err err
 		return app.Rollout.Ready >= app.Instances, nil
 	}
 	return settled+app.TasksFinished >= app.Instances || exited || checked, nil
+}
+
+// isChecked reports whether an app certainly has a health check. An image may have none, and is then healthy as soon as it runs.
+func (a shownApp) isChecked() bool {
+	return slices.ContainsFunc(a.HealthChecks, func(check struct{ Protocol string }) bool { return check.Protocol != "IMAGE" })
 }
 
 // isOutdated reports whether the failure of a task says nothing about this change: it had already failed, or it was launched

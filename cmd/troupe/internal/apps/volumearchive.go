@@ -181,7 +181,9 @@ func newVolumeRestoreCommand() *cobra.Command {
 
 The apps use the new generation once it is complete. The former one is kept as NAME@GENERATION, and "troupe volume use" returns
 to it. While a task runs on the volume, the restore of an archive is refused. With --snapshot, the apps run until the
-new generation is complete, and are then restarted.`,
+new generation is complete, and are then restarted.
+
+The command waits for the apps. If one fails, it exits with status 6, and prints the commands that undo the restore.`,
 		Example: `  troupe volume restore shop/data db.tar --host=host2
   troupe volume restore shop/data --snapshot=latest
   troupe volume restore shop/data --empty --host=host2`,
@@ -192,11 +194,14 @@ new generation is complete, and are then restarted.`,
 	read := defineVolumeSettings(set, way, "its present host, if that is available", "its present size")
 	var o snapshotOptions
 	command.Flags().StringVar(&o.choice, "snapshot", "", "snapshot to restore: latest, its ID, or a time up to which the last one is taken")
-	command.Flags().BoolVar(&o.together, "together", false, "with --snapshot, also return the other volumes of its apps to that moment")
+	command.Flags().BoolVar(&o.together, "together", false, "with --snapshot, also return the other volumes of its apps to that moment, except live ones")
 	command.Flags().BoolVar(&o.alone, "alone", false, "with --snapshot, leave the other volumes of its apps as they are")
 	command.Flags().BoolVar(&o.discard, "discard_current", false, "with --snapshot, stop the apps and delete the present files first, if the disk has no room for both")
 	command.Flags().BoolVarP(&o.yes, "yes", "y", false, "confirm --discard_current, or a snapshot of another volume or of an emptied one")
 	empty := command.Flags().Bool("empty", false, "use no archive; the first task fills the volume from its image")
+	apps := way.awaiting()
+	apps.detach = set.Bool("detach", false, "don't wait until the apps of the volume run again")
+	apps.timeout = set.Duration("timeout", *apps.timeout, "how long to wait for the apps without progress; 0: no limit")
 	command.ValidArgsFunction = way.completeVolume
 	command.RunE = func(command *cobra.Command, args []string) error {
 		ctx, out := command.Context(), command.OutOrStdout()
@@ -231,6 +236,7 @@ new generation is complete, and are then restarted.`,
 		if err := way.checkTarget(ctx, command.ErrOrStderr(), appid.Absolute(args[0]), archive); err != nil {
 			return err
 		}
+		before, _ := VolumesOf(ctx, way.Service) // The restore reports errors.
 		volumes := make([]Volume, 1)
 		if o.choice != "" {
 			volumes, err = way.restoreChosen(ctx, out, args[0], settings, o)
@@ -250,7 +256,14 @@ new generation is complete, and are then restarted.`,
 				return err
 			}
 		}
-		return nil
+		if *apps.detach {
+			return nil
+		}
+		err = apps.awaitUsers(ctx, out, command.ErrOrStderr(), before, volumes)
+		if err = cli.ForScripts(err); err != nil && cli.StatusOf(err) != cli.StatusNotRunning {
+			err = fmt.Errorf("%w\n%s is restored, but it is unknown whether its apps run; see `troupe app list`", err, cli.Printable(volumes[0].Name))
+		}
+		return err
 	}
 	return command
 }

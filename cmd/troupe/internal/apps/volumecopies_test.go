@@ -11,7 +11,7 @@ import (
 func TestInterruptionAfterCommit(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := marathonAddress{concurrent: true}.awaitRecord(ctx, Volume{ID: "/shop/data", Name: "/shop/data", Generation: 2})
+	_, err := marathonAddress{waiting: func(string) {}}.awaitRecord(ctx, Volume{ID: "/shop/data", Name: "/shop/data", Generation: 2})
 	if want := "/shop/data has already been switched to generation 2"; !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want a cancellation with %q", err, want)
 	}

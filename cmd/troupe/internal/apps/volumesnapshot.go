@@ -88,13 +88,18 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 			return nil, err
 		}
 	}
-	restores, err := o.restores(status, Restore{Name: name, Snapshot: one, settings: settings})
+	users, err := p.definitions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	restores, err := o.restores(status, users, Restore{Name: name, Snapshot: one, settings: settings})
 	if err != nil {
 		return nil, err
 	}
 	for _, r := range restores {
 		fmt.Fprintln(out, "restoring the", snapshot.Describe(r.Snapshot))
 	}
+	warnOfSecrets(ctx, out, leader, users, restores)
 	if o.choice == "latest" {
 		volumes, err := VolumesOf(ctx, p.Service)
 		if err != nil {
@@ -122,31 +127,33 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 
 // restores returns the requested restore, followed by those of the other volumes of its apps. Only the user knows whether they must fit
 // together: a database breaks on a later log, but must not lose its rows because a folder of uploads is restored.
-func (o snapshotOptions) restores(status *snapshots.Status, own Restore) ([]Restore, error) {
-	all, names := []Restore{own}, []string{}
-	if own.Snapshot.Volume != appid.Absolute(own.Name) {
+func (o snapshotOptions) restores(status *snapshots.Status, users snapshot.Definitions, own Restore) ([]Restore, error) {
+	all, name := []Restore{own}, appid.Absolute(own.Name)
+	if own.Snapshot.Volume != name {
 		if o.together {
 			return nil, cli.UsageError{Err: errors.New("flag --together requires a snapshot of the volume itself")}
 		}
 		return all, nil
 	}
-	for _, other := range snapshot.OfSameMoment(status.Snapshots, own.Snapshot)[1:] {
-		all, names = append(all, Restore{Name: other.Volume, Snapshot: other, settings: VolumeSettings{Host: own.settings.Host}}), append(names, other.Volume)
+	companions := users.Companions(name)
+	if len(users.Users(name)) == 0 { // Its apps were deleted, and may be applied again after the restore.
+		companions = slices.DeleteFunc(slices.Clone(own.Snapshot.Together), func(other string) bool { return other == name || len(users.Users(other)) > 0 })
 	}
-	for _, name := range own.Snapshot.Together {
-		if name != own.Snapshot.Volume && !slices.Contains(names, name) && !o.alone {
-			return nil, cli.Refused(errors.New(cli.Printable(fmt.Sprintf("the apps of %s also use %s, which has no snapshot of the same moment; "+
-				"choose another snapshot, or add --alone if the volumes needn't fit together", own.Snapshot.Volume, name))))
-		}
-	}
+	found, missing := snapshot.AtMomentOf(status.Snapshots, own.Snapshot, companions)
 	switch {
-	case o.alone || len(all) == 1:
-		return all[:1], nil
+	case o.alone || len(companions) == 0:
+		return all, nil
+	case len(missing) > 0:
+		return nil, cli.Refused(errors.New(cli.Printable(fmt.Sprintf("%s was not restored: its apps also use %s, without a snapshot of the same moment. "+
+			"Choose another snapshot, or restore each volume with --alone if they needn't fit together", name, strings.Join(missing, ", ")))))
 	case !o.together:
 		return nil, cli.Refused(errors.New(cli.Printable(fmt.Sprintf("the apps of %s also use %s. Add --together to return all of them to the same moment, "+
-			"as a database and its log need, or --alone to restore only %[1]s", own.Snapshot.Volume, strings.Join(names, ", ")))))
+			"as a database and its log need, or --alone to restore only %[1]s", name, strings.Join(companions, ", ")))))
 	case o.discard:
 		return nil, cli.UsageError{Err: errors.New("flag --discard_current can't be used with --together; scale the apps to 0, and restore each volume with --alone and the same time")}
+	}
+	for _, other := range found {
+		all = append(all, Restore{Name: other.Volume, Snapshot: other, settings: VolumeSettings{Host: own.settings.Host}})
 	}
 	return all, nil
 }
@@ -212,9 +219,9 @@ type Restore struct {
 }
 
 // RestoreLost replaces volumes at the same moment, or a single one without a snapshot by an empty one. It prints nothing, and can be
-// called concurrently.
-func RestoreLost(ctx context.Context, d Declared, restores []Restore) ([]Volume, error) {
-	if d.concurrent = true; restores[0].Snapshot == nil {
+// called concurrently. It passes to waiting what the switch waits for, and an empty text afterwards.
+func RestoreLost(ctx context.Context, d Declared, restores []Restore, waiting func(string)) ([]Volume, error) {
+	if d.waiting = waiting; restores[0].Snapshot == nil {
 		volume, err := d.restoreVolume(ctx, restores[0].Name, VolumeSettings{}, nil)
 		return []Volume{volume}, err
 	}
@@ -363,12 +370,18 @@ func (p marathonAddress) whenUnused(ctx context.Context, method, id, action stri
 	var problem atomic.Pointer[string]
 	problem.Store(new("waiting for Marathon"))
 	defer p.showActivity(func() string { return cli.Printable(*problem.Load()) })()
+	if p.waiting != nil {
+		defer p.waiting("")
+	}
 	for {
 		now, err := p.volume(ctx, method, id, action, nil)
 		if err != nil || done(now) {
 			return now, err
 		}
-		if problem.Store(new(now.Problem)); !sleep.For(ctx, lookAgain) {
+		if problem.Store(new(now.Problem)); p.waiting != nil {
+			p.waiting(now.Problem)
+		}
+		if !sleep.For(ctx, lookAgain) {
 			return now, context.Cause(ctx)
 		}
 	}

@@ -10,8 +10,54 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
+
+// The present definitions decide which volumes a restore of /data includes.
+func TestVolumesOfARestore(t *testing.T) {
+	both := []string{"/data", "/log"}
+	status := &snapshots.Status{Snapshots: []*snapshots.Snapshot{
+		{Volume: "/data", Time: 10, Together: both}, {Volume: "/log", Time: 10, Together: both}, {Volume: "/archive", Time: 10},
+		{Volume: "/added", Time: 20}, {Volume: "/foreign", Time: 10, Owner: "other"}, {Volume: "/formerly-live", Time: 10, Live: true},
+	}}
+	for name, c := range map[string]struct {
+		apps []string // the volumes of each one
+		// The results without a flag and with --together: the volumes, or a part of the refusal.
+		plain, together string
+	}{
+		"one volume":          {[]string{"data"}, "/data", "/data"},
+		"two volumes":         {[]string{"data log"}, "also use /log. Add --together", "/data /log"},
+		"through another app": {[]string{"data log", "log archive"}, "also use /archive, /log. Add", "/data /archive /log"},
+		"never saved":         {[]string{"data log off"}, "also use /off, without", "also use /off, without"},
+		"added later":         {[]string{"data added"}, "also use /added, without", "also use /added, without"},
+		"of another cluster":  {[]string{"data foreign"}, "also use /foreign, without", "also use /foreign, without"},
+		"formerly live":       {[]string{"data formerly-live"}, "also use /formerly-live, without", "also use /formerly-live, without"},
+		"live":                {[]string{"data live", "live archive"}, "/data", "/data"},
+		"given to another":    {[]string{"data", "log"}, "/data", "/data"},
+		"deleted app":         {nil, "also use /log. Add --together", "/data /log"},
+	} {
+		users := snapshot.Definitions{}
+		for i, volumes := range c.apps {
+			container := &pb.Container{}
+			for volume := range strings.FieldsSeq(volumes) {
+				container.Volumes = append(container.Volumes, &pb.Volume{Persistent: &pb.PersistentVolume{Name: &volume, Backup: &pb.VolumeBackup{Live: new(volume == "live")}}})
+			}
+			users["/app"+strconv.Itoa(i)] = &pb.App{Container: container}
+		}
+		for options, want := range map[snapshotOptions]string{{}: c.plain, {together: true}: c.together, {alone: true}: "/data"} {
+			restores, err := options.restores(status, users, Restore{Name: "/data", Snapshot: status.Snapshots[0]})
+			var names []string
+			for _, r := range restores {
+				names = append(names, r.Name)
+			}
+			if err == nil && strings.Join(names, " ") != want || err != nil && (want[0] == '/' || !strings.Contains(err.Error(), want)) {
+				t.Errorf("%s, %+v: got %v, %v; want %s", name, options, names, err, want)
+			}
+		}
+	}
+}
 
 // After a restore was undone, the latest snapshot can have the files of the abandoned generation.
 func TestSnapshotOfAnotherGeneration(t *testing.T) {

@@ -128,7 +128,7 @@ func (p *Plan) stillLost(ctx context.Context, marathon apps.Declared) (lost []vo
 			case at >= 0:
 			case !v.Used && slices.ContainsFunc(listed, func(other apps.Volume) bool { return other.ID == v.Name }): // An earlier restore has left it.
 			default:
-				return errors.New("it doesn't have the restored state; it must store its state in the masters, so it can't have --work_dir or --zk")
+				return errors.New("it doesn't have the restored state; it can't have --zk, or --work_dir if the masters have a quorum")
 			}
 		}
 		return nil
@@ -157,21 +157,31 @@ func (p *Plan) restoreVolumes(ctx context.Context, out io.Writer, leader cli.End
 	}
 	sets := switchedTogether(lost)
 	results, slots := make(chan result), make(chan struct{}, maxConcurrent)
-	for _, set := range sets {
+	waits := make([]atomic.Pointer[string], len(sets))
+	for i, set := range sets {
 		go func() {
 			var restores []apps.Restore
 			for _, v := range set {
 				restores = append(restores, apps.Restore{Name: v.Name, Snapshot: v.source})
 			}
 			slots <- struct{}{}
-			restored, err := apps.RestoreLost(ctx, marathon, restores)
+			restored, err := apps.RestoreLost(ctx, marathon, restores, func(problem string) { waits[i].Store(&problem) })
 			<-slots
 			results <- result{set, restored, err}
 		}()
 	}
 	var done atomic.Int32
+	activity := func() string {
+		line := fmt.Sprintf("restoring volumes: %d of %d are done", done.Load(), len(lost))
+		for i := range waits {
+			if problem := waits[i].Load(); problem != nil && *problem != "" {
+				return line + "; " + cli.Printable(*problem)
+			}
+		}
+		return line
+	}
 	for range sets {
-		end := cli.ShowActivity(func() string { return fmt.Sprintf("restoring volumes: %d of %d are done", done.Load(), len(lost)) })
+		end := cli.ShowActivity(activity)
 		r := <-results
 		end()
 		if done.Add(int32(len(r.set))); r.err == nil {
@@ -188,25 +198,16 @@ func (p *Plan) restoreVolumes(ctx context.Context, out io.Writer, leader cli.End
 	return err
 }
 
-// switchedTogether groups the volumes whose snapshots have the same moment, so that no app starts on only some of them.
+// switchedTogether groups the companions whose snapshots have the same moment, so that no app starts on only some of them.
 func switchedTogether(volumes []volume) (sets [][]volume) {
-	var sources []*snapshots.Snapshot
-	bySource := map[*snapshots.Snapshot]volume{}
 	for _, v := range volumes {
-		if v.source == nil {
-			sets = append(sets, []volume{v})
+		if at := slices.IndexFunc(sets, func(set []volume) bool {
+			return slices.Contains(v.companions, set[0].Name) && snapshot.SameMoment(v.source, set[0].source)
+		}); at >= 0 {
+			sets[at] = append(sets[at], v)
 		} else {
-			sources, bySource[v.source] = append(sources, v.source), v
+			sets = append(sets, []volume{v})
 		}
-	}
-	for len(sources) > 0 {
-		together := snapshot.OfSameMoment(sources, sources[0])
-		sources = slices.DeleteFunc(sources, func(one *snapshots.Snapshot) bool { return slices.Contains(together, one) })
-		var set []volume
-		for _, one := range together {
-			set = append(set, bySource[one])
-		}
-		sets = append(sets, set)
 	}
 	return sets
 }
@@ -249,7 +250,9 @@ func (v volume) unavailable() error {
 
 func (v volume) restoreCommand() string {
 	command := "troupe volume restore " + v.Name + " --snapshot=" + v.source.Id
-	if len(v.source.Together) > 0 {
+	if slices.ContainsFunc(v.companions, func(name string) bool { return !slices.Contains(v.source.Together, name) }) {
+		command += " --alone"
+	} else if len(v.companions) > 0 {
 		command += " --together"
 	}
 	return "`" + command + "`"

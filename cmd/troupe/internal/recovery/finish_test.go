@@ -96,13 +96,14 @@ func TestLostVolumeThatMarathonFinds(t *testing.T) {
 }
 
 func TestVolumesOfOneMomentAreSwitchedTogether(t *testing.T) {
-	saved := func(name string, time int64, apps ...string) volume {
-		return volume{VolumeRecord: &marathon.VolumeRecord{Name: name}, source: &snapshots.Snapshot{Volume: name, Time: time, Apps: apps}}
+	db := []string{"archive", "data", "earlier", "empty", "log"}
+	saved := func(name string, time int64, companions []string) volume {
+		return volume{VolumeRecord: &marathon.VolumeRecord{Name: name}, source: &snapshots.Snapshot{Volume: name, Time: time}, companions: companions}
 	}
 	var got []string
 	for _, set := range switchedTogether([]volume{
-		saved("data", 1, "db"), saved("other", 1, "web"), saved("archive", 1, "shipper"), saved("log", 1, "db", "shipper"), saved("earlier", 0, "db"),
-		{VolumeRecord: &marathon.VolumeRecord{Name: "empty"}},
+		saved("data", 1, db), saved("other", 1, nil), saved("archive", 1, db), saved("log", 1, db), saved("earlier", 0, db),
+		{VolumeRecord: &marathon.VolumeRecord{Name: "empty"}, companions: db},
 	}) {
 		var names []string
 		for _, v := range set {
@@ -110,7 +111,7 @@ func TestVolumesOfOneMomentAreSwitchedTogether(t *testing.T) {
 		}
 		got = append(got, strings.Join(names, "+"))
 	}
-	if want := "empty data+log+archive other earlier"; strings.Join(got, " ") != want {
+	if want := "data+archive+log other earlier empty"; strings.Join(got, " ") != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

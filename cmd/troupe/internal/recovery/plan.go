@@ -14,8 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/actors/registrar"
 	"github.com/troupe-project/troupe/cluster/registry"
@@ -70,6 +68,8 @@ type volume struct {
 	*marathon.VolumeRecord
 	// source is nil if it has no snapshot.
 	source *snapshots.Snapshot
+	// companions are the other volumes that need the same moment, by the restored definitions.
+	companions []string
 	// awaited means that its host is in Options.WaitFor.
 	awaited bool
 	// rolledBack means that it still exists, and gets the files of its snapshot because of Options.At.
@@ -164,7 +164,6 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 	p.noteOutdated(current.volumes)
 	p.findDisplaced(current.volumes)
 	p.findHostPaths()
-	p.findChanges(ctx, repository, list)
 	return p, nil
 }
 
@@ -295,13 +294,13 @@ func (p *Plan) ofOneCluster(list []*snapshots.Snapshot) (own []*snapshots.Snapsh
 	return own
 }
 
-// lastComplete returns the last snapshot of a volume for whose moment the other volumes of its apps have one, too; nil if there is none.
-func lastComplete(list []*snapshots.Snapshot, volume string) *snapshots.Snapshot {
+// lastComplete returns the last snapshot of a volume for whose moment the volumes that it needs have one, too; nil if there is none.
+func lastComplete(list []*snapshots.Snapshot, volume string, needs func(*snapshots.Snapshot) []string) *snapshots.Snapshot {
 	for _, one := range slices.Backward(list) {
-		isMissing := func(other string) bool { // Volumes without any snapshot are ignored.
-			return last(list, other, math.MaxInt64) != nil && last(list, other, one.Time).GetTime() != one.Time
+		if one.Volume != volume {
+			continue
 		}
-		if one.Volume == volume && !slices.ContainsFunc(one.Together, isMissing) {
+		if _, missing := snapshot.AtMomentOf(list, one, needs(one)); len(missing) == 0 {
 			return one
 		}
 	}
@@ -350,7 +349,13 @@ func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error
 	}
 	var hosts []string
 	for _, record := range p.contents.volumes {
-		v := volume{VolumeRecord: record, source: cmp.Or(lastComplete(list, record.Name), latest[record.Name]), awaited: slices.Contains(awaited, record.Host)}
+		v := volume{VolumeRecord: record, companions: p.contents.apps.Companions(record.Name), awaited: slices.Contains(awaited, record.Host)}
+		// Only a job that was saved in part is skipped. The last common moment can be months old if a companion's snapshots are off.
+		v.source = cmp.Or(lastComplete(list, v.Name, func(one *snapshots.Snapshot) []string {
+			return slices.DeleteFunc(slices.Clone(v.companions), func(name string) bool {
+				return !slices.Contains(one.Together, name) || last(list, name, math.MaxInt64) == nil
+			})
+		}), latest[v.Name])
 		v.rolledBack = p.rollsBack && !v.Lost && !v.awaited && v.source != nil
 		if skipped := latest[v.Name]; v.isRestored() && v.source != skipped {
 			p.warn("the later snapshot %s of %s is not used, because another volume of its app has none of that moment", skipped.Id, v.Name)
@@ -367,7 +372,8 @@ func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error
 				"repeat this afterwards with `troupe volume restore %[1]s --snapshot=ID`", v.Name, v.source.Generation, v.Generation)
 		}
 	}
-	p.findSeparated()
+	p.findSeparated(list)
+	p.findChanges(list)
 	for _, host := range awaited {
 		if !slices.Contains(hosts, host) {
 			return cli.NotFound(fmt.Errorf("flag --wait_for: no volume was on %q%s; --dry_run shows the hosts", host, cli.DidYouMean(host, hosts)))
@@ -384,65 +390,63 @@ func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error
 	return nil
 }
 
-// findSeparated warns of volumes of one app whose last snapshots are from different moments, for example because one was deleted.
-func (p *Plan) findSeparated() {
+// findSeparated warns of companions whose files will be from different moments, for example because the snapshots of one are off.
+func (p *Plan) findSeparated(list []*snapshots.Snapshot) {
 	for _, v := range p.volumes {
-		for _, later := range p.volumes {
-			if a, b := v.source, later.source; v.isRestored() && later.isRestored() && a != nil && b != nil && a.Time < b.Time && snapshot.BelongTogether(a, b) {
-				p.warn("an app uses both %s and %s, but their snapshots are from different moments; if they must fit together, use --at=%s", v.Name, later.Name, formatTime(a.Time))
+		for _, other := range p.volumes {
+			if !v.isRestored() || v.source == nil || !slices.Contains(v.companions, other.Name) {
+				continue
 			}
+			keepsFiles := !other.isRestored() && other.Used && !other.Lost
+			if !keepsFiles && (!other.isRestored() || other.source == nil || other.Name < v.Name || snapshot.SameMoment(v.source, other.source)) {
+				continue
+			}
+			advice := "they have no snapshots of a common one"
+			if common := lastComplete(list, v.Name, func(*snapshots.Snapshot) []string { return v.companions }); common != nil {
+				advice = fmt.Sprintf("if they must fit together, return to %s afterwards with `troupe volume restore %s --snapshot=%s --together`",
+					formatTime(common.Time), v.Name, common.Id)
+			}
+			p.warn("an app uses both %s and %s, but their files will be from different moments; %s", v.Name, other.Name, advice)
 		}
 	}
 }
 
-// findChanges warns of the secrets and definitions that are newer than the data of volumes.
-func (p *Plan) findChanges(ctx context.Context, repository restic.Repository, list []*snapshots.Snapshot) {
-	byState := map[string][]*snapshots.Snapshot{}
+// findChanges warns of the secrets and definitions that are newer than the data of their apps.
+func (p *Plan) findChanges(list []*snapshots.Snapshot) {
+	changed := map[string]int64{}
+	for name, secret := range p.contents.secrets {
+		changed[name] = time.Unix(0, secret.ChangedNanos).Unix()
+	}
+	for _, set := range switchedTogether(slices.DeleteFunc(slices.Clone(p.volumes), func(v volume) bool { return !v.isRestored() || v.source == nil })) {
+		var names []string
+		for _, v := range set {
+			names = append(names, v.Name)
+		}
+		moment := set[0].source.Time
+		apps := slices.DeleteFunc(p.contents.apps.Users(names...), func(id string) bool { return !p.contents.hasChanged(id, moment) })
+		if text := p.contents.apps.ChangedSecrets(names, moment, changed); text != "" {
+			p.warn("%s%s", text, p.adviseEarlier(list, moment))
+		}
+		if len(apps) > 0 {
+			p.warn("changed since the snapshots of %s: app %s. The data may need the former definition, which `troupe app rollback` restores%s",
+				strings.Join(names, ", "), strings.Join(apps, ", app "), p.adviseEarlier(list, moment))
+		}
+	}
+}
+
+// adviseEarlier returns a sentence with the flag that restores the state of a moment. It is empty if a volume of the restored apps
+// has snapshots only with later states, because the flag would drop its data.
+func (p *Plan) adviseEarlier(list []*snapshots.Snapshot, moment int64) string {
+	until := moment
 	for _, v := range p.volumes {
-		if v.isRestored() && v.source != nil && v.source.State != p.source.Id {
-			byState[v.source.State] = append(byState[v.source.State], v.source)
+		if len(p.contents.apps.Users(v.Name)) > 0 {
+			until = max(until, ordered.First(list, func(one *snapshots.Snapshot) bool { return one.Volume == v.Name }).GetTime())
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(byState)) {
-		var names, apps []string
-		var until int64
-		for _, one := range byState[id] {
-			names, apps, until = append(names, one.Volume), append(apps, one.Apps...), max(until, one.Time)
-		}
-		changes, err := p.changesSince(ctx, repository, ordered.First(list, func(one *snapshots.Snapshot) bool { return one.Id == id }), apps)
-		if err != nil {
-			p.warn("it is unknown what has changed since the snapshots of %s: %v", strings.Join(names, ", "), err)
-		} else if len(changes) > 0 {
-			p.warn("changed since the snapshots of %s: %s. If the data depends on that, as on the password of a database, restore everything as it was "+
-				"then with --at=%s", strings.Join(names, ", "), strings.Join(changes, ", "), formatTime(until))
-		}
+	if p.Resumed || last(list, "", until) != last(list, "", moment) {
+		return ""
 	}
-}
-
-// changesSince returns the secrets, and those of the apps, that differ in an earlier state.
-func (p *Plan) changesSince(ctx context.Context, repository restic.Repository, earlier *snapshots.Snapshot, apps []string) (changes []string, err error) {
-	if earlier == nil {
-		return nil, errors.New("the state of their time is missing")
-	}
-	state, err := readState(ctx, repository, earlier)
-	if err != nil {
-		return nil, err
-	}
-	before, err := read(state)
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range slices.Sorted(maps.Keys(before.secrets)) {
-		if !proto.Equal(before.secrets[name].Current, p.contents.secrets[name].GetCurrent()) {
-			changes = append(changes, "secret "+name)
-		}
-	}
-	for _, id := range slices.Compact(slices.Sorted(slices.Values(apps))) {
-		if before.apps[id].GetVersionInfo().GetLastConfigChangeAt() != p.contents.apps[id].GetVersionInfo().GetLastConfigChangeAt() {
-			changes = append(changes, "app "+id)
-		}
-	}
-	return changes, nil
+	return ". Or restore everything as it was then, without any later data, with --at=" + formatTime(until)
 }
 
 var columns = []cli.Column[volume]{

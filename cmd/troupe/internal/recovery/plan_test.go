@@ -1,9 +1,11 @@
 package recovery
 
 import (
+	"math"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -54,6 +56,10 @@ func TestFormat1(t *testing.T) {
 		}
 	}
 
+	if strings.Contains(out.String(), "app /shop/db") {
+		t.Errorf("the plan takes the restart for the new password for a change of the app:\n%s", &out)
+	}
+
 	if record := recordIn(plan.State.Entries); record.Settings.Repository != kit.Target.Repository || record.Recovery == nil {
 		t.Errorf("after the restore from a moved repository, the masters have the record %v", record)
 	}
@@ -73,29 +79,64 @@ func TestFormat1(t *testing.T) {
 	}
 }
 
-func TestVolumesFromDifferentMoments(t *testing.T) {
-	p, list := &Plan{Resumed: true, contents: &contents{}}, []*snapshots.Snapshot{
-		{Volume: "/wal", Time: 10, Apps: []string{"/db"}}, {Volume: "/data", Time: 20, Apps: []string{"/db"}},
-		{Volume: "/dumps", Time: 30, Apps: []string{"/db"}, Live: true}, {Volume: "/mail", Time: 40, Apps: []string{"/mail"}},
+// lostPlan returns a plan in which all volumes with snapshots are lost. apps contains the names of each app's volumes.
+func lostPlan(list []*snapshots.Snapshot, apps map[string]string) *Plan {
+	p := &Plan{source: &snapshots.Snapshot{}, contents: &contents{apps: snapshot.Definitions{}}}
+	for id, names := range apps {
+		app := &marathon.App{Container: &marathon.Container{}, Secrets: map[string]*marathon.SecretSource{"password": {Source: &id}}}
+		for name := range strings.FieldsSeq(names) {
+			app.Container.Volumes = append(app.Container.Volumes, &marathon.Volume{Persistent: &marathon.PersistentVolume{Name: &name}})
+		}
+		p.contents.apps[id] = app
 	}
 	for _, one := range list {
-		p.contents.volumes = append(p.contents.volumes, &marathon.VolumeRecord{Name: one.Volume, Lost: true})
+		if one.Volume != "" && last(list, one.Volume, math.MaxInt64) == one {
+			p.contents.volumes = append(p.contents.volumes, &marathon.VolumeRecord{Name: one.Volume, Lost: true, Used: true})
+		}
 	}
-	if err := p.chooseVolumes(list, nil); err != nil || len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "both /wal and /data") {
-		t.Errorf("the warnings are %q, %v", p.warnings, err)
+	return p
+}
+
+// The restored definitions decide which volumes need one moment, whichever apps the snapshots name.
+func TestVolumesOfAnApp(t *testing.T) {
+	both, db := []string{"/data", "/wal"}, []string{"/db"}
+	common := []*snapshots.Snapshot{{Id: "common", Volume: "/data", Time: 10, Together: both, Apps: db}, {Volume: "/wal", Time: 10, Together: both, Apps: db}}
+	half := append(common[:2:2], &snapshots.Snapshot{Id: "half", Volume: "/data", Time: 20, Together: both, Apps: db})
+	alone := append(common[:2:2], &snapshots.Snapshot{Id: "alone", Volume: "/data", Time: 20, Apps: db})
+	for name, c := range map[string]struct {
+		list                     []*snapshots.Snapshot
+		volumes, source, warning string
+	}{
+		"one moment":                {common, "data wal", "common", "^$"},
+		"saved in part":             {half, "data wal", "common", "^the later snapshot half of /data is not used[^\n]*$"},
+		"saved in part, wal left":   {half, "data", "half", "^$"},
+		"snapshots of wal are off":  {alone, "data wal", "alone", "^an app uses both /data and /wal.*--snapshot=common --together`$"},
+		"no common moment":          {alone[1:], "data wal", "alone", "^an app uses both /data and /wal.*no snapshots of a common one$"},
+		"the app has left a volume": {alone[1:], "data", "alone", "^$"},
+	} {
+		p := lostPlan(c.list, map[string]string{"/db": c.volumes})
+		err := p.chooseVolumes(c.list, nil)
+		data := p.volumes[slices.IndexFunc(p.volumes, func(v volume) bool { return v.Name == "/data" })]
+		if err != nil || data.source.Id != c.source || !regexp.MustCompile(c.warning).MatchString(strings.Join(p.warnings, "\n")) {
+			t.Errorf("%s: /data gets %s, with the warnings %q, %v", name, data.source.Id, p.warnings, err)
+		}
 	}
 }
 
-func TestLastCompleteMoment(t *testing.T) {
-	both := []string{"/data", "/wal"}
-	p, list := &Plan{Resumed: true, contents: &contents{}}, []*snapshots.Snapshot{
-		{Volume: "/data", Time: 10, Together: both}, {Volume: "/wal", Time: 10, Together: both}, {Id: "half", Volume: "/data", Time: 20, Together: both},
-	}
-	for _, name := range both {
-		p.contents.volumes = append(p.contents.volumes, &marathon.VolumeRecord{Name: name, Lost: true})
-	}
-	if err := p.chooseVolumes(list, nil); err != nil || p.volumes[0].source != list[0] || len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "half of /data") {
-		t.Errorf("the plan has %v with the warnings %q, %v", p.volumes, p.warnings, err)
+// The plan names the changes that affect the restored apps, and advises no time at which one of their volumes has no snapshot yet.
+func TestChangesSinceSnapshots(t *testing.T) {
+	list := []*snapshots.Snapshot{{Time: 5}, {Volume: "/old", Time: 10, Apps: []string{"/db"}}, {Volume: "/mail", Time: 20}, {Time: 28}, {Volume: "/new", Time: 30}}
+	at := "--at=" + regexp.QuoteMeta(formatTime(20))
+	for volume, want := range map[string]string{
+		"old": `^changed since the snapshots of /old: secret db.*` + at + `\n.* of /old: app /db.*` + at + `\n.* of /mail: secret mail.*` + at + `$`,
+		"new": `^changed since the snapshots of /mail: secret mail[^\n]*set.$`,
+	} {
+		p, changed := lostPlan(list, map[string]string{"/db": volume, "/mail": "mail"}), time.Unix(25, 0)
+		p.contents.secrets = map[string]*local.StoredSecret{"db": {ChangedNanos: changed.UnixNano()}, "mail": {ChangedNanos: changed.UnixNano()}}
+		p.contents.apps["/db"].VersionInfo = &marathon.VersionInfo{LastConfigChangeAt: new(changed.Format(time.RFC3339))}
+		if err := p.chooseVolumes(list, nil); err != nil || !regexp.MustCompile(want).MatchString(strings.Join(p.warnings, "\n")) {
+			t.Errorf("/db uses /%s: the warnings are %q, %v", volume, p.warnings, err)
+		}
 	}
 }
 

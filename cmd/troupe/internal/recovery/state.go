@@ -3,7 +3,7 @@
 //	plan, err := recovery.NewPlan(ctx, kit, present, options)
 //	plan.Print(out)
 //	plan.RestoreImages(ctx, out, leader)
-//	// unless plan.Resumed: restore plan.State on the masters
+//	// unless plan.Resumed: give the masters and schedulers plan.State
 //	err = plan.Finish(ctx, out, leader, marathon)
 //
 // The saved state describes hosts that no longer exist, so it is adapted to the present ones before the masters get it (state.go).
@@ -23,6 +23,7 @@ import (
 
 	frameworksdk "github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
@@ -58,8 +59,10 @@ type contents struct {
 	// agents contains the host names by ID.
 	agents  map[string]string
 	secrets map[string]*local.StoredSecret // without those of Troupe itself
-	apps    map[string]*marathon.App
-	jobs    int
+	apps    snapshot.Definitions
+	// versions contains the stored definitions of each app, oldest first.
+	versions map[string][]*marathon.App
+	jobs     int
 	// scheduled are the names of the jobs of Chronos.
 	scheduled []string
 	// volumes are the current generations, ordered by name.
@@ -108,8 +111,8 @@ func sortEntries(entries []*local.Entry) {
 }
 
 func read(state registry.Backup) (*contents, error) {
-	c := &contents{record: &snapshots.Record{}, agents: map[string]string{}, secrets: map[string]*local.StoredSecret{}, apps: map[string]*marathon.App{}}
-	c.placed = map[string]bool{}
+	c := &contents{record: &snapshots.Record{}, agents: map[string]string{}, secrets: map[string]*local.StoredSecret{}, apps: snapshot.Definitions{}}
+	c.placed, c.versions = map[string]bool{}, map[string][]*marathon.App{}
 	own, ofFrameworks := state.Entries, []*local.Entry{}
 	for _, framework := range state.Frameworks {
 		ofFrameworks = append(ofFrameworks, framework.Entries...)
@@ -128,7 +131,7 @@ func read(state registry.Backup) (*contents, error) {
 		}),
 		each(&ofFrameworks, keyApp, func(app *marathon.AppRecord) bool {
 			if n := len(app.Versions); n > 0 && !app.GetDeleted() {
-				c.apps[app.GetId()] = app.Versions[n-1]
+				c.apps[app.GetId()], c.versions[app.GetId()] = app.Versions[n-1], app.Versions
 			}
 			return false
 		}),
@@ -166,6 +169,25 @@ func (c *contents) String() string {
 }
 
 func (c *contents) isEmpty() bool { return len(c.apps)+c.jobs+len(c.secrets)+len(c.volumes) == 0 }
+
+// hasChanged reports whether an app has another definition than at a time. Restarts and scaling add versions too, but don't count.
+func (c *contents) hasChanged(id string, since int64) bool {
+	configuration := func(app *marathon.App) *marathon.App {
+		app = proto.CloneOf(app)
+		app.Version, app.VersionInfo, app.Instances = nil, nil, nil
+		return app
+	}
+	isLater := func(version string) bool {
+		at, _ := time.Parse(time.RFC3339, version)
+		return at.Unix() > since
+	}
+	for _, former := range slices.Backward(c.versions[id]) {
+		if !isLater(former.GetVersion()) {
+			return !proto.Equal(configuration(former), configuration(c.apps[id]))
+		}
+	}
+	return isLater(c.apps[id].GetVersionInfo().GetLastConfigChangeAt())
+}
 
 // adapt makes a saved state that of the present hosts, and of the kit's repository.
 func adapt(state *registry.Backup, present registry.Backup, agents map[string]string, repository string, recovery *snapshots.Recovery) error {

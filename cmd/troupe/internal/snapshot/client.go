@@ -99,25 +99,6 @@ func Verify(ctx context.Context, leader cli.Endpoint, one *snapshots.Snapshot, a
 	return err
 }
 
-// BelongTogether reports whether two snapshots are of different volumes of one app, which are saved at the same moment.
-func BelongTogether(a, b *snapshots.Snapshot) bool {
-	return a.Volume != b.Volume && !a.Live && !b.Live && slices.ContainsFunc(a.Apps, func(app string) bool { return slices.Contains(b.Apps, app) })
-}
-
-// OfSameMoment returns a snapshot, followed by those in a list that were taken with it because its apps, or theirs, use several volumes.
-func OfSameMoment(list []*snapshots.Snapshot, one *snapshots.Snapshot) []*snapshots.Snapshot {
-	found := []*snapshots.Snapshot{one}
-	for i := 0; i < len(found); i++ {
-		for _, other := range list {
-			isFound := func(known *snapshots.Snapshot) bool { return known.Volume == other.Volume }
-			if other.Time == one.Time && other.Owner == one.Owner && BelongTogether(found[i], other) && !slices.ContainsFunc(found, isFound) {
-				found = append(found, other)
-			}
-		}
-	}
-	return found
-}
-
 // Choose returns the snapshot with an ID, the "latest" one of a volume, or its last one up to a time. Only an ID selects a snapshot
 // that another cluster has taken since the setup.
 func Choose(status *snapshots.Status, volume, choice string) (*snapshots.Snapshot, error) {

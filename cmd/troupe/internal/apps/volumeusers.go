@@ -1,0 +1,229 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/messages/local"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// This file relates a restore to the apps of its volumes: what they need before it, and whether they run afterwards.
+
+// definitions returns the volumes and secrets of all apps.
+func (p marathonAddress) definitions(ctx context.Context) (snapshot.Definitions, error) {
+	listed, err := builtin.Apps[struct {
+		ID        string
+		Secrets   map[string]*pb.SecretSource
+		Container struct {
+			Docker  struct{ PullConfig *pb.PullConfig }
+			Volumes []struct {
+				Persistent struct {
+					Name   *string
+					Backup *pb.VolumeBackup
+				}
+			}
+		}
+	}](ctx, p.MarathonClient, "")
+	all := snapshot.Definitions{}
+	for _, app := range listed {
+		container := &pb.Container{Docker: &pb.Docker{PullConfig: app.Container.Docker.PullConfig}}
+		for _, v := range app.Container.Volumes {
+			container.Volumes = append(container.Volumes, &pb.Volume{Persistent: &pb.PersistentVolume{Name: v.Persistent.Name, Backup: v.Persistent.Backup}})
+		}
+		all[app.ID] = &pb.App{Secrets: app.Secrets, Container: container}
+	}
+	return all, err
+}
+
+// warnOfSecrets names the secrets of the volumes' apps that are newer than the snapshots.
+func warnOfSecrets(ctx context.Context, out io.Writer, leader cli.Endpoint, users snapshot.Definitions, restores []Restore) {
+	var volumes []string
+	for _, r := range restores {
+		volumes = append(volumes, appid.Absolute(r.Name))
+	}
+	if len(users.Secrets(volumes...)) == 0 {
+		return
+	}
+	list, changed := &local.SecretList{}, map[string]int64{}
+	if err := leader.Get(ctx, secretstore.Path, list); err != nil {
+		fmt.Fprintln(out, "warning: it is unknown whether secrets have changed since the snapshot:", cli.Printable(err.Error()))
+	}
+	for _, secret := range list.Secrets {
+		changed[secret.Name] = int64(secret.Changed)
+	}
+	if text := users.ChangedSecrets(volumes, restores[0].Snapshot.Time, changed); text != "" {
+		fmt.Fprintln(out, "warning:", text)
+	}
+}
+
+// launchTime is how long Marathon may take to launch an app after its volume was switched. Afterwards, the app waits for something else.
+const launchTime = 15 * time.Second
+
+// awaitUsers waits until the apps of restored volumes run. If one fails, the error has the commands that undo the restore. An app that
+// can't be launched causes only a warning, because that doesn't depend on the files. before lists the volumes before the restore.
+func (f rollouts) awaitUsers(ctx context.Context, out, warnings io.Writer, before, restored []Volume) error {
+	now, err := VolumesOf(ctx, f.Service)
+	if err != nil {
+		return err
+	}
+	var users []*rollout
+	for _, volume := range restored {
+		for _, id := range volume.Apps {
+			if slices.ContainsFunc(users, func(r *rollout) bool { return r.id == id }) {
+				continue
+			}
+			r := &rollout{rollouts: f, id: id, seen: map[string]time.Time{}}
+			if r.before, err = f.rolloutOf(ctx, id); err == nil && r.before.Instances > 0 {
+				users = append(users, r)
+			} else if err != nil && !cli.IsNotFound(err) && cli.StatusOf(cli.ForScripts(err)) != cli.StatusRefused { // It can be in another group.
+				return err
+			}
+		}
+	}
+	for _, r := range users {
+		waiting := absentVolume(r.id, restored[0], now)
+		if waiting == "" {
+			waiting, err = r.awaitLaunched(ctx)
+		}
+		if failed, is := errors.AsType[*rolloutFailure](err); is {
+			return cli.NotRunning(errors.New(r.explain(ctx, failed) + "\n" + cli.Printable(undoAdvice(users, before, restored, now))))
+		} else if err != nil {
+			return err
+		} else if waiting != "" {
+			fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s hasn't started on the restored files: %s; see `troupe why %[1]s`", r.id, waiting)))
+		} else {
+			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("%s: %s, %d of %d instances", r.id, r.app.status(nil), r.app.TasksRunning, r.app.Instances)))
+		}
+	}
+	return nil
+}
+
+// absentVolume describes another volume for which an app waits, as between the restores of a lost host; empty if there is none.
+func absentVolume(app string, restored Volume, all []Volume) string {
+	for _, v := range all {
+		if v.IsCurrent() && slices.Contains(v.Apps, app) && v.Host != "" && (v.State == "unavailable" || v.AgentID != restored.AgentID) {
+			return "its volume " + v.Name + " is not available on " + restored.Host
+		}
+	}
+	return ""
+}
+
+// awaitLaunched waits for the instances that Marathon launches without a deployment. It returns a *rolloutFailure if one fails, and
+// what the app waits for if it gets too few.
+func (r *rollout) awaitLaunched(ctx context.Context) (waiting string, err error) {
+	var doing atomic.Pointer[string]
+	doing.Store(new("waiting for " + cli.Printable(r.id)))
+	defer cli.ShowActivity(func() string { return *doing.Load() })()
+	for progressed, active := time.Now(), time.Now(); ; {
+		ready := r.app.Rollout.Ready
+		if r.app, err = r.rolloutOf(ctx, r.id); err != nil {
+			return "", err
+		}
+		done, starting, err := r.launchOutcome(time.Now())
+		if done || err != nil {
+			return "", err
+		}
+		if r.app.Rollout.Ready > ready {
+			progressed = time.Now()
+		}
+		if starting {
+			active = time.Now()
+		} else if time.Since(active) > launchTime {
+			return r.whyNotLaunched(ctx)
+		}
+		status := fmt.Sprintf("%d of %d instances ready", r.app.Rollout.Ready, r.app.Instances)
+		if check := r.app.failedCheck(); check != "" {
+			status += "; its health check fails: " + cli.Printable(check)
+		} else if r.app.Rollout.Ready >= r.app.Instances {
+			status += "; checking that they keep running"
+		}
+		doing.Store(new(cli.Printable(r.id) + ": " + status))
+		if *r.timeout > 0 && time.Since(progressed) > *r.timeout {
+			return "", &rolloutFailure{reason: fmt.Sprintf("no progress for %v: %s", *r.timeout, status), app: r.app}
+		}
+		if !sleep.For(ctx, lookAgain) {
+			return "", context.Cause(ctx)
+		}
+	}
+}
+
+// launchOutcome reports whether all instances work, and otherwise whether one is on its way. As for a new app, no old instance
+// serves, so the first failure counts. Instances without a health check are watched for a moment.
+func (r *rollout) launchOutcome(now time.Time) (done, starting bool, err error) {
+	app := r.app
+	if failure := app.LastTaskFailure; failure.TaskID != r.before.LastTaskFailure.TaskID {
+		switch failure.State {
+		case "TASK_FAILED", "TASK_ERROR", "TASK_KILLED": // Marathon kills an unhealthy task.
+			return false, false, r.launchFailure()
+		case "TASK_FINISHED":
+			return true, false, nil
+		}
+	}
+	live, unproven := 0, false
+	for _, task := range app.Tasks {
+		if task.State == "TASK_RUNNING" {
+			r.seen[task.ID] = cmp.Or(r.seen[task.ID], now)
+			unproven = unproven || !app.isChecked() && now.Sub(r.seen[task.ID]) < firstMoments
+		}
+		if slices.Contains([]string{"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING"}, task.State) {
+			live++
+		}
+	}
+	return app.Rollout.Ready >= app.Instances && !unproven, unproven || live+app.TasksFinished > app.Rollout.Ready && !app.Rollout.isAtGate(), nil
+}
+
+// launchFailure omits the number of failures, which includes those on the former files.
+func (r *rollout) launchFailure() error {
+	app := r.app
+	app.Rollout.Failures = 1
+	return &rolloutFailure{reason: r.failureText(app), app: app}
+}
+
+// whyNotLaunched returns what an app waits for. The switch has ended all delays, so a delay shows a failure before the first request.
+func (r *rollout) whyNotLaunched(ctx context.Context) (string, error) {
+	queue, err := r.queue(ctx)
+	for _, item := range queue {
+		if item.App.ID == r.app.ID && !item.Delay.Overdue && r.app.Rollout.Failures > 0 {
+			return "", r.launchFailure()
+		} else if item.App.ID == r.app.ID && item.VolumeProblem != "" {
+			return item.VolumeProblem, nil
+		}
+	}
+	return fmt.Sprintf("%d of %d instances were launched", r.app.Rollout.Ready, r.app.Instances), err
+}
+
+// undoAdvice returns one command line that gives the apps their former files again, or the reason why there is none.
+func undoAdvice(users []*rollout, before, restored, now []Volume) string {
+	var stop, use, start []string
+	for _, r := range users {
+		stop, start = append(stop, "troupe app stop "+r.id), append(start, "troupe app start "+r.id)
+	}
+	for _, volume := range restored {
+		var former Volume
+		if at := slices.IndexFunc(before, func(v Volume) bool { return v.Name == volume.Name && v.IsCurrent() }); at >= 0 {
+			former = before[at]
+		}
+		at := slices.IndexFunc(now, func(v Volume) bool {
+			return v.State != "deleting" && v.Available && v.PersistenceID == former.PersistenceID && v.AgentID == former.AgentID
+		})
+		if at < 0 {
+			return "The restore can't be undone, because no former files of " + volume.Name + " are available. Fix the app, or restore another snapshot or archive"
+		}
+		use = append(use, "troupe volume use "+now[at].ID)
+	}
+	return "The app has the restored files. Fix it, or undo the restore: " + strings.Join(slices.Concat(stop, use, start), " && ")
+}
