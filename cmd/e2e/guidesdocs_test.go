@@ -80,7 +80,7 @@ var packaged = map[string]string{
 	"mesos-security": "apt-get install -y ./dist/*.deb && systemctl start mesos-master mesos-slave",
 	"network": imageArchives + services("marathon", "chronos") +
 		"troupe app run /shop/api --image=shop:1 --network=bridge --cpus=0.1 --detach",
-	"operating":       services(),
+	"operating":       services("marathon"),
 	"secrets":         services("marathon") + "echo first | troupe secret set shop/db; echo second | tee password > token",
 	"slurm":           services() + "systemctl start troupe-batch; until troupe batch list; do sleep 0.1; done",
 	"troubleshooting": services(),

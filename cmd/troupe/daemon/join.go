@@ -20,6 +20,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/invitation"
+	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/isolation/checkpoint"
@@ -103,7 +104,7 @@ func reinstateAgent(command *cobra.Command) error {
 	if os.Geteuid() != 0 {
 		return errNeedsRoot
 	}
-	if !checkpoint.IsRetired(agentWorkDir()) {
+	if !awaitRetirement(command.Context()) {
 		return cli.UsageError{Err: errors.New("the agent of this host isn't marked as gone; for new credentials, add --again to the command that `sudo troupe invite` prints")}
 	}
 	if err := startServices("troupe-agent"); err != nil {
@@ -111,6 +112,19 @@ func reinstateAgent(command *cobra.Command) error {
 	}
 	_, err := awaitAgent(command.Context(), command.OutOrStdout())
 	return err
+}
+
+// awaitRetirement reports whether this host's agent was marked as gone. An agent that the master has just removed gets some
+// seconds to store that.
+func awaitRetirement(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	for !checkpoint.IsRetired(agentWorkDir()) && isService("is-active", "troupe-agent") {
+		if _, own, err := listAgents(ctx); err != nil || own != nil || !sleep.For(ctx, 100*time.Millisecond) {
+			break
+		}
+	}
+	return checkpoint.IsRetired(agentWorkDir())
 }
 
 // startServices enables and restarts services, which include the agent. It registers even if it was marked as gone.
@@ -300,26 +314,36 @@ type listedAgent struct {
 	Active            bool
 }
 
-// awaitAgent waits until the master lists this host's agent, reports that, and returns all agents.
-func awaitAgent(ctx context.Context, out io.Writer) ([]listedAgent, error) {
+// listAgents returns the agents of this host's cluster, and its own one if the master lists it.
+func listAgents(ctx context.Context) (all []listedAgent, own *listedAgent, err error) {
+	leader, err := hostClusterLeader(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
 	var answer struct{ Slaves []listedAgent }
-	err := await(ctx, "the agent isn't registered; `journalctl --unit=troupe-agent` shows why", func(ctx context.Context) error {
-		leader, err := hostClusterLeader(ctx)
+	err = leader.Get(ctx, "/slaves", &answer)
+	id := storedAgent().GetId().GetValue()
+	if at := slices.IndexFunc(answer.Slaves, func(a listedAgent) bool { return a.ID == id }); at >= 0 {
+		own = &answer.Slaves[at]
+	}
+	return answer.Slaves, own, err
+}
+
+// awaitAgent waits until the master lists this host's agent, reports that, and returns all agents.
+func awaitAgent(ctx context.Context, out io.Writer) (agents []listedAgent, err error) {
+	err = await(ctx, "the agent isn't registered; `journalctl --unit=troupe-agent` shows why", func(ctx context.Context) error {
+		all, own, err := listAgents(ctx)
 		if err != nil {
 			return err
 		}
-		if err := leader.Get(ctx, "/slaves", &answer); err != nil {
-			return err
-		}
-		id := storedAgent().GetId().GetValue()
-		own := slices.IndexFunc(answer.Slaves, func(a listedAgent) bool { return a.ID == id && a.Active })
-		if own < 0 {
+		if own == nil || !own.Active {
 			return errors.New("the master doesn't list it as active")
 		}
-		fmt.Fprintf(out, "%s joined the cluster, which has %d agents\n", cli.Printable(answer.Slaves[own].Hostname), len(answer.Slaves))
+		agents = all
+		fmt.Fprintf(out, "%s joined the cluster, which has %d agents\n", cli.Printable(own.Hostname), len(all))
 		return nil
 	})
-	return answer.Slaves, err
+	return agents, err
 }
 
 // warnOfNames prints the agents whose names this host can't resolve.
