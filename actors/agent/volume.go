@@ -37,6 +37,8 @@ type namedVolumes struct {
 	// unread: the first read is in progress. syncing: any read is. again: another one must follow it.
 	unread, syncing, again bool
 	timer                  actors.Timer
+	// afterSync is the last message of an agent that stops when the records are written; nil otherwise.
+	afterSync *local.AgentEnded
 }
 
 type namedVolume struct {
@@ -164,6 +166,10 @@ func (a *Agent) diskRecordsSynced(ctx actors.Context, msg *local.DiskRecordsSync
 	}
 	if vs.again {
 		a.syncVolumes(ctx)
+	}
+	if vs.afterSync != nil && !vs.syncing {
+		a.sendEnded(ctx, vs.afterSync)
+		return
 	}
 	if vs.timer == 0 && vs.byID.Len()+len(vs.found) > 0 {
 		vs.timer = ctx.After(volumeInterval, &local.SyncVolumesDue{})
@@ -308,6 +314,21 @@ func (a *Agent) useVolumes(ctx actors.Context, as *assignment) {
 			a.syncVolumes(ctx)
 		}
 	}
+}
+
+// countUnwatchedUse begins a period of use for the volumes whose tasks outlive this agent, and reports whether there are any.
+// The master doesn't receive it, so the copy has unknown writes until the next agent has reported, even if the task exits earlier.
+func (a *Agent) countUnwatchedUse(ctx actors.Context) (found bool) {
+	a.eachMount(func(_ *task, mount namedvolume.Mount) {
+		if v := a.volumes.byID.Get(mount.ID); v != nil && a.phase != recovering {
+			v.period, v.due, found = "", true, true
+		}
+	})
+	if found {
+		a.volumes.reported = false
+		a.syncVolumes(ctx)
+	}
+	return found
 }
 
 // countKilledTask records the use of volumes by a recovered task that was killed before the timer has counted it. It had a

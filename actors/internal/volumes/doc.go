@@ -11,8 +11,9 @@
 //
 //  1. A task starts only on a copy whose record exists, belongs to this cluster, is committed and not replaced, and has
 //     the files that it had. The agent checks this for every framework (Refusal).
-//  2. The counter of a record grows when a task starts, and every few seconds while one runs. A framework passes the
-//     highest counter that it has seen with each task, so the agent also refuses an older copy.
+//  2. The counter of a record grows when a task starts, every few seconds while one runs, and when the agent stops
+//     before a task. A framework passes the highest counter that it has seen with each task, so the agent also refuses
+//     an older copy.
 //  3. Without a request, one copy takes the place of another only if it Supersedes it. Two copies that were both written
 //     never supersede each other, so tasks wait for a person.
 //  4. Each request that chooses a copy is a decision with a higher number than all known ones. It is recorded on the
