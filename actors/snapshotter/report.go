@@ -119,7 +119,7 @@ func (s *Snapshotter) repositoryTroubles(now time.Time) (found []*trouble.Troubl
 }
 
 func (s *Snapshotter) missingText() string {
-	return fmt.Sprintf("%d of the snapshots in %s have disappeared, and Troupe hasn't removed them; look for a lifecycle rule or another user of the target. "+
+	return fmt.Sprintf("%d of the snapshots in %s have disappeared, and Troupe hasn't removed them; look for a lifecycle rule, a repair or another user of the target. "+
 		"Bring their files back, or accept the loss by repeating `sudo troupe snapshot setup`; until then, no data is removed",
 		len(s.storage.record.Missing), s.settings().Repository)
 }

@@ -81,3 +81,28 @@ func TestFullDiskOfRestoreIsNoDamage(t *testing.T) {
 		}
 	})
 }
+
+// A repair cuts the unreadable parts out of files. The result isn't the snapshot that was saved, although its check passes.
+func TestRepairedSnapshotIsNotListed(t *testing.T) {
+	withEachVersion(t, func(t *testing.T, f *fixture) {
+		const size = 100 << 10
+		f.save("intact")
+		f.write("rows", random(size))
+		f.save("damaged")
+		for path, stored := range f.files("data/*/*") {
+			if stored > size {
+				f.must(os.Remove(path))
+			}
+		}
+		operator := f.Repository
+		operator.program = programs["0.18"]
+		for _, args := range [][]string{{"repair", "index"}, {"repair", "snapshots", "--forget"}, {"tag", "--add=checked"}} {
+			_, err := operator.run(t.Context(), call{args: args})
+			f.must(err)
+		}
+		list, _, err := f.List(t.Context())
+		if f.must(err, f.Check(t.Context(), 1, 1)); len(list) != 1 || list[0].Key != "intact" {
+			t.Errorf("the list is %v", list)
+		}
+	})
+}

@@ -21,6 +21,8 @@ const (
 	tagMark = "troupe-mark"
 	// tagKey relates a snapshot to its mark.
 	tagKey = "key="
+	// tagTree is the hash of the files that a mark confirms. Version 0.2.0 didn't write it.
+	tagTree = "tree="
 	// tagOwner identifies the cluster that may still mark a snapshot.
 	tagOwner = "owner="
 	// tagVolume and tagState are for people who use restic directly.
@@ -33,6 +35,7 @@ const (
 // stored is an entry of `restic snapshots --json`.
 type stored struct {
 	ID   string
+	Tree string
 	Time time.Time
 	Tags []string
 }
@@ -53,7 +56,12 @@ func shortID(id string) string { return id[:min(len(id), 8)] }
 
 // stored returns Troupe's snapshots and marks. restic skips those that it can't read, and incomplete then has its warning.
 func (r Repository) stored(ctx context.Context) (all []stored, incomplete string, err error) {
-	out, err := r.run(ctx, call{args: []string{"snapshots", "--json", "--no-lock", "--tag=" + tagData, "--tag=" + tagMark}, skipsUnreadable: true})
+	return r.selected(ctx, "--tag="+tagData, "--tag="+tagMark)
+}
+
+// selected is like stored for the snapshots that the arguments of `restic snapshots` select.
+func (r Repository) selected(ctx context.Context, args ...string) (all []stored, incomplete string, err error) {
+	out, err := r.run(ctx, call{args: append([]string{"snapshots", "--json", "--no-lock"}, args...), skipsUnreadable: true})
 	if err != nil {
 		return nil, "", err
 	}
@@ -76,15 +84,17 @@ func (r Repository) List(ctx context.Context) (list []*snapshots.Snapshot, incom
 	if err != nil {
 		return nil, "", err
 	}
-	ids := map[string]string{} // by key
+	// `restic repair` and `restic rewrite` keep the tags of a snapshot, but remove files from it.
+	type identity struct{ key, tree string }
+	ids := map[identity]string{}
 	for _, one := range all {
-		if one.has(tagData) {
-			ids[one.value(tagKey)] = one.ID
+		if key := one.value(tagKey); one.has(tagData) {
+			ids[identity{key, one.Tree}], ids[identity{key: key}] = one.ID, one.ID
 		}
 	}
 	slices.SortStableFunc(all, func(a, b stored) int { return a.Time.Compare(b.Time) })
 	for _, one := range all {
-		id := ids[one.value(tagKey)]
+		id := ids[identity{one.value(tagKey), one.value(tagTree)}]
 		if !one.has(tagMark) || id == "" {
 			continue
 		}
@@ -107,7 +117,14 @@ func (r Repository) Mark(ctx context.Context, snapshot *snapshots.Snapshot) erro
 	if err != nil {
 		return err
 	}
-	tags := []string{tagMark, tagKey + snapshot.Key, tagDescription + base64.RawURLEncoding.EncodeToString(text)}
+	saved, incomplete, err := r.selected(ctx, "--", snapshot.Id)
+	if err != nil {
+		return err
+	}
+	if len(saved) != 1 {
+		return fmt.Errorf("the new snapshot %s can't be read: %s", snapshot.Id, incomplete)
+	}
+	tags := []string{tagMark, tagKey + snapshot.Key, tagTree + saved[0].Tree, tagDescription + base64.RawURLEncoding.EncodeToString(text)}
 	_, err = r.backUp(ctx, call{args: []string{"--stdin", "--stdin-filename=mark"}, input: []byte("complete\n")}, tags)
 	return err
 }
