@@ -45,7 +45,7 @@ func (s *shell) Reply(msg actors.Message) {
 
 func (s *shell) send(to *reference, msg actors.Message) {
 	if s.tape != nil {
-		s.tape.Sent(to.pid, msg)
+		s.tape.Sent(to.pid, forTape(to.pid, msg))
 	}
 	s.node.deliver(s.self, to, msg)
 }

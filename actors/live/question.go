@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/watches"
@@ -22,9 +24,21 @@ type question struct {
 	heard chan actors.Message // with capacity one, so that the receiver never blocks
 }
 
+// questionPrefix begins the names of questions.
+const questionPrefix = "ask-"
+
+// forTape returns the message to record for an exchange with a peer. The recorder encodes it later, so it gets a copy of what
+// the caller of Ask owns: HTTP handlers filter and sort a response in place.
+func forTape(peer actors.PID, msg actors.Message) actors.Message {
+	if strings.HasPrefix(peer.Name, questionPrefix) {
+		return proto.Clone(msg)
+	}
+	return msg
+}
+
 func (n *Node) ask(ctx context.Context, to *reference, msg actors.Message) (actors.Message, error) {
 	q := &question{node: n, heard: make(chan actors.Message, 1)}
-	name := "ask-" + strconv.FormatUint(n.asked.Add(1), 10)
+	name := questionPrefix + strconv.FormatUint(n.asked.Add(1), 10)
 	q.self = n.refer(n.PID(name))
 	if _, absent := n.system.ProcessRegistry.Add(q, name); !absent {
 		return nil, fmt.Errorf("ask %s: %w: %s", to.pid, actors.ErrNameTaken, name)

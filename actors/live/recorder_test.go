@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/live"
@@ -131,5 +132,28 @@ func TestRecordedTimeEqualsNow(t *testing.T) {
 	start(t, n, "a", func(ctx actors.Context, _ actors.Message) { seen <- ctx.Now() })
 	if now := <-seen; now != time.Unix(0, now.UnixNano()).UTC() {
 		t.Errorf("the actor saw %v, the replay %v", now, time.Unix(0, now.UnixNano()).UTC())
+	}
+}
+
+// keeper is a tape that keeps the sent messages, like a recorder that encodes them later.
+type keeper struct {
+	*lines
+	sent chan actors.Message
+}
+
+func (k keeper) Record(actors.Life) actors.Tape        { return k }
+func (k keeper) Sent(_ actors.PID, msg actors.Message) { k.sent <- msg }
+
+func TestCallerOfAskCannotChangeRecording(t *testing.T) {
+	tape := keeper{&lines{}, make(chan actors.Message, 1)}
+	n := newNode(t, func(c *live.Config) { c.Recorder = tape })
+	pid := start(t, n, "a", func(ctx actors.Context, _ actors.Message) { ctx.Reply(text("all jobs")) })
+	answer, err := n.Messenger().Ask(t.Context(), pid, text("list"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	proto.Reset(answer)
+	if recorded := word(<-tape.sent); recorded != "all jobs" {
+		t.Errorf("recorded %q", recorded)
 	}
 }

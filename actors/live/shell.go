@@ -173,7 +173,7 @@ func (s *shell) turn(from *reference, timer actors.Timer, msg actors.Message) {
 		s.core.Receive(s, msg)
 		return
 	}
-	s.tape.Received(from.address(), timer, s.Now(), msg)
+	s.tape.Received(from.address(), timer, s.Now(), forTape(from.address(), msg))
 	s.core.Receive(s, msg)
 	s.tape.TurnEnded("")
 }
