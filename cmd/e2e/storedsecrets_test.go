@@ -331,15 +331,19 @@ jobs:
 func TestFilesWithoutDocker(t *testing.T) {
 	t.Parallel()
 	hosttest.NeedRoot(t, "to unpack and mount images")
-	useFiles(t, nil)
+	useFiles(t, newSecretCluster(t), nil)
 }
 
 func TestFilesInDocker(t *testing.T) {
 	t.Parallel()
-	useFiles(t, dockertest.Start(t))
+	c := newSecretCluster(t)
+	c.dir, _, _ = hosttest.FreezableDisk(t, 1024) // In memory, the agent may keep secrets in its runtime directory.
+	hosttest.LetOthersIn(t, c.dir)
+	processtest.EndAllIn(t, c.dir)
+	useFiles(t, c, dockertest.Start(t))
 }
 
-func useFiles(t *testing.T, engine *dockertest.Engine) {
+func useFiles(t *testing.T, c *secretCluster, engine *dockertest.Engine) {
 	const password, value = "pull-Lk39", "value-Pm62"
 	registry := imagetest.Serve(t, func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -354,7 +358,6 @@ func useFiles(t *testing.T, engine *dockertest.Engine) {
 	host := strings.TrimPrefix(registry.URL, "http://")
 	users := imagetest.Layer(t, imagetest.Folder("etc"), imagetest.File("etc/passwd", "root:x:0:0::/:/bin/sh\nweb:x:1234:1234::/:/bin/sh\n"))
 	image := registry.PushAs("ci", password, "private:1", imagetest.Image(t, v1.Config{User: "web", Env: []string{"PATH=/bin"}}, imagetest.Busybox(t), users))
-	c := newSecretCluster(t)
 	c.startSingleMaster()
 	flags := []string{"--isolation=posix/cpu,posix/mem,filesystem/linux,docker/runtime,volume/secret", "--image_providers=docker"}
 	if engine != nil {
