@@ -47,6 +47,9 @@ func OpenWith(dir string, log io.Writer, flags ...string) (*Page, error) {
 	// The browser only loads pages of this machine, and the sandbox doesn't work as root.
 	command := exec.Command(program, "--headless", "--no-sandbox", "--disable-gpu", "--log-level=3", "--disable-dev-shm-usage", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-default-apps",
+		// Without extensions and the browser's own pages, a start needs less than half of the CPU time.
+		"--disable-extensions", "--disable-component-extensions-with-background-pages",
+		"--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,InitialWebUI,SpareRendererForSitePerProcess",
 		"--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1", "--user-data-dir="+dir, "--remote-debugging-pipe")
 	command.Args = append(append(command.Args, flags...), "about:blank")
 	command.ExtraFiles = []*os.File{fromCaller, toCaller} // file descriptors 3 and 4, as Chromium expects
