@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -135,6 +136,10 @@ func TestVolumesOfAnAppAreRestoredTogether(t *testing.T) {
 	hosttest.Long(t)
 	needProgram(t, "restic")
 	c := startVolumeCluster(t)
+	c.marathon.kill(syscall.SIGTERM)
+	c.marathon.args = append(c.marathon.args, "--mesos_role=db") // for a quota
+	c.marathon.restart()
+	c.await("", "app", "list")
 	folder := t.TempDir()
 	apply := func(starts string) {
 		c.succeeds("", "apply", "--yes", writeTemporary(t, fmt.Appendf(nil, `{"id": "/db", "cpus": 0.1, "mem": 32, "portDefinitions": [],
@@ -174,6 +179,9 @@ func TestVolumesOfAnAppAreRestoredTogether(t *testing.T) {
 	}
 	starts("\n11\n(13\n)+33\n")
 	c.succeeds("also use /log, /starts. .*matching copy", "volume", "use", "data@2")
+
+	c.succeeds("", "quota", "set", "db", "--limit=cpus:0.05", "--force")
+	c.fails("(?s)0 of 1 instances were launched.*undo the restore", "volume", "restore", "data", first, "--together")
 }
 
 // Users see the snapshots of their groups. A restore needs the level deployer for both volumes.

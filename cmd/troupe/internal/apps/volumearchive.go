@@ -236,7 +236,7 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 		if err := way.checkTarget(ctx, command.ErrOrStderr(), appid.Absolute(args[0]), archive); err != nil {
 			return err
 		}
-		before, _ := VolumesOf(ctx, way.Service) // The restore reports errors.
+		before := way.readBeforeRestore(ctx)
 		volumes := make([]Volume, 1)
 		if o.choice != "" {
 			volumes, err = way.restoreChosen(ctx, out, args[0], settings, o)

@@ -73,9 +73,29 @@ func warnOfSecrets(ctx context.Context, out io.Writer, leader cli.Endpoint, user
 // launchTime is how long Marathon may take to launch an app after its volume was switched. Afterwards, the app waits for something else.
 const launchTime = 15 * time.Second
 
-// awaitUsers waits until the apps of restored volumes run. If one fails, the error has the commands that undo the restore. An app that
-// can't be launched causes only a warning, because that doesn't depend on the files. before lists the volumes before the restore.
-func (f rollouts) awaitUsers(ctx context.Context, out, warnings io.Writer, before, restored []Volume) error {
+// beforeRestore is the state that a restore is compared with.
+type beforeRestore struct {
+	volumes []Volume
+	running map[string]bool // by app ID
+}
+
+// readBeforeRestore ignores errors, because the restore reports them.
+func (p marathonAddress) readBeforeRestore(ctx context.Context) beforeRestore {
+	before := beforeRestore{running: map[string]bool{}}
+	before.volumes, _ = VolumesOf(ctx, p.Service)
+	listed, _ := builtin.Apps[struct {
+		ID           string
+		TasksRunning int
+	}](ctx, p.MarathonClient, "")
+	for _, app := range listed {
+		before.running[app.ID] = app.TasksRunning > 0
+	}
+	return before
+}
+
+// awaitUsers waits until the apps of restored volumes run. If one fails, or was running and can't be launched again, the error has
+// the commands that undo the restore. An app that wasn't running causes only a warning if it still waits.
+func (f rollouts) awaitUsers(ctx context.Context, out, warnings io.Writer, before beforeRestore, restored []Volume) error {
 	now, err := VolumesOf(ctx, f.Service)
 	if err != nil {
 		return err
@@ -97,10 +117,12 @@ func (f rollouts) awaitUsers(ctx context.Context, out, warnings io.Writer, befor
 	for _, r := range users {
 		waiting := absentVolume(r.id, restored[0], now)
 		if waiting == "" {
-			waiting, err = r.awaitLaunched(ctx)
+			if waiting, err = r.awaitLaunched(ctx); err == nil && waiting != "" && before.running[r.id] {
+				err = &rolloutFailure{reason: cli.Printable(waiting + "; see `troupe why " + r.id + "`")}
+			}
 		}
 		if failed, is := errors.AsType[*rolloutFailure](err); is {
-			return cli.NotRunning(errors.New(r.explain(ctx, failed) + "\n" + cli.Printable(undoAdvice(users, before, restored, now))))
+			return cli.NotRunning(errors.New(r.explain(ctx, failed) + "\n" + cli.Printable(undoAdvice(users, before.volumes, restored, now))))
 		} else if err != nil {
 			return err
 		} else if waiting != "" {
