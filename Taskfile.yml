@@ -16,6 +16,8 @@ vars:
   PACKAGES: $(($(nproc) + 1))
   # With less garbage collection, the compiler and the linters need less processor time. It has no effect on their results.
   TOOLS: -toolexec='env GOGC=400'
+  # These tests need the most processor time for what they find, so only release-check runs them.
+  SLOW: ^Test(WebUIPictures.*|WebUIWithLargeCluster|WebUIWithManyJobs|ImageTransfersKeepLeader|LargestRequests|BackupsOfRunningSQLite|Image)$
   LONG_TEST: go test -vet=off -count=1 -timeout 90m
   OPERATOR: go test -vet=off -count=1 -timeout 0 -v ./cmd/package -run TestRandomOperator -args --duration=30m
   # The race detector would find nothing in these packages and take minutes. Actors and messages have no goroutines,
@@ -72,7 +74,7 @@ tasks:
       # These begin first, because they take the longest. Most of them wait while others use the processors. `task lint`
       # runs vet. In CI, `task race` runs most of the other packages. The listed ones of isolation also run here,
       # because some of their tests need a static binary or measure memory.
-      - go test {{.TOOLS}} -vet=off -p {{.PACKAGES}} -timeout 40m {{.CLI_ARGS}} ./cmd/e2e ./cmd/chaos ./cmd/package ./actors/simulation/...
+      - go test {{.TOOLS}} -vet=off -p {{.PACKAGES}} -timeout 40m -skip '{{.SLOW}}' {{.CLI_ARGS}} ./cmd/e2e ./cmd/chaos ./cmd/package ./actors/simulation/...
         $(test -z "$CI" && echo ./... || go list ./... | grep -E '{{.WITHOUT_RACES}}|/isolation/(cgroups|container|disk)$')
 
   race:
@@ -124,6 +126,7 @@ tasks:
     desc: Run the part of release-check that starts daemons and other programs on this machine (root)
     cmds:
       - ./.ci/setup --release
+      - '{{.LONG_TEST}} -p 1 ./cmd/e2e ./cmd/package -run ''{{.SLOW}}'''
       - '{{.LONG_TEST}} ./cmd/e2e -run TestDistributionConformance -conformance'
       - TIME_LIMITS=1 {{.LONG_TEST}} ./cmd/e2e -run TestSlurmOracle
       - SPARK_PREFIX=/usr/local/lib/troupe-spark {{.LONG_TEST}} ./cmd/e2e -run TestSparkAsTwoApps
