@@ -3,11 +3,10 @@ package e2e
 import (
 	"os"
 	"testing"
-	"time"
 )
 
 // The page of the volumes shows their used sizes, takes a snapshot, and restores it. It doesn't restore only one of an app's volumes,
-// even if the other one has no snapshots, and it names the secrets that are newer than a snapshot.
+// even if the other one has no snapshots.
 func TestWebUISnapshots(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t)
@@ -35,19 +34,14 @@ func TestWebUISnapshots(t *testing.T) {
 	b.fits("snapshots", os.Getenv("PICTURES"))
 	c.succeeds("", "app", "delete", "shop/db")
 
-	s.run(0, "first", "secret set lab/db")
 	c.succeeds("", "apply", "--yes", writeTemporary(t, []byte(`{"id": "/lab/db", "cmd": "touch tables/rows log/rows; exec sleep 1000", "mem": 32, "portDefinitions": [],
-		"secrets": {"db": {"source": "lab/db"}}, "env": {"PASSWORD": {"secret": "db"}}, `+startedOnce+`, "container": {"volumes": [
+		`+startedOnce+`, "container": {"volumes": [
 			{"containerPath": "tables", "persistent": {"name": "tables"}}, {"containerPath": "log", "persistent": {"name": "log", "backup": {"off": true}}}]}}`)))
 	c.await(`(?s)("lastUsedAt": "2.*){4}`, "volume", "list", "-o", "json")
 	c.await("of /lab/tables ", "snapshot", "create", "lab/tables")
-	saved := time.Now().Unix()
-	eventually(t, "the secret gets a later time than the snapshot", func() error { return errorUnless(time.Now().Unix() > saved) })
-	s.run(0, "second", "secret set lab/db --no_restart")
 	b.must("Page.reload", map[string]any{}, nil)
 	b.awaitText("/lab/tables", "Restore…")
 	b.pressIn("/lab/tables", "Restore…")
-	b.awaitText("The secret lab/db was changed")
 	b.press("Restore")
 	b.awaitText("Its apps also use /lab/log", "--together")
 	b.fits("snapshots-together", os.Getenv("PICTURES"))

@@ -48,3 +48,6 @@ export function morph(to, from) {
 
 /** @param {Node} node */
 const key = (node) => node instanceof Element ? node.getAttribute('data-key') : null;
+
+/** @param {string} id of an element in the HTML file */
+export const byID = (id) => /** @type {HTMLElement} */ (document.getElementById(id));

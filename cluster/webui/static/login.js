@@ -1,9 +1,9 @@
 // The login page of a master. `troupe ui` opens it with a code in the fragment, which browsers don't send to servers.
 
-import {h} from './dom.js';
+import {byID, h} from './dom.js';
 import {at, read, send} from './request.js';
 
-const main = /** @type {HTMLElement} */ (document.getElementById('main'));
+const main = byID('main');
 
 /** Returns the page to open after the login, which must be on this server. */
 function target() {

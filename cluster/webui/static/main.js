@@ -8,7 +8,7 @@ import {appPages} from './apps.js';
 import {batchList, oneBatchJob} from './batch.js';
 import {chronos} from './chronosstate.js';
 import {cluster, follow, taskKey} from './cluster.js';
-import {h} from './dom.js';
+import {byID, h} from './dom.js';
 import {frameworkList, oneFramework} from './frameworks.js';
 import {create as createJob} from './jobforms.js';
 import {jobPages} from './jobs.js';
@@ -36,7 +36,7 @@ const apps = ['apps', 'Apps', 'group', 'deployments', 'volumes'];
 const jobs = ['jobs', 'Jobs', 'calendar', 'graph'];
 
 /** The name of the user who is logged in. */
-const user = /** @type {HTMLElement} */ (document.getElementById('user'));
+const user = byID('user');
 
 /** @returns {import('./menu.js').Menu} */
 const menu = () => ({
@@ -117,13 +117,13 @@ function ofAgent(id, [what, framework, , executor, last], query) {
 }
 
 /** The title contains the name of the cluster, if it has one, to distinguish several clusters. */
-const brand = /** @type {HTMLElement} */ (document.getElementById('brand'));
+const brand = byID('brand');
 readFlags().then(({cluster: name}) => {
   if (name) brand.textContent = name;
 }, () => {}); // Not all users may view the flags.
 
 /** The main button creates what the current page lists. */
-const button = /** @type {HTMLElement} */ (document.getElementById('launch'));
+const button = byID('launch');
 function showButton() {
   const [text, create] = /** @type {[string, () => void]} */ (isIn(apps) ? ['New app', createApp] : isIn(jobs) ? ['New job', createJob] : ['Run a command', launch]);
   button.textContent = text;
@@ -167,7 +167,7 @@ const updateMasters = () => !document.hidden && operates() && readMasters().catc
 updateMasters();
 setInterval(updateMasters, 60_000);
 
-const leave = /** @type {HTMLElement} */ (document.getElementById('logout'));
+const leave = byID('logout');
 leave.onclick = logOut;
 readUser().then((name) => {
   user.hidden = leave.hidden = !name;

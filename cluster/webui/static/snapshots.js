@@ -1,9 +1,8 @@
 // Snapshots and used sizes of named volumes. Only the master has them.
 
 import {ask, field, typed} from './dialog.js';
-import {h} from './dom.js';
 import {bytes, time} from './format.js';
-import {apart, button, notice} from './parts.js';
+import {apart, button} from './parts.js';
 import {read, send} from './request.js';
 import {mayChange} from './rights.js';
 
@@ -62,37 +61,16 @@ async function until(next, done, say, left) {
   }
 }
 
-/** Returns the other volumes of a volume's apps that need the same moment. @param {string} name @returns {Promise<string[]>} */
-async function companionsOf(name) {
-  /** @type {{name: string, apps: string[], backup?: {live?: boolean}}[]} */
-  const used = (await read('/v2/volumes')).volumes.filter((/** @type {any} */ {apps, backup}) => apps.length > 0 && !backup?.live);
-  const own = used.find((volume) => volume.name === name);
-  return used.filter((other) => other !== own && other.apps.some((id) => own?.apps.includes(id))).map((other) => other.name);
-}
-
-/** Returns an element that names the secrets of apps that are newer than a time, once they are known. @param {string[]} apps @param {number} since */
-function secretWarnings(apps, since) {
-  const element = h('div', {role: 'status'});
-  Promise.all([read('/secrets'), ...apps.map((id) => read(`/v2/apps${id}`))]).then(([{secrets = []}, ...found]) => {
-    const used = found.flatMap(({app}) => Object.entries(app.secrets ?? {})
-      .filter(([key]) => key !== app.container?.docker?.pullConfig?.secret).map(([, {source}]) => source.replace(/^\//, '')));
-    element.append(...secrets.filter((/** @type {any} */ {name, changed}) => used.includes(name) && Math.floor(changed) > since).map((/** @type {any} */ {name, changed}) =>
-      notice(`The secret ${name} was changed at ${time(changed)}. Earlier snapshots may need its former value.`)));
-  }, (error) => element.append(notice(`It is unknown whether secrets have changed: ${error.message}`)));
-  return element;
-}
-
 /** Takes the same steps as `troupe volume restore --snapshot`. @param {Volume} volume @param {Snapshot[]} snapshots */
 const restore = ({name, apps}, snapshots) => ask({
   title: `Restore ${name}?`, button: 'Restore', danger: true,
-  about: 'Its apps run until the files are complete, and then restart with them. The present files are kept as a replaced generation. Keep this dialog open.',
-  fields: [
-    field('snapshot', 'Snapshot', {options: snapshots.toReversed().map((one) => [one.id, `${time(one.time)}, ${bytes(one.bytes ?? 0)} (${one.id})`])}),
-    secretWarnings(apps, snapshots[0].time),
-  ],
+  about: 'Its apps run until the files are complete, and then restart with them and their present secrets. The old files stay as a replaced generation. Keep this dialog open.',
+  fields: field('snapshot', 'Snapshot', {options: snapshots.toReversed().map((one) => [one.id, `${time(one.time)}, ${bytes(one.bytes ?? 0)} (${one.id})`])}),
   async act(values, say, left) {
     const chosen = typed(values, 'snapshot');
-    const others = await companionsOf(name);
+    /** @type {Volume[]} */
+    const shared = (await read('/v2/volumes')).volumes.filter((/** @type {any} */ one) => !one.backup?.live && one.apps.some((/** @type {string} */ id) => apps.includes(id)));
+    const others = shared.some((one) => one.name === name) ? shared.map((one) => one.name).filter((other) => other !== name) : [];
     if (others.length > 0) {
       throw new Error(`Its apps also use ${others.join(', ')}. Run "troupe volume restore ${name} --snapshot=${chosen}" with --together or --alone.`);
     }
