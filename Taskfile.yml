@@ -23,7 +23,7 @@ vars:
   # The race detector would find nothing in these packages and take minutes. Actors and messages have no goroutines,
   # which `task lint` checks for actors, a simulated cluster has only one, and the tests of these commands run separate
   # processes. The tests of `troupe simulate` include parallel clusters.
-  WITHOUT_RACES: /cmd/(e2e|chaos|lint|package|internal/promise.*)$|/actors/(agent|allocator|executor|framework|master|quorum|registrar|simulation)(/|$)|/messages/(codec|resources|text|units|secrets|rights)$
+  WITHOUT_RACES: /cmd/(e2e|chaos|lint|package|internal/promise.*)$|/actors/(agent|alerter|allocator|executor|framework|master|quorum|registrar|simulation|snapshotter)(/|$)|/messages/(codec|resources|text|units|secrets|rights)$
 
 tasks:
   default:
