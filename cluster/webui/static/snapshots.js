@@ -64,7 +64,7 @@ async function until(next, done, say, left) {
 /** Takes the same steps as `troupe volume restore --snapshot`. @param {Volume} volume @param {Snapshot[]} snapshots */
 const restore = ({name, apps}, snapshots) => ask({
   title: `Restore ${name}?`, button: 'Restore', danger: true,
-  about: 'Its apps run until the files are complete, and then restart with them and their present secrets. The old files stay as a replaced generation. Keep this dialog open.',
+  about: 'Its apps run until the files are complete, then restart with them and their present secrets. The old files stay as a replaced generation. Keep this dialog open.',
   fields: field('snapshot', 'Snapshot', {options: snapshots.toReversed().map((one) => [one.id, `${time(one.time)}, ${bytes(one.bytes ?? 0)} (${one.id})`])}),
   async act(values, say, left) {
     const chosen = typed(values, 'snapshot');
