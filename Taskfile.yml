@@ -17,7 +17,9 @@ vars:
   # With less garbage collection, the compiler and the linters need less processor time. It has no effect on their results.
   TOOLS: -toolexec='env GOGC=400'
   # These tests need the most processor time for what they find, so only release-check runs them.
-  SLOW: ^Test(WebUIPictures.*|WebUIWithLargeCluster|WebUIWithManyJobs|ImageTransfersKeepLeader|LargestRequests|BackupsOfRunningSQLite|Image)$
+  SLOW: "^Test(Injected.*BugsAreDetected|ChecksFindPlantedBugs|RandomOperatorFindsBugs|FormerFailures|\
+    WebUIPictures.*|WebUIOnBadDay|WebUIWithLargeCluster|WebUIWithManyJobs|\
+    ImageTransfersKeepLeader|LargestRequests|BackupsOfRunningSQLite|Image)$"
   LONG_TEST: go test -vet=off -count=1 -timeout 90m
   OPERATOR: go test -vet=off -count=1 -timeout 0 -v ./cmd/package -run TestRandomOperator -args --duration=30m
   # The race detector would find nothing in these packages and take minutes. Actors and messages have no goroutines,
@@ -96,9 +98,9 @@ tasks:
       - ./.ci/fuzz {{.FUZZTIME}}
 
   simulate:
-    desc: Simulate clusters with all faults for SEEDS new seeds, each twice, after all seeds that have ever failed (SEEDS=1000 task simulate)
+    desc: Simulate clusters with all faults for SEEDS new seeds, each twice, and outside CI all seeds that have ever failed (SEEDS=1000 task simulate)
     cmds:
-      - test -n "$CI" || go test -count=1 -timeout 90m -run FormerFailures ./actors/simulation/cluster # in CI, `task test` has run them
+      - test -n "$CI" || go test -count=1 -timeout 90m -run FormerFailures ./actors/simulation/cluster
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=10 --frameworks=5 --hours=0.25 --pause=3secs --twice {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=3 --quorum --hours=0.25 --pause=3secs {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --chronos --hours=0.25 --calm=20mins {{.CLI_ARGS}}
@@ -126,7 +128,7 @@ tasks:
     desc: Run the part of release-check that starts daemons and other programs on this machine (root)
     cmds:
       - ./.ci/setup --release
-      - '{{.LONG_TEST}} -p 1 ./cmd/e2e ./cmd/package -run ''{{.SLOW}}'''
+      - '{{.LONG_TEST}} -p 1 ./... -run ''{{.SLOW}}'''
       - '{{.LONG_TEST}} ./cmd/e2e -run TestDistributionConformance -conformance'
       - TIME_LIMITS=1 {{.LONG_TEST}} ./cmd/e2e -run TestSlurmOracle
       - SPARK_PREFIX=/usr/local/lib/troupe-spark {{.LONG_TEST}} ./cmd/e2e -run TestSparkAsTwoApps
