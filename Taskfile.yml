@@ -17,7 +17,7 @@ vars:
   # With less garbage collection, the compiler and the linters need less processor time. It has no effect on their results.
   TOOLS: -toolexec='env GOGC=400'
   # These tests need the most processor time for what they find, so only release-check runs them.
-  SLOW: "^Test(Injected.*BugsAreDetected|ChecksFindPlantedBugs|RandomOperatorFindsBugs|FormerFailures|\
+  SLOW: "^Test(Injected.*BugsAreDetected|ChecksFindPlantedBugs|RandomOperatorFindsBugs|FormerFailures|ScriptsThroughImages|\
     WebUIPictures.*|WebUIOnBadDay|WebUIWithLargeCluster|WebUIWithManyJobs|\
     ImageTransfersKeepLeader|LargestRequests|BackupsOfRunningSQLite|Image)$"
   LONG_TEST: go test -vet=off -count=1 -timeout 90m
