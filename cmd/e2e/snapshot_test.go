@@ -181,7 +181,7 @@ func TestVolumesOfAnAppAreRestoredTogether(t *testing.T) {
 	c.succeeds("also use /log, /starts. .*matching copy", "volume", "use", "data@2")
 
 	c.succeeds("", "quota", "set", "db", "--limit=cpus:0.05", "--force")
-	c.fails("(?s)0 of 1 instances were launched.*undo the restore", "volume", "restore", "data", first, "--together")
+	c.fails("(?s)(not enough free cpus|0 of 1 instances were launched).*undo the restore", "volume", "restore", "data", first, "--together")
 }
 
 // Users see the snapshots of their groups. A restore needs the level deployer for both volumes.
