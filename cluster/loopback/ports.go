@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"syscall"
 )
 
 // The ports are below the range that Linux uses for outgoing connections (32768 and up). A port in that range could be
@@ -69,6 +70,9 @@ func claim(first, n int) (err error) {
 
 // listen opens and closes the ports.
 func listen(first, n int) error {
+	// A process that starts meanwhile would keep them open until its exec.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	for port := first; port < first+n; port++ {
 		listener, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 		if err != nil {
