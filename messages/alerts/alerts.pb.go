@@ -167,7 +167,9 @@ type Receiver struct {
 	// The heartbeat isn't sent, because this receiver can't be notified of a critical problem; only in AlertsListed.
 	PausedBy string `protobuf:"bytes,17,opt,name=paused_by,json=pausedBy" json:"paused_by,omitempty"`
 	// MessageSent.rejected of the last delivery.
-	Rejected      string `protobuf:"bytes,18,opt,name=rejected" json:"rejected,omitempty"`
+	Rejected string `protobuf:"bytes,18,opt,name=rejected" json:"rejected,omitempty"`
+	// Its webhooks have their own groupKey. Receivers that version 0.2.0 has created share one.
+	OwnGroupKey   bool `protobuf:"varint,19,opt,name=own_group_key,json=ownGroupKey" json:"own_group_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -326,6 +328,13 @@ func (x *Receiver) GetRejected() string {
 		return x.Rejected
 	}
 	return ""
+}
+
+func (x *Receiver) GetOwnGroupKey() bool {
+	if x != nil {
+		return x.OwnGroupKey
+	}
+	return false
 }
 
 // Body of PUT /alerts/NAME. Its URL is never part of a message to an actor.
@@ -752,8 +761,10 @@ type ProblemsFound struct {
 	Troubles []*trouble.Trouble     `protobuf:"bytes,1,rep,name=troubles" json:"troubles,omitempty"`
 	// Recent events. Each has a unique key, a kind of Receiver.events, and its time in `since`.
 	Events []*trouble.Trouble `protobuf:"bytes,2,rep,name=events" json:"events,omitempty"`
-	// Beginnings of the keys of problems whose source is disconnected. They aren't listed, but may still exist.
-	Unknown       []string `protobuf:"bytes,3,rep,name=unknown" json:"unknown,omitempty"`
+	// No longer used; see observers.
+	Unknown []string `protobuf:"bytes,3,rep,name=unknown" json:"unknown,omitempty"`
+	// The agents and frameworks of the cluster. One that isn't listed was removed.
+	Observers     []*Observer `protobuf:"bytes,4,rep,name=observers" json:"observers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -809,6 +820,67 @@ func (x *ProblemsFound) GetUnknown() []string {
 	return nil
 }
 
+func (x *ProblemsFound) GetObservers() []*Observer {
+	if x != nil {
+		return x.Observers
+	}
+	return nil
+}
+
+type Observer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in Trouble.observer.
+	Name string `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	// Changes whenever it connects. Empty: it is disconnected, so its problems aren't listed, but may still exist.
+	Session       string `protobuf:"bytes,2,opt,name=session" json:"session,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Observer) Reset() {
+	*x = Observer{}
+	mi := &file_alerts_alerts_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Observer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Observer) ProtoMessage() {}
+
+func (x *Observer) ProtoReflect() protoreflect.Message {
+	mi := &file_alerts_alerts_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Observer.ProtoReflect.Descriptor instead.
+func (*Observer) Descriptor() ([]byte, []int) {
+	return file_alerts_alerts_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Observer) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Observer) GetSession() string {
+	if x != nil {
+		return x.Session
+	}
+	return ""
+}
+
 // Without problems, this is a heartbeat or a test.
 type SendMessage struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -827,7 +899,7 @@ type SendMessage struct {
 
 func (x *SendMessage) Reset() {
 	*x = SendMessage{}
-	mi := &file_alerts_alerts_proto_msgTypes[11]
+	mi := &file_alerts_alerts_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +911,7 @@ func (x *SendMessage) String() string {
 func (*SendMessage) ProtoMessage() {}
 
 func (x *SendMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_alerts_alerts_proto_msgTypes[11]
+	mi := &file_alerts_alerts_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +924,7 @@ func (x *SendMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendMessage.ProtoReflect.Descriptor instead.
 func (*SendMessage) Descriptor() ([]byte, []int) {
-	return file_alerts_alerts_proto_rawDescGZIP(), []int{11}
+	return file_alerts_alerts_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SendMessage) GetId() string {
@@ -913,7 +985,7 @@ type MessageSent struct {
 
 func (x *MessageSent) Reset() {
 	*x = MessageSent{}
-	mi := &file_alerts_alerts_proto_msgTypes[12]
+	mi := &file_alerts_alerts_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -925,7 +997,7 @@ func (x *MessageSent) String() string {
 func (*MessageSent) ProtoMessage() {}
 
 func (x *MessageSent) ProtoReflect() protoreflect.Message {
-	mi := &file_alerts_alerts_proto_msgTypes[12]
+	mi := &file_alerts_alerts_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -938,7 +1010,7 @@ func (x *MessageSent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageSent.ProtoReflect.Descriptor instead.
 func (*MessageSent) Descriptor() ([]byte, []int) {
-	return file_alerts_alerts_proto_rawDescGZIP(), []int{12}
+	return file_alerts_alerts_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MessageSent) GetId() string {
@@ -989,7 +1061,7 @@ type AddReceiver struct {
 
 func (x *AddReceiver) Reset() {
 	*x = AddReceiver{}
-	mi := &file_alerts_alerts_proto_msgTypes[13]
+	mi := &file_alerts_alerts_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1001,7 +1073,7 @@ func (x *AddReceiver) String() string {
 func (*AddReceiver) ProtoMessage() {}
 
 func (x *AddReceiver) ProtoReflect() protoreflect.Message {
-	mi := &file_alerts_alerts_proto_msgTypes[13]
+	mi := &file_alerts_alerts_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1014,7 +1086,7 @@ func (x *AddReceiver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddReceiver.ProtoReflect.Descriptor instead.
 func (*AddReceiver) Descriptor() ([]byte, []int) {
-	return file_alerts_alerts_proto_rawDescGZIP(), []int{13}
+	return file_alerts_alerts_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AddReceiver) GetReceiver() *Receiver {
@@ -1056,7 +1128,7 @@ type ReceiverLimit struct {
 
 func (x *ReceiverLimit) Reset() {
 	*x = ReceiverLimit{}
-	mi := &file_alerts_alerts_proto_msgTypes[14]
+	mi := &file_alerts_alerts_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1140,7 @@ func (x *ReceiverLimit) String() string {
 func (*ReceiverLimit) ProtoMessage() {}
 
 func (x *ReceiverLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_alerts_alerts_proto_msgTypes[14]
+	mi := &file_alerts_alerts_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1153,7 @@ func (x *ReceiverLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiverLimit.ProtoReflect.Descriptor instead.
 func (*ReceiverLimit) Descriptor() ([]byte, []int) {
-	return file_alerts_alerts_proto_rawDescGZIP(), []int{14}
+	return file_alerts_alerts_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReceiverLimit) GetGroup() string {
@@ -1109,7 +1181,7 @@ type DeleteReceiver struct {
 
 func (x *DeleteReceiver) Reset() {
 	*x = DeleteReceiver{}
-	mi := &file_alerts_alerts_proto_msgTypes[15]
+	mi := &file_alerts_alerts_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1193,7 @@ func (x *DeleteReceiver) String() string {
 func (*DeleteReceiver) ProtoMessage() {}
 
 func (x *DeleteReceiver) ProtoReflect() protoreflect.Message {
-	mi := &file_alerts_alerts_proto_msgTypes[15]
+	mi := &file_alerts_alerts_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1206,7 @@ func (x *DeleteReceiver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReceiver.ProtoReflect.Descriptor instead.
 func (*DeleteReceiver) Descriptor() ([]byte, []int) {
-	return file_alerts_alerts_proto_rawDescGZIP(), []int{15}
+	return file_alerts_alerts_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeleteReceiver) GetName() string {
@@ -1166,7 +1238,7 @@ type SetSilence struct {
 
 func (x *SetSilence) Reset() {
 	*x = SetSilence{}
-	mi := &file_alerts_alerts_proto_msgTypes[16]
+	mi := &file_alerts_alerts_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1178,7 +1250,7 @@ func (x *SetSilence) String() string {
 func (*SetSilence) ProtoMessage() {}
 
 func (x *SetSilence) ProtoReflect() protoreflect.Message {
-	mi := &file_alerts_alerts_proto_msgTypes[16]
+	mi := &file_alerts_alerts_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1191,7 +1263,7 @@ func (x *SetSilence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSilence.ProtoReflect.Descriptor instead.
 func (*SetSilence) Descriptor() ([]byte, []int) {
-	return file_alerts_alerts_proto_rawDescGZIP(), []int{16}
+	return file_alerts_alerts_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SetSilence) GetTarget() string {
@@ -1241,7 +1313,7 @@ type AlertsChanged struct {
 
 func (x *AlertsChanged) Reset() {
 	*x = AlertsChanged{}
-	mi := &file_alerts_alerts_proto_msgTypes[17]
+	mi := &file_alerts_alerts_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1253,7 +1325,7 @@ func (x *AlertsChanged) String() string {
 func (*AlertsChanged) ProtoMessage() {}
 
 func (x *AlertsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_alerts_alerts_proto_msgTypes[17]
+	mi := &file_alerts_alerts_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1266,7 +1338,7 @@ func (x *AlertsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlertsChanged.ProtoReflect.Descriptor instead.
 func (*AlertsChanged) Descriptor() ([]byte, []int) {
-	return file_alerts_alerts_proto_rawDescGZIP(), []int{17}
+	return file_alerts_alerts_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AlertsChanged) GetStatus() uint32 {
@@ -1321,7 +1393,7 @@ type ListAlerts struct {
 
 func (x *ListAlerts) Reset() {
 	*x = ListAlerts{}
-	mi := &file_alerts_alerts_proto_msgTypes[18]
+	mi := &file_alerts_alerts_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1333,7 +1405,7 @@ func (x *ListAlerts) String() string {
 func (*ListAlerts) ProtoMessage() {}
 
 func (x *ListAlerts) ProtoReflect() protoreflect.Message {
-	mi := &file_alerts_alerts_proto_msgTypes[18]
+	mi := &file_alerts_alerts_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1346,7 +1418,7 @@ func (x *ListAlerts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAlerts.ProtoReflect.Descriptor instead.
 func (*ListAlerts) Descriptor() ([]byte, []int) {
-	return file_alerts_alerts_proto_rawDescGZIP(), []int{18}
+	return file_alerts_alerts_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListAlerts) GetHistory() bool {
@@ -1371,7 +1443,7 @@ type AlertsListed struct {
 
 func (x *AlertsListed) Reset() {
 	*x = AlertsListed{}
-	mi := &file_alerts_alerts_proto_msgTypes[19]
+	mi := &file_alerts_alerts_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1383,7 +1455,7 @@ func (x *AlertsListed) String() string {
 func (*AlertsListed) ProtoMessage() {}
 
 func (x *AlertsListed) ProtoReflect() protoreflect.Message {
-	mi := &file_alerts_alerts_proto_msgTypes[19]
+	mi := &file_alerts_alerts_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1396,7 +1468,7 @@ func (x *AlertsListed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlertsListed.ProtoReflect.Descriptor instead.
 func (*AlertsListed) Descriptor() ([]byte, []int) {
-	return file_alerts_alerts_proto_rawDescGZIP(), []int{19}
+	return file_alerts_alerts_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AlertsListed) GetReceivers() []*Receiver {
@@ -1439,7 +1511,7 @@ const file_alerts_alerts_proto_rawDesc = "" +
 	"\x06Record\x123\n" +
 	"\breceiver\x18\x01 \x01(\v2\x17.troupe.alerts.ReceiverR\breceiver\x120\n" +
 	"\asilence\x18\x02 \x01(\v2\x16.troupe.alerts.SilenceR\asilence\x120\n" +
-	"\aproblem\x18\x03 \x01(\v2\x16.troupe.alerts.ProblemR\aproblem\"\xe8\x03\n" +
+	"\aproblem\x18\x03 \x01(\v2\x16.troupe.alerts.ProblemR\aproblem\"\x8c\x04\n" +
 	"\bReceiver\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
@@ -1459,7 +1531,8 @@ const file_alerts_alerts_proto_rawDesc = "" +
 	"\x05error\x18\x0f \x01(\tR\x05error\x12\x18\n" +
 	"\awaiting\x18\x10 \x01(\rR\awaiting\x12\x1b\n" +
 	"\tpaused_by\x18\x11 \x01(\tR\bpausedBy\x12\x1a\n" +
-	"\brejected\x18\x12 \x01(\tR\brejected\"n\n" +
+	"\brejected\x18\x12 \x01(\tR\brejected\x12\"\n" +
+	"\rown_group_key\x18\x13 \x01(\bR\vownGroupKey\"n\n" +
 	"\vNewReceiver\x123\n" +
 	"\breceiver\x18\x01 \x01(\v2\x17.troupe.alerts.ReceiverR\breceiver\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x18\n" +
@@ -1486,11 +1559,15 @@ const file_alerts_alerts_proto_rawDesc = "" +
 	"\bCheckDue\"Y\n" +
 	"\fFindProblems\x121\n" +
 	"\afailing\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\afailing\x12\x16\n" +
-	"\x06events\x18\x02 \x03(\tR\x06events\"\x8f\x01\n" +
+	"\x06events\x18\x02 \x03(\tR\x06events\"\xc6\x01\n" +
 	"\rProblemsFound\x123\n" +
 	"\btroubles\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12/\n" +
 	"\x06events\x18\x02 \x03(\v2\x17.troupe.trouble.TroubleR\x06events\x12\x18\n" +
-	"\aunknown\x18\x03 \x03(\tR\aunknown\"\x89\x02\n" +
+	"\aunknown\x18\x03 \x03(\tR\aunknown\x125\n" +
+	"\tobservers\x18\x04 \x03(\v2\x17.troupe.alerts.ObserverR\tobservers\"8\n" +
+	"\bObserver\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\asession\x18\x02 \x01(\tR\asession\"\x89\x02\n" +
 	"\vSendMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x123\n" +
 	"\breceiver\x18\x02 \x01(\v2\x17.troupe.alerts.ReceiverR\breceiver\x122\n" +
@@ -1549,7 +1626,7 @@ func file_alerts_alerts_proto_rawDescGZIP() []byte {
 	return file_alerts_alerts_proto_rawDescData
 }
 
-var file_alerts_alerts_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_alerts_alerts_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_alerts_alerts_proto_goTypes = []any{
 	(*AlerterConfig)(nil),   // 0: troupe.alerts.AlerterConfig
 	(*Record)(nil),          // 1: troupe.alerts.Record
@@ -1562,44 +1639,46 @@ var file_alerts_alerts_proto_goTypes = []any{
 	(*CheckDue)(nil),        // 8: troupe.alerts.CheckDue
 	(*FindProblems)(nil),    // 9: troupe.alerts.FindProblems
 	(*ProblemsFound)(nil),   // 10: troupe.alerts.ProblemsFound
-	(*SendMessage)(nil),     // 11: troupe.alerts.SendMessage
-	(*MessageSent)(nil),     // 12: troupe.alerts.MessageSent
-	(*AddReceiver)(nil),     // 13: troupe.alerts.AddReceiver
-	(*ReceiverLimit)(nil),   // 14: troupe.alerts.ReceiverLimit
-	(*DeleteReceiver)(nil),  // 15: troupe.alerts.DeleteReceiver
-	(*SetSilence)(nil),      // 16: troupe.alerts.SetSilence
-	(*AlertsChanged)(nil),   // 17: troupe.alerts.AlertsChanged
-	(*ListAlerts)(nil),      // 18: troupe.alerts.ListAlerts
-	(*AlertsListed)(nil),    // 19: troupe.alerts.AlertsListed
-	(trouble.Severity)(0),   // 20: troupe.trouble.Severity
-	(*trouble.Trouble)(nil), // 21: troupe.trouble.Trouble
+	(*Observer)(nil),        // 11: troupe.alerts.Observer
+	(*SendMessage)(nil),     // 12: troupe.alerts.SendMessage
+	(*MessageSent)(nil),     // 13: troupe.alerts.MessageSent
+	(*AddReceiver)(nil),     // 14: troupe.alerts.AddReceiver
+	(*ReceiverLimit)(nil),   // 15: troupe.alerts.ReceiverLimit
+	(*DeleteReceiver)(nil),  // 16: troupe.alerts.DeleteReceiver
+	(*SetSilence)(nil),      // 17: troupe.alerts.SetSilence
+	(*AlertsChanged)(nil),   // 18: troupe.alerts.AlertsChanged
+	(*ListAlerts)(nil),      // 19: troupe.alerts.ListAlerts
+	(*AlertsListed)(nil),    // 20: troupe.alerts.AlertsListed
+	(trouble.Severity)(0),   // 21: troupe.trouble.Severity
+	(*trouble.Trouble)(nil), // 22: troupe.trouble.Trouble
 }
 var file_alerts_alerts_proto_depIdxs = []int32{
 	2,  // 0: troupe.alerts.Record.receiver:type_name -> troupe.alerts.Receiver
 	4,  // 1: troupe.alerts.Record.silence:type_name -> troupe.alerts.Silence
 	5,  // 2: troupe.alerts.Record.problem:type_name -> troupe.alerts.Problem
-	20, // 3: troupe.alerts.Receiver.severity:type_name -> troupe.trouble.Severity
+	21, // 3: troupe.alerts.Receiver.severity:type_name -> troupe.trouble.Severity
 	2,  // 4: troupe.alerts.NewReceiver.receiver:type_name -> troupe.alerts.Receiver
-	21, // 5: troupe.alerts.Problem.trouble:type_name -> troupe.trouble.Trouble
+	22, // 5: troupe.alerts.Problem.trouble:type_name -> troupe.trouble.Trouble
 	6,  // 6: troupe.alerts.Problem.notifications:type_name -> troupe.alerts.Notification
-	20, // 7: troupe.alerts.Notification.severity:type_name -> troupe.trouble.Severity
-	21, // 8: troupe.alerts.FindProblems.failing:type_name -> troupe.trouble.Trouble
-	21, // 9: troupe.alerts.ProblemsFound.troubles:type_name -> troupe.trouble.Trouble
-	21, // 10: troupe.alerts.ProblemsFound.events:type_name -> troupe.trouble.Trouble
-	2,  // 11: troupe.alerts.SendMessage.receiver:type_name -> troupe.alerts.Receiver
-	5,  // 12: troupe.alerts.SendMessage.problems:type_name -> troupe.alerts.Problem
-	5,  // 13: troupe.alerts.SendMessage.ongoing:type_name -> troupe.alerts.Problem
-	21, // 14: troupe.alerts.SendMessage.consequences:type_name -> troupe.trouble.Trouble
-	2,  // 15: troupe.alerts.AddReceiver.receiver:type_name -> troupe.alerts.Receiver
-	14, // 16: troupe.alerts.AddReceiver.limits:type_name -> troupe.alerts.ReceiverLimit
-	2,  // 17: troupe.alerts.AlertsListed.receivers:type_name -> troupe.alerts.Receiver
-	4,  // 18: troupe.alerts.AlertsListed.silences:type_name -> troupe.alerts.Silence
-	5,  // 19: troupe.alerts.AlertsListed.problems:type_name -> troupe.alerts.Problem
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	21, // 7: troupe.alerts.Notification.severity:type_name -> troupe.trouble.Severity
+	22, // 8: troupe.alerts.FindProblems.failing:type_name -> troupe.trouble.Trouble
+	22, // 9: troupe.alerts.ProblemsFound.troubles:type_name -> troupe.trouble.Trouble
+	22, // 10: troupe.alerts.ProblemsFound.events:type_name -> troupe.trouble.Trouble
+	11, // 11: troupe.alerts.ProblemsFound.observers:type_name -> troupe.alerts.Observer
+	2,  // 12: troupe.alerts.SendMessage.receiver:type_name -> troupe.alerts.Receiver
+	5,  // 13: troupe.alerts.SendMessage.problems:type_name -> troupe.alerts.Problem
+	5,  // 14: troupe.alerts.SendMessage.ongoing:type_name -> troupe.alerts.Problem
+	22, // 15: troupe.alerts.SendMessage.consequences:type_name -> troupe.trouble.Trouble
+	2,  // 16: troupe.alerts.AddReceiver.receiver:type_name -> troupe.alerts.Receiver
+	15, // 17: troupe.alerts.AddReceiver.limits:type_name -> troupe.alerts.ReceiverLimit
+	2,  // 18: troupe.alerts.AlertsListed.receivers:type_name -> troupe.alerts.Receiver
+	4,  // 19: troupe.alerts.AlertsListed.silences:type_name -> troupe.alerts.Silence
+	5,  // 20: troupe.alerts.AlertsListed.problems:type_name -> troupe.alerts.Problem
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_alerts_alerts_proto_init() }
@@ -1613,7 +1692,7 @@ func file_alerts_alerts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_alerts_alerts_proto_rawDesc), len(file_alerts_alerts_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

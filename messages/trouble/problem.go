@@ -91,6 +91,23 @@ func MasterOutside(address, problem string, severity Severity) *Trouble {
 // it is restarted.
 const FrameworkEnded = "framework_ended"
 
+// Quote appends output of a task or its check to the text, after a colon. The output may contain passwords, so receivers of
+// notifications get the present text and the replacement instead, such as ", because it exceeded its memory limit".
+// They don't get what is appended to the text later.
+func (x *Trouble) Quote(output, replacement string) *Trouble {
+	x.Summary = cmp.Or(x.Summary, x.Text+replacement)
+	x.Text, x.Output = x.Text+": "+output, output
+	return x
+}
+
+// Object returns the type and the name of the first affected object, such as "app" and "/shop/web".
+func (x *Trouble) Object() (noun, name string) {
+	if len(x.Affected) > 0 {
+		noun, name, _ = strings.Cut(x.Affected[0], " ")
+	}
+	return noun, name
+}
+
 // Same reports whether two lists are equivalent, so that no new report is necessary.
 func Same(a, b []*Trouble) bool {
 	return slices.EqualFunc(a, b, func(a, b *Trouble) bool { return proto.Equal(a, b) })

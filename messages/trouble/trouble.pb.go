@@ -124,7 +124,7 @@ func (x *Troubles) GetTroubles() []*Trouble {
 
 type Trouble struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Identifier for programs, which doesn't change, such as "agent_unreachable".
+	// Identifier for programs, which doesn't change, such as "agent_unreachable". docs/problems.md lists the built-in kinds.
 	Kind     string   `protobuf:"bytes,1,opt,name=kind" json:"kind,omitempty"`
 	Severity Severity `protobuf:"varint,2,opt,name=severity,enum=troupe.trouble.Severity" json:"severity,omitempty"`
 	// The problem and its cause in one sentence, for display.
@@ -142,14 +142,24 @@ type Trouble struct {
 	Others uint32 `protobuf:"varint,9,opt,name=others" json:"others,omitempty"`
 	// Hosts that have the problem, or whose loss has caused it.
 	Hosts []string `protobuf:"bytes,10,rep,name=hosts" json:"hosts,omitempty"`
+	// The named volume that has the problem, or that the affected app or job waits for.
+	Volume string `protobuf:"bytes,16,opt,name=volume" json:"volume,omitempty"`
+	// The systemd unit that fails or is missing.
+	Unit string `protobuf:"bytes,17,opt,name=unit" json:"unit,omitempty"`
+	// Identifies why the problem occurs, without naming the affected object. Problems with one reason can share a cause.
+	Reason string `protobuf:"bytes,18,opt,name=reason" json:"reason,omitempty"`
+	// The part of the text that a task or its check has written. It may contain passwords, so receivers never get it.
+	Output string `protobuf:"bytes,19,opt,name=output" json:"output,omitempty"`
+	// The text without the output, for receivers. Quote sets both.
+	Summary string `protobuf:"bytes,14,opt,name=summary" json:"summary,omitempty"`
 	// Identifies the problem while it lasts, even if its kind or text changes, such as "agent host2".
 	Key string `protobuf:"bytes,11,opt,name=key" json:"key,omitempty"`
 	// Key of the problem that causes this one; its own key if there is none.
 	Cause string `protobuf:"bytes,12,opt,name=cause" json:"cause,omitempty"`
 	// Group of the affected app, job or framework; empty for problems of the cluster.
 	Group string `protobuf:"bytes,13,opt,name=group" json:"group,omitempty"`
-	// The text without output of tasks, which may contain passwords.
-	Summary string `protobuf:"bytes,14,opt,name=summary" json:"summary,omitempty"`
+	// The component that sees the problem: "master", "agent HOST", or the name of a framework.
+	Observer string `protobuf:"bytes,20,opt,name=observer" json:"observer,omitempty"`
 	// Other problems with this cause; only in a list with one entry for each cause.
 	Consequences  []*Trouble `protobuf:"bytes,15,rep,name=consequences" json:"consequences,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -256,6 +266,41 @@ func (x *Trouble) GetHosts() []string {
 	return nil
 }
 
+func (x *Trouble) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *Trouble) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+func (x *Trouble) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Trouble) GetOutput() string {
+	if x != nil {
+		return x.Output
+	}
+	return ""
+}
+
+func (x *Trouble) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
 func (x *Trouble) GetKey() string {
 	if x != nil {
 		return x.Key
@@ -277,9 +322,9 @@ func (x *Trouble) GetGroup() string {
 	return ""
 }
 
-func (x *Trouble) GetSummary() string {
+func (x *Trouble) GetObserver() string {
 	if x != nil {
-		return x.Summary
+		return x.Observer
 	}
 	return ""
 }
@@ -297,7 +342,7 @@ const file_trouble_trouble_proto_rawDesc = "" +
 	"\n" +
 	"\x15trouble/trouble.proto\x12\x0etroupe.trouble\"?\n" +
 	"\bTroubles\x123\n" +
-	"\btroubles\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\xad\x03\n" +
+	"\btroubles\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\xa5\x04\n" +
 	"\aTrouble\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x124\n" +
 	"\bseverity\x18\x02 \x01(\x0e2\x18.troupe.trouble.SeverityR\bseverity\x12\x12\n" +
@@ -309,11 +354,16 @@ const file_trouble_trouble_proto_rawDesc = "" +
 	"\x05lacks\x18\b \x01(\tR\x05lacks\x12\x16\n" +
 	"\x06others\x18\t \x01(\rR\x06others\x12\x14\n" +
 	"\x05hosts\x18\n" +
-	" \x03(\tR\x05hosts\x12\x10\n" +
+	" \x03(\tR\x05hosts\x12\x16\n" +
+	"\x06volume\x18\x10 \x01(\tR\x06volume\x12\x12\n" +
+	"\x04unit\x18\x11 \x01(\tR\x04unit\x12\x16\n" +
+	"\x06reason\x18\x12 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06output\x18\x13 \x01(\tR\x06output\x12\x18\n" +
+	"\asummary\x18\x0e \x01(\tR\asummary\x12\x10\n" +
 	"\x03key\x18\v \x01(\tR\x03key\x12\x14\n" +
 	"\x05cause\x18\f \x01(\tR\x05cause\x12\x14\n" +
-	"\x05group\x18\r \x01(\tR\x05group\x12\x18\n" +
-	"\asummary\x18\x0e \x01(\tR\asummary\x12;\n" +
+	"\x05group\x18\r \x01(\tR\x05group\x12\x1a\n" +
+	"\bobserver\x18\x14 \x01(\tR\bobserver\x12;\n" +
 	"\fconsequences\x18\x0f \x03(\v2\x17.troupe.trouble.TroubleR\fconsequences*K\n" +
 	"\bSeverity\x12\x18\n" +
 	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\n" +
