@@ -16,6 +16,8 @@ const (
 	CodeNotFound = "not_found"
 	// CodeNotCreated means that an app doesn't exist because its first deployment was aborted.
 	CodeNotCreated = "not_created"
+	// CodeTokenExpired means that the credential is a token that has expired.
+	CodeTokenExpired = "token_expired"
 	// CodeVolumeInUse means that a task uses the volume.
 	CodeVolumeInUse = "volume_in_use"
 )

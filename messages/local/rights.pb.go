@@ -290,9 +290,11 @@ type AccessToken struct {
 	// SHA-256 of the secret.
 	Digest []byte `protobuf:"bytes,1,opt,name=digest" json:"digest,omitempty"`
 	// In seconds since 1970. expires is 0 for a token that doesn't expire.
-	Created       int64  `protobuf:"varint,2,opt,name=created" json:"created,omitempty"`
-	Expires       int64  `protobuf:"varint,3,opt,name=expires" json:"expires,omitempty"`
-	Creator       string `protobuf:"bytes,4,opt,name=creator" json:"creator,omitempty"`
+	Created int64  `protobuf:"varint,2,opt,name=created" json:"created,omitempty"`
+	Expires int64  `protobuf:"varint,3,opt,name=expires" json:"expires,omitempty"`
+	Creator string `protobuf:"bytes,4,opt,name=creator" json:"creator,omitempty"`
+	// A client has sent the token shortly before its expiry, or after it. Earlier versions keep the field, but don't set it.
+	InUse         bool `protobuf:"varint,5,opt,name=in_use,json=inUse" json:"in_use,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -353,6 +355,13 @@ func (x *AccessToken) GetCreator() string {
 		return x.Creator
 	}
 	return ""
+}
+
+func (x *AccessToken) GetInUse() bool {
+	if x != nil {
+		return x.InUse
+	}
+	return false
 }
 
 // Replaces the entries of principals. The first one limits tokens and users of an identity provider permanently.
@@ -585,12 +594,13 @@ const file_local_rights_proto_rawDesc = "" +
 	"\x05Grant\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\tR\x05level\x12\x12\n" +
-	"\x04user\x18\x03 \x01(\tR\x04user\"s\n" +
+	"\x04user\x18\x03 \x01(\tR\x04user\"\x8a\x01\n" +
 	"\vAccessToken\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\x03R\acreated\x12\x18\n" +
 	"\aexpires\x18\x03 \x01(\x03R\aexpires\x12\x18\n" +
-	"\acreator\x18\x04 \x01(\tR\acreator\"Z\n" +
+	"\acreator\x18\x04 \x01(\tR\acreator\x12\x15\n" +
+	"\x06in_use\x18\x05 \x01(\bR\x05inUse\"Z\n" +
 	"\vSetGrantees\x121\n" +
 	"\bgrantees\x18\x01 \x03(\v2\x15.troupe.local.GranteeR\bgrantees\x12\x18\n" +
 	"\aremoved\x18\x02 \x03(\tR\aremoved\"\x0e\n" +
