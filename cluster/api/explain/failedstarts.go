@@ -65,7 +65,7 @@ func (t *Troubles) AgentFailed(w http.ResponseWriter, r *http.Request) {
 		if host == "" || problem == "" {
 			return web.BadRequest("Expecting 'hostname' and 'problem'")
 		}
-		t.starts.add(failedStart{host, problem, time.Now()})
+		t.starts.add(failedStart{host, problem, t.View.Now()})
 		return nil
 	})
 	if refusal != nil {

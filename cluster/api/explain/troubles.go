@@ -110,7 +110,7 @@ func (t *Troubles) All(ctx context.Context) []*trouble.Trouble {
 func (t *Troubles) find(ctx context.Context, s *snapshot) []*trouble.Trouble {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	all := s.everyTrouble(time.Now())
+	all := s.everyTrouble(t.View.Now())
 	t.explainWaiting(ctx, s, all)
 	return all
 }

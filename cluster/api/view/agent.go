@@ -135,16 +135,16 @@ func (v *OfMaster) agentChanged(fact *local.AgentChanged) {
 	node.changed()
 	v.recovering.Delete(id)
 	delete(v.unreachable, id)
-	record(v.away, id, !fact.Connected)
-	record(v.impeded, id, fact.Impediment != "")
+	v.record(v.away, id, !fact.Connected)
+	v.record(v.impeded, id, fact.Impediment != "")
 }
 
 // record stores since when something is the case for an agent or framework.
-func record(since map[string]time.Time, id string, is bool) {
+func (v *OfMaster) record(since map[string]time.Time, id string, is bool) {
 	if !is {
 		delete(since, id)
 	} else if since[id].IsZero() {
-		since[id] = time.Now()
+		since[id] = v.now()
 	}
 }
 

@@ -123,10 +123,10 @@ func (v *OfMaster) findFramework(id string) *frameworkNode {
 func (v *OfMaster) frameworkChanged(fact *local.FrameworkChanged) {
 	v.frameworksVersion++
 	node := v.frameworkNode(fact.Framework.GetId().GetValue())
-	record(v.away, node.id, !fact.Connected && !fact.Completed)
+	v.record(v.away, node.id, !fact.Connected && !fact.Completed)
 	if node.fact.GetConnected() && !fact.Connected {
 		const kept = 10
-		node.disconnections = slices.Concat(node.disconnections[max(0, len(node.disconnections)+1-kept):], []time.Time{time.Now()})
+		node.disconnections = slices.Concat(node.disconnections[max(0, len(node.disconnections)+1-kept):], []time.Time{v.now()})
 	}
 	was := node.isCompleted()
 	if was == fact.Completed {

@@ -26,6 +26,7 @@ type OfMaster struct {
 	// Lost is called for each agent that the master removes, while the view is locked; optional. It must be set before
 	// the first change.
 	Lost func(*mesos.AgentInfo)
+	now  func() time.Time
 	made time.Time
 
 	// Accessible without the lock, because every request needs it.
@@ -66,10 +67,14 @@ type OfMaster struct {
 }
 
 // NewOfMaster returns an empty view.
-func NewOfMaster() *OfMaster {
+func NewOfMaster() *OfMaster { return NewOfMasterWithClock(time.Now) }
+
+// NewOfMasterWithClock returns an empty view with another clock, such as that of a simulation.
+func NewOfMasterWithClock(now func() time.Time) *OfMaster {
 	v := &OfMaster{
 		Timers:      metrics.NewMasterTimers(),
-		made:        time.Now(),
+		now:         now,
+		made:        now(),
 		unreachable: map[string]*local.AgentForgotten{},
 		away:        map[string]time.Time{},
 		impeded:     map[string]time.Time{},
@@ -94,8 +99,8 @@ func (v *OfMaster) Receive(messenger actors.Messenger, from actors.PID, msg acto
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if time.Since(v.sumsSince) > sumsLifetime {
-		v.sums, v.sumsSince = resources.Sums{}, time.Now()
+	if now := v.now(); now.Sub(v.sumsSince) > sumsLifetime {
+		v.sums, v.sumsSince = resources.Sums{}, now
 	}
 	for _, fact := range changed.Facts {
 		v.applyAndTell(fact)
@@ -152,12 +157,15 @@ func (v *OfMaster) masterChanged(fact *local.MasterChanged) {
 	if fact.Leader != nil {
 		v.leaderless = time.Time{}
 	} else if v.leaderless.IsZero() {
-		v.leaderless = time.Now()
+		v.leaderless = v.now()
 	}
 	if v.Leads() && !led {
-		v.Timers.Takeover.Observe(time.Since(v.made))
+		v.Timers.Takeover.Observe(v.now().Sub(v.made))
 	}
 }
+
+// Now returns the time of the clock to which all times of the view refer.
+func (v *OfMaster) Now() time.Time { return v.now() }
 
 // Self returns the master's last description of itself. It is never nil.
 func (v *OfMaster) Self() *local.MasterChanged { return v.self.Load() }

@@ -168,7 +168,7 @@ func (v *OfMaster) taskChanged(fact *local.TaskChanged) {
 
 // measure records the durations of launches and status updates.
 func (v *OfMaster) measure(old, task *Task, status *mesos.TaskStatus) {
-	now := time.Now()
+	now := v.now()
 	if status.GetTimestamp() > 0 {
 		// If the agent's clock is ahead, the duration is unknown.
 		if took := now.Sub(time.UnixMicro(int64(status.GetTimestamp() * 1e6))); took >= 0 {
