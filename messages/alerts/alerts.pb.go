@@ -706,7 +706,9 @@ type FindProblems struct {
 	// Receivers that keep failing, which the master adds to its problems.
 	Failing []*trouble.Trouble `protobuf:"bytes,1,rep,name=failing" json:"failing,omitempty"`
 	// Kinds of events that any receiver wants.
-	Events        []string `protobuf:"bytes,2,rep,name=events" json:"events,omitempty"`
+	Events []string `protobuf:"bytes,2,rep,name=events" json:"events,omitempty"`
+	// The observers of the open problems.
+	Observers     []string `protobuf:"bytes,3,rep,name=observers" json:"observers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -755,6 +757,13 @@ func (x *FindProblems) GetEvents() []string {
 	return nil
 }
 
+func (x *FindProblems) GetObservers() []string {
+	if x != nil {
+		return x.Observers
+	}
+	return nil
+}
+
 // The sender doesn't respond while the master recovers, or while it is still busy with an earlier request.
 type ProblemsFound struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -763,7 +772,7 @@ type ProblemsFound struct {
 	Events []*trouble.Trouble `protobuf:"bytes,2,rep,name=events" json:"events,omitempty"`
 	// No longer used; see observers.
 	Unknown []string `protobuf:"bytes,3,rep,name=unknown" json:"unknown,omitempty"`
-	// The agents and frameworks of the cluster. One that isn't listed was removed.
+	// Those of FindProblems.observers that haven't been removed, except the leading master.
 	Observers     []*Observer `protobuf:"bytes,4,rep,name=observers" json:"observers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1556,10 +1565,11 @@ const file_alerts_alerts_proto_rawDesc = "" +
 	"\bseverity\x18\x04 \x01(\x0e2\x18.troupe.trouble.SeverityR\bseverity\"\t\n" +
 	"\aLoadDue\"\n" +
 	"\n" +
-	"\bCheckDue\"Y\n" +
+	"\bCheckDue\"w\n" +
 	"\fFindProblems\x121\n" +
 	"\afailing\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\afailing\x12\x16\n" +
-	"\x06events\x18\x02 \x03(\tR\x06events\"\xc6\x01\n" +
+	"\x06events\x18\x02 \x03(\tR\x06events\x12\x1c\n" +
+	"\tobservers\x18\x03 \x03(\tR\tobservers\"\xc6\x01\n" +
 	"\rProblemsFound\x123\n" +
 	"\btroubles\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12/\n" +
 	"\x06events\x18\x02 \x03(\v2\x17.troupe.trouble.TroubleR\x06events\x12\x18\n" +

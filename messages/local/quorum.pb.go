@@ -8,6 +8,7 @@ package local
 
 import (
 	v1 "github.com/troupe-project/troupe/messages/mesos/v1"
+	trouble "github.com/troupe-project/troupe/messages/trouble"
 	wire "github.com/troupe-project/troupe/messages/wire"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -678,7 +679,9 @@ type LeadershipChanged struct {
 	// The ID of the cluster. Epochs are comparable only within one cluster.
 	Cluster string `protobuf:"bytes,10,opt,name=cluster" json:"cluster,omitempty"`
 	// Of missing members that have reported why they can't participate: address and problem. Only the leader knows them.
-	Unable        []*QuorumMember `protobuf:"bytes,11,rep,name=unable" json:"unable,omitempty"`
+	Unable []*QuorumMember `protobuf:"bytes,11,rep,name=unable" json:"unable,omitempty"`
+	// What the other members that are present have found on their hosts. Only the leader knows it.
+	Troubles      []*trouble.Trouble `protobuf:"bytes,12,rep,name=troubles" json:"troubles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -786,6 +789,13 @@ func (x *LeadershipChanged) GetCluster() string {
 func (x *LeadershipChanged) GetUnable() []*QuorumMember {
 	if x != nil {
 		return x.Unable
+	}
+	return nil
+}
+
+func (x *LeadershipChanged) GetTroubles() []*trouble.Trouble {
+	if x != nil {
+		return x.Troubles
 	}
 	return nil
 }
@@ -3080,7 +3090,7 @@ var File_local_quorum_proto protoreflect.FileDescriptor
 
 const file_local_quorum_proto_rawDesc = "" +
 	"\n" +
-	"\x12local/quorum.proto\x12\ftroupe.local\x1a\x15local/registrar.proto\x1a\x13local/volumes.proto\x1a\x14mesos/v1/mesos.proto\x1a\x11wire/quorum.proto\x1a\x12wire/volumes.proto\"\x88\x02\n" +
+	"\x12local/quorum.proto\x12\ftroupe.local\x1a\x15local/registrar.proto\x1a\x13local/volumes.proto\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/quorum.proto\x1a\x12wire/volumes.proto\"\x88\x02\n" +
 	"\fQuorumConfig\x12\x18\n" +
 	"\amembers\x18\x01 \x03(\tR\amembers\x12\x12\n" +
 	"\x04self\x18\x02 \x01(\tR\x04self\x12\x17\n" +
@@ -3122,7 +3132,7 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\x05error\x18\x01 \x01(\tR\x05error\"<\n" +
 	"\fJoinElection\x12,\n" +
 	"\x06master\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\x06master\"\x0f\n" +
-	"\rLeaveElection\"\xdf\x02\n" +
+	"\rLeaveElection\"\x94\x03\n" +
 	"\x11LeadershipChanged\x12,\n" +
 	"\x06leader\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\x06leader\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
@@ -3135,7 +3145,8 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\awaiting\x18\t \x01(\tR\awaiting\x12\x18\n" +
 	"\acluster\x18\n" +
 	" \x01(\tR\acluster\x122\n" +
-	"\x06unable\x18\v \x03(\v2\x1a.troupe.local.QuorumMemberR\x06unable\"\x81\x01\n" +
+	"\x06unable\x18\v \x03(\v2\x1a.troupe.local.QuorumMemberR\x06unable\x123\n" +
+	"\btroubles\x18\f \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\x81\x01\n" +
 	"\vReadEntries\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12 \n" +
 	"\vcorrelation\x18\x02 \x01(\x04R\vcorrelation\x12\x1c\n" +
@@ -3370,14 +3381,15 @@ var file_local_quorum_proto_goTypes = []any{
 	(*wire.LogEntry)(nil),       // 45: troupe.wire.LogEntry
 	(*wire.QuorumIdentity)(nil), // 46: troupe.wire.QuorumIdentity
 	(*v1.MasterInfo)(nil),       // 47: mesos.v1.MasterInfo
-	(*Entry)(nil),               // 48: troupe.local.Entry
-	(*ListVolumes)(nil),         // 49: troupe.local.ListVolumes
-	(*wire.SyncVolumes)(nil),    // 50: troupe.wire.SyncVolumes
-	(*EntriesFetched)(nil),      // 51: troupe.local.EntriesFetched
-	(*EntriesStored)(nil),       // 52: troupe.local.EntriesStored
-	(*ClusterVolumes)(nil),      // 53: troupe.local.ClusterVolumes
-	(*wire.VolumesSynced)(nil),  // 54: troupe.wire.VolumesSynced
-	(*v1.Value_Scalar)(nil),     // 55: mesos.v1.Value.Scalar
+	(*trouble.Trouble)(nil),     // 48: troupe.trouble.Trouble
+	(*Entry)(nil),               // 49: troupe.local.Entry
+	(*ListVolumes)(nil),         // 50: troupe.local.ListVolumes
+	(*wire.SyncVolumes)(nil),    // 51: troupe.wire.SyncVolumes
+	(*EntriesFetched)(nil),      // 52: troupe.local.EntriesFetched
+	(*EntriesStored)(nil),       // 53: troupe.local.EntriesStored
+	(*ClusterVolumes)(nil),      // 54: troupe.local.ClusterVolumes
+	(*wire.VolumesSynced)(nil),  // 55: troupe.wire.VolumesSynced
+	(*v1.Value_Scalar)(nil),     // 56: mesos.v1.Value.Scalar
 }
 var file_local_quorum_proto_depIdxs = []int32{
 	44, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
@@ -3389,47 +3401,48 @@ var file_local_quorum_proto_depIdxs = []int32{
 	47, // 6: troupe.local.JoinElection.master:type_name -> mesos.v1.MasterInfo
 	47, // 7: troupe.local.LeadershipChanged.leader:type_name -> mesos.v1.MasterInfo
 	36, // 8: troupe.local.LeadershipChanged.unable:type_name -> troupe.local.QuorumMember
-	48, // 9: troupe.local.ChangeEntries.put:type_name -> troupe.local.Entry
-	47, // 10: troupe.local.RegisterInstance.instance:type_name -> mesos.v1.MasterInfo
-	47, // 11: troupe.local.InstanceRegistered.leader:type_name -> mesos.v1.MasterInfo
-	14, // 12: troupe.local.InstanceCall.stand:type_name -> troupe.local.RegisterInstance
-	11, // 13: troupe.local.InstanceCall.read:type_name -> troupe.local.ReadEntries
-	12, // 14: troupe.local.InstanceCall.change:type_name -> troupe.local.ChangeEntries
-	18, // 15: troupe.local.InstanceCall.versions:type_name -> troupe.local.ListVersions
-	49, // 16: troupe.local.InstanceCall.volumes:type_name -> troupe.local.ListVolumes
-	50, // 17: troupe.local.InstanceCall.sync_volumes:type_name -> troupe.wire.SyncVolumes
-	15, // 18: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
-	51, // 19: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
-	52, // 20: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
-	19, // 21: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
-	53, // 22: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
-	54, // 23: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
-	21, // 24: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
-	42, // 25: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
-	20, // 26: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
-	43, // 27: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
-	28, // 28: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
-	12, // 29: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
-	25, // 30: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
-	23, // 31: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
-	24, // 32: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
-	0,  // 33: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
-	47, // 34: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
-	31, // 35: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
-	47, // 36: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
-	48, // 37: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
-	47, // 38: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
-	48, // 39: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
-	31, // 40: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
-	24, // 41: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
-	36, // 42: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
-	32, // 43: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
-	55, // 44: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	45, // [45:45] is the sub-list for method output_type
-	45, // [45:45] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	48, // 9: troupe.local.LeadershipChanged.troubles:type_name -> troupe.trouble.Trouble
+	49, // 10: troupe.local.ChangeEntries.put:type_name -> troupe.local.Entry
+	47, // 11: troupe.local.RegisterInstance.instance:type_name -> mesos.v1.MasterInfo
+	47, // 12: troupe.local.InstanceRegistered.leader:type_name -> mesos.v1.MasterInfo
+	14, // 13: troupe.local.InstanceCall.stand:type_name -> troupe.local.RegisterInstance
+	11, // 14: troupe.local.InstanceCall.read:type_name -> troupe.local.ReadEntries
+	12, // 15: troupe.local.InstanceCall.change:type_name -> troupe.local.ChangeEntries
+	18, // 16: troupe.local.InstanceCall.versions:type_name -> troupe.local.ListVersions
+	50, // 17: troupe.local.InstanceCall.volumes:type_name -> troupe.local.ListVolumes
+	51, // 18: troupe.local.InstanceCall.sync_volumes:type_name -> troupe.wire.SyncVolumes
+	15, // 19: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
+	52, // 20: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
+	53, // 21: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
+	19, // 22: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
+	54, // 23: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
+	55, // 24: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
+	21, // 25: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
+	42, // 26: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
+	20, // 27: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
+	43, // 28: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
+	28, // 29: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
+	12, // 30: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
+	25, // 31: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
+	23, // 32: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
+	24, // 33: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
+	0,  // 34: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
+	47, // 35: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
+	31, // 36: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
+	47, // 37: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
+	49, // 38: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
+	47, // 39: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
+	49, // 40: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
+	31, // 41: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
+	24, // 42: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
+	36, // 43: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
+	32, // 44: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
+	56, // 45: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_local_quorum_proto_init() }

@@ -208,7 +208,9 @@ type Probed struct {
 	// The HTTP response, if it was requested.
 	Response *ProbeResponse `protobuf:"bytes,5,opt,name=response" json:"response,omitempty"`
 	// As in Probe.
-	Balancer      string `protobuf:"bytes,6,opt,name=balancer" json:"balancer,omitempty"`
+	Balancer string `protobuf:"bytes,6,opt,name=balancer" json:"balancer,omitempty"`
+	// The check has failed because it got no response in time.
+	TimedOut      bool `protobuf:"varint,7,opt,name=timed_out,json=timedOut" json:"timed_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -283,6 +285,13 @@ func (x *Probed) GetBalancer() string {
 		return x.Balancer
 	}
 	return ""
+}
+
+func (x *Probed) GetTimedOut() bool {
+	if x != nil {
+		return x.TimedOut
+	}
+	return false
 }
 
 type ProbeResponse struct {
@@ -409,14 +418,15 @@ const file_marathon_health_proto_rawDesc = "" +
 	"\x0eready_statuses\x18\b \x03(\x05R\rreadyStatuses\x12#\n" +
 	"\rkeep_response\x18\t \x01(\bR\fkeepResponse\x12\x1a\n" +
 	"\bbalancer\x18\n" +
-	" \x01(\tR\bbalancer\"\xc7\x01\n" +
+	" \x01(\tR\bbalancer\"\xe4\x01\n" +
 	"\x06Probed\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05check\x18\x02 \x01(\x05R\x05check\x12\x18\n" +
 	"\afailure\x18\x03 \x01(\tR\afailure\x12\x1c\n" +
 	"\treadiness\x18\x04 \x01(\bR\treadiness\x12:\n" +
 	"\bresponse\x18\x05 \x01(\v2\x1e.troupe.marathon.ProbeResponseR\bresponse\x12\x1a\n" +
-	"\bbalancer\x18\x06 \x01(\tR\bbalancer\"^\n" +
+	"\bbalancer\x18\x06 \x01(\tR\bbalancer\x12\x1b\n" +
+	"\ttimed_out\x18\a \x01(\bR\btimedOut\"^\n" +
 	"\rProbeResponse\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12!\n" +
 	"\fcontent_type\x18\x02 \x01(\tR\vcontentType\x12\x12\n" +

@@ -92,7 +92,7 @@ func (x Job_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Job_Kind.Descriptor instead.
 func (Job_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{15, 0}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{16, 0}
 }
 
 type SnapshotterConfig struct {
@@ -248,7 +248,9 @@ type Record struct {
 	// may have been found that this record doesn't contain.
 	Unverified bool `protobuf:"varint,9,opt,name=unverified" json:"unverified,omitempty"`
 	// For each volume, its last snapshot at the time of an AcceptVolume. Only volume, persistence_id, time and bytes are set.
-	Accepted      []*Snapshot `protobuf:"bytes,10,rep,name=accepted" json:"accepted,omitempty"`
+	Accepted []*Snapshot `protobuf:"bytes,10,rep,name=accepted" json:"accepted,omitempty"`
+	// What has failed and not succeeded since. The next leading master continues to report it.
+	Failures      []*FailingJob `protobuf:"bytes,11,rep,name=failures" json:"failures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -353,6 +355,75 @@ func (x *Record) GetAccepted() []*Snapshot {
 	return nil
 }
 
+func (x *Record) GetFailures() []*FailingJob {
+	if x != nil {
+		return x.Failures
+	}
+	return nil
+}
+
+type FailingJob struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of a volume, or a job for the whole repository.
+	Subject string `protobuf:"bytes,1,opt,name=subject" json:"subject,omitempty"`
+	Error   string `protobuf:"bytes,2,opt,name=error" json:"error,omitempty"`
+	// Time of the first failed attempt.
+	Since         int64 `protobuf:"varint,3,opt,name=since" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailingJob) Reset() {
+	*x = FailingJob{}
+	mi := &file_snapshots_snapshots_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailingJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailingJob) ProtoMessage() {}
+
+func (x *FailingJob) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshots_snapshots_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailingJob.ProtoReflect.Descriptor instead.
+func (*FailingJob) Descriptor() ([]byte, []int) {
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *FailingJob) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *FailingJob) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *FailingJob) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
 type Recovery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// No later snapshots are restored.
@@ -372,7 +443,7 @@ type Recovery struct {
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[3]
+	mi := &file_snapshots_snapshots_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -384,7 +455,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[3]
+	mi := &file_snapshots_snapshots_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -397,7 +468,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{3}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Recovery) GetUntil() int64 {
@@ -453,7 +524,7 @@ type HostPath struct {
 
 func (x *HostPath) Reset() {
 	*x = HostPath{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[4]
+	mi := &file_snapshots_snapshots_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -465,7 +536,7 @@ func (x *HostPath) String() string {
 func (*HostPath) ProtoMessage() {}
 
 func (x *HostPath) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[4]
+	mi := &file_snapshots_snapshots_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -478,7 +549,7 @@ func (x *HostPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostPath.ProtoReflect.Descriptor instead.
 func (*HostPath) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{4}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *HostPath) GetApp() string {
@@ -519,7 +590,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[5]
+	mi := &file_snapshots_snapshots_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -531,7 +602,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[5]
+	mi := &file_snapshots_snapshots_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -544,7 +615,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{5}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Settings) GetRepository() string {
@@ -619,7 +690,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[6]
+	mi := &file_snapshots_snapshots_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -631,7 +702,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[6]
+	mi := &file_snapshots_snapshots_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -644,7 +715,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{6}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Policy) GetSchedule() string {
@@ -695,7 +766,7 @@ type Keep struct {
 
 func (x *Keep) Reset() {
 	*x = Keep{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[7]
+	mi := &file_snapshots_snapshots_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -707,7 +778,7 @@ func (x *Keep) String() string {
 func (*Keep) ProtoMessage() {}
 
 func (x *Keep) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[7]
+	mi := &file_snapshots_snapshots_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -720,7 +791,7 @@ func (x *Keep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keep.ProtoReflect.Descriptor instead.
 func (*Keep) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{7}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Keep) GetHours() uint32 {
@@ -801,7 +872,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[8]
+	mi := &file_snapshots_snapshots_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -813,7 +884,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[8]
+	mi := &file_snapshots_snapshots_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -826,7 +897,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{8}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Snapshot) GetId() string {
@@ -1012,7 +1083,7 @@ type LoadDue struct {
 
 func (x *LoadDue) Reset() {
 	*x = LoadDue{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[9]
+	mi := &file_snapshots_snapshots_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1024,7 +1095,7 @@ func (x *LoadDue) String() string {
 func (*LoadDue) ProtoMessage() {}
 
 func (x *LoadDue) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[9]
+	mi := &file_snapshots_snapshots_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1037,7 +1108,7 @@ func (x *LoadDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadDue.ProtoReflect.Descriptor instead.
 func (*LoadDue) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{9}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{10}
 }
 
 type TickDue struct {
@@ -1048,7 +1119,7 @@ type TickDue struct {
 
 func (x *TickDue) Reset() {
 	*x = TickDue{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[10]
+	mi := &file_snapshots_snapshots_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1131,7 @@ func (x *TickDue) String() string {
 func (*TickDue) ProtoMessage() {}
 
 func (x *TickDue) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[10]
+	mi := &file_snapshots_snapshots_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1144,7 @@ func (x *TickDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TickDue.ProtoReflect.Descriptor instead.
 func (*TickDue) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{10}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{11}
 }
 
 // Response: Surveyed.
@@ -1085,7 +1156,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[11]
+	mi := &file_snapshots_snapshots_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1168,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[11]
+	mi := &file_snapshots_snapshots_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1181,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{11}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{12}
 }
 
 type Surveyed struct {
@@ -1127,7 +1198,7 @@ type Surveyed struct {
 
 func (x *Surveyed) Reset() {
 	*x = Surveyed{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[12]
+	mi := &file_snapshots_snapshots_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1210,7 @@ func (x *Surveyed) String() string {
 func (*Surveyed) ProtoMessage() {}
 
 func (x *Surveyed) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[12]
+	mi := &file_snapshots_snapshots_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1223,7 @@ func (x *Surveyed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Surveyed.ProtoReflect.Descriptor instead.
 func (*Surveyed) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{12}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Surveyed) GetAgents() []*Agent {
@@ -1186,7 +1257,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[13]
+	mi := &file_snapshots_snapshots_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1198,7 +1269,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[13]
+	mi := &file_snapshots_snapshots_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1211,7 +1282,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{13}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Agent) GetId() string {
@@ -1250,7 +1321,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[14]
+	mi := &file_snapshots_snapshots_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1262,7 +1333,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[14]
+	mi := &file_snapshots_snapshots_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1275,7 +1346,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{14}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Volume) GetName() string {
@@ -1377,7 +1448,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[15]
+	mi := &file_snapshots_snapshots_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1389,7 +1460,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[15]
+	mi := &file_snapshots_snapshots_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1402,7 +1473,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{15}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Job) GetId() string {
@@ -1499,7 +1570,7 @@ type CancelJob struct {
 
 func (x *CancelJob) Reset() {
 	*x = CancelJob{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[16]
+	mi := &file_snapshots_snapshots_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1582,7 @@ func (x *CancelJob) String() string {
 func (*CancelJob) ProtoMessage() {}
 
 func (x *CancelJob) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[16]
+	mi := &file_snapshots_snapshots_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1595,7 @@ func (x *CancelJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJob.ProtoReflect.Descriptor instead.
 func (*CancelJob) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{16}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CancelJob) GetId() string {
@@ -1555,7 +1626,7 @@ type JobFinished struct {
 
 func (x *JobFinished) Reset() {
 	*x = JobFinished{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[17]
+	mi := &file_snapshots_snapshots_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1567,7 +1638,7 @@ func (x *JobFinished) String() string {
 func (*JobFinished) ProtoMessage() {}
 
 func (x *JobFinished) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[17]
+	mi := &file_snapshots_snapshots_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1580,7 +1651,7 @@ func (x *JobFinished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFinished.ProtoReflect.Descriptor instead.
 func (*JobFinished) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{17}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JobFinished) GetId() string {
@@ -1651,7 +1722,7 @@ type VolumeSize struct {
 
 func (x *VolumeSize) Reset() {
 	*x = VolumeSize{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	mi := &file_snapshots_snapshots_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1663,7 +1734,7 @@ func (x *VolumeSize) String() string {
 func (*VolumeSize) ProtoMessage() {}
 
 func (x *VolumeSize) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	mi := &file_snapshots_snapshots_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1676,7 +1747,7 @@ func (x *VolumeSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSize.ProtoReflect.Descriptor instead.
 func (*VolumeSize) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{18}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *VolumeSize) GetAgentId() string {
@@ -1711,7 +1782,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	mi := &file_snapshots_snapshots_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1723,7 +1794,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	mi := &file_snapshots_snapshots_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1736,7 +1807,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{19}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Failure) GetVolume() string {
@@ -1769,7 +1840,7 @@ type JobReport struct {
 
 func (x *JobReport) Reset() {
 	*x = JobReport{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[20]
+	mi := &file_snapshots_snapshots_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1781,7 +1852,7 @@ func (x *JobReport) String() string {
 func (*JobReport) ProtoMessage() {}
 
 func (x *JobReport) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[20]
+	mi := &file_snapshots_snapshots_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1794,7 +1865,7 @@ func (x *JobReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobReport.ProtoReflect.Descriptor instead.
 func (*JobReport) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{20}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *JobReport) GetId() string {
@@ -1846,7 +1917,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[21]
+	mi := &file_snapshots_snapshots_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1858,7 +1929,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[21]
+	mi := &file_snapshots_snapshots_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1871,7 +1942,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{21}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Order) GetJob() *Job {
@@ -1913,7 +1984,7 @@ type Setup struct {
 
 func (x *Setup) Reset() {
 	*x = Setup{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[22]
+	mi := &file_snapshots_snapshots_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1925,7 +1996,7 @@ func (x *Setup) String() string {
 func (*Setup) ProtoMessage() {}
 
 func (x *Setup) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[22]
+	mi := &file_snapshots_snapshots_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1938,7 +2009,7 @@ func (x *Setup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setup.ProtoReflect.Descriptor instead.
 func (*Setup) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{22}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Setup) GetSettings() *Settings {
@@ -1965,7 +2036,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[23]
+	mi := &file_snapshots_snapshots_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2048,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[23]
+	mi := &file_snapshots_snapshots_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2061,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{23}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Configure) GetSettings() *Settings {
@@ -2015,7 +2086,7 @@ type CreateSnapshots struct {
 
 func (x *CreateSnapshots) Reset() {
 	*x = CreateSnapshots{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[24]
+	mi := &file_snapshots_snapshots_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2027,7 +2098,7 @@ func (x *CreateSnapshots) String() string {
 func (*CreateSnapshots) ProtoMessage() {}
 
 func (x *CreateSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[24]
+	mi := &file_snapshots_snapshots_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2040,7 +2111,7 @@ func (x *CreateSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshots.ProtoReflect.Descriptor instead.
 func (*CreateSnapshots) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{24}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CreateSnapshots) GetVolume() string {
@@ -2078,7 +2149,7 @@ type RestoreSnapshot struct {
 
 func (x *RestoreSnapshot) Reset() {
 	*x = RestoreSnapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[25]
+	mi := &file_snapshots_snapshots_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2090,7 +2161,7 @@ func (x *RestoreSnapshot) String() string {
 func (*RestoreSnapshot) ProtoMessage() {}
 
 func (x *RestoreSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[25]
+	mi := &file_snapshots_snapshots_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2103,7 +2174,7 @@ func (x *RestoreSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshot.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{25}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RestoreSnapshot) GetId() string {
@@ -2144,7 +2215,7 @@ type CancelRestore struct {
 
 func (x *CancelRestore) Reset() {
 	*x = CancelRestore{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[26]
+	mi := &file_snapshots_snapshots_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2156,7 +2227,7 @@ func (x *CancelRestore) String() string {
 func (*CancelRestore) ProtoMessage() {}
 
 func (x *CancelRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[26]
+	mi := &file_snapshots_snapshots_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2169,7 +2240,7 @@ func (x *CancelRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRestore.ProtoReflect.Descriptor instead.
 func (*CancelRestore) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{26}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CancelRestore) GetPersistenceId() string {
@@ -2189,7 +2260,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[27]
+	mi := &file_snapshots_snapshots_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2201,7 +2272,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[27]
+	mi := &file_snapshots_snapshots_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2214,7 +2285,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{27}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeleteSnapshot) GetId() string {
@@ -2235,7 +2306,7 @@ type CheckRepository struct {
 
 func (x *CheckRepository) Reset() {
 	*x = CheckRepository{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[28]
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2247,7 +2318,7 @@ func (x *CheckRepository) String() string {
 func (*CheckRepository) ProtoMessage() {}
 
 func (x *CheckRepository) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[28]
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2260,7 +2331,7 @@ func (x *CheckRepository) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRepository.ProtoReflect.Descriptor instead.
 func (*CheckRepository) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{28}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CheckRepository) GetAll() bool {
@@ -2281,7 +2352,7 @@ type PruneRepository struct {
 
 func (x *PruneRepository) Reset() {
 	*x = PruneRepository{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2293,7 +2364,7 @@ func (x *PruneRepository) String() string {
 func (*PruneRepository) ProtoMessage() {}
 
 func (x *PruneRepository) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2306,7 +2377,7 @@ func (x *PruneRepository) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneRepository.ProtoReflect.Descriptor instead.
 func (*PruneRepository) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PruneRepository) GetSurvey() *Surveyed {
@@ -2326,7 +2397,7 @@ type AcceptVolume struct {
 
 func (x *AcceptVolume) Reset() {
 	*x = AcceptVolume{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[30]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2338,7 +2409,7 @@ func (x *AcceptVolume) String() string {
 func (*AcceptVolume) ProtoMessage() {}
 
 func (x *AcceptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[30]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2351,7 +2422,7 @@ func (x *AcceptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptVolume.ProtoReflect.Descriptor instead.
 func (*AcceptVolume) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{30}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AcceptVolume) GetVolume() string {
@@ -2387,7 +2458,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[31]
+	mi := &file_snapshots_snapshots_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2399,7 +2470,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[31]
+	mi := &file_snapshots_snapshots_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2412,7 +2483,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{31}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Outcome) GetStatus() uint32 {
@@ -2494,7 +2565,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[32]
+	mi := &file_snapshots_snapshots_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2577,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[32]
+	mi := &file_snapshots_snapshots_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2590,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{32}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{33}
 }
 
 // Also the response to GET /snapshots.
@@ -2547,7 +2618,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[33]
+	mi := &file_snapshots_snapshots_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2559,7 +2630,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[33]
+	mi := &file_snapshots_snapshots_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2572,7 +2643,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{33}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Status) GetSettings() *Settings {
@@ -2637,14 +2708,16 @@ type Report struct {
 	Settings *Settings              `protobuf:"bytes,1,opt,name=settings" json:"settings,omitempty"`
 	Troubles []*trouble.Trouble     `protobuf:"bytes,2,rep,name=troubles" json:"troubles,omitempty"`
 	// The latest snapshot of the state, and of each existing volume.
-	Latest        []*Snapshot `protobuf:"bytes,3,rep,name=latest" json:"latest,omitempty"`
+	Latest []*Snapshot `protobuf:"bytes,3,rep,name=latest" json:"latest,omitempty"`
+	// The volumes or their snapshots are unknown at the moment, so problems of volumes may be missing.
+	Incomplete    bool `protobuf:"varint,4,opt,name=incomplete" json:"incomplete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[34]
+	mi := &file_snapshots_snapshots_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2656,7 +2729,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[34]
+	mi := &file_snapshots_snapshots_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2669,7 +2742,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{34}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Report) GetSettings() *Settings {
@@ -2693,6 +2766,13 @@ func (x *Report) GetLatest() []*Snapshot {
 	return nil
 }
 
+func (x *Report) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
 var File_snapshots_snapshots_proto protoreflect.FileDescriptor
 
 const file_snapshots_snapshots_proto_rawDesc = "" +
@@ -2709,7 +2789,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12 \n" +
 	"\venvironment\x18\x03 \x03(\tR\venvironment\x12\x17\n" +
 	"\assh_key\x18\x04 \x01(\tR\x06sshKey\x12&\n" +
-	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\xe4\x02\n" +
+	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\x9e\x03\n" +
 	"\x06Record\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x12\x16\n" +
 	"\x06pruned\x18\x02 \x01(\x03R\x06pruned\x12\x18\n" +
@@ -2723,7 +2803,13 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"unverified\x18\t \x01(\bR\n" +
 	"unverified\x126\n" +
 	"\baccepted\x18\n" +
-	" \x03(\v2\x1a.troupe.snapshots.SnapshotR\baccepted\"\xc8\x01\n" +
+	" \x03(\v2\x1a.troupe.snapshots.SnapshotR\baccepted\x128\n" +
+	"\bfailures\x18\v \x03(\v2\x1c.troupe.snapshots.FailingJobR\bfailures\"R\n" +
+	"\n" +
+	"FailingJob\x12\x18\n" +
+	"\asubject\x18\x01 \x01(\tR\asubject\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12\x14\n" +
+	"\x05since\x18\x03 \x01(\x03R\x05since\"\xc8\x01\n" +
 	"\bRecovery\x12\x14\n" +
 	"\x05until\x18\x01 \x01(\x03R\x05until\x12\x14\n" +
 	"\x05drill\x18\x02 \x01(\bR\x05drill\x12#\n" +
@@ -2922,11 +3008,14 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\achecked\x18\x05 \x01(\x03R\achecked\x12\x14\n" +
 	"\x05error\x18\x06 \x01(\tR\x05error\x122\n" +
 	"\x05sizes\x18\a \x03(\v2\x1c.troupe.snapshots.VolumeSizeR\x05sizes\x12\x18\n" +
-	"\adamaged\x18\b \x01(\bR\adamaged\"\xa9\x01\n" +
+	"\adamaged\x18\b \x01(\bR\adamaged\"\xc9\x01\n" +
 	"\x06Report\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x123\n" +
 	"\btroubles\x18\x02 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x122\n" +
-	"\x06latest\x18\x03 \x03(\v2\x1a.troupe.snapshots.SnapshotR\x06latestBDZ=github.com/troupe-project/troupe/messages/snapshots;snapshots\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\x06latest\x18\x03 \x03(\v2\x1a.troupe.snapshots.SnapshotR\x06latest\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x04 \x01(\bR\n" +
+	"incompleteBDZ=github.com/troupe-project/troupe/messages/snapshots;snapshots\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_snapshots_snapshots_proto_rawDescOnce sync.Once
@@ -2941,88 +3030,90 @@ func file_snapshots_snapshots_proto_rawDescGZIP() []byte {
 }
 
 var file_snapshots_snapshots_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_snapshots_snapshots_proto_goTypes = []any{
 	(Job_Kind)(0),             // 0: troupe.snapshots.Job.Kind
 	(*SnapshotterConfig)(nil), // 1: troupe.snapshots.SnapshotterConfig
 	(*Target)(nil),            // 2: troupe.snapshots.Target
 	(*Record)(nil),            // 3: troupe.snapshots.Record
-	(*Recovery)(nil),          // 4: troupe.snapshots.Recovery
-	(*HostPath)(nil),          // 5: troupe.snapshots.HostPath
-	(*Settings)(nil),          // 6: troupe.snapshots.Settings
-	(*Policy)(nil),            // 7: troupe.snapshots.Policy
-	(*Keep)(nil),              // 8: troupe.snapshots.Keep
-	(*Snapshot)(nil),          // 9: troupe.snapshots.Snapshot
-	(*LoadDue)(nil),           // 10: troupe.snapshots.LoadDue
-	(*TickDue)(nil),           // 11: troupe.snapshots.TickDue
-	(*Survey)(nil),            // 12: troupe.snapshots.Survey
-	(*Surveyed)(nil),          // 13: troupe.snapshots.Surveyed
-	(*Agent)(nil),             // 14: troupe.snapshots.Agent
-	(*Volume)(nil),            // 15: troupe.snapshots.Volume
-	(*Job)(nil),               // 16: troupe.snapshots.Job
-	(*CancelJob)(nil),         // 17: troupe.snapshots.CancelJob
-	(*JobFinished)(nil),       // 18: troupe.snapshots.JobFinished
-	(*VolumeSize)(nil),        // 19: troupe.snapshots.VolumeSize
-	(*Failure)(nil),           // 20: troupe.snapshots.Failure
-	(*JobReport)(nil),         // 21: troupe.snapshots.JobReport
-	(*Order)(nil),             // 22: troupe.snapshots.Order
-	(*Setup)(nil),             // 23: troupe.snapshots.Setup
-	(*Configure)(nil),         // 24: troupe.snapshots.Configure
-	(*CreateSnapshots)(nil),   // 25: troupe.snapshots.CreateSnapshots
-	(*RestoreSnapshot)(nil),   // 26: troupe.snapshots.RestoreSnapshot
-	(*CancelRestore)(nil),     // 27: troupe.snapshots.CancelRestore
-	(*DeleteSnapshot)(nil),    // 28: troupe.snapshots.DeleteSnapshot
-	(*CheckRepository)(nil),   // 29: troupe.snapshots.CheckRepository
-	(*PruneRepository)(nil),   // 30: troupe.snapshots.PruneRepository
-	(*AcceptVolume)(nil),      // 31: troupe.snapshots.AcceptVolume
-	(*Outcome)(nil),           // 32: troupe.snapshots.Outcome
-	(*GetStatus)(nil),         // 33: troupe.snapshots.GetStatus
-	(*Status)(nil),            // 34: troupe.snapshots.Status
-	(*Report)(nil),            // 35: troupe.snapshots.Report
-	(*trouble.Trouble)(nil),   // 36: troupe.trouble.Trouble
+	(*FailingJob)(nil),        // 4: troupe.snapshots.FailingJob
+	(*Recovery)(nil),          // 5: troupe.snapshots.Recovery
+	(*HostPath)(nil),          // 6: troupe.snapshots.HostPath
+	(*Settings)(nil),          // 7: troupe.snapshots.Settings
+	(*Policy)(nil),            // 8: troupe.snapshots.Policy
+	(*Keep)(nil),              // 9: troupe.snapshots.Keep
+	(*Snapshot)(nil),          // 10: troupe.snapshots.Snapshot
+	(*LoadDue)(nil),           // 11: troupe.snapshots.LoadDue
+	(*TickDue)(nil),           // 12: troupe.snapshots.TickDue
+	(*Survey)(nil),            // 13: troupe.snapshots.Survey
+	(*Surveyed)(nil),          // 14: troupe.snapshots.Surveyed
+	(*Agent)(nil),             // 15: troupe.snapshots.Agent
+	(*Volume)(nil),            // 16: troupe.snapshots.Volume
+	(*Job)(nil),               // 17: troupe.snapshots.Job
+	(*CancelJob)(nil),         // 18: troupe.snapshots.CancelJob
+	(*JobFinished)(nil),       // 19: troupe.snapshots.JobFinished
+	(*VolumeSize)(nil),        // 20: troupe.snapshots.VolumeSize
+	(*Failure)(nil),           // 21: troupe.snapshots.Failure
+	(*JobReport)(nil),         // 22: troupe.snapshots.JobReport
+	(*Order)(nil),             // 23: troupe.snapshots.Order
+	(*Setup)(nil),             // 24: troupe.snapshots.Setup
+	(*Configure)(nil),         // 25: troupe.snapshots.Configure
+	(*CreateSnapshots)(nil),   // 26: troupe.snapshots.CreateSnapshots
+	(*RestoreSnapshot)(nil),   // 27: troupe.snapshots.RestoreSnapshot
+	(*CancelRestore)(nil),     // 28: troupe.snapshots.CancelRestore
+	(*DeleteSnapshot)(nil),    // 29: troupe.snapshots.DeleteSnapshot
+	(*CheckRepository)(nil),   // 30: troupe.snapshots.CheckRepository
+	(*PruneRepository)(nil),   // 31: troupe.snapshots.PruneRepository
+	(*AcceptVolume)(nil),      // 32: troupe.snapshots.AcceptVolume
+	(*Outcome)(nil),           // 33: troupe.snapshots.Outcome
+	(*GetStatus)(nil),         // 34: troupe.snapshots.GetStatus
+	(*Status)(nil),            // 35: troupe.snapshots.Status
+	(*Report)(nil),            // 36: troupe.snapshots.Report
+	(*trouble.Trouble)(nil),   // 37: troupe.trouble.Trouble
 }
 var file_snapshots_snapshots_proto_depIdxs = []int32{
-	6,  // 0: troupe.snapshots.Record.settings:type_name -> troupe.snapshots.Settings
-	4,  // 1: troupe.snapshots.Record.recovery:type_name -> troupe.snapshots.Recovery
-	9,  // 2: troupe.snapshots.Record.accepted:type_name -> troupe.snapshots.Snapshot
-	5,  // 3: troupe.snapshots.Recovery.host_paths:type_name -> troupe.snapshots.HostPath
-	7,  // 4: troupe.snapshots.Settings.defaults:type_name -> troupe.snapshots.Policy
-	8,  // 5: troupe.snapshots.Policy.keep:type_name -> troupe.snapshots.Keep
-	8,  // 6: troupe.snapshots.Snapshot.keep:type_name -> troupe.snapshots.Keep
-	14, // 7: troupe.snapshots.Surveyed.agents:type_name -> troupe.snapshots.Agent
-	15, // 8: troupe.snapshots.Surveyed.volumes:type_name -> troupe.snapshots.Volume
-	14, // 9: troupe.snapshots.Volume.agent:type_name -> troupe.snapshots.Agent
-	7,  // 10: troupe.snapshots.Volume.policy:type_name -> troupe.snapshots.Policy
-	0,  // 11: troupe.snapshots.Job.kind:type_name -> troupe.snapshots.Job.Kind
-	14, // 12: troupe.snapshots.Job.agent:type_name -> troupe.snapshots.Agent
-	9,  // 13: troupe.snapshots.Job.snapshots:type_name -> troupe.snapshots.Snapshot
-	9,  // 14: troupe.snapshots.Job.previous:type_name -> troupe.snapshots.Snapshot
-	9,  // 15: troupe.snapshots.JobFinished.snapshots:type_name -> troupe.snapshots.Snapshot
-	20, // 16: troupe.snapshots.JobFinished.failures:type_name -> troupe.snapshots.Failure
-	19, // 17: troupe.snapshots.JobFinished.sizes:type_name -> troupe.snapshots.VolumeSize
-	18, // 18: troupe.snapshots.JobReport.finished:type_name -> troupe.snapshots.JobFinished
-	16, // 19: troupe.snapshots.Order.job:type_name -> troupe.snapshots.Job
-	2,  // 20: troupe.snapshots.Order.target:type_name -> troupe.snapshots.Target
-	6,  // 21: troupe.snapshots.Setup.settings:type_name -> troupe.snapshots.Settings
-	2,  // 22: troupe.snapshots.Setup.target:type_name -> troupe.snapshots.Target
-	6,  // 23: troupe.snapshots.Configure.settings:type_name -> troupe.snapshots.Settings
-	13, // 24: troupe.snapshots.CreateSnapshots.survey:type_name -> troupe.snapshots.Surveyed
-	14, // 25: troupe.snapshots.RestoreSnapshot.agent:type_name -> troupe.snapshots.Agent
-	13, // 26: troupe.snapshots.PruneRepository.survey:type_name -> troupe.snapshots.Surveyed
-	9,  // 27: troupe.snapshots.Outcome.snapshots:type_name -> troupe.snapshots.Snapshot
-	20, // 28: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
-	20, // 29: troupe.snapshots.Outcome.skipped:type_name -> troupe.snapshots.Failure
-	6,  // 30: troupe.snapshots.Status.settings:type_name -> troupe.snapshots.Settings
-	9,  // 31: troupe.snapshots.Status.snapshots:type_name -> troupe.snapshots.Snapshot
-	19, // 32: troupe.snapshots.Status.sizes:type_name -> troupe.snapshots.VolumeSize
-	6,  // 33: troupe.snapshots.Report.settings:type_name -> troupe.snapshots.Settings
-	36, // 34: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
-	9,  // 35: troupe.snapshots.Report.latest:type_name -> troupe.snapshots.Snapshot
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	7,  // 0: troupe.snapshots.Record.settings:type_name -> troupe.snapshots.Settings
+	5,  // 1: troupe.snapshots.Record.recovery:type_name -> troupe.snapshots.Recovery
+	10, // 2: troupe.snapshots.Record.accepted:type_name -> troupe.snapshots.Snapshot
+	4,  // 3: troupe.snapshots.Record.failures:type_name -> troupe.snapshots.FailingJob
+	6,  // 4: troupe.snapshots.Recovery.host_paths:type_name -> troupe.snapshots.HostPath
+	8,  // 5: troupe.snapshots.Settings.defaults:type_name -> troupe.snapshots.Policy
+	9,  // 6: troupe.snapshots.Policy.keep:type_name -> troupe.snapshots.Keep
+	9,  // 7: troupe.snapshots.Snapshot.keep:type_name -> troupe.snapshots.Keep
+	15, // 8: troupe.snapshots.Surveyed.agents:type_name -> troupe.snapshots.Agent
+	16, // 9: troupe.snapshots.Surveyed.volumes:type_name -> troupe.snapshots.Volume
+	15, // 10: troupe.snapshots.Volume.agent:type_name -> troupe.snapshots.Agent
+	8,  // 11: troupe.snapshots.Volume.policy:type_name -> troupe.snapshots.Policy
+	0,  // 12: troupe.snapshots.Job.kind:type_name -> troupe.snapshots.Job.Kind
+	15, // 13: troupe.snapshots.Job.agent:type_name -> troupe.snapshots.Agent
+	10, // 14: troupe.snapshots.Job.snapshots:type_name -> troupe.snapshots.Snapshot
+	10, // 15: troupe.snapshots.Job.previous:type_name -> troupe.snapshots.Snapshot
+	10, // 16: troupe.snapshots.JobFinished.snapshots:type_name -> troupe.snapshots.Snapshot
+	21, // 17: troupe.snapshots.JobFinished.failures:type_name -> troupe.snapshots.Failure
+	20, // 18: troupe.snapshots.JobFinished.sizes:type_name -> troupe.snapshots.VolumeSize
+	19, // 19: troupe.snapshots.JobReport.finished:type_name -> troupe.snapshots.JobFinished
+	17, // 20: troupe.snapshots.Order.job:type_name -> troupe.snapshots.Job
+	2,  // 21: troupe.snapshots.Order.target:type_name -> troupe.snapshots.Target
+	7,  // 22: troupe.snapshots.Setup.settings:type_name -> troupe.snapshots.Settings
+	2,  // 23: troupe.snapshots.Setup.target:type_name -> troupe.snapshots.Target
+	7,  // 24: troupe.snapshots.Configure.settings:type_name -> troupe.snapshots.Settings
+	14, // 25: troupe.snapshots.CreateSnapshots.survey:type_name -> troupe.snapshots.Surveyed
+	15, // 26: troupe.snapshots.RestoreSnapshot.agent:type_name -> troupe.snapshots.Agent
+	14, // 27: troupe.snapshots.PruneRepository.survey:type_name -> troupe.snapshots.Surveyed
+	10, // 28: troupe.snapshots.Outcome.snapshots:type_name -> troupe.snapshots.Snapshot
+	21, // 29: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
+	21, // 30: troupe.snapshots.Outcome.skipped:type_name -> troupe.snapshots.Failure
+	7,  // 31: troupe.snapshots.Status.settings:type_name -> troupe.snapshots.Settings
+	10, // 32: troupe.snapshots.Status.snapshots:type_name -> troupe.snapshots.Snapshot
+	20, // 33: troupe.snapshots.Status.sizes:type_name -> troupe.snapshots.VolumeSize
+	7,  // 34: troupe.snapshots.Report.settings:type_name -> troupe.snapshots.Settings
+	37, // 35: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
+	10, // 36: troupe.snapshots.Report.latest:type_name -> troupe.snapshots.Snapshot
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_snapshots_snapshots_proto_init() }
@@ -3036,7 +3127,7 @@ func file_snapshots_snapshots_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_snapshots_snapshots_proto_rawDesc), len(file_snapshots_snapshots_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -9,6 +9,7 @@
 package wire
 
 import (
+	trouble "github.com/troupe-project/troupe/messages/trouble"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -302,7 +303,9 @@ type ConsultMember struct {
 	// Of UNABLE: why the sender can't participate, such as the error of its disk.
 	Problem *string `protobuf:"bytes,113,opt,name=problem" json:"problem,omitempty"`
 	// Of HEARTBEAT, with life: the last committed entry. `commit` is at most what the leader knows the member to have.
-	Committed     *uint64 `protobuf:"varint,114,opt,name=committed" json:"committed,omitempty"`
+	Committed *uint64 `protobuf:"varint,114,opt,name=committed" json:"committed,omitempty"`
+	// Of HEARTBEAT_ANSWERED: the problems of the sender's host, such as a disk that fills.
+	Troubles      []*trouble.Trouble `protobuf:"bytes,115,rep,name=troubles" json:"troubles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -524,6 +527,13 @@ func (x *ConsultMember) GetCommitted() uint64 {
 		return *x.Committed
 	}
 	return 0
+}
+
+func (x *ConsultMember) GetTroubles() []*trouble.Trouble {
+	if x != nil {
+		return x.Troubles
+	}
+	return nil
 }
 
 // Field numbers are those of raftpb.Entry.
@@ -767,7 +777,7 @@ var File_wire_quorum_proto protoreflect.FileDescriptor
 
 const file_wire_quorum_proto_rawDesc = "" +
 	"\n" +
-	"\x11wire/quorum.proto\x12\vtroupe.wire\"\x86\x01\n" +
+	"\x11wire/quorum.proto\x12\vtroupe.wire\x1a\x15trouble/trouble.proto\"\x86\x01\n" +
 	"\x0eQuorumIdentity\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\tR\x06member\x12\x12\n" +
@@ -776,7 +786,7 @@ const file_wire_quorum_proto_rawDesc = "" +
 	"\vQuorumBirth\x12\x18\n" +
 	"\amembers\x18\x01 \x03(\tR\amembers\x12\x1a\n" +
 	"\bfounders\x18\x02 \x03(\tR\bfounders\x12\x18\n" +
-	"\afounded\x18\x03 \x01(\x03R\afounded\"\xdc\a\n" +
+	"\afounded\x18\x03 \x01(\x03R\afounded\"\x91\b\n" +
 	"\rConsultMember\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.troupe.wire.ConsultMember.KindR\x04kind\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x12\n" +
@@ -807,7 +817,8 @@ const file_wire_quorum_proto_rawDesc = "" +
 	"\x05reply\x18o \x01(\bR\x05reply\x12\x18\n" +
 	"\awithout\x18p \x03(\tR\awithout\x12\x18\n" +
 	"\aproblem\x18q \x01(\tR\aproblem\x12\x1c\n" +
-	"\tcommitted\x18r \x01(\x04R\tcommitted\"\xca\x01\n" +
+	"\tcommitted\x18r \x01(\x04R\tcommitted\x123\n" +
+	"\btroubles\x18s \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\xca\x01\n" +
 	"\x04Kind\x12\n" +
 	"\n" +
 	"\x06APPEND\x10\x03\x12\f\n" +
@@ -863,6 +874,7 @@ var file_wire_quorum_proto_goTypes = []any{
 	(*LogSnapshot)(nil),          // 5: troupe.wire.LogSnapshot
 	(*LogSnapshot_Members)(nil),  // 6: troupe.wire.LogSnapshot.Members
 	(*LogSnapshot_Metadata)(nil), // 7: troupe.wire.LogSnapshot.Metadata
+	(*trouble.Trouble)(nil),      // 8: troupe.trouble.Trouble
 }
 var file_wire_quorum_proto_depIdxs = []int32{
 	2, // 0: troupe.wire.QuorumIdentity.birth:type_name -> troupe.wire.QuorumBirth
@@ -870,13 +882,14 @@ var file_wire_quorum_proto_depIdxs = []int32{
 	4, // 2: troupe.wire.ConsultMember.entries:type_name -> troupe.wire.LogEntry
 	5, // 3: troupe.wire.ConsultMember.snapshot:type_name -> troupe.wire.LogSnapshot
 	1, // 4: troupe.wire.ConsultMember.identity:type_name -> troupe.wire.QuorumIdentity
-	7, // 5: troupe.wire.LogSnapshot.metadata:type_name -> troupe.wire.LogSnapshot.Metadata
-	6, // 6: troupe.wire.LogSnapshot.Metadata.members:type_name -> troupe.wire.LogSnapshot.Members
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	8, // 5: troupe.wire.ConsultMember.troubles:type_name -> troupe.trouble.Trouble
+	7, // 6: troupe.wire.LogSnapshot.metadata:type_name -> troupe.wire.LogSnapshot.Metadata
+	6, // 7: troupe.wire.LogSnapshot.Metadata.members:type_name -> troupe.wire.LogSnapshot.Members
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_wire_quorum_proto_init() }
