@@ -380,6 +380,114 @@ func (x *DiskRecordsSynced) GetHostnames() []*KeptHostname {
 	return nil
 }
 
+// agent to checkpoint: find the latest change to the files of a named volume. This reads all its directories. Response: LastWriteFound.
+type FindLastWrite struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Persistence ID.
+	Id            string `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindLastWrite) Reset() {
+	*x = FindLastWrite{}
+	mi := &file_local_volumes_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindLastWrite) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindLastWrite) ProtoMessage() {}
+
+func (x *FindLastWrite) ProtoReflect() protoreflect.Message {
+	mi := &file_local_volumes_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindLastWrite.ProtoReflect.Descriptor instead.
+func (*FindLastWrite) Descriptor() ([]byte, []int) {
+	return file_local_volumes_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *FindLastWrite) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+type LastWriteFound struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	// Seconds since 1970.
+	LastWrite int64 `protobuf:"varint,2,opt,name=last_write,json=lastWrite" json:"last_write,omitempty"`
+	// Why the time is unknown.
+	Error         string `protobuf:"bytes,3,opt,name=error" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LastWriteFound) Reset() {
+	*x = LastWriteFound{}
+	mi := &file_local_volumes_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LastWriteFound) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LastWriteFound) ProtoMessage() {}
+
+func (x *LastWriteFound) ProtoReflect() protoreflect.Message {
+	mi := &file_local_volumes_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LastWriteFound.ProtoReflect.Descriptor instead.
+func (*LastWriteFound) Descriptor() ([]byte, []int) {
+	return file_local_volumes_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *LastWriteFound) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *LastWriteFound) GetLastWrite() int64 {
+	if x != nil {
+		return x.LastWrite
+	}
+	return 0
+}
+
+func (x *LastWriteFound) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // The host name that a volume has stored for an app, which had it with version 0.1.0.
 type KeptHostname struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -393,7 +501,7 @@ type KeptHostname struct {
 
 func (x *KeptHostname) Reset() {
 	*x = KeptHostname{}
-	mi := &file_local_volumes_proto_msgTypes[7]
+	mi := &file_local_volumes_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -405,7 +513,7 @@ func (x *KeptHostname) String() string {
 func (*KeptHostname) ProtoMessage() {}
 
 func (x *KeptHostname) ProtoReflect() protoreflect.Message {
-	mi := &file_local_volumes_proto_msgTypes[7]
+	mi := &file_local_volumes_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -418,7 +526,7 @@ func (x *KeptHostname) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptHostname.ProtoReflect.Descriptor instead.
 func (*KeptHostname) Descriptor() ([]byte, []int) {
-	return file_local_volumes_proto_rawDescGZIP(), []int{7}
+	return file_local_volumes_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *KeptHostname) GetVolume() string {
@@ -467,7 +575,14 @@ const file_local_volumes_proto_rawDesc = "" +
 	"\achanges\x18\x01 \x03(\v2\x19.troupe.wire.RecordChangeR\achanges\"\x81\x01\n" +
 	"\x11DiskRecordsSynced\x122\n" +
 	"\avolumes\x18\x01 \x03(\v2\x18.troupe.wire.FoundVolumeR\avolumes\x128\n" +
-	"\thostnames\x18\x02 \x03(\v2\x1a.troupe.local.KeptHostnameR\thostnames\"T\n" +
+	"\thostnames\x18\x02 \x03(\v2\x1a.troupe.local.KeptHostnameR\thostnames\"\x1f\n" +
+	"\rFindLastWrite\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"U\n" +
+	"\x0eLastWriteFound\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
+	"\n" +
+	"last_write\x18\x02 \x01(\x03R\tlastWrite\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\"T\n" +
 	"\fKeptHostname\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x10\n" +
 	"\x03app\x18\x02 \x01(\tR\x03app\x12\x1a\n" +
@@ -485,7 +600,7 @@ func file_local_volumes_proto_rawDescGZIP() []byte {
 	return file_local_volumes_proto_rawDescData
 }
 
-var file_local_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_local_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_local_volumes_proto_goTypes = []any{
 	(*ListVolumes)(nil),       // 0: troupe.local.ListVolumes
 	(*ClusterVolumes)(nil),    // 1: troupe.local.ClusterVolumes
@@ -494,19 +609,21 @@ var file_local_volumes_proto_goTypes = []any{
 	(*SyncVolumesDue)(nil),    // 4: troupe.local.SyncVolumesDue
 	(*SyncDiskRecords)(nil),   // 5: troupe.local.SyncDiskRecords
 	(*DiskRecordsSynced)(nil), // 6: troupe.local.DiskRecordsSynced
-	(*KeptHostname)(nil),      // 7: troupe.local.KeptHostname
-	(*v1.Resource)(nil),       // 8: mesos.v1.Resource
-	(*wire.SyncVolumes)(nil),  // 9: troupe.wire.SyncVolumes
-	(*wire.RecordChange)(nil), // 10: troupe.wire.RecordChange
-	(*wire.FoundVolume)(nil),  // 11: troupe.wire.FoundVolume
+	(*FindLastWrite)(nil),     // 7: troupe.local.FindLastWrite
+	(*LastWriteFound)(nil),    // 8: troupe.local.LastWriteFound
+	(*KeptHostname)(nil),      // 9: troupe.local.KeptHostname
+	(*v1.Resource)(nil),       // 10: mesos.v1.Resource
+	(*wire.SyncVolumes)(nil),  // 11: troupe.wire.SyncVolumes
+	(*wire.RecordChange)(nil), // 12: troupe.wire.RecordChange
+	(*wire.FoundVolume)(nil),  // 13: troupe.wire.FoundVolume
 }
 var file_local_volumes_proto_depIdxs = []int32{
 	2,  // 0: troupe.local.ClusterVolumes.agents:type_name -> troupe.local.AgentVolumes
-	8,  // 1: troupe.local.AgentVolumes.volumes:type_name -> mesos.v1.Resource
-	9,  // 2: troupe.local.HandleSyncVolumes.request:type_name -> troupe.wire.SyncVolumes
-	10, // 3: troupe.local.SyncDiskRecords.changes:type_name -> troupe.wire.RecordChange
-	11, // 4: troupe.local.DiskRecordsSynced.volumes:type_name -> troupe.wire.FoundVolume
-	7,  // 5: troupe.local.DiskRecordsSynced.hostnames:type_name -> troupe.local.KeptHostname
+	10, // 1: troupe.local.AgentVolumes.volumes:type_name -> mesos.v1.Resource
+	11, // 2: troupe.local.HandleSyncVolumes.request:type_name -> troupe.wire.SyncVolumes
+	12, // 3: troupe.local.SyncDiskRecords.changes:type_name -> troupe.wire.RecordChange
+	13, // 4: troupe.local.DiskRecordsSynced.volumes:type_name -> troupe.wire.FoundVolume
+	9,  // 5: troupe.local.DiskRecordsSynced.hostnames:type_name -> troupe.local.KeptHostname
 	6,  // [6:6] is the sub-list for method output_type
 	6,  // [6:6] is the sub-list for method input_type
 	6,  // [6:6] is the sub-list for extension type_name
@@ -525,7 +642,7 @@ func file_local_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_volumes_proto_rawDesc), len(file_local_volumes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

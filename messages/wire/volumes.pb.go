@@ -358,7 +358,9 @@ type FoundVolume struct {
 	Record   *DiskRecord `protobuf:"bytes,2,opt,name=record" json:"record,omitempty"`
 	HasFiles bool        `protobuf:"varint,3,opt,name=has_files,json=hasFiles" json:"has_files,omitempty"`
 	// Why the record can't be read, or the last write has failed.
-	Error         string `protobuf:"bytes,4,opt,name=error" json:"error,omitempty"`
+	Error string `protobuf:"bytes,4,opt,name=error" json:"error,omitempty"`
+	// The files may have writes that the record doesn't show yet, so the volume must not be destroyed. A later report clears it.
+	RecordPending bool `protobuf:"varint,5,opt,name=record_pending,json=recordPending" json:"record_pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -419,6 +421,13 @@ func (x *FoundVolume) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *FoundVolume) GetRecordPending() bool {
+	if x != nil {
+		return x.RecordPending
+	}
+	return false
 }
 
 // All named volumes of an agent. It is sent after each change.
@@ -1281,12 +1290,13 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\blast_use\x18\x03 \x01(\x03R\alastUse\"1\n" +
 	"\tUsePeriod\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
-	"\x05start\x18\x02 \x01(\x04R\x05start\"\x81\x01\n" +
+	"\x05start\x18\x02 \x01(\x04R\x05start\"\xa8\x01\n" +
 	"\vFoundVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12/\n" +
 	"\x06record\x18\x02 \x01(\v2\x17.troupe.wire.DiskRecordR\x06record\x12\x1b\n" +
 	"\thas_files\x18\x03 \x01(\bR\bhasFiles\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\"C\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12%\n" +
+	"\x0erecord_pending\x18\x05 \x01(\bR\rrecordPending\"C\n" +
 	"\rUpdateVolumes\x122\n" +
 	"\avolumes\x18\x01 \x03(\v2\x18.troupe.wire.FoundVolumeR\avolumes\"\x8f\x01\n" +
 	"\fRecordChange\x123\n" +
