@@ -71,7 +71,7 @@ func (x ChangeMember_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMember_Kind.Descriptor instead.
 func (ChangeMember_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{24, 0}
+	return file_local_quorum_proto_rawDescGZIP(), []int{25, 0}
 }
 
 type QuorumConfig struct {
@@ -1575,8 +1575,10 @@ type ClusterVersions struct {
 	Quotas []*RoleQuota `protobuf:"bytes,5,rep,name=quotas" json:"quotas,omitempty"`
 	// The IDs of the deactivated agents, sorted. Like the quotas, they are here because services wait for changes.
 	DeactivatedAgents []string `protobuf:"bytes,6,rep,name=deactivated_agents,json=deactivatedAgents" json:"deactivated_agents,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Only for Marathon: the hosts whose agents have reported their firewalls to this master, sorted.
+	Firewalls     []*HostFirewall `protobuf:"bytes,7,rep,name=firewalls" json:"firewalls,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterVersions) Reset() {
@@ -1651,6 +1653,67 @@ func (x *ClusterVersions) GetDeactivatedAgents() []string {
 	return nil
 }
 
+func (x *ClusterVersions) GetFirewalls() []*HostFirewall {
+	if x != nil {
+		return x.Firewalls
+	}
+	return nil
+}
+
+type HostFirewall struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the machine, which can differ from the hostname of its agent.
+	Host string `protobuf:"bytes,1,opt,name=host" json:"host,omitempty"`
+	// Those of the ports 80 and 443 that the firewall closes.
+	ClosedPorts   []int32 `protobuf:"varint,2,rep,packed,name=closed_ports,json=closedPorts" json:"closed_ports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostFirewall) Reset() {
+	*x = HostFirewall{}
+	mi := &file_local_quorum_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostFirewall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostFirewall) ProtoMessage() {}
+
+func (x *HostFirewall) ProtoReflect() protoreflect.Message {
+	mi := &file_local_quorum_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostFirewall.ProtoReflect.Descriptor instead.
+func (*HostFirewall) Descriptor() ([]byte, []int) {
+	return file_local_quorum_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *HostFirewall) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *HostFirewall) GetClosedPorts() []int32 {
+	if x != nil {
+		return x.ClosedPorts
+	}
+	return nil
+}
+
 type RoleQuota struct {
 	state  protoimpl.MessageState      `protogen:"open.v1"`
 	Role   string                      `protobuf:"bytes,1,opt,name=role" json:"role,omitempty"`
@@ -1663,7 +1726,7 @@ type RoleQuota struct {
 
 func (x *RoleQuota) Reset() {
 	*x = RoleQuota{}
-	mi := &file_local_quorum_proto_msgTypes[19]
+	mi := &file_local_quorum_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1675,7 +1738,7 @@ func (x *RoleQuota) String() string {
 func (*RoleQuota) ProtoMessage() {}
 
 func (x *RoleQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[19]
+	mi := &file_local_quorum_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1688,7 +1751,7 @@ func (x *RoleQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleQuota.ProtoReflect.Descriptor instead.
 func (*RoleQuota) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{19}
+	return file_local_quorum_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RoleQuota) GetRole() string {
@@ -1727,7 +1790,7 @@ type ServerVersion struct {
 
 func (x *ServerVersion) Reset() {
 	*x = ServerVersion{}
-	mi := &file_local_quorum_proto_msgTypes[20]
+	mi := &file_local_quorum_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1739,7 +1802,7 @@ func (x *ServerVersion) String() string {
 func (*ServerVersion) ProtoMessage() {}
 
 func (x *ServerVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[20]
+	mi := &file_local_quorum_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1752,7 +1815,7 @@ func (x *ServerVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerVersion.ProtoReflect.Descriptor instead.
 func (*ServerVersion) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{20}
+	return file_local_quorum_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ServerVersion) GetName() string {
@@ -1802,7 +1865,7 @@ type QuorumCommand struct {
 
 func (x *QuorumCommand) Reset() {
 	*x = QuorumCommand{}
-	mi := &file_local_quorum_proto_msgTypes[21]
+	mi := &file_local_quorum_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1814,7 +1877,7 @@ func (x *QuorumCommand) String() string {
 func (*QuorumCommand) ProtoMessage() {}
 
 func (x *QuorumCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[21]
+	mi := &file_local_quorum_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1827,7 +1890,7 @@ func (x *QuorumCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumCommand.ProtoReflect.Descriptor instead.
 func (*QuorumCommand) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{21}
+	return file_local_quorum_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *QuorumCommand) GetProposer() string {
@@ -1927,7 +1990,7 @@ type RecordMembers struct {
 
 func (x *RecordMembers) Reset() {
 	*x = RecordMembers{}
-	mi := &file_local_quorum_proto_msgTypes[22]
+	mi := &file_local_quorum_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1939,7 +2002,7 @@ func (x *RecordMembers) String() string {
 func (*RecordMembers) ProtoMessage() {}
 
 func (x *RecordMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[22]
+	mi := &file_local_quorum_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1952,7 +2015,7 @@ func (x *RecordMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordMembers.ProtoReflect.Descriptor instead.
 func (*RecordMembers) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{22}
+	return file_local_quorum_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RecordMembers) GetMembers() []*MemberRecord {
@@ -1975,7 +2038,7 @@ type MemberRecord struct {
 
 func (x *MemberRecord) Reset() {
 	*x = MemberRecord{}
-	mi := &file_local_quorum_proto_msgTypes[23]
+	mi := &file_local_quorum_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1987,7 +2050,7 @@ func (x *MemberRecord) String() string {
 func (*MemberRecord) ProtoMessage() {}
 
 func (x *MemberRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[23]
+	mi := &file_local_quorum_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2000,7 +2063,7 @@ func (x *MemberRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRecord.ProtoReflect.Descriptor instead.
 func (*MemberRecord) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{23}
+	return file_local_quorum_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MemberRecord) GetAddress() string {
@@ -2035,7 +2098,7 @@ type ChangeMember struct {
 
 func (x *ChangeMember) Reset() {
 	*x = ChangeMember{}
-	mi := &file_local_quorum_proto_msgTypes[24]
+	mi := &file_local_quorum_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2047,7 +2110,7 @@ func (x *ChangeMember) String() string {
 func (*ChangeMember) ProtoMessage() {}
 
 func (x *ChangeMember) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[24]
+	mi := &file_local_quorum_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2060,7 +2123,7 @@ func (x *ChangeMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMember.ProtoReflect.Descriptor instead.
 func (*ChangeMember) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{24}
+	return file_local_quorum_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ChangeMember) GetKind() ChangeMember_Kind {
@@ -2088,7 +2151,7 @@ type ChangeMasters struct {
 
 func (x *ChangeMasters) Reset() {
 	*x = ChangeMasters{}
-	mi := &file_local_quorum_proto_msgTypes[25]
+	mi := &file_local_quorum_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2100,7 +2163,7 @@ func (x *ChangeMasters) String() string {
 func (*ChangeMasters) ProtoMessage() {}
 
 func (x *ChangeMasters) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[25]
+	mi := &file_local_quorum_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2113,7 +2176,7 @@ func (x *ChangeMasters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMasters.ProtoReflect.Descriptor instead.
 func (*ChangeMasters) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{25}
+	return file_local_quorum_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ChangeMasters) GetAdd() string {
@@ -2144,7 +2207,7 @@ type MastersChanged struct {
 
 func (x *MastersChanged) Reset() {
 	*x = MastersChanged{}
-	mi := &file_local_quorum_proto_msgTypes[26]
+	mi := &file_local_quorum_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2156,7 +2219,7 @@ func (x *MastersChanged) String() string {
 func (*MastersChanged) ProtoMessage() {}
 
 func (x *MastersChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[26]
+	mi := &file_local_quorum_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2169,7 +2232,7 @@ func (x *MastersChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MastersChanged.ProtoReflect.Descriptor instead.
 func (*MastersChanged) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{26}
+	return file_local_quorum_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *MastersChanged) GetRefusal() string {
@@ -2212,7 +2275,7 @@ type BeginEpoch struct {
 
 func (x *BeginEpoch) Reset() {
 	*x = BeginEpoch{}
-	mi := &file_local_quorum_proto_msgTypes[27]
+	mi := &file_local_quorum_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2224,7 +2287,7 @@ func (x *BeginEpoch) String() string {
 func (*BeginEpoch) ProtoMessage() {}
 
 func (x *BeginEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[27]
+	mi := &file_local_quorum_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2237,7 +2300,7 @@ func (x *BeginEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginEpoch.ProtoReflect.Descriptor instead.
 func (*BeginEpoch) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{27}
+	return file_local_quorum_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *BeginEpoch) GetMaster() *v1.MasterInfo {
@@ -2298,7 +2361,7 @@ type CopyFrameworkData struct {
 
 func (x *CopyFrameworkData) Reset() {
 	*x = CopyFrameworkData{}
-	mi := &file_local_quorum_proto_msgTypes[28]
+	mi := &file_local_quorum_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2373,7 @@ func (x *CopyFrameworkData) String() string {
 func (*CopyFrameworkData) ProtoMessage() {}
 
 func (x *CopyFrameworkData) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[28]
+	mi := &file_local_quorum_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2386,7 @@ func (x *CopyFrameworkData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFrameworkData.ProtoReflect.Descriptor instead.
 func (*CopyFrameworkData) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{28}
+	return file_local_quorum_proto_rawDescGZIP(), []int{29}
 }
 
 type FrameworkDataCopied struct {
@@ -2336,7 +2399,7 @@ type FrameworkDataCopied struct {
 
 func (x *FrameworkDataCopied) Reset() {
 	*x = FrameworkDataCopied{}
-	mi := &file_local_quorum_proto_msgTypes[29]
+	mi := &file_local_quorum_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2348,7 +2411,7 @@ func (x *FrameworkDataCopied) String() string {
 func (*FrameworkDataCopied) ProtoMessage() {}
 
 func (x *FrameworkDataCopied) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[29]
+	mi := &file_local_quorum_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2361,7 +2424,7 @@ func (x *FrameworkDataCopied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkDataCopied.ProtoReflect.Descriptor instead.
 func (*FrameworkDataCopied) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{29}
+	return file_local_quorum_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FrameworkDataCopied) GetFrameworks() []*FrameworkData {
@@ -2394,7 +2457,7 @@ type FrameworkData struct {
 
 func (x *FrameworkData) Reset() {
 	*x = FrameworkData{}
-	mi := &file_local_quorum_proto_msgTypes[30]
+	mi := &file_local_quorum_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2406,7 +2469,7 @@ func (x *FrameworkData) String() string {
 func (*FrameworkData) ProtoMessage() {}
 
 func (x *FrameworkData) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[30]
+	mi := &file_local_quorum_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2419,7 +2482,7 @@ func (x *FrameworkData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkData.ProtoReflect.Descriptor instead.
 func (*FrameworkData) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{30}
+	return file_local_quorum_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FrameworkData) GetFramework() string {
@@ -2486,7 +2549,7 @@ type QuorumState struct {
 
 func (x *QuorumState) Reset() {
 	*x = QuorumState{}
-	mi := &file_local_quorum_proto_msgTypes[31]
+	mi := &file_local_quorum_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2498,7 +2561,7 @@ func (x *QuorumState) String() string {
 func (*QuorumState) ProtoMessage() {}
 
 func (x *QuorumState) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[31]
+	mi := &file_local_quorum_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2511,7 +2574,7 @@ func (x *QuorumState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumState.ProtoReflect.Descriptor instead.
 func (*QuorumState) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{31}
+	return file_local_quorum_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *QuorumState) GetCluster() string {
@@ -2595,7 +2658,7 @@ type RefuseMember struct {
 
 func (x *RefuseMember) Reset() {
 	*x = RefuseMember{}
-	mi := &file_local_quorum_proto_msgTypes[32]
+	mi := &file_local_quorum_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2670,7 @@ func (x *RefuseMember) String() string {
 func (*RefuseMember) ProtoMessage() {}
 
 func (x *RefuseMember) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[32]
+	mi := &file_local_quorum_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2683,7 @@ func (x *RefuseMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefuseMember.ProtoReflect.Descriptor instead.
 func (*RefuseMember) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{32}
+	return file_local_quorum_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RefuseMember) GetAddress() string {
@@ -2646,7 +2709,7 @@ type ShowQuorum struct {
 
 func (x *ShowQuorum) Reset() {
 	*x = ShowQuorum{}
-	mi := &file_local_quorum_proto_msgTypes[33]
+	mi := &file_local_quorum_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +2721,7 @@ func (x *ShowQuorum) String() string {
 func (*ShowQuorum) ProtoMessage() {}
 
 func (x *ShowQuorum) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[33]
+	mi := &file_local_quorum_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2671,7 +2734,7 @@ func (x *ShowQuorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowQuorum.ProtoReflect.Descriptor instead.
 func (*ShowQuorum) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{33}
+	return file_local_quorum_proto_rawDescGZIP(), []int{34}
 }
 
 type QuorumShown struct {
@@ -2692,7 +2755,7 @@ type QuorumShown struct {
 
 func (x *QuorumShown) Reset() {
 	*x = QuorumShown{}
-	mi := &file_local_quorum_proto_msgTypes[34]
+	mi := &file_local_quorum_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2704,7 +2767,7 @@ func (x *QuorumShown) String() string {
 func (*QuorumShown) ProtoMessage() {}
 
 func (x *QuorumShown) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[34]
+	mi := &file_local_quorum_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2717,7 +2780,7 @@ func (x *QuorumShown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumShown.ProtoReflect.Descriptor instead.
 func (*QuorumShown) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{34}
+	return file_local_quorum_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *QuorumShown) GetMembers() []*QuorumMember {
@@ -2789,7 +2852,7 @@ type QuorumMember struct {
 
 func (x *QuorumMember) Reset() {
 	*x = QuorumMember{}
-	mi := &file_local_quorum_proto_msgTypes[35]
+	mi := &file_local_quorum_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2801,7 +2864,7 @@ func (x *QuorumMember) String() string {
 func (*QuorumMember) ProtoMessage() {}
 
 func (x *QuorumMember) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[35]
+	mi := &file_local_quorum_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2814,7 +2877,7 @@ func (x *QuorumMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumMember.ProtoReflect.Descriptor instead.
 func (*QuorumMember) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{35}
+	return file_local_quorum_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *QuorumMember) GetAddress() string {
@@ -2877,7 +2940,7 @@ type InitQuorum struct {
 
 func (x *InitQuorum) Reset() {
 	*x = InitQuorum{}
-	mi := &file_local_quorum_proto_msgTypes[36]
+	mi := &file_local_quorum_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2889,7 +2952,7 @@ func (x *InitQuorum) String() string {
 func (*InitQuorum) ProtoMessage() {}
 
 func (x *InitQuorum) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[36]
+	mi := &file_local_quorum_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2902,7 +2965,7 @@ func (x *InitQuorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitQuorum.ProtoReflect.Descriptor instead.
 func (*InitQuorum) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{36}
+	return file_local_quorum_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *InitQuorum) GetWithout() []string {
@@ -2929,7 +2992,7 @@ type RestoreQuorum struct {
 
 func (x *RestoreQuorum) Reset() {
 	*x = RestoreQuorum{}
-	mi := &file_local_quorum_proto_msgTypes[37]
+	mi := &file_local_quorum_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2941,7 +3004,7 @@ func (x *RestoreQuorum) String() string {
 func (*RestoreQuorum) ProtoMessage() {}
 
 func (x *RestoreQuorum) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[37]
+	mi := &file_local_quorum_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2954,7 +3017,7 @@ func (x *RestoreQuorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreQuorum.ProtoReflect.Descriptor instead.
 func (*RestoreQuorum) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{37}
+	return file_local_quorum_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RestoreQuorum) GetState() *QuorumState {
@@ -2986,7 +3049,7 @@ type QuorumHeartbeatDue struct {
 
 func (x *QuorumHeartbeatDue) Reset() {
 	*x = QuorumHeartbeatDue{}
-	mi := &file_local_quorum_proto_msgTypes[38]
+	mi := &file_local_quorum_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2998,7 +3061,7 @@ func (x *QuorumHeartbeatDue) String() string {
 func (*QuorumHeartbeatDue) ProtoMessage() {}
 
 func (x *QuorumHeartbeatDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[38]
+	mi := &file_local_quorum_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3011,7 +3074,7 @@ func (x *QuorumHeartbeatDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumHeartbeatDue.ProtoReflect.Descriptor instead.
 func (*QuorumHeartbeatDue) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{38}
+	return file_local_quorum_proto_rawDescGZIP(), []int{39}
 }
 
 type CampaignDue struct {
@@ -3022,7 +3085,7 @@ type CampaignDue struct {
 
 func (x *CampaignDue) Reset() {
 	*x = CampaignDue{}
-	mi := &file_local_quorum_proto_msgTypes[39]
+	mi := &file_local_quorum_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3034,7 +3097,7 @@ func (x *CampaignDue) String() string {
 func (*CampaignDue) ProtoMessage() {}
 
 func (x *CampaignDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[39]
+	mi := &file_local_quorum_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3047,7 +3110,7 @@ func (x *CampaignDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CampaignDue.ProtoReflect.Descriptor instead.
 func (*CampaignDue) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{39}
+	return file_local_quorum_proto_rawDescGZIP(), []int{40}
 }
 
 type QuorumRetryDue struct {
@@ -3058,7 +3121,7 @@ type QuorumRetryDue struct {
 
 func (x *QuorumRetryDue) Reset() {
 	*x = QuorumRetryDue{}
-	mi := &file_local_quorum_proto_msgTypes[40]
+	mi := &file_local_quorum_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3070,7 +3133,7 @@ func (x *QuorumRetryDue) String() string {
 func (*QuorumRetryDue) ProtoMessage() {}
 
 func (x *QuorumRetryDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[40]
+	mi := &file_local_quorum_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3083,7 +3146,7 @@ func (x *QuorumRetryDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumRetryDue.ProtoReflect.Descriptor instead.
 func (*QuorumRetryDue) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{40}
+	return file_local_quorum_proto_rawDescGZIP(), []int{41}
 }
 
 var File_local_quorum_proto protoreflect.FileDescriptor
@@ -3196,17 +3259,21 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\x0evolumes_synced\x18G \x01(\v2\x1a.troupe.wire.VolumesSyncedH\x00R\rvolumesSyncedB\b\n" +
 	"\x06answer\",\n" +
 	"\fListVersions\x12\x1c\n" +
-	"\tframework\x18\x01 \x01(\tR\tframework\"\x83\x03\n" +
+	"\tframework\x18\x01 \x01(\tR\tframework\"\xbd\x03\n" +
 	"\x0fClusterVersions\x125\n" +
 	"\aservers\x18\x01 \x03(\v2\x1b.troupe.local.ServerVersionR\aservers\x12#\n" +
 	"\rusual_version\x18\x02 \x01(\tR\fusualVersion\x12!\n" +
 	"\fusual_agents\x18\x03 \x01(\rR\vusualAgents\x12Q\n" +
 	"\fother_agents\x18\x04 \x03(\v2..troupe.local.ClusterVersions.OtherAgentsEntryR\votherAgents\x12/\n" +
 	"\x06quotas\x18\x05 \x03(\v2\x17.troupe.local.RoleQuotaR\x06quotas\x12-\n" +
-	"\x12deactivated_agents\x18\x06 \x03(\tR\x11deactivatedAgents\x1a>\n" +
+	"\x12deactivated_agents\x18\x06 \x03(\tR\x11deactivatedAgents\x128\n" +
+	"\tfirewalls\x18\a \x03(\v2\x1a.troupe.local.HostFirewallR\tfirewalls\x1a>\n" +
 	"\x10OtherAgentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc9\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"E\n" +
+	"\fHostFirewall\x12\x12\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\x12!\n" +
+	"\fclosed_ports\x18\x02 \x03(\x05R\vclosedPorts\"\xc9\x01\n" +
 	"\tRoleQuota\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12;\n" +
 	"\x06limits\x18\x02 \x03(\v2#.troupe.local.RoleQuota.LimitsEntryR\x06limits\x12\x18\n" +
@@ -3331,7 +3398,7 @@ func file_local_quorum_proto_rawDescGZIP() []byte {
 }
 
 var file_local_quorum_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_local_quorum_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_local_quorum_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_local_quorum_proto_goTypes = []any{
 	(ChangeMember_Kind)(0),      // 0: troupe.local.ChangeMember.Kind
 	(*QuorumConfig)(nil),        // 1: troupe.local.QuorumConfig
@@ -3353,96 +3420,98 @@ var file_local_quorum_proto_goTypes = []any{
 	(*InstanceResponse)(nil),    // 17: troupe.local.InstanceResponse
 	(*ListVersions)(nil),        // 18: troupe.local.ListVersions
 	(*ClusterVersions)(nil),     // 19: troupe.local.ClusterVersions
-	(*RoleQuota)(nil),           // 20: troupe.local.RoleQuota
-	(*ServerVersion)(nil),       // 21: troupe.local.ServerVersion
-	(*QuorumCommand)(nil),       // 22: troupe.local.QuorumCommand
-	(*RecordMembers)(nil),       // 23: troupe.local.RecordMembers
-	(*MemberRecord)(nil),        // 24: troupe.local.MemberRecord
-	(*ChangeMember)(nil),        // 25: troupe.local.ChangeMember
-	(*ChangeMasters)(nil),       // 26: troupe.local.ChangeMasters
-	(*MastersChanged)(nil),      // 27: troupe.local.MastersChanged
-	(*BeginEpoch)(nil),          // 28: troupe.local.BeginEpoch
-	(*CopyFrameworkData)(nil),   // 29: troupe.local.CopyFrameworkData
-	(*FrameworkDataCopied)(nil), // 30: troupe.local.FrameworkDataCopied
-	(*FrameworkData)(nil),       // 31: troupe.local.FrameworkData
-	(*QuorumState)(nil),         // 32: troupe.local.QuorumState
-	(*RefuseMember)(nil),        // 33: troupe.local.RefuseMember
-	(*ShowQuorum)(nil),          // 34: troupe.local.ShowQuorum
-	(*QuorumShown)(nil),         // 35: troupe.local.QuorumShown
-	(*QuorumMember)(nil),        // 36: troupe.local.QuorumMember
-	(*InitQuorum)(nil),          // 37: troupe.local.InitQuorum
-	(*RestoreQuorum)(nil),       // 38: troupe.local.RestoreQuorum
-	(*QuorumHeartbeatDue)(nil),  // 39: troupe.local.QuorumHeartbeatDue
-	(*CampaignDue)(nil),         // 40: troupe.local.CampaignDue
-	(*QuorumRetryDue)(nil),      // 41: troupe.local.QuorumRetryDue
-	nil,                         // 42: troupe.local.ClusterVersions.OtherAgentsEntry
-	nil,                         // 43: troupe.local.RoleQuota.LimitsEntry
-	(*wire.LogSnapshot)(nil),    // 44: troupe.wire.LogSnapshot
-	(*wire.LogEntry)(nil),       // 45: troupe.wire.LogEntry
-	(*wire.QuorumIdentity)(nil), // 46: troupe.wire.QuorumIdentity
-	(*v1.MasterInfo)(nil),       // 47: mesos.v1.MasterInfo
-	(*trouble.Trouble)(nil),     // 48: troupe.trouble.Trouble
-	(*Entry)(nil),               // 49: troupe.local.Entry
-	(*ListVolumes)(nil),         // 50: troupe.local.ListVolumes
-	(*wire.SyncVolumes)(nil),    // 51: troupe.wire.SyncVolumes
-	(*EntriesFetched)(nil),      // 52: troupe.local.EntriesFetched
-	(*EntriesStored)(nil),       // 53: troupe.local.EntriesStored
-	(*ClusterVolumes)(nil),      // 54: troupe.local.ClusterVolumes
-	(*wire.VolumesSynced)(nil),  // 55: troupe.wire.VolumesSynced
-	(*v1.Value_Scalar)(nil),     // 56: mesos.v1.Value.Scalar
+	(*HostFirewall)(nil),        // 20: troupe.local.HostFirewall
+	(*RoleQuota)(nil),           // 21: troupe.local.RoleQuota
+	(*ServerVersion)(nil),       // 22: troupe.local.ServerVersion
+	(*QuorumCommand)(nil),       // 23: troupe.local.QuorumCommand
+	(*RecordMembers)(nil),       // 24: troupe.local.RecordMembers
+	(*MemberRecord)(nil),        // 25: troupe.local.MemberRecord
+	(*ChangeMember)(nil),        // 26: troupe.local.ChangeMember
+	(*ChangeMasters)(nil),       // 27: troupe.local.ChangeMasters
+	(*MastersChanged)(nil),      // 28: troupe.local.MastersChanged
+	(*BeginEpoch)(nil),          // 29: troupe.local.BeginEpoch
+	(*CopyFrameworkData)(nil),   // 30: troupe.local.CopyFrameworkData
+	(*FrameworkDataCopied)(nil), // 31: troupe.local.FrameworkDataCopied
+	(*FrameworkData)(nil),       // 32: troupe.local.FrameworkData
+	(*QuorumState)(nil),         // 33: troupe.local.QuorumState
+	(*RefuseMember)(nil),        // 34: troupe.local.RefuseMember
+	(*ShowQuorum)(nil),          // 35: troupe.local.ShowQuorum
+	(*QuorumShown)(nil),         // 36: troupe.local.QuorumShown
+	(*QuorumMember)(nil),        // 37: troupe.local.QuorumMember
+	(*InitQuorum)(nil),          // 38: troupe.local.InitQuorum
+	(*RestoreQuorum)(nil),       // 39: troupe.local.RestoreQuorum
+	(*QuorumHeartbeatDue)(nil),  // 40: troupe.local.QuorumHeartbeatDue
+	(*CampaignDue)(nil),         // 41: troupe.local.CampaignDue
+	(*QuorumRetryDue)(nil),      // 42: troupe.local.QuorumRetryDue
+	nil,                         // 43: troupe.local.ClusterVersions.OtherAgentsEntry
+	nil,                         // 44: troupe.local.RoleQuota.LimitsEntry
+	(*wire.LogSnapshot)(nil),    // 45: troupe.wire.LogSnapshot
+	(*wire.LogEntry)(nil),       // 46: troupe.wire.LogEntry
+	(*wire.QuorumIdentity)(nil), // 47: troupe.wire.QuorumIdentity
+	(*v1.MasterInfo)(nil),       // 48: mesos.v1.MasterInfo
+	(*trouble.Trouble)(nil),     // 49: troupe.trouble.Trouble
+	(*Entry)(nil),               // 50: troupe.local.Entry
+	(*ListVolumes)(nil),         // 51: troupe.local.ListVolumes
+	(*wire.SyncVolumes)(nil),    // 52: troupe.wire.SyncVolumes
+	(*EntriesFetched)(nil),      // 53: troupe.local.EntriesFetched
+	(*EntriesStored)(nil),       // 54: troupe.local.EntriesStored
+	(*ClusterVolumes)(nil),      // 55: troupe.local.ClusterVolumes
+	(*wire.VolumesSynced)(nil),  // 56: troupe.wire.VolumesSynced
+	(*v1.Value_Scalar)(nil),     // 57: mesos.v1.Value.Scalar
 }
 var file_local_quorum_proto_depIdxs = []int32{
-	44, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
-	45, // 1: troupe.local.QuorumLogRead.entries:type_name -> troupe.wire.LogEntry
-	46, // 2: troupe.local.QuorumLogRead.identity:type_name -> troupe.wire.QuorumIdentity
-	44, // 3: troupe.local.WriteQuorumLog.snapshot:type_name -> troupe.wire.LogSnapshot
-	45, // 4: troupe.local.WriteQuorumLog.entries:type_name -> troupe.wire.LogEntry
-	46, // 5: troupe.local.WriteQuorumLog.identity:type_name -> troupe.wire.QuorumIdentity
-	47, // 6: troupe.local.JoinElection.master:type_name -> mesos.v1.MasterInfo
-	47, // 7: troupe.local.LeadershipChanged.leader:type_name -> mesos.v1.MasterInfo
-	36, // 8: troupe.local.LeadershipChanged.unable:type_name -> troupe.local.QuorumMember
-	48, // 9: troupe.local.LeadershipChanged.troubles:type_name -> troupe.trouble.Trouble
-	49, // 10: troupe.local.ChangeEntries.put:type_name -> troupe.local.Entry
-	47, // 11: troupe.local.RegisterInstance.instance:type_name -> mesos.v1.MasterInfo
-	47, // 12: troupe.local.InstanceRegistered.leader:type_name -> mesos.v1.MasterInfo
+	45, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
+	46, // 1: troupe.local.QuorumLogRead.entries:type_name -> troupe.wire.LogEntry
+	47, // 2: troupe.local.QuorumLogRead.identity:type_name -> troupe.wire.QuorumIdentity
+	45, // 3: troupe.local.WriteQuorumLog.snapshot:type_name -> troupe.wire.LogSnapshot
+	46, // 4: troupe.local.WriteQuorumLog.entries:type_name -> troupe.wire.LogEntry
+	47, // 5: troupe.local.WriteQuorumLog.identity:type_name -> troupe.wire.QuorumIdentity
+	48, // 6: troupe.local.JoinElection.master:type_name -> mesos.v1.MasterInfo
+	48, // 7: troupe.local.LeadershipChanged.leader:type_name -> mesos.v1.MasterInfo
+	37, // 8: troupe.local.LeadershipChanged.unable:type_name -> troupe.local.QuorumMember
+	49, // 9: troupe.local.LeadershipChanged.troubles:type_name -> troupe.trouble.Trouble
+	50, // 10: troupe.local.ChangeEntries.put:type_name -> troupe.local.Entry
+	48, // 11: troupe.local.RegisterInstance.instance:type_name -> mesos.v1.MasterInfo
+	48, // 12: troupe.local.InstanceRegistered.leader:type_name -> mesos.v1.MasterInfo
 	14, // 13: troupe.local.InstanceCall.stand:type_name -> troupe.local.RegisterInstance
 	11, // 14: troupe.local.InstanceCall.read:type_name -> troupe.local.ReadEntries
 	12, // 15: troupe.local.InstanceCall.change:type_name -> troupe.local.ChangeEntries
 	18, // 16: troupe.local.InstanceCall.versions:type_name -> troupe.local.ListVersions
-	50, // 17: troupe.local.InstanceCall.volumes:type_name -> troupe.local.ListVolumes
-	51, // 18: troupe.local.InstanceCall.sync_volumes:type_name -> troupe.wire.SyncVolumes
+	51, // 17: troupe.local.InstanceCall.volumes:type_name -> troupe.local.ListVolumes
+	52, // 18: troupe.local.InstanceCall.sync_volumes:type_name -> troupe.wire.SyncVolumes
 	15, // 19: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
-	52, // 20: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
-	53, // 21: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
+	53, // 20: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
+	54, // 21: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
 	19, // 22: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
-	54, // 23: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
-	55, // 24: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
-	21, // 25: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
-	42, // 26: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
-	20, // 27: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
-	43, // 28: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
-	28, // 29: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
-	12, // 30: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
-	25, // 31: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
-	23, // 32: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
-	24, // 33: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
-	0,  // 34: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
-	47, // 35: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
-	31, // 36: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
-	47, // 37: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
-	49, // 38: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
-	47, // 39: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
-	49, // 40: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
-	31, // 41: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
-	24, // 42: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
-	36, // 43: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
-	32, // 44: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
-	56, // 45: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	46, // [46:46] is the sub-list for method output_type
-	46, // [46:46] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	55, // 23: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
+	56, // 24: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
+	22, // 25: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
+	43, // 26: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
+	21, // 27: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
+	20, // 28: troupe.local.ClusterVersions.firewalls:type_name -> troupe.local.HostFirewall
+	44, // 29: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
+	29, // 30: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
+	12, // 31: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
+	26, // 32: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
+	24, // 33: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
+	25, // 34: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
+	0,  // 35: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
+	48, // 36: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
+	32, // 37: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
+	48, // 38: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
+	50, // 39: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
+	48, // 40: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
+	50, // 41: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
+	32, // 42: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
+	25, // 43: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
+	37, // 44: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
+	33, // 45: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
+	57, // 46: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_local_quorum_proto_init() }
@@ -3468,7 +3537,7 @@ func file_local_quorum_proto_init() {
 		(*InstanceResponse_Volumes)(nil),
 		(*InstanceResponse_VolumesSynced)(nil),
 	}
-	file_local_quorum_proto_msgTypes[21].OneofWrappers = []any{
+	file_local_quorum_proto_msgTypes[22].OneofWrappers = []any{
 		(*QuorumCommand_BeginEpoch)(nil),
 		(*QuorumCommand_ChangeEntries)(nil),
 		(*QuorumCommand_ChangeMember)(nil),
@@ -3480,7 +3549,7 @@ func file_local_quorum_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_quorum_proto_rawDesc), len(file_local_quorum_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   43,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

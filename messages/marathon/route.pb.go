@@ -7,6 +7,8 @@
 package marathon
 
 import (
+	local "github.com/troupe-project/troupe/messages/local"
+	trouble "github.com/troupe-project/troupe/messages/trouble"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
@@ -69,7 +71,7 @@ func (x Domain_Source) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Domain_Source.Descriptor instead.
 func (Domain_Source) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{6, 0}
+	return file_marathon_route_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type TendCertificate_Step int32
@@ -124,7 +126,7 @@ func (x TendCertificate_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TendCertificate_Step.Descriptor instead.
 func (TendCertificate_Step) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{13, 0}
+	return file_marathon_route_proto_rawDescGZIP(), []int{17, 0}
 }
 
 // A balancer confirms the routes that it uses, and requests later changes. Response: RoutesFetched, as soon as there is
@@ -151,7 +153,9 @@ type FetchRoutes struct {
 	// failed nearly all requests for at least a minute.
 	Traffic []*TrafficCounts `protobuf:"bytes,11,rep,name=traffic" json:"traffic,omitempty"`
 	// Domains whose routes name no certificate, and for which the balancer has an earlier one that hasn't expired.
-	Kept          []string `protobuf:"bytes,12,rep,name=kept" json:"kept,omitempty"`
+	Kept []string `protobuf:"bytes,12,rep,name=kept" json:"kept,omitempty"`
+	// IDs of the apps with Route.failing whose requests succeed again.
+	Recovered     []string `protobuf:"bytes,13,rep,name=recovered" json:"recovered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -266,6 +270,13 @@ func (x *FetchRoutes) GetTraffic() []*TrafficCounts {
 func (x *FetchRoutes) GetKept() []string {
 	if x != nil {
 		return x.Kept
+	}
+	return nil
+}
+
+func (x *FetchRoutes) GetRecovered() []string {
+	if x != nil {
+		return x.Recovered
 	}
 	return nil
 }
@@ -448,7 +459,11 @@ type Balancer struct {
 	// The balancer is HAProxy, which takes only certificates from the routes.
 	Haproxy bool `protobuf:"varint,5,opt,name=haproxy" json:"haproxy,omitempty"`
 	// The balancer knows Route.extended_domains.
-	Extended      bool `protobuf:"varint,6,opt,name=extended" json:"extended,omitempty"`
+	Extended bool `protobuf:"varint,6,opt,name=extended" json:"extended,omitempty"`
+	// The balancer knows FetchRoutes.recovered.
+	ReportsRecovery bool `protobuf:"varint,7,opt,name=reports_recovery,json=reportsRecovery" json:"reports_recovery,omitempty"`
+	// The balancer is a task or a part of a local cluster. It may return on another host, so Marathon doesn't miss it.
+	Transient     bool `protobuf:"varint,8,opt,name=transient" json:"transient,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -525,6 +540,328 @@ func (x *Balancer) GetExtended() bool {
 	return false
 }
 
+func (x *Balancer) GetReportsRecovery() bool {
+	if x != nil {
+		return x.ReportsRecovery
+	}
+	return false
+}
+
+func (x *Balancer) GetTransient() bool {
+	if x != nil {
+		return x.Transient
+	}
+	return false
+}
+
+// Stored state of a balancer that Marathon expects. Times are seconds since 1970; 0: the condition doesn't hold.
+type BalancerRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Host  string                 `protobuf:"bytes,1,opt,name=host" json:"host,omitempty"`
+	// Balancer.name
+	Name    string `protobuf:"bytes,2,opt,name=name" json:"name,omitempty"`
+	Haproxy bool   `protobuf:"varint,3,opt,name=haproxy" json:"haproxy,omitempty"`
+	// The balancer follows the events, instead of the routes.
+	FollowsEvents bool `protobuf:"varint,4,opt,name=follows_events,json=followsEvents" json:"follows_events,omitempty"`
+	// The last ones that it has opened; 0: unknown.
+	HttpPort  int32 `protobuf:"varint,5,opt,name=http_port,json=httpPort" json:"http_port,omitempty"`
+	HttpsPort int32 `protobuf:"varint,6,opt,name=https_port,json=httpsPort" json:"https_port,omitempty"`
+	// Only with follows_events: the address at which its HTTP port is checked, and Listen.balancer_groups.
+	Address string   `protobuf:"bytes,7,opt,name=address" json:"address,omitempty"`
+	Groups  []string `protobuf:"bytes,8,rep,name=groups" json:"groups,omitempty"`
+	// It is disconnected; with `stopped`, it has announced this.
+	MissingSince float64 `protobuf:"fixed64,9,opt,name=missing_since,json=missingSince" json:"missing_since,omitempty"`
+	Stopped      bool    `protobuf:"varint,10,opt,name=stopped" json:"stopped,omitempty"`
+	// It hasn't opened its ports in time.
+	ClosedSince float64 `protobuf:"fixed64,11,opt,name=closed_since,json=closedSince" json:"closed_since,omitempty"`
+	// The firewall of its host closes these ports, which clients need.
+	BlockedSince float64 `protobuf:"fixed64,12,opt,name=blocked_since,json=blockedSince" json:"blocked_since,omitempty"`
+	BlockedPorts []int32 `protobuf:"varint,13,rep,packed,name=blocked_ports,json=blockedPorts" json:"blocked_ports,omitempty"`
+	// Why the last connection to `address` has failed while the balancer was missing.
+	ProbeFailure  string `protobuf:"bytes,14,opt,name=probe_failure,json=probeFailure" json:"probe_failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BalancerRecord) Reset() {
+	*x = BalancerRecord{}
+	mi := &file_marathon_route_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BalancerRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BalancerRecord) ProtoMessage() {}
+
+func (x *BalancerRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_route_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BalancerRecord.ProtoReflect.Descriptor instead.
+func (*BalancerRecord) Descriptor() ([]byte, []int) {
+	return file_marathon_route_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *BalancerRecord) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *BalancerRecord) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BalancerRecord) GetHaproxy() bool {
+	if x != nil {
+		return x.Haproxy
+	}
+	return false
+}
+
+func (x *BalancerRecord) GetFollowsEvents() bool {
+	if x != nil {
+		return x.FollowsEvents
+	}
+	return false
+}
+
+func (x *BalancerRecord) GetHttpPort() int32 {
+	if x != nil {
+		return x.HttpPort
+	}
+	return 0
+}
+
+func (x *BalancerRecord) GetHttpsPort() int32 {
+	if x != nil {
+		return x.HttpsPort
+	}
+	return 0
+}
+
+func (x *BalancerRecord) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *BalancerRecord) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *BalancerRecord) GetMissingSince() float64 {
+	if x != nil {
+		return x.MissingSince
+	}
+	return 0
+}
+
+func (x *BalancerRecord) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
+}
+
+func (x *BalancerRecord) GetClosedSince() float64 {
+	if x != nil {
+		return x.ClosedSince
+	}
+	return 0
+}
+
+func (x *BalancerRecord) GetBlockedSince() float64 {
+	if x != nil {
+		return x.BlockedSince
+	}
+	return 0
+}
+
+func (x *BalancerRecord) GetBlockedPorts() []int32 {
+	if x != nil {
+		return x.BlockedPorts
+	}
+	return nil
+}
+
+func (x *BalancerRecord) GetProbeFailure() string {
+	if x != nil {
+		return x.ProbeFailure
+	}
+	return ""
+}
+
+// A stored problem of a domain, which lasts until Marathon sees that it has ended.
+type ProblemRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	AppId string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	// The domain or secret that has the problem; empty if it is the app.
+	Subject       string           `protobuf:"bytes,2,opt,name=subject" json:"subject,omitempty"`
+	Trouble       *trouble.Trouble `protobuf:"bytes,3,opt,name=trouble" json:"trouble,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProblemRecord) Reset() {
+	*x = ProblemRecord{}
+	mi := &file_marathon_route_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProblemRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProblemRecord) ProtoMessage() {}
+
+func (x *ProblemRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_route_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProblemRecord.ProtoReflect.Descriptor instead.
+func (*ProblemRecord) Descriptor() ([]byte, []int) {
+	return file_marathon_route_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ProblemRecord) GetAppId() string {
+	if x != nil {
+		return x.AppId
+	}
+	return ""
+}
+
+func (x *ProblemRecord) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *ProblemRecord) GetTrouble() *trouble.Trouble {
+	if x != nil {
+		return x.Trouble
+	}
+	return nil
+}
+
+// Ends the problems of the balancers on a host, which an operator has removed. Response: BalancersForgotten.
+type ForgetBalancers struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Host          string                 `protobuf:"bytes,1,opt,name=host" json:"host,omitempty"`
+	Caller        *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetBalancers) Reset() {
+	*x = ForgetBalancers{}
+	mi := &file_marathon_route_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetBalancers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetBalancers) ProtoMessage() {}
+
+func (x *ForgetBalancers) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_route_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetBalancers.ProtoReflect.Descriptor instead.
+func (*ForgetBalancers) Descriptor() ([]byte, []int) {
+	return file_marathon_route_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ForgetBalancers) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *ForgetBalancers) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+type BalancersForgotten struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BalancersForgotten) Reset() {
+	*x = BalancersForgotten{}
+	mi := &file_marathon_route_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BalancersForgotten) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BalancersForgotten) ProtoMessage() {}
+
+func (x *BalancersForgotten) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_route_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BalancersForgotten.ProtoReflect.Descriptor instead.
+func (*BalancersForgotten) Descriptor() ([]byte, []int) {
+	return file_marathon_route_proto_rawDescGZIP(), []int{7}
+}
+
 type RoutesFetched struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Identifies the leader. Numbers of different terms can't be compared.
@@ -542,7 +879,7 @@ type RoutesFetched struct {
 
 func (x *RoutesFetched) Reset() {
 	*x = RoutesFetched{}
-	mi := &file_marathon_route_proto_msgTypes[4]
+	mi := &file_marathon_route_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -554,7 +891,7 @@ func (x *RoutesFetched) String() string {
 func (*RoutesFetched) ProtoMessage() {}
 
 func (x *RoutesFetched) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[4]
+	mi := &file_marathon_route_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -567,7 +904,7 @@ func (x *RoutesFetched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutesFetched.ProtoReflect.Descriptor instead.
 func (*RoutesFetched) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{4}
+	return file_marathon_route_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RoutesFetched) GetTerm() string {
@@ -613,14 +950,16 @@ type Route struct {
 	// Domains with a wildcard, path, redirect or protection. Earlier balancers ignore them, so they never serve one unprotected.
 	ExtendedDomains []*Domain `protobuf:"bytes,3,rep,name=extended_domains,json=extendedDomains" json:"extended_domains,omitempty"`
 	// The version of the canaries that get requests; empty: there are none.
-	Canary        string `protobuf:"bytes,4,opt,name=canary" json:"canary,omitempty"`
+	Canary string `protobuf:"bytes,4,opt,name=canary" json:"canary,omitempty"`
+	// A balancer has reported that nearly all requests fail, and none has reported a recovery.
+	Failing       bool `protobuf:"varint,5,opt,name=failing" json:"failing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_marathon_route_proto_msgTypes[5]
+	mi := &file_marathon_route_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -632,7 +971,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[5]
+	mi := &file_marathon_route_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -645,7 +984,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{5}
+	return file_marathon_route_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Route) GetAppId() string {
@@ -674,6 +1013,13 @@ func (x *Route) GetCanary() string {
 		return x.Canary
 	}
 	return ""
+}
+
+func (x *Route) GetFailing() bool {
+	if x != nil {
+		return x.Failing
+	}
+	return false
 }
 
 type Domain struct {
@@ -705,7 +1051,7 @@ type Domain struct {
 
 func (x *Domain) Reset() {
 	*x = Domain{}
-	mi := &file_marathon_route_proto_msgTypes[6]
+	mi := &file_marathon_route_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -717,7 +1063,7 @@ func (x *Domain) String() string {
 func (*Domain) ProtoMessage() {}
 
 func (x *Domain) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[6]
+	mi := &file_marathon_route_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -730,7 +1076,7 @@ func (x *Domain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Domain.ProtoReflect.Descriptor instead.
 func (*Domain) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{6}
+	return file_marathon_route_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Domain) GetName() string {
@@ -827,7 +1173,7 @@ type FindPasswords struct {
 
 func (x *FindPasswords) Reset() {
 	*x = FindPasswords{}
-	mi := &file_marathon_route_proto_msgTypes[7]
+	mi := &file_marathon_route_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +1185,7 @@ func (x *FindPasswords) String() string {
 func (*FindPasswords) ProtoMessage() {}
 
 func (x *FindPasswords) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[7]
+	mi := &file_marathon_route_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +1198,7 @@ func (x *FindPasswords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindPasswords.ProtoReflect.Descriptor instead.
 func (*FindPasswords) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{7}
+	return file_marathon_route_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FindPasswords) GetSecret() string {
@@ -872,7 +1218,7 @@ type PasswordsFound struct {
 
 func (x *PasswordsFound) Reset() {
 	*x = PasswordsFound{}
-	mi := &file_marathon_route_proto_msgTypes[8]
+	mi := &file_marathon_route_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -884,7 +1230,7 @@ func (x *PasswordsFound) String() string {
 func (*PasswordsFound) ProtoMessage() {}
 
 func (x *PasswordsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[8]
+	mi := &file_marathon_route_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -897,7 +1243,7 @@ func (x *PasswordsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PasswordsFound.ProtoReflect.Descriptor instead.
 func (*PasswordsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{8}
+	return file_marathon_route_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PasswordsFound) GetGroup() string {
@@ -924,7 +1270,7 @@ type RoutesDue struct {
 
 func (x *RoutesDue) Reset() {
 	*x = RoutesDue{}
-	mi := &file_marathon_route_proto_msgTypes[9]
+	mi := &file_marathon_route_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -936,7 +1282,7 @@ func (x *RoutesDue) String() string {
 func (*RoutesDue) ProtoMessage() {}
 
 func (x *RoutesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[9]
+	mi := &file_marathon_route_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -949,7 +1295,7 @@ func (x *RoutesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutesDue.ProtoReflect.Descriptor instead.
 func (*RoutesDue) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{9}
+	return file_marathon_route_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RoutesDue) GetBalancer() string {
@@ -968,7 +1314,7 @@ type WithdrawalsDue struct {
 
 func (x *WithdrawalsDue) Reset() {
 	*x = WithdrawalsDue{}
-	mi := &file_marathon_route_proto_msgTypes[10]
+	mi := &file_marathon_route_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -980,7 +1326,7 @@ func (x *WithdrawalsDue) String() string {
 func (*WithdrawalsDue) ProtoMessage() {}
 
 func (x *WithdrawalsDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[10]
+	mi := &file_marathon_route_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -993,7 +1339,7 @@ func (x *WithdrawalsDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawalsDue.ProtoReflect.Descriptor instead.
 func (*WithdrawalsDue) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{10}
+	return file_marathon_route_proto_rawDescGZIP(), []int{14}
 }
 
 // Names the certificate of a domain.
@@ -1008,7 +1354,7 @@ type CertificateName struct {
 
 func (x *CertificateName) Reset() {
 	*x = CertificateName{}
-	mi := &file_marathon_route_proto_msgTypes[11]
+	mi := &file_marathon_route_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1020,7 +1366,7 @@ func (x *CertificateName) String() string {
 func (*CertificateName) ProtoMessage() {}
 
 func (x *CertificateName) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[11]
+	mi := &file_marathon_route_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1033,7 +1379,7 @@ func (x *CertificateName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateName.ProtoReflect.Descriptor instead.
 func (*CertificateName) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{11}
+	return file_marathon_route_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CertificateName) GetDomain() string {
@@ -1060,7 +1406,7 @@ type FindCertificate struct {
 
 func (x *FindCertificate) Reset() {
 	*x = FindCertificate{}
-	mi := &file_marathon_route_proto_msgTypes[12]
+	mi := &file_marathon_route_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1072,7 +1418,7 @@ func (x *FindCertificate) String() string {
 func (*FindCertificate) ProtoMessage() {}
 
 func (x *FindCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[12]
+	mi := &file_marathon_route_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1085,7 +1431,7 @@ func (x *FindCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindCertificate.ProtoReflect.Descriptor instead.
 func (*FindCertificate) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{12}
+	return file_marathon_route_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FindCertificate) GetDomain() string {
@@ -1112,7 +1458,7 @@ type TendCertificate struct {
 
 func (x *TendCertificate) Reset() {
 	*x = TendCertificate{}
-	mi := &file_marathon_route_proto_msgTypes[13]
+	mi := &file_marathon_route_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1470,7 @@ func (x *TendCertificate) String() string {
 func (*TendCertificate) ProtoMessage() {}
 
 func (x *TendCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[13]
+	mi := &file_marathon_route_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1483,7 @@ func (x *TendCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TendCertificate.ProtoReflect.Descriptor instead.
 func (*TendCertificate) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{13}
+	return file_marathon_route_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TendCertificate) GetName() *CertificateName {
@@ -1205,7 +1551,7 @@ type CertificateTended struct {
 
 func (x *CertificateTended) Reset() {
 	*x = CertificateTended{}
-	mi := &file_marathon_route_proto_msgTypes[14]
+	mi := &file_marathon_route_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1217,7 +1563,7 @@ func (x *CertificateTended) String() string {
 func (*CertificateTended) ProtoMessage() {}
 
 func (x *CertificateTended) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[14]
+	mi := &file_marathon_route_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1230,7 +1576,7 @@ func (x *CertificateTended) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateTended.ProtoReflect.Descriptor instead.
 func (*CertificateTended) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{14}
+	return file_marathon_route_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CertificateTended) GetName() *CertificateName {
@@ -1344,7 +1690,7 @@ type OrderFailure struct {
 
 func (x *OrderFailure) Reset() {
 	*x = OrderFailure{}
-	mi := &file_marathon_route_proto_msgTypes[15]
+	mi := &file_marathon_route_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1356,7 +1702,7 @@ func (x *OrderFailure) String() string {
 func (*OrderFailure) ProtoMessage() {}
 
 func (x *OrderFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[15]
+	mi := &file_marathon_route_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1369,7 +1715,7 @@ func (x *OrderFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderFailure.ProtoReflect.Descriptor instead.
 func (*OrderFailure) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{15}
+	return file_marathon_route_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *OrderFailure) GetTime() *timestamppb.Timestamp {
@@ -1443,7 +1789,7 @@ type DomainStatus struct {
 
 func (x *DomainStatus) Reset() {
 	*x = DomainStatus{}
-	mi := &file_marathon_route_proto_msgTypes[16]
+	mi := &file_marathon_route_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1455,7 +1801,7 @@ func (x *DomainStatus) String() string {
 func (*DomainStatus) ProtoMessage() {}
 
 func (x *DomainStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[16]
+	mi := &file_marathon_route_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1468,7 +1814,7 @@ func (x *DomainStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainStatus.ProtoReflect.Descriptor instead.
 func (*DomainStatus) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{16}
+	return file_marathon_route_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DomainStatus) GetName() string {
@@ -1540,7 +1886,7 @@ type DomainProblem struct {
 
 func (x *DomainProblem) Reset() {
 	*x = DomainProblem{}
-	mi := &file_marathon_route_proto_msgTypes[17]
+	mi := &file_marathon_route_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1552,7 +1898,7 @@ func (x *DomainProblem) String() string {
 func (*DomainProblem) ProtoMessage() {}
 
 func (x *DomainProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[17]
+	mi := &file_marathon_route_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1565,7 +1911,7 @@ func (x *DomainProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainProblem.ProtoReflect.Descriptor instead.
 func (*DomainProblem) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{17}
+	return file_marathon_route_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DomainProblem) GetCause() string {
@@ -1600,7 +1946,7 @@ var File_marathon_route_proto protoreflect.FileDescriptor
 
 const file_marathon_route_proto_rawDesc = "" +
 	"\n" +
-	"\x14marathon/route.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa7\x03\n" +
+	"\x14marathon/route.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12local/rights.proto\x1a\x15trouble/trouble.proto\"\xc5\x03\n" +
 	"\vFetchRoutes\x125\n" +
 	"\bbalancer\x18\x01 \x01(\v2\x19.troupe.marathon.BalancerR\bbalancer\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\tR\x04term\x12\x16\n" +
@@ -1614,7 +1960,8 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x12unusable_passwords\x18\n" +
 	" \x03(\tR\x11unusablePasswords\x128\n" +
 	"\atraffic\x18\v \x03(\v2\x1e.troupe.marathon.TrafficCountsR\atraffic\x12\x12\n" +
-	"\x04kept\x18\f \x03(\tR\x04kept\"\x8e\x01\n" +
+	"\x04kept\x18\f \x03(\tR\x04kept\x12\x1c\n" +
+	"\trecovered\x18\r \x03(\tR\trecovered\"\x8e\x01\n" +
 	"\rTrafficCounts\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x16\n" +
 	"\x06canary\x18\x02 \x01(\tR\x06canary\x12\x18\n" +
@@ -1628,7 +1975,7 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x06errors\x18\x04 \x01(\x01R\x06errors\x12#\n" +
 	"\rmedian_millis\x18\x05 \x01(\x01R\fmedianMillis\x12\x1d\n" +
 	"\n" +
-	"p95_millis\x18\x06 \x01(\x01R\tp95Millis\"\xa4\x01\n" +
+	"p95_millis\x18\x06 \x01(\x01R\tp95Millis\"\xed\x01\n" +
 	"\bBalancer\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1b\n" +
@@ -1636,7 +1983,34 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\n" +
 	"https_port\x18\x04 \x01(\x05R\thttpsPort\x12\x18\n" +
 	"\ahaproxy\x18\x05 \x01(\bR\ahaproxy\x12\x1a\n" +
-	"\bextended\x18\x06 \x01(\bR\bextended\"\xa7\x01\n" +
+	"\bextended\x18\x06 \x01(\bR\bextended\x12)\n" +
+	"\x10reports_recovery\x18\a \x01(\bR\x0freportsRecovery\x12\x1c\n" +
+	"\ttransient\x18\b \x01(\bR\ttransient\"\xb8\x03\n" +
+	"\x0eBalancerRecord\x12\x12\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\ahaproxy\x18\x03 \x01(\bR\ahaproxy\x12%\n" +
+	"\x0efollows_events\x18\x04 \x01(\bR\rfollowsEvents\x12\x1b\n" +
+	"\thttp_port\x18\x05 \x01(\x05R\bhttpPort\x12\x1d\n" +
+	"\n" +
+	"https_port\x18\x06 \x01(\x05R\thttpsPort\x12\x18\n" +
+	"\aaddress\x18\a \x01(\tR\aaddress\x12\x16\n" +
+	"\x06groups\x18\b \x03(\tR\x06groups\x12#\n" +
+	"\rmissing_since\x18\t \x01(\x01R\fmissingSince\x12\x18\n" +
+	"\astopped\x18\n" +
+	" \x01(\bR\astopped\x12!\n" +
+	"\fclosed_since\x18\v \x01(\x01R\vclosedSince\x12#\n" +
+	"\rblocked_since\x18\f \x01(\x01R\fblockedSince\x12#\n" +
+	"\rblocked_ports\x18\r \x03(\x05R\fblockedPorts\x12#\n" +
+	"\rprobe_failure\x18\x0e \x01(\tR\fprobeFailure\"s\n" +
+	"\rProblemRecord\x12\x15\n" +
+	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x121\n" +
+	"\atrouble\x18\x03 \x01(\v2\x17.troupe.trouble.TroubleR\atrouble\"S\n" +
+	"\x0fForgetBalancers\x12\x12\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\x14\n" +
+	"\x12BalancersForgotten\"\xa7\x01\n" +
 	"\rRoutesFetched\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\tR\x04term\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1a\n" +
@@ -1644,12 +2018,13 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x06routes\x18\x04 \x03(\v2\x16.troupe.marathon.RouteR\x06routes\x12\x1e\n" +
 	"\n" +
 	"thumbprint\x18\x05 \x01(\tR\n" +
-	"thumbprint\"\xad\x01\n" +
+	"thumbprint\"\xc7\x01\n" +
 	"\x05Route\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x121\n" +
 	"\adomains\x18\x02 \x03(\v2\x17.troupe.marathon.DomainR\adomains\x12B\n" +
 	"\x10extended_domains\x18\x03 \x03(\v2\x17.troupe.marathon.DomainR\x0fextendedDomains\x12\x16\n" +
-	"\x06canary\x18\x04 \x01(\tR\x06canary\"\x82\x03\n" +
+	"\x06canary\x18\x04 \x01(\tR\x06canary\x12\x18\n" +
+	"\afailing\x18\x05 \x01(\bR\afailing\"\x82\x03\n" +
 	"\x06Domain\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bbackends\x18\x02 \x03(\tR\bbackends\x126\n" +
@@ -1751,7 +2126,7 @@ func file_marathon_route_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_route_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_marathon_route_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_marathon_route_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_marathon_route_proto_goTypes = []any{
 	(Domain_Source)(0),            // 0: troupe.marathon.Domain.Source
 	(TendCertificate_Step)(0),     // 1: troupe.marathon.TendCertificate.Step
@@ -1759,48 +2134,56 @@ var file_marathon_route_proto_goTypes = []any{
 	(*TrafficCounts)(nil),         // 3: troupe.marathon.TrafficCounts
 	(*VersionTraffic)(nil),        // 4: troupe.marathon.VersionTraffic
 	(*Balancer)(nil),              // 5: troupe.marathon.Balancer
-	(*RoutesFetched)(nil),         // 6: troupe.marathon.RoutesFetched
-	(*Route)(nil),                 // 7: troupe.marathon.Route
-	(*Domain)(nil),                // 8: troupe.marathon.Domain
-	(*FindPasswords)(nil),         // 9: troupe.marathon.FindPasswords
-	(*PasswordsFound)(nil),        // 10: troupe.marathon.PasswordsFound
-	(*RoutesDue)(nil),             // 11: troupe.marathon.RoutesDue
-	(*WithdrawalsDue)(nil),        // 12: troupe.marathon.WithdrawalsDue
-	(*CertificateName)(nil),       // 13: troupe.marathon.CertificateName
-	(*FindCertificate)(nil),       // 14: troupe.marathon.FindCertificate
-	(*TendCertificate)(nil),       // 15: troupe.marathon.TendCertificate
-	(*CertificateTended)(nil),     // 16: troupe.marathon.CertificateTended
-	(*OrderFailure)(nil),          // 17: troupe.marathon.OrderFailure
-	(*DomainStatus)(nil),          // 18: troupe.marathon.DomainStatus
-	(*DomainProblem)(nil),         // 19: troupe.marathon.DomainProblem
-	(*durationpb.Duration)(nil),   // 20: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
+	(*BalancerRecord)(nil),        // 6: troupe.marathon.BalancerRecord
+	(*ProblemRecord)(nil),         // 7: troupe.marathon.ProblemRecord
+	(*ForgetBalancers)(nil),       // 8: troupe.marathon.ForgetBalancers
+	(*BalancersForgotten)(nil),    // 9: troupe.marathon.BalancersForgotten
+	(*RoutesFetched)(nil),         // 10: troupe.marathon.RoutesFetched
+	(*Route)(nil),                 // 11: troupe.marathon.Route
+	(*Domain)(nil),                // 12: troupe.marathon.Domain
+	(*FindPasswords)(nil),         // 13: troupe.marathon.FindPasswords
+	(*PasswordsFound)(nil),        // 14: troupe.marathon.PasswordsFound
+	(*RoutesDue)(nil),             // 15: troupe.marathon.RoutesDue
+	(*WithdrawalsDue)(nil),        // 16: troupe.marathon.WithdrawalsDue
+	(*CertificateName)(nil),       // 17: troupe.marathon.CertificateName
+	(*FindCertificate)(nil),       // 18: troupe.marathon.FindCertificate
+	(*TendCertificate)(nil),       // 19: troupe.marathon.TendCertificate
+	(*CertificateTended)(nil),     // 20: troupe.marathon.CertificateTended
+	(*OrderFailure)(nil),          // 21: troupe.marathon.OrderFailure
+	(*DomainStatus)(nil),          // 22: troupe.marathon.DomainStatus
+	(*DomainProblem)(nil),         // 23: troupe.marathon.DomainProblem
+	(*durationpb.Duration)(nil),   // 24: google.protobuf.Duration
+	(*trouble.Trouble)(nil),       // 25: troupe.trouble.Trouble
+	(*local.Caller)(nil),          // 26: troupe.local.Caller
+	(*timestamppb.Timestamp)(nil), // 27: google.protobuf.Timestamp
 }
 var file_marathon_route_proto_depIdxs = []int32{
 	5,  // 0: troupe.marathon.FetchRoutes.balancer:type_name -> troupe.marathon.Balancer
-	20, // 1: troupe.marathon.FetchRoutes.wait:type_name -> google.protobuf.Duration
+	24, // 1: troupe.marathon.FetchRoutes.wait:type_name -> google.protobuf.Duration
 	3,  // 2: troupe.marathon.FetchRoutes.traffic:type_name -> troupe.marathon.TrafficCounts
-	7,  // 3: troupe.marathon.RoutesFetched.routes:type_name -> troupe.marathon.Route
-	8,  // 4: troupe.marathon.Route.domains:type_name -> troupe.marathon.Domain
-	8,  // 5: troupe.marathon.Route.extended_domains:type_name -> troupe.marathon.Domain
-	0,  // 6: troupe.marathon.Domain.source:type_name -> troupe.marathon.Domain.Source
-	13, // 7: troupe.marathon.TendCertificate.name:type_name -> troupe.marathon.CertificateName
-	1,  // 8: troupe.marathon.TendCertificate.step:type_name -> troupe.marathon.TendCertificate.Step
-	13, // 9: troupe.marathon.CertificateTended.name:type_name -> troupe.marathon.CertificateName
-	21, // 10: troupe.marathon.CertificateTended.not_before:type_name -> google.protobuf.Timestamp
-	21, // 11: troupe.marathon.CertificateTended.not_after:type_name -> google.protobuf.Timestamp
-	17, // 12: troupe.marathon.CertificateTended.failure:type_name -> troupe.marathon.OrderFailure
-	21, // 13: troupe.marathon.CertificateTended.suggested_renewal:type_name -> google.protobuf.Timestamp
-	20, // 14: troupe.marathon.CertificateTended.info_interval:type_name -> google.protobuf.Duration
-	21, // 15: troupe.marathon.OrderFailure.time:type_name -> google.protobuf.Timestamp
-	21, // 16: troupe.marathon.OrderFailure.retry_after:type_name -> google.protobuf.Timestamp
-	19, // 17: troupe.marathon.DomainStatus.problems:type_name -> troupe.marathon.DomainProblem
-	8,  // 18: troupe.marathon.DomainStatus.routes:type_name -> troupe.marathon.Domain
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	25, // 3: troupe.marathon.ProblemRecord.trouble:type_name -> troupe.trouble.Trouble
+	26, // 4: troupe.marathon.ForgetBalancers.caller:type_name -> troupe.local.Caller
+	11, // 5: troupe.marathon.RoutesFetched.routes:type_name -> troupe.marathon.Route
+	12, // 6: troupe.marathon.Route.domains:type_name -> troupe.marathon.Domain
+	12, // 7: troupe.marathon.Route.extended_domains:type_name -> troupe.marathon.Domain
+	0,  // 8: troupe.marathon.Domain.source:type_name -> troupe.marathon.Domain.Source
+	17, // 9: troupe.marathon.TendCertificate.name:type_name -> troupe.marathon.CertificateName
+	1,  // 10: troupe.marathon.TendCertificate.step:type_name -> troupe.marathon.TendCertificate.Step
+	17, // 11: troupe.marathon.CertificateTended.name:type_name -> troupe.marathon.CertificateName
+	27, // 12: troupe.marathon.CertificateTended.not_before:type_name -> google.protobuf.Timestamp
+	27, // 13: troupe.marathon.CertificateTended.not_after:type_name -> google.protobuf.Timestamp
+	21, // 14: troupe.marathon.CertificateTended.failure:type_name -> troupe.marathon.OrderFailure
+	27, // 15: troupe.marathon.CertificateTended.suggested_renewal:type_name -> google.protobuf.Timestamp
+	24, // 16: troupe.marathon.CertificateTended.info_interval:type_name -> google.protobuf.Duration
+	27, // 17: troupe.marathon.OrderFailure.time:type_name -> google.protobuf.Timestamp
+	27, // 18: troupe.marathon.OrderFailure.retry_after:type_name -> google.protobuf.Timestamp
+	23, // 19: troupe.marathon.DomainStatus.problems:type_name -> troupe.marathon.DomainProblem
+	12, // 20: troupe.marathon.DomainStatus.routes:type_name -> troupe.marathon.Domain
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_marathon_route_proto_init() }
@@ -1814,7 +2197,7 @@ func file_marathon_route_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_route_proto_rawDesc), len(file_marathon_route_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   18,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -97,6 +97,10 @@ type PortReport struct {
 	Addresses []netip.Addr `json:"addresses"`
 	// HasFirewall means that the host rejects incoming connections by default.
 	HasFirewall bool `json:"has_firewall"`
+	// Machine is the name that load balancers on this host report. It is empty unless the agent has read the firewall.
+	Machine string `json:"machine,omitempty"`
+	// ClosedWebPorts are those of the ports 80 and 443 that the firewall closes.
+	ClosedWebPorts []uint16 `json:"closed_web_ports,omitempty"`
 
 	// NeedsTable requests the PortTable with the ports of Groups, unless it has this Version.
 	NeedsTable bool     `json:"needs_table"`

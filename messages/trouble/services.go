@@ -7,7 +7,8 @@ import (
 )
 
 // Services tracks services that users of a cluster need but that are neither frameworks nor tasks, such as name
-// servers, by the names that they report. Without this, nobody would notice their failure.
+// servers, by the names that they report. Without this, nobody would notice their failure. A disconnected service is
+// missing until it returns, or until Stopped is called.
 type Services struct{ known []*service }
 
 type service struct {
@@ -32,8 +33,6 @@ const (
 	maxServiceName = 500
 	// serviceRestarts is how long a service can be disconnected, for example during a restart, before this is reported.
 	serviceRestarts = 5 * time.Second
-	// serviceForgotten is the time after which a service is no longer reported, since it may have been moved.
-	serviceForgotten = 24 * time.Hour
 )
 
 func (s *Services) find(name string) *service {
@@ -79,7 +78,7 @@ func (s *Services) SetVersion(name, version string) {
 	}
 }
 
-// Stopped forgets a service that was stopped on purpose.
+// Stopped forgets a service that was stopped or removed on purpose.
 func (s *Services) Stopped(name string) {
 	s.known = slices.DeleteFunc(s.known, func(one *service) bool { return one.name == name })
 }
@@ -119,7 +118,6 @@ func (s *Services) Incomplete() bool {
 
 // Missing returns the disconnected services, in the order in which they first connected.
 func (s *Services) Missing(now time.Time) (missing []Missing) {
-	s.known = slices.DeleteFunc(s.known, func(one *service) bool { return one.streams == 0 && now.Sub(one.left) > serviceForgotten })
 	for _, one := range s.known {
 		if one.streams == 0 && now.Sub(one.left) >= serviceRestarts {
 			missing = append(missing, Missing{one.name, one.left, one.version})
