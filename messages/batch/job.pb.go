@@ -7,6 +7,7 @@
 package batch
 
 import (
+	termination "github.com/troupe-project/troupe/messages/termination"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -729,9 +730,11 @@ type Item struct {
 	Message    string  `protobuf:"bytes,6,opt,name=message" json:"message,omitempty"`
 	ExitStatus uint32  `protobuf:"varint,7,opt,name=exit_status,json=exitStatus" json:"exit_status,omitempty"`
 	// By rank.
-	Tasks         []*Task `protobuf:"bytes,8,rep,name=tasks" json:"tasks,omitempty"`
-	Started       float64 `protobuf:"fixed64,9,opt,name=started" json:"started,omitempty"`
-	Ended         float64 `protobuf:"fixed64,10,opt,name=ended" json:"ended,omitempty"`
+	Tasks   []*Task `protobuf:"bytes,8,rep,name=tasks" json:"tasks,omitempty"`
+	Started float64 `protobuf:"fixed64,9,opt,name=started" json:"started,omitempty"`
+	Ended   float64 `protobuf:"fixed64,10,opt,name=ended" json:"ended,omitempty"`
+	// Of the task that has decided the outcome. Earlier versions don't set it.
+	Termination   *termination.Termination `protobuf:"bytes,11,opt,name=termination" json:"termination,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -834,6 +837,13 @@ func (x *Item) GetEnded() float64 {
 		return x.Ended
 	}
 	return 0
+}
+
+func (x *Item) GetTermination() *termination.Termination {
+	if x != nil {
+		return x.Termination
+	}
+	return nil
 }
 
 type Task struct {
@@ -987,7 +997,7 @@ var File_batch_job_proto protoreflect.FileDescriptor
 
 const file_batch_job_proto_rawDesc = "" +
 	"\n" +
-	"\x0fbatch/job.proto\x12\ftroupe.batch\"\xbd\b\n" +
+	"\x0fbatch/job.proto\x12\ftroupe.batch\x1a\x1dtermination/termination.proto\"\xbd\b\n" +
 	"\x03Job\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x18\n" +
@@ -1055,7 +1065,7 @@ const file_batch_job_proto_rawDesc = "" +
 	"\aawaited\x18\x03 \x03(\v2\x18.troupe.batch.DependencyR\aawaited\x12\x18\n" +
 	"\aavoided\x18\x04 \x03(\tR\aavoided\x12\x18\n" +
 	"\astarted\x18\x05 \x01(\x01R\astarted\x12\x14\n" +
-	"\x05ended\x18\x06 \x01(\x01R\x05ended\"\xc5\x02\n" +
+	"\x05ended\x18\x06 \x01(\x01R\x05ended\"\x88\x03\n" +
 	"\x04Item\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12)\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x13.troupe.batch.StateR\x05state\x12\x1a\n" +
@@ -1068,7 +1078,8 @@ const file_batch_job_proto_rawDesc = "" +
 	"\x05tasks\x18\b \x03(\v2\x12.troupe.batch.TaskR\x05tasks\x12\x18\n" +
 	"\astarted\x18\t \x01(\x01R\astarted\x12\x14\n" +
 	"\x05ended\x18\n" +
-	" \x01(\x01R\x05ended\"\xbf\x01\n" +
+	" \x01(\x01R\x05ended\x12A\n" +
+	"\vtermination\x18\v \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\xbf\x01\n" +
 	"\x04Task\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x14\n" +
@@ -1113,19 +1124,20 @@ func file_batch_job_proto_rawDescGZIP() []byte {
 var file_batch_job_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_batch_job_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_batch_job_proto_goTypes = []any{
-	(State)(0),                // 0: troupe.batch.State
-	(Outcome)(0),              // 1: troupe.batch.Outcome
-	(Dependency_Condition)(0), // 2: troupe.batch.Dependency.Condition
-	(*Job)(nil),               // 3: troupe.batch.Job
-	(*Dependency)(nil),        // 4: troupe.batch.Dependency
-	(*Submission)(nil),        // 5: troupe.batch.Submission
-	(*Progress)(nil),          // 6: troupe.batch.Progress
-	(*Item)(nil),              // 7: troupe.batch.Item
-	(*Task)(nil),              // 8: troupe.batch.Task
-	(*Header)(nil),            // 9: troupe.batch.Header
-	nil,                       // 10: troupe.batch.Job.EnvEntry
-	nil,                       // 11: troupe.batch.Job.SecretEnvEntry
-	nil,                       // 12: troupe.batch.Job.PatternEnvEntry
+	(State)(0),                      // 0: troupe.batch.State
+	(Outcome)(0),                    // 1: troupe.batch.Outcome
+	(Dependency_Condition)(0),       // 2: troupe.batch.Dependency.Condition
+	(*Job)(nil),                     // 3: troupe.batch.Job
+	(*Dependency)(nil),              // 4: troupe.batch.Dependency
+	(*Submission)(nil),              // 5: troupe.batch.Submission
+	(*Progress)(nil),                // 6: troupe.batch.Progress
+	(*Item)(nil),                    // 7: troupe.batch.Item
+	(*Task)(nil),                    // 8: troupe.batch.Task
+	(*Header)(nil),                  // 9: troupe.batch.Header
+	nil,                             // 10: troupe.batch.Job.EnvEntry
+	nil,                             // 11: troupe.batch.Job.SecretEnvEntry
+	nil,                             // 12: troupe.batch.Job.PatternEnvEntry
+	(*termination.Termination)(nil), // 13: troupe.termination.Termination
 }
 var file_batch_job_proto_depIdxs = []int32{
 	10, // 0: troupe.batch.Job.env:type_name -> troupe.batch.Job.EnvEntry
@@ -1138,11 +1150,12 @@ var file_batch_job_proto_depIdxs = []int32{
 	0,  // 7: troupe.batch.Item.state:type_name -> troupe.batch.State
 	1,  // 8: troupe.batch.Item.outcome:type_name -> troupe.batch.Outcome
 	8,  // 9: troupe.batch.Item.tasks:type_name -> troupe.batch.Task
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	13, // 10: troupe.batch.Item.termination:type_name -> troupe.termination.Termination
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_batch_job_proto_init() }

@@ -533,7 +533,11 @@ type JobStatus struct {
 	// Time of the next retry after a failed run, in milliseconds since 1970; 0: none.
 	Retry int64 `protobuf:"varint,11,opt,name=retry" json:"retry,omitempty"`
 	// The role for which a queued job needs an offer.
-	Role          string `protobuf:"bytes,12,opt,name=role" json:"role,omitempty"`
+	Role string `protobuf:"bytes,12,opt,name=role" json:"role,omitempty"`
+	// Identifies the reason in `unused`: volume, host_not_offered, constraints, outdated_agent, no_router, cpus, mem or disk.
+	Obstacle string `protobuf:"bytes,13,opt,name=obstacle" json:"obstacle,omitempty"`
+	// The hosts to which volumes or constraints limit a queued job, as far as they are known.
+	Hosts         []string `protobuf:"bytes,14,rep,name=hosts" json:"hosts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -650,6 +654,20 @@ func (x *JobStatus) GetRole() string {
 		return x.Role
 	}
 	return ""
+}
+
+func (x *JobStatus) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
+func (x *JobStatus) GetHosts() []string {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
 }
 
 // Runs a job immediately. Response: Done.
@@ -1320,7 +1338,7 @@ const file_chronos_call_proto_rawDesc = "" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"]\n" +
 	"\tJobsFound\x12-\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x19.troupe.chronos.JobStatusR\x04jobs\x12!\n" +
-	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\"\xd4\x02\n" +
+	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\"\x86\x03\n" +
 	"\tJobStatus\x12%\n" +
 	"\x03job\x18\x01 \x01(\v2\x13.troupe.chronos.JobR\x03job\x12\x16\n" +
 	"\x06queued\x18\x02 \x01(\bR\x06queued\x12\x16\n" +
@@ -1334,7 +1352,9 @@ const file_chronos_call_proto_rawDesc = "" +
 	"\aawaited\x18\n" +
 	" \x03(\tR\aawaited\x12\x14\n" +
 	"\x05retry\x18\v \x01(\x03R\x05retry\x12\x12\n" +
-	"\x04role\x18\f \x01(\tR\x04role\"h\n" +
+	"\x04role\x18\f \x01(\tR\x04role\x12\x1a\n" +
+	"\bobstacle\x18\r \x01(\tR\bobstacle\x12\x14\n" +
+	"\x05hosts\x18\x0e \x03(\tR\x05hosts\"h\n" +
 	"\x06RunJob\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\targuments\x18\x02 \x01(\tR\targuments\x12,\n" +

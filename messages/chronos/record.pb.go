@@ -7,6 +7,7 @@
 package chronos
 
 import (
+	termination "github.com/troupe-project/troupe/messages/termination"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -246,7 +247,9 @@ type Run struct {
 	// Amount of processed data that the job reported.
 	Processed int64 `protobuf:"varint,12,opt,name=processed" json:"processed,omitempty"`
 	// Time since which the run has been unreachable, in milliseconds since 1970; 0: it is reachable.
-	Unreachable   int64 `protobuf:"varint,13,opt,name=unreachable" json:"unreachable,omitempty"`
+	Unreachable int64 `protobuf:"varint,13,opt,name=unreachable" json:"unreachable,omitempty"`
+	// Unset if the cause is unknown, or an earlier version has recorded the end.
+	Termination   *termination.Termination `protobuf:"bytes,14,opt,name=termination" json:"termination,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -372,6 +375,13 @@ func (x *Run) GetUnreachable() int64 {
 	return 0
 }
 
+func (x *Run) GetTermination() *termination.Termination {
+	if x != nil {
+		return x.Termination
+	}
+	return nil
+}
+
 // Records that jobs were imported from the data of Chronos in ZooKeeper. They are imported only once, because some may
 // have been deleted since.
 type Takeover struct {
@@ -423,7 +433,7 @@ var File_chronos_record_proto protoreflect.FileDescriptor
 
 const file_chronos_record_proto_rawDesc = "" +
 	"\n" +
-	"\x14chronos/record.proto\x12\x0etroupe.chronos\x1a\x11chronos/job.proto\"\x8e\x03\n" +
+	"\x14chronos/record.proto\x12\x0etroupe.chronos\x1a\x11chronos/job.proto\x1a\x1dtermination/termination.proto\"\x8e\x03\n" +
 	"\tJobRecord\x12%\n" +
 	"\x03job\x18\x01 \x01(\v2\x13.troupe.chronos.JobR\x03job\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x03R\x04next\x12\x12\n" +
@@ -444,7 +454,7 @@ const file_chronos_record_proto_rawDesc = "" +
 	"\aattempt\x18\x03 \x01(\x05R\aattempt\x12\x1c\n" +
 	"\targuments\x18\x04 \x01(\tR\targuments\x12\x17\n" +
 	"\aby_hand\x18\x05 \x01(\bR\x06byHand\x12\x12\n" +
-	"\x04vain\x18\x06 \x01(\x05R\x04vain\"\xe3\x02\n" +
+	"\x04vain\x18\x06 \x01(\x05R\x04vain\"\xa6\x03\n" +
 	"\x03Run\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12(\n" +
 	"\x04wish\x18\x02 \x01(\v2\x14.troupe.chronos.WishR\x04wish\x12\x19\n" +
@@ -459,7 +469,8 @@ const file_chronos_record_proto_rawDesc = "" +
 	" \x01(\bR\x06killed\x12\x16\n" +
 	"\x06missed\x18\v \x01(\x03R\x06missed\x12\x1c\n" +
 	"\tprocessed\x18\f \x01(\x03R\tprocessed\x12 \n" +
-	"\vunreachable\x18\r \x01(\x03R\vunreachable\"\x1a\n" +
+	"\vunreachable\x18\r \x01(\x03R\vunreachable\x12A\n" +
+	"\vtermination\x18\x0e \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\x1a\n" +
 	"\bTakeover\x12\x0e\n" +
 	"\x02at\x18\x01 \x01(\x03R\x02atB@Z9github.com/troupe-project/troupe/messages/chronos;chronos\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
@@ -477,12 +488,13 @@ func file_chronos_record_proto_rawDescGZIP() []byte {
 
 var file_chronos_record_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_chronos_record_proto_goTypes = []any{
-	(*JobRecord)(nil), // 0: troupe.chronos.JobRecord
-	(*Wish)(nil),      // 1: troupe.chronos.Wish
-	(*Run)(nil),       // 2: troupe.chronos.Run
-	(*Takeover)(nil),  // 3: troupe.chronos.Takeover
-	nil,               // 4: troupe.chronos.JobRecord.SuccessesEntry
-	(*Job)(nil),       // 5: troupe.chronos.Job
+	(*JobRecord)(nil),               // 0: troupe.chronos.JobRecord
+	(*Wish)(nil),                    // 1: troupe.chronos.Wish
+	(*Run)(nil),                     // 2: troupe.chronos.Run
+	(*Takeover)(nil),                // 3: troupe.chronos.Takeover
+	nil,                             // 4: troupe.chronos.JobRecord.SuccessesEntry
+	(*Job)(nil),                     // 5: troupe.chronos.Job
+	(*termination.Termination)(nil), // 6: troupe.termination.Termination
 }
 var file_chronos_record_proto_depIdxs = []int32{
 	5, // 0: troupe.chronos.JobRecord.job:type_name -> troupe.chronos.Job
@@ -491,11 +503,12 @@ var file_chronos_record_proto_depIdxs = []int32{
 	2, // 3: troupe.chronos.JobRecord.past:type_name -> troupe.chronos.Run
 	4, // 4: troupe.chronos.JobRecord.successes:type_name -> troupe.chronos.JobRecord.SuccessesEntry
 	1, // 5: troupe.chronos.Run.wish:type_name -> troupe.chronos.Wish
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	6, // 6: troupe.chronos.Run.termination:type_name -> troupe.termination.Termination
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_chronos_record_proto_init() }

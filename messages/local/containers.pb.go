@@ -267,7 +267,9 @@ type ContainerLaunchFailed struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ContainerId *v1.ContainerID        `protobuf:"bytes,1,opt,name=container_id,json=containerId" json:"container_id,omitempty"`
 	// For example "Failed to fetch all URIs …" or "user 'x' does not exist".
-	Message       string `protobuf:"bytes,2,opt,name=message" json:"message,omitempty"`
+	Message string `protobuf:"bytes,2,opt,name=message" json:"message,omitempty"`
+	// A cause of package termination; empty if no specific one is known.
+	Cause         string `protobuf:"bytes,3,opt,name=cause" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -316,6 +318,13 @@ func (x *ContainerLaunchFailed) GetMessage() string {
 	return ""
 }
 
+func (x *ContainerLaunchFailed) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
 // The first process of the container exited, and the container was cleaned up.
 type ContainerTerminated struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -327,7 +336,9 @@ type ContainerTerminated struct {
 	Reasons    []v1.TaskStatus_Reason     `protobuf:"varint,4,rep,packed,name=reasons,enum=mesos.v1.TaskStatus_Reason" json:"reasons,omitempty"`
 	Limitation *v1.TaskResourceLimitation `protobuf:"bytes,5,opt,name=limitation" json:"limitation,omitempty"`
 	// The container was stopped by DestroyContainer.
-	Destroyed     bool `protobuf:"varint,6,opt,name=destroyed" json:"destroyed,omitempty"`
+	Destroyed bool `protobuf:"varint,6,opt,name=destroyed" json:"destroyed,omitempty"`
+	// A cause of package termination; empty if the reasons imply it.
+	Cause         string `protobuf:"bytes,7,opt,name=cause" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -402,6 +413,13 @@ func (x *ContainerTerminated) GetDestroyed() bool {
 		return x.Destroyed
 	}
 	return false
+}
+
+func (x *ContainerTerminated) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
 }
 
 // Sends a signal to the first process of the container, or to all processes if `tree` is set. A container that has no
@@ -1318,10 +1336,11 @@ const file_local_containers_proto_rawDesc = "" +
 	"\rnetwork_infos\x18\x03 \x03(\v2\x15.mesos.v1.NetworkInfoR\fnetworkInfos\x125\n" +
 	"\vcgroup_info\x18\x04 \x01(\v2\x14.mesos.v1.CgroupInfoR\n" +
 	"cgroupInfo\x12\x14\n" +
-	"\x05image\x18\x05 \x01(\tR\x05image\"k\n" +
+	"\x05image\x18\x05 \x01(\tR\x05image\"\x81\x01\n" +
 	"\x15ContainerLaunchFailed\x128\n" +
 	"\fcontainer_id\x18\x01 \x01(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xa1\x02\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x14\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\"\xb7\x02\n" +
 	"\x13ContainerTerminated\x128\n" +
 	"\fcontainer_id\x18\x01 \x01(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x12\x1f\n" +
 	"\vwait_status\x18\x02 \x01(\x05R\n" +
@@ -1331,7 +1350,8 @@ const file_local_containers_proto_rawDesc = "" +
 	"\n" +
 	"limitation\x18\x05 \x01(\v2 .mesos.v1.TaskResourceLimitationR\n" +
 	"limitation\x12\x1c\n" +
-	"\tdestroyed\x18\x06 \x01(\bR\tdestroyed\"u\n" +
+	"\tdestroyed\x18\x06 \x01(\bR\tdestroyed\x12\x14\n" +
+	"\x05cause\x18\a \x01(\tR\x05cause\"u\n" +
 	"\rKillContainer\x128\n" +
 	"\fcontainer_id\x18\x01 \x01(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x12\x16\n" +
 	"\x06signal\x18\x02 \x01(\x05R\x06signal\x12\x12\n" +

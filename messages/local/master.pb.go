@@ -544,6 +544,51 @@ func (x *FrameworkFailoverDue) GetFrameworkId() string {
 	return ""
 }
 
+// Forget the volumes for which a framework has stopped asking.
+type AwaitedVolumesDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId   string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitedVolumesDue) Reset() {
+	*x = AwaitedVolumesDue{}
+	mi := &file_local_master_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitedVolumesDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitedVolumesDue) ProtoMessage() {}
+
+func (x *AwaitedVolumesDue) ProtoReflect() protoreflect.Message {
+	mi := &file_local_master_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitedVolumesDue.ProtoReflect.Descriptor instead.
+func (*AwaitedVolumesDue) Descriptor() ([]byte, []int) {
+	return file_local_master_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *AwaitedVolumesDue) GetFrameworkId() string {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return ""
+}
+
 // Check for expired offers.
 type OfferExpiryDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -553,7 +598,7 @@ type OfferExpiryDue struct {
 
 func (x *OfferExpiryDue) Reset() {
 	*x = OfferExpiryDue{}
-	mi := &file_local_master_proto_msgTypes[7]
+	mi := &file_local_master_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -565,7 +610,7 @@ func (x *OfferExpiryDue) String() string {
 func (*OfferExpiryDue) ProtoMessage() {}
 
 func (x *OfferExpiryDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_master_proto_msgTypes[7]
+	mi := &file_local_master_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -578,7 +623,7 @@ func (x *OfferExpiryDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferExpiryDue.ProtoReflect.Descriptor instead.
 func (*OfferExpiryDue) Descriptor() ([]byte, []int) {
-	return file_local_master_proto_rawDescGZIP(), []int{7}
+	return file_local_master_proto_rawDescGZIP(), []int{8}
 }
 
 // Check for unanswered offers that other frameworks wait for.
@@ -590,7 +635,7 @@ type OfferContentionDue struct {
 
 func (x *OfferContentionDue) Reset() {
 	*x = OfferContentionDue{}
-	mi := &file_local_master_proto_msgTypes[8]
+	mi := &file_local_master_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -602,7 +647,7 @@ func (x *OfferContentionDue) String() string {
 func (*OfferContentionDue) ProtoMessage() {}
 
 func (x *OfferContentionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_master_proto_msgTypes[8]
+	mi := &file_local_master_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -615,7 +660,7 @@ func (x *OfferContentionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferContentionDue.ProtoReflect.Descriptor instead.
 func (*OfferContentionDue) Descriptor() ([]byte, []int) {
-	return file_local_master_proto_rawDescGZIP(), []int{8}
+	return file_local_master_proto_rawDescGZIP(), []int{9}
 }
 
 // Send a HEARTBEAT event to every framework.
@@ -627,7 +672,7 @@ type HeartbeatDue struct {
 
 func (x *HeartbeatDue) Reset() {
 	*x = HeartbeatDue{}
-	mi := &file_local_master_proto_msgTypes[9]
+	mi := &file_local_master_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +684,7 @@ func (x *HeartbeatDue) String() string {
 func (*HeartbeatDue) ProtoMessage() {}
 
 func (x *HeartbeatDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_master_proto_msgTypes[9]
+	mi := &file_local_master_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +697,7 @@ func (x *HeartbeatDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatDue.ProtoReflect.Descriptor instead.
 func (*HeartbeatDue) Descriptor() ([]byte, []int) {
-	return file_local_master_proto_rawDescGZIP(), []int{9}
+	return file_local_master_proto_rawDescGZIP(), []int{10}
 }
 
 // Remove expired entries from the registry.
@@ -664,7 +709,7 @@ type RegistryPruningDue struct {
 
 func (x *RegistryPruningDue) Reset() {
 	*x = RegistryPruningDue{}
-	mi := &file_local_master_proto_msgTypes[10]
+	mi := &file_local_master_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +721,7 @@ func (x *RegistryPruningDue) String() string {
 func (*RegistryPruningDue) ProtoMessage() {}
 
 func (x *RegistryPruningDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_master_proto_msgTypes[10]
+	mi := &file_local_master_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +734,7 @@ func (x *RegistryPruningDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryPruningDue.ProtoReflect.Descriptor instead.
 func (*RegistryPruningDue) Descriptor() ([]byte, []int) {
-	return file_local_master_proto_rawDescGZIP(), []int{10}
+	return file_local_master_proto_rawDescGZIP(), []int{11}
 }
 
 var File_local_master_proto protoreflect.FileDescriptor
@@ -733,6 +778,8 @@ const file_local_master_proto_rawDesc = "" +
 	"\x12RecoveredAgentsDue\"\x11\n" +
 	"\x0fAgentRemovalDue\"9\n" +
 	"\x14FrameworkFailoverDue\x12!\n" +
+	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\"6\n" +
+	"\x11AwaitedVolumesDue\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\"\x10\n" +
 	"\x0eOfferExpiryDue\"\x14\n" +
 	"\x12OfferContentionDue\"\x0e\n" +
@@ -751,7 +798,7 @@ func file_local_master_proto_rawDescGZIP() []byte {
 	return file_local_master_proto_rawDescData
 }
 
-var file_local_master_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_local_master_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_local_master_proto_goTypes = []any{
 	(*MasterConfig)(nil),           // 0: troupe.local.MasterConfig
 	(*AllocatorRestarted)(nil),     // 1: troupe.local.AllocatorRestarted
@@ -760,16 +807,17 @@ var file_local_master_proto_goTypes = []any{
 	(*RecoveredAgentsDue)(nil),     // 4: troupe.local.RecoveredAgentsDue
 	(*AgentRemovalDue)(nil),        // 5: troupe.local.AgentRemovalDue
 	(*FrameworkFailoverDue)(nil),   // 6: troupe.local.FrameworkFailoverDue
-	(*OfferExpiryDue)(nil),         // 7: troupe.local.OfferExpiryDue
-	(*OfferContentionDue)(nil),     // 8: troupe.local.OfferContentionDue
-	(*HeartbeatDue)(nil),           // 9: troupe.local.HeartbeatDue
-	(*RegistryPruningDue)(nil),     // 10: troupe.local.RegistryPruningDue
-	(*v1.MasterInfo)(nil),          // 11: mesos.v1.MasterInfo
-	(*v1.WeightInfo)(nil),          // 12: mesos.v1.WeightInfo
+	(*AwaitedVolumesDue)(nil),      // 7: troupe.local.AwaitedVolumesDue
+	(*OfferExpiryDue)(nil),         // 8: troupe.local.OfferExpiryDue
+	(*OfferContentionDue)(nil),     // 9: troupe.local.OfferContentionDue
+	(*HeartbeatDue)(nil),           // 10: troupe.local.HeartbeatDue
+	(*RegistryPruningDue)(nil),     // 11: troupe.local.RegistryPruningDue
+	(*v1.MasterInfo)(nil),          // 12: mesos.v1.MasterInfo
+	(*v1.WeightInfo)(nil),          // 13: mesos.v1.WeightInfo
 }
 var file_local_master_proto_depIdxs = []int32{
-	11, // 0: troupe.local.MasterConfig.info:type_name -> mesos.v1.MasterInfo
-	12, // 1: troupe.local.MasterConfig.weights:type_name -> mesos.v1.WeightInfo
+	12, // 0: troupe.local.MasterConfig.info:type_name -> mesos.v1.MasterInfo
+	13, // 1: troupe.local.MasterConfig.weights:type_name -> mesos.v1.WeightInfo
 	2,  // [2:2] is the sub-list for method output_type
 	2,  // [2:2] is the sub-list for method input_type
 	2,  // [2:2] is the sub-list for extension type_name
@@ -788,7 +836,7 @@ func file_local_master_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_master_proto_rawDesc), len(file_local_master_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

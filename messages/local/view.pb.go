@@ -126,7 +126,7 @@ func (x TaskChanged_Shelf) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskChanged_Shelf.Descriptor instead.
 func (TaskChanged_Shelf) EnumDescriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{8, 0}
+	return file_local_view_proto_rawDescGZIP(), []int{9, 0}
 }
 
 type LocalTaskChanged_Shelf int32
@@ -182,7 +182,7 @@ func (x LocalTaskChanged_Shelf) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LocalTaskChanged_Shelf.Descriptor instead.
 func (LocalTaskChanged_Shelf) EnumDescriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{23, 0}
+	return file_local_view_proto_rawDescGZIP(), []int{24, 0}
 }
 
 type MasterViewChanged struct {
@@ -1023,9 +1023,10 @@ type FrameworkChanged struct {
 	Troubles []*trouble.Trouble `protobuf:"bytes,12,rep,name=troubles" json:"troubles,omitempty"`
 	Reports  bool               `protobuf:"varint,13,opt,name=reports" json:"reports,omitempty"`
 	// It is recovered, and its scheduler uses libmesos.
-	Libprocess    bool `protobuf:"varint,14,opt,name=libprocess" json:"libprocess,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Libprocess     bool             `protobuf:"varint,14,opt,name=libprocess" json:"libprocess,omitempty"`
+	AwaitedVolumes []*AwaitedVolume `protobuf:"bytes,15,rep,name=awaited_volumes,json=awaitedVolumes" json:"awaited_volumes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *FrameworkChanged) Reset() {
@@ -1156,6 +1157,75 @@ func (x *FrameworkChanged) GetLibprocess() bool {
 	return false
 }
 
+func (x *FrameworkChanged) GetAwaitedVolumes() []*AwaitedVolume {
+	if x != nil {
+		return x.AwaitedVolumes
+	}
+	return nil
+}
+
+// A named volume whose host a framework keeps asking for without getting one.
+type AwaitedVolume struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Name    string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	Problem string                 `protobuf:"bytes,2,opt,name=problem" json:"problem,omitempty"`
+	// In seconds since 1970.
+	Since         float64 `protobuf:"fixed64,3,opt,name=since" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitedVolume) Reset() {
+	*x = AwaitedVolume{}
+	mi := &file_local_view_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitedVolume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitedVolume) ProtoMessage() {}
+
+func (x *AwaitedVolume) ProtoReflect() protoreflect.Message {
+	mi := &file_local_view_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitedVolume.ProtoReflect.Descriptor instead.
+func (*AwaitedVolume) Descriptor() ([]byte, []int) {
+	return file_local_view_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *AwaitedVolume) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AwaitedVolume) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *AwaitedVolume) GetSince() float64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
 // The framework was removed from the list of completed frameworks, with all its tasks.
 type FrameworkForgotten struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1166,7 +1236,7 @@ type FrameworkForgotten struct {
 
 func (x *FrameworkForgotten) Reset() {
 	*x = FrameworkForgotten{}
-	mi := &file_local_view_proto_msgTypes[7]
+	mi := &file_local_view_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1178,7 +1248,7 @@ func (x *FrameworkForgotten) String() string {
 func (*FrameworkForgotten) ProtoMessage() {}
 
 func (x *FrameworkForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[7]
+	mi := &file_local_view_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1191,7 +1261,7 @@ func (x *FrameworkForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkForgotten.ProtoReflect.Descriptor instead.
 func (*FrameworkForgotten) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{7}
+	return file_local_view_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FrameworkForgotten) GetFrameworkId() *v1.FrameworkID {
@@ -1214,7 +1284,7 @@ type TaskChanged struct {
 
 func (x *TaskChanged) Reset() {
 	*x = TaskChanged{}
-	mi := &file_local_view_proto_msgTypes[8]
+	mi := &file_local_view_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1226,7 +1296,7 @@ func (x *TaskChanged) String() string {
 func (*TaskChanged) ProtoMessage() {}
 
 func (x *TaskChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[8]
+	mi := &file_local_view_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1239,7 +1309,7 @@ func (x *TaskChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskChanged.ProtoReflect.Descriptor instead.
 func (*TaskChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{8}
+	return file_local_view_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TaskChanged) GetTask() *v1.Task {
@@ -1277,7 +1347,7 @@ type TaskForgotten struct {
 
 func (x *TaskForgotten) Reset() {
 	*x = TaskForgotten{}
-	mi := &file_local_view_proto_msgTypes[9]
+	mi := &file_local_view_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1359,7 @@ func (x *TaskForgotten) String() string {
 func (*TaskForgotten) ProtoMessage() {}
 
 func (x *TaskForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[9]
+	mi := &file_local_view_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1372,7 @@ func (x *TaskForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskForgotten.ProtoReflect.Descriptor instead.
 func (*TaskForgotten) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{9}
+	return file_local_view_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TaskForgotten) GetFrameworkId() *v1.FrameworkID {
@@ -1343,7 +1413,7 @@ type ExecutorAdded struct {
 
 func (x *ExecutorAdded) Reset() {
 	*x = ExecutorAdded{}
-	mi := &file_local_view_proto_msgTypes[10]
+	mi := &file_local_view_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1355,7 +1425,7 @@ func (x *ExecutorAdded) String() string {
 func (*ExecutorAdded) ProtoMessage() {}
 
 func (x *ExecutorAdded) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[10]
+	mi := &file_local_view_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1368,7 +1438,7 @@ func (x *ExecutorAdded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorAdded.ProtoReflect.Descriptor instead.
 func (*ExecutorAdded) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{10}
+	return file_local_view_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExecutorAdded) GetAgentId() *v1.AgentID {
@@ -1396,7 +1466,7 @@ type ExecutorRemoved struct {
 
 func (x *ExecutorRemoved) Reset() {
 	*x = ExecutorRemoved{}
-	mi := &file_local_view_proto_msgTypes[11]
+	mi := &file_local_view_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1408,7 +1478,7 @@ func (x *ExecutorRemoved) String() string {
 func (*ExecutorRemoved) ProtoMessage() {}
 
 func (x *ExecutorRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[11]
+	mi := &file_local_view_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1421,7 +1491,7 @@ func (x *ExecutorRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorRemoved.ProtoReflect.Descriptor instead.
 func (*ExecutorRemoved) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{11}
+	return file_local_view_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ExecutorRemoved) GetAgentId() *v1.AgentID {
@@ -1458,7 +1528,7 @@ type OffersEnded struct {
 
 func (x *OffersEnded) Reset() {
 	*x = OffersEnded{}
-	mi := &file_local_view_proto_msgTypes[12]
+	mi := &file_local_view_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1540,7 @@ func (x *OffersEnded) String() string {
 func (*OffersEnded) ProtoMessage() {}
 
 func (x *OffersEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[12]
+	mi := &file_local_view_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1553,7 @@ func (x *OffersEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffersEnded.ProtoReflect.Descriptor instead.
 func (*OffersEnded) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{12}
+	return file_local_view_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OffersEnded) GetFirst() uint64 {
@@ -1511,7 +1581,7 @@ type OfferBatchSplit struct {
 
 func (x *OfferBatchSplit) Reset() {
 	*x = OfferBatchSplit{}
-	mi := &file_local_view_proto_msgTypes[13]
+	mi := &file_local_view_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1523,7 +1593,7 @@ func (x *OfferBatchSplit) String() string {
 func (*OfferBatchSplit) ProtoMessage() {}
 
 func (x *OfferBatchSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[13]
+	mi := &file_local_view_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1536,7 +1606,7 @@ func (x *OfferBatchSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferBatchSplit.ProtoReflect.Descriptor instead.
 func (*OfferBatchSplit) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{13}
+	return file_local_view_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OfferBatchSplit) GetFirst() uint64 {
@@ -1556,7 +1626,7 @@ type OperationChanged struct {
 
 func (x *OperationChanged) Reset() {
 	*x = OperationChanged{}
-	mi := &file_local_view_proto_msgTypes[14]
+	mi := &file_local_view_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1568,7 +1638,7 @@ func (x *OperationChanged) String() string {
 func (*OperationChanged) ProtoMessage() {}
 
 func (x *OperationChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[14]
+	mi := &file_local_view_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1581,7 +1651,7 @@ func (x *OperationChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationChanged.ProtoReflect.Descriptor instead.
 func (*OperationChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{14}
+	return file_local_view_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *OperationChanged) GetOperation() *v1.Operation {
@@ -1601,7 +1671,7 @@ type OperationForgotten struct {
 
 func (x *OperationForgotten) Reset() {
 	*x = OperationForgotten{}
-	mi := &file_local_view_proto_msgTypes[15]
+	mi := &file_local_view_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1613,7 +1683,7 @@ func (x *OperationForgotten) String() string {
 func (*OperationForgotten) ProtoMessage() {}
 
 func (x *OperationForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[15]
+	mi := &file_local_view_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1626,7 +1696,7 @@ func (x *OperationForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationForgotten.ProtoReflect.Descriptor instead.
 func (*OperationForgotten) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{15}
+	return file_local_view_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *OperationForgotten) GetUuid() *v1.UUID {
@@ -1649,7 +1719,7 @@ type RolesChanged struct {
 
 func (x *RolesChanged) Reset() {
 	*x = RolesChanged{}
-	mi := &file_local_view_proto_msgTypes[16]
+	mi := &file_local_view_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +1731,7 @@ func (x *RolesChanged) String() string {
 func (*RolesChanged) ProtoMessage() {}
 
 func (x *RolesChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[16]
+	mi := &file_local_view_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +1744,7 @@ func (x *RolesChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolesChanged.ProtoReflect.Descriptor instead.
 func (*RolesChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{16}
+	return file_local_view_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RolesChanged) GetWeights() []*v1.WeightInfo {
@@ -1708,7 +1778,7 @@ type MaintenanceChanged struct {
 
 func (x *MaintenanceChanged) Reset() {
 	*x = MaintenanceChanged{}
-	mi := &file_local_view_proto_msgTypes[17]
+	mi := &file_local_view_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1790,7 @@ func (x *MaintenanceChanged) String() string {
 func (*MaintenanceChanged) ProtoMessage() {}
 
 func (x *MaintenanceChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[17]
+	mi := &file_local_view_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1803,7 @@ func (x *MaintenanceChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceChanged.ProtoReflect.Descriptor instead.
 func (*MaintenanceChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{17}
+	return file_local_view_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MaintenanceChanged) GetSchedules() []*maintenance.Schedule {
@@ -1759,7 +1829,7 @@ type AgentViewChanged struct {
 
 func (x *AgentViewChanged) Reset() {
 	*x = AgentViewChanged{}
-	mi := &file_local_view_proto_msgTypes[18]
+	mi := &file_local_view_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1771,7 +1841,7 @@ func (x *AgentViewChanged) String() string {
 func (*AgentViewChanged) ProtoMessage() {}
 
 func (x *AgentViewChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[18]
+	mi := &file_local_view_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1784,7 +1854,7 @@ func (x *AgentViewChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentViewChanged.ProtoReflect.Descriptor instead.
 func (*AgentViewChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{18}
+	return file_local_view_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AgentViewChanged) GetFacts() []*AgentFact {
@@ -1814,7 +1884,7 @@ type AgentFact struct {
 
 func (x *AgentFact) Reset() {
 	*x = AgentFact{}
-	mi := &file_local_view_proto_msgTypes[19]
+	mi := &file_local_view_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1826,7 +1896,7 @@ func (x *AgentFact) String() string {
 func (*AgentFact) ProtoMessage() {}
 
 func (x *AgentFact) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[19]
+	mi := &file_local_view_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +1909,7 @@ func (x *AgentFact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentFact.ProtoReflect.Descriptor instead.
 func (*AgentFact) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{19}
+	return file_local_view_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AgentFact) GetFact() isAgentFact_Fact {
@@ -2011,7 +2081,7 @@ type AgentSelfChanged struct {
 
 func (x *AgentSelfChanged) Reset() {
 	*x = AgentSelfChanged{}
-	mi := &file_local_view_proto_msgTypes[20]
+	mi := &file_local_view_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2023,7 +2093,7 @@ func (x *AgentSelfChanged) String() string {
 func (*AgentSelfChanged) ProtoMessage() {}
 
 func (x *AgentSelfChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[20]
+	mi := &file_local_view_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2036,7 +2106,7 @@ func (x *AgentSelfChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentSelfChanged.ProtoReflect.Descriptor instead.
 func (*AgentSelfChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{20}
+	return file_local_view_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AgentSelfChanged) GetAgent() *v1.AgentInfo {
@@ -2133,7 +2203,7 @@ type LocalFrameworkChanged struct {
 
 func (x *LocalFrameworkChanged) Reset() {
 	*x = LocalFrameworkChanged{}
-	mi := &file_local_view_proto_msgTypes[21]
+	mi := &file_local_view_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2145,7 +2215,7 @@ func (x *LocalFrameworkChanged) String() string {
 func (*LocalFrameworkChanged) ProtoMessage() {}
 
 func (x *LocalFrameworkChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[21]
+	mi := &file_local_view_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2158,7 +2228,7 @@ func (x *LocalFrameworkChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalFrameworkChanged.ProtoReflect.Descriptor instead.
 func (*LocalFrameworkChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{21}
+	return file_local_view_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LocalFrameworkChanged) GetFramework() *v1.FrameworkInfo {
@@ -2196,7 +2266,7 @@ type LocalExecutorChanged struct {
 
 func (x *LocalExecutorChanged) Reset() {
 	*x = LocalExecutorChanged{}
-	mi := &file_local_view_proto_msgTypes[22]
+	mi := &file_local_view_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2208,7 +2278,7 @@ func (x *LocalExecutorChanged) String() string {
 func (*LocalExecutorChanged) ProtoMessage() {}
 
 func (x *LocalExecutorChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[22]
+	mi := &file_local_view_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2221,7 +2291,7 @@ func (x *LocalExecutorChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalExecutorChanged.ProtoReflect.Descriptor instead.
 func (*LocalExecutorChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{22}
+	return file_local_view_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LocalExecutorChanged) GetExecutor() *v1.ExecutorInfo {
@@ -2300,7 +2370,7 @@ type LocalTaskChanged struct {
 
 func (x *LocalTaskChanged) Reset() {
 	*x = LocalTaskChanged{}
-	mi := &file_local_view_proto_msgTypes[23]
+	mi := &file_local_view_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2312,7 +2382,7 @@ func (x *LocalTaskChanged) String() string {
 func (*LocalTaskChanged) ProtoMessage() {}
 
 func (x *LocalTaskChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[23]
+	mi := &file_local_view_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2325,7 +2395,7 @@ func (x *LocalTaskChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalTaskChanged.ProtoReflect.Descriptor instead.
 func (*LocalTaskChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{23}
+	return file_local_view_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LocalTaskChanged) GetTask() *v1.Task {
@@ -2365,7 +2435,7 @@ type LocalFrameworkForgotten struct {
 
 func (x *LocalFrameworkForgotten) Reset() {
 	*x = LocalFrameworkForgotten{}
-	mi := &file_local_view_proto_msgTypes[24]
+	mi := &file_local_view_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2377,7 +2447,7 @@ func (x *LocalFrameworkForgotten) String() string {
 func (*LocalFrameworkForgotten) ProtoMessage() {}
 
 func (x *LocalFrameworkForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[24]
+	mi := &file_local_view_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2390,7 +2460,7 @@ func (x *LocalFrameworkForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalFrameworkForgotten.ProtoReflect.Descriptor instead.
 func (*LocalFrameworkForgotten) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{24}
+	return file_local_view_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LocalFrameworkForgotten) GetFrameworkId() *v1.FrameworkID {
@@ -2411,7 +2481,7 @@ type LocalExecutorForgotten struct {
 
 func (x *LocalExecutorForgotten) Reset() {
 	*x = LocalExecutorForgotten{}
-	mi := &file_local_view_proto_msgTypes[25]
+	mi := &file_local_view_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2423,7 +2493,7 @@ func (x *LocalExecutorForgotten) String() string {
 func (*LocalExecutorForgotten) ProtoMessage() {}
 
 func (x *LocalExecutorForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[25]
+	mi := &file_local_view_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2436,7 +2506,7 @@ func (x *LocalExecutorForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalExecutorForgotten.ProtoReflect.Descriptor instead.
 func (*LocalExecutorForgotten) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{25}
+	return file_local_view_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LocalExecutorForgotten) GetFrameworkId() *v1.FrameworkID {
@@ -2471,7 +2541,7 @@ type LocalTaskForgotten struct {
 
 func (x *LocalTaskForgotten) Reset() {
 	*x = LocalTaskForgotten{}
-	mi := &file_local_view_proto_msgTypes[26]
+	mi := &file_local_view_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2483,7 +2553,7 @@ func (x *LocalTaskForgotten) String() string {
 func (*LocalTaskForgotten) ProtoMessage() {}
 
 func (x *LocalTaskForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[26]
+	mi := &file_local_view_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2496,7 +2566,7 @@ func (x *LocalTaskForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalTaskForgotten.ProtoReflect.Descriptor instead.
 func (*LocalTaskForgotten) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{26}
+	return file_local_view_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *LocalTaskForgotten) GetFrameworkId() *v1.FrameworkID {
@@ -2606,7 +2676,7 @@ const file_local_view_proto_rawDesc = "" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vUNREACHABLE\x10\x01\x12\v\n" +
 	"\aREMOVED\x10\x02\x12\b\n" +
-	"\x04GONE\x10\x03\"\xbd\x04\n" +
+	"\x04GONE\x10\x03\"\x83\x05\n" +
 	"\x10FrameworkChanged\x125\n" +
 	"\tframework\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\tframework\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12\x16\n" +
@@ -2624,7 +2694,12 @@ const file_local_view_proto_rawDesc = "" +
 	"\areports\x18\r \x01(\bR\areports\x12\x1e\n" +
 	"\n" +
 	"libprocess\x18\x0e \x01(\bR\n" +
-	"libprocess\"N\n" +
+	"libprocess\x12D\n" +
+	"\x0fawaited_volumes\x18\x0f \x03(\v2\x1b.troupe.local.AwaitedVolumeR\x0eawaitedVolumes\"S\n" +
+	"\rAwaitedVolume\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x14\n" +
+	"\x05since\x18\x03 \x01(\x01R\x05since\"N\n" +
 	"\x12FrameworkForgotten\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\"\xcb\x01\n" +
 	"\vTaskChanged\x12\"\n" +
@@ -2752,7 +2827,7 @@ func file_local_view_proto_rawDescGZIP() []byte {
 }
 
 var file_local_view_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_local_view_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_local_view_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_local_view_proto_goTypes = []any{
 	(AgentForgotten_Reason)(0),           // 0: troupe.local.AgentForgotten.Reason
 	(TaskChanged_Shelf)(0),               // 1: troupe.local.TaskChanged.Shelf
@@ -2764,53 +2839,54 @@ var file_local_view_proto_goTypes = []any{
 	(*AgentRecovering)(nil),              // 7: troupe.local.AgentRecovering
 	(*AgentForgotten)(nil),               // 8: troupe.local.AgentForgotten
 	(*FrameworkChanged)(nil),             // 9: troupe.local.FrameworkChanged
-	(*FrameworkForgotten)(nil),           // 10: troupe.local.FrameworkForgotten
-	(*TaskChanged)(nil),                  // 11: troupe.local.TaskChanged
-	(*TaskForgotten)(nil),                // 12: troupe.local.TaskForgotten
-	(*ExecutorAdded)(nil),                // 13: troupe.local.ExecutorAdded
-	(*ExecutorRemoved)(nil),              // 14: troupe.local.ExecutorRemoved
-	(*OffersEnded)(nil),                  // 15: troupe.local.OffersEnded
-	(*OfferBatchSplit)(nil),              // 16: troupe.local.OfferBatchSplit
-	(*OperationChanged)(nil),             // 17: troupe.local.OperationChanged
-	(*OperationForgotten)(nil),           // 18: troupe.local.OperationForgotten
-	(*RolesChanged)(nil),                 // 19: troupe.local.RolesChanged
-	(*MaintenanceChanged)(nil),           // 20: troupe.local.MaintenanceChanged
-	(*AgentViewChanged)(nil),             // 21: troupe.local.AgentViewChanged
-	(*AgentFact)(nil),                    // 22: troupe.local.AgentFact
-	(*AgentSelfChanged)(nil),             // 23: troupe.local.AgentSelfChanged
-	(*LocalFrameworkChanged)(nil),        // 24: troupe.local.LocalFrameworkChanged
-	(*LocalExecutorChanged)(nil),         // 25: troupe.local.LocalExecutorChanged
-	(*LocalTaskChanged)(nil),             // 26: troupe.local.LocalTaskChanged
-	(*LocalFrameworkForgotten)(nil),      // 27: troupe.local.LocalFrameworkForgotten
-	(*LocalExecutorForgotten)(nil),       // 28: troupe.local.LocalExecutorForgotten
-	(*LocalTaskForgotten)(nil),           // 29: troupe.local.LocalTaskForgotten
-	(*OfferBatch)(nil),                   // 30: troupe.local.OfferBatch
-	(*v1.MasterInfo)(nil),                // 31: mesos.v1.MasterInfo
-	(*v1.AgentInfo)(nil),                 // 32: mesos.v1.AgentInfo
-	(*v1.AgentInfo_Capability)(nil),      // 33: mesos.v1.AgentInfo.Capability
-	(*v1.Resource)(nil),                  // 34: mesos.v1.Resource
-	(*v1.DrainInfo)(nil),                 // 35: mesos.v1.DrainInfo
-	(*OfferedAgent)(nil),                 // 36: troupe.local.OfferedAgent
-	(*allocator.InverseOfferStatus)(nil), // 37: mesos.v1.allocator.InverseOfferStatus
-	(*trouble.Trouble)(nil),              // 38: troupe.trouble.Trouble
-	(*wire.SecretAccess)(nil),            // 39: troupe.wire.SecretAccess
-	(*v1.AgentID)(nil),                   // 40: mesos.v1.AgentID
-	(*v1.FrameworkInfo)(nil),             // 41: mesos.v1.FrameworkInfo
-	(*scheduler.OfferConstraints)(nil),   // 42: mesos.v1.scheduler.OfferConstraints
-	(*v1.FrameworkID)(nil),               // 43: mesos.v1.FrameworkID
-	(*v1.Task)(nil),                      // 44: mesos.v1.Task
-	(*v1.TaskStatus)(nil),                // 45: mesos.v1.TaskStatus
-	(*v1.TaskID)(nil),                    // 46: mesos.v1.TaskID
-	(*v1.ExecutorInfo)(nil),              // 47: mesos.v1.ExecutorInfo
-	(*v1.ExecutorID)(nil),                // 48: mesos.v1.ExecutorID
-	(*v1.Operation)(nil),                 // 49: mesos.v1.Operation
-	(*v1.UUID)(nil),                      // 50: mesos.v1.UUID
-	(*v1.WeightInfo)(nil),                // 51: mesos.v1.WeightInfo
-	(*quota.QuotaConfig)(nil),            // 52: mesos.v1.quota.QuotaConfig
-	(*maintenance.Schedule)(nil),         // 53: mesos.v1.maintenance.Schedule
-	(*v1.MachineInfo)(nil),               // 54: mesos.v1.MachineInfo
-	(*v1.DrainConfig)(nil),               // 55: mesos.v1.DrainConfig
-	(*v1.ContainerID)(nil),               // 56: mesos.v1.ContainerID
+	(*AwaitedVolume)(nil),                // 10: troupe.local.AwaitedVolume
+	(*FrameworkForgotten)(nil),           // 11: troupe.local.FrameworkForgotten
+	(*TaskChanged)(nil),                  // 12: troupe.local.TaskChanged
+	(*TaskForgotten)(nil),                // 13: troupe.local.TaskForgotten
+	(*ExecutorAdded)(nil),                // 14: troupe.local.ExecutorAdded
+	(*ExecutorRemoved)(nil),              // 15: troupe.local.ExecutorRemoved
+	(*OffersEnded)(nil),                  // 16: troupe.local.OffersEnded
+	(*OfferBatchSplit)(nil),              // 17: troupe.local.OfferBatchSplit
+	(*OperationChanged)(nil),             // 18: troupe.local.OperationChanged
+	(*OperationForgotten)(nil),           // 19: troupe.local.OperationForgotten
+	(*RolesChanged)(nil),                 // 20: troupe.local.RolesChanged
+	(*MaintenanceChanged)(nil),           // 21: troupe.local.MaintenanceChanged
+	(*AgentViewChanged)(nil),             // 22: troupe.local.AgentViewChanged
+	(*AgentFact)(nil),                    // 23: troupe.local.AgentFact
+	(*AgentSelfChanged)(nil),             // 24: troupe.local.AgentSelfChanged
+	(*LocalFrameworkChanged)(nil),        // 25: troupe.local.LocalFrameworkChanged
+	(*LocalExecutorChanged)(nil),         // 26: troupe.local.LocalExecutorChanged
+	(*LocalTaskChanged)(nil),             // 27: troupe.local.LocalTaskChanged
+	(*LocalFrameworkForgotten)(nil),      // 28: troupe.local.LocalFrameworkForgotten
+	(*LocalExecutorForgotten)(nil),       // 29: troupe.local.LocalExecutorForgotten
+	(*LocalTaskForgotten)(nil),           // 30: troupe.local.LocalTaskForgotten
+	(*OfferBatch)(nil),                   // 31: troupe.local.OfferBatch
+	(*v1.MasterInfo)(nil),                // 32: mesos.v1.MasterInfo
+	(*v1.AgentInfo)(nil),                 // 33: mesos.v1.AgentInfo
+	(*v1.AgentInfo_Capability)(nil),      // 34: mesos.v1.AgentInfo.Capability
+	(*v1.Resource)(nil),                  // 35: mesos.v1.Resource
+	(*v1.DrainInfo)(nil),                 // 36: mesos.v1.DrainInfo
+	(*OfferedAgent)(nil),                 // 37: troupe.local.OfferedAgent
+	(*allocator.InverseOfferStatus)(nil), // 38: mesos.v1.allocator.InverseOfferStatus
+	(*trouble.Trouble)(nil),              // 39: troupe.trouble.Trouble
+	(*wire.SecretAccess)(nil),            // 40: troupe.wire.SecretAccess
+	(*v1.AgentID)(nil),                   // 41: mesos.v1.AgentID
+	(*v1.FrameworkInfo)(nil),             // 42: mesos.v1.FrameworkInfo
+	(*scheduler.OfferConstraints)(nil),   // 43: mesos.v1.scheduler.OfferConstraints
+	(*v1.FrameworkID)(nil),               // 44: mesos.v1.FrameworkID
+	(*v1.Task)(nil),                      // 45: mesos.v1.Task
+	(*v1.TaskStatus)(nil),                // 46: mesos.v1.TaskStatus
+	(*v1.TaskID)(nil),                    // 47: mesos.v1.TaskID
+	(*v1.ExecutorInfo)(nil),              // 48: mesos.v1.ExecutorInfo
+	(*v1.ExecutorID)(nil),                // 49: mesos.v1.ExecutorID
+	(*v1.Operation)(nil),                 // 50: mesos.v1.Operation
+	(*v1.UUID)(nil),                      // 51: mesos.v1.UUID
+	(*v1.WeightInfo)(nil),                // 52: mesos.v1.WeightInfo
+	(*quota.QuotaConfig)(nil),            // 53: mesos.v1.quota.QuotaConfig
+	(*maintenance.Schedule)(nil),         // 54: mesos.v1.maintenance.Schedule
+	(*v1.MachineInfo)(nil),               // 55: mesos.v1.MachineInfo
+	(*v1.DrainConfig)(nil),               // 56: mesos.v1.DrainConfig
+	(*v1.ContainerID)(nil),               // 57: mesos.v1.ContainerID
 }
 var file_local_view_proto_depIdxs = []int32{
 	4,  // 0: troupe.local.MasterViewChanged.facts:type_name -> troupe.local.MasterFact
@@ -2818,88 +2894,89 @@ var file_local_view_proto_depIdxs = []int32{
 	6,  // 2: troupe.local.MasterFact.agent:type_name -> troupe.local.AgentChanged
 	8,  // 3: troupe.local.MasterFact.agent_forgotten:type_name -> troupe.local.AgentForgotten
 	9,  // 4: troupe.local.MasterFact.framework:type_name -> troupe.local.FrameworkChanged
-	10, // 5: troupe.local.MasterFact.framework_forgotten:type_name -> troupe.local.FrameworkForgotten
-	11, // 6: troupe.local.MasterFact.task:type_name -> troupe.local.TaskChanged
-	12, // 7: troupe.local.MasterFact.task_forgotten:type_name -> troupe.local.TaskForgotten
-	13, // 8: troupe.local.MasterFact.executor_added:type_name -> troupe.local.ExecutorAdded
-	14, // 9: troupe.local.MasterFact.executor_removed:type_name -> troupe.local.ExecutorRemoved
-	19, // 10: troupe.local.MasterFact.roles:type_name -> troupe.local.RolesChanged
+	11, // 5: troupe.local.MasterFact.framework_forgotten:type_name -> troupe.local.FrameworkForgotten
+	12, // 6: troupe.local.MasterFact.task:type_name -> troupe.local.TaskChanged
+	13, // 7: troupe.local.MasterFact.task_forgotten:type_name -> troupe.local.TaskForgotten
+	14, // 8: troupe.local.MasterFact.executor_added:type_name -> troupe.local.ExecutorAdded
+	15, // 9: troupe.local.MasterFact.executor_removed:type_name -> troupe.local.ExecutorRemoved
+	20, // 10: troupe.local.MasterFact.roles:type_name -> troupe.local.RolesChanged
 	7,  // 11: troupe.local.MasterFact.agent_recovering:type_name -> troupe.local.AgentRecovering
-	20, // 12: troupe.local.MasterFact.maintenance:type_name -> troupe.local.MaintenanceChanged
-	30, // 13: troupe.local.MasterFact.offers_made:type_name -> troupe.local.OfferBatch
-	15, // 14: troupe.local.MasterFact.offers_ended:type_name -> troupe.local.OffersEnded
-	16, // 15: troupe.local.MasterFact.lot_divided:type_name -> troupe.local.OfferBatchSplit
-	17, // 16: troupe.local.MasterFact.operation:type_name -> troupe.local.OperationChanged
-	18, // 17: troupe.local.MasterFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
-	31, // 18: troupe.local.MasterChanged.master:type_name -> mesos.v1.MasterInfo
-	31, // 19: troupe.local.MasterChanged.leader:type_name -> mesos.v1.MasterInfo
-	32, // 20: troupe.local.AgentChanged.agent:type_name -> mesos.v1.AgentInfo
-	33, // 21: troupe.local.AgentChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	34, // 22: troupe.local.AgentChanged.total:type_name -> mesos.v1.Resource
-	35, // 23: troupe.local.AgentChanged.drain_info:type_name -> mesos.v1.DrainInfo
-	36, // 24: troupe.local.AgentChanged.offered:type_name -> troupe.local.OfferedAgent
-	37, // 25: troupe.local.AgentChanged.inverse_offers:type_name -> mesos.v1.allocator.InverseOfferStatus
-	38, // 26: troupe.local.AgentChanged.troubles:type_name -> troupe.trouble.Trouble
-	39, // 27: troupe.local.AgentChanged.secret_access:type_name -> troupe.wire.SecretAccess
-	32, // 28: troupe.local.AgentRecovering.agent:type_name -> mesos.v1.AgentInfo
-	35, // 29: troupe.local.AgentRecovering.drain_info:type_name -> mesos.v1.DrainInfo
-	40, // 30: troupe.local.AgentForgotten.agent_id:type_name -> mesos.v1.AgentID
+	21, // 12: troupe.local.MasterFact.maintenance:type_name -> troupe.local.MaintenanceChanged
+	31, // 13: troupe.local.MasterFact.offers_made:type_name -> troupe.local.OfferBatch
+	16, // 14: troupe.local.MasterFact.offers_ended:type_name -> troupe.local.OffersEnded
+	17, // 15: troupe.local.MasterFact.lot_divided:type_name -> troupe.local.OfferBatchSplit
+	18, // 16: troupe.local.MasterFact.operation:type_name -> troupe.local.OperationChanged
+	19, // 17: troupe.local.MasterFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
+	32, // 18: troupe.local.MasterChanged.master:type_name -> mesos.v1.MasterInfo
+	32, // 19: troupe.local.MasterChanged.leader:type_name -> mesos.v1.MasterInfo
+	33, // 20: troupe.local.AgentChanged.agent:type_name -> mesos.v1.AgentInfo
+	34, // 21: troupe.local.AgentChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	35, // 22: troupe.local.AgentChanged.total:type_name -> mesos.v1.Resource
+	36, // 23: troupe.local.AgentChanged.drain_info:type_name -> mesos.v1.DrainInfo
+	37, // 24: troupe.local.AgentChanged.offered:type_name -> troupe.local.OfferedAgent
+	38, // 25: troupe.local.AgentChanged.inverse_offers:type_name -> mesos.v1.allocator.InverseOfferStatus
+	39, // 26: troupe.local.AgentChanged.troubles:type_name -> troupe.trouble.Trouble
+	40, // 27: troupe.local.AgentChanged.secret_access:type_name -> troupe.wire.SecretAccess
+	33, // 28: troupe.local.AgentRecovering.agent:type_name -> mesos.v1.AgentInfo
+	36, // 29: troupe.local.AgentRecovering.drain_info:type_name -> mesos.v1.DrainInfo
+	41, // 30: troupe.local.AgentForgotten.agent_id:type_name -> mesos.v1.AgentID
 	0,  // 31: troupe.local.AgentForgotten.reason:type_name -> troupe.local.AgentForgotten.Reason
-	41, // 32: troupe.local.FrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
-	42, // 33: troupe.local.FrameworkChanged.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	38, // 34: troupe.local.FrameworkChanged.troubles:type_name -> troupe.trouble.Trouble
-	43, // 35: troupe.local.FrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	44, // 36: troupe.local.TaskChanged.task:type_name -> mesos.v1.Task
-	1,  // 37: troupe.local.TaskChanged.shelf:type_name -> troupe.local.TaskChanged.Shelf
-	45, // 38: troupe.local.TaskChanged.status:type_name -> mesos.v1.TaskStatus
-	43, // 39: troupe.local.TaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	46, // 40: troupe.local.TaskForgotten.task_id:type_name -> mesos.v1.TaskID
-	40, // 41: troupe.local.TaskForgotten.agent_id:type_name -> mesos.v1.AgentID
-	1,  // 42: troupe.local.TaskForgotten.shelf:type_name -> troupe.local.TaskChanged.Shelf
-	40, // 43: troupe.local.ExecutorAdded.agent_id:type_name -> mesos.v1.AgentID
-	47, // 44: troupe.local.ExecutorAdded.executor:type_name -> mesos.v1.ExecutorInfo
-	40, // 45: troupe.local.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
-	43, // 46: troupe.local.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	48, // 47: troupe.local.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
-	49, // 48: troupe.local.OperationChanged.operation:type_name -> mesos.v1.Operation
-	50, // 49: troupe.local.OperationForgotten.uuid:type_name -> mesos.v1.UUID
-	51, // 50: troupe.local.RolesChanged.weights:type_name -> mesos.v1.WeightInfo
-	52, // 51: troupe.local.RolesChanged.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	53, // 52: troupe.local.MaintenanceChanged.schedules:type_name -> mesos.v1.maintenance.Schedule
-	54, // 53: troupe.local.MaintenanceChanged.machines:type_name -> mesos.v1.MachineInfo
-	22, // 54: troupe.local.AgentViewChanged.facts:type_name -> troupe.local.AgentFact
-	23, // 55: troupe.local.AgentFact.agent:type_name -> troupe.local.AgentSelfChanged
-	24, // 56: troupe.local.AgentFact.framework:type_name -> troupe.local.LocalFrameworkChanged
-	25, // 57: troupe.local.AgentFact.executor:type_name -> troupe.local.LocalExecutorChanged
-	26, // 58: troupe.local.AgentFact.task:type_name -> troupe.local.LocalTaskChanged
-	27, // 59: troupe.local.AgentFact.framework_forgotten:type_name -> troupe.local.LocalFrameworkForgotten
-	28, // 60: troupe.local.AgentFact.executor_forgotten:type_name -> troupe.local.LocalExecutorForgotten
-	29, // 61: troupe.local.AgentFact.task_forgotten:type_name -> troupe.local.LocalTaskForgotten
-	17, // 62: troupe.local.AgentFact.operation:type_name -> troupe.local.OperationChanged
-	18, // 63: troupe.local.AgentFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
-	32, // 64: troupe.local.AgentSelfChanged.agent:type_name -> mesos.v1.AgentInfo
-	34, // 65: troupe.local.AgentSelfChanged.total:type_name -> mesos.v1.Resource
-	55, // 66: troupe.local.AgentSelfChanged.drain_config:type_name -> mesos.v1.DrainConfig
-	33, // 67: troupe.local.AgentSelfChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	41, // 68: troupe.local.LocalFrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
-	47, // 69: troupe.local.LocalExecutorChanged.executor:type_name -> mesos.v1.ExecutorInfo
-	56, // 70: troupe.local.LocalExecutorChanged.container_id:type_name -> mesos.v1.ContainerID
-	34, // 71: troupe.local.LocalExecutorChanged.resources:type_name -> mesos.v1.Resource
-	44, // 72: troupe.local.LocalTaskChanged.task:type_name -> mesos.v1.Task
-	2,  // 73: troupe.local.LocalTaskChanged.shelf:type_name -> troupe.local.LocalTaskChanged.Shelf
-	56, // 74: troupe.local.LocalTaskChanged.container_id:type_name -> mesos.v1.ContainerID
-	43, // 75: troupe.local.LocalFrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	43, // 76: troupe.local.LocalExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	48, // 77: troupe.local.LocalExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	56, // 78: troupe.local.LocalExecutorForgotten.container_id:type_name -> mesos.v1.ContainerID
-	43, // 79: troupe.local.LocalTaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	48, // 80: troupe.local.LocalTaskForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	46, // 81: troupe.local.LocalTaskForgotten.task_id:type_name -> mesos.v1.TaskID
-	82, // [82:82] is the sub-list for method output_type
-	82, // [82:82] is the sub-list for method input_type
-	82, // [82:82] is the sub-list for extension type_name
-	82, // [82:82] is the sub-list for extension extendee
-	0,  // [0:82] is the sub-list for field type_name
+	42, // 32: troupe.local.FrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
+	43, // 33: troupe.local.FrameworkChanged.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	39, // 34: troupe.local.FrameworkChanged.troubles:type_name -> troupe.trouble.Trouble
+	10, // 35: troupe.local.FrameworkChanged.awaited_volumes:type_name -> troupe.local.AwaitedVolume
+	44, // 36: troupe.local.FrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	45, // 37: troupe.local.TaskChanged.task:type_name -> mesos.v1.Task
+	1,  // 38: troupe.local.TaskChanged.shelf:type_name -> troupe.local.TaskChanged.Shelf
+	46, // 39: troupe.local.TaskChanged.status:type_name -> mesos.v1.TaskStatus
+	44, // 40: troupe.local.TaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	47, // 41: troupe.local.TaskForgotten.task_id:type_name -> mesos.v1.TaskID
+	41, // 42: troupe.local.TaskForgotten.agent_id:type_name -> mesos.v1.AgentID
+	1,  // 43: troupe.local.TaskForgotten.shelf:type_name -> troupe.local.TaskChanged.Shelf
+	41, // 44: troupe.local.ExecutorAdded.agent_id:type_name -> mesos.v1.AgentID
+	48, // 45: troupe.local.ExecutorAdded.executor:type_name -> mesos.v1.ExecutorInfo
+	41, // 46: troupe.local.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
+	44, // 47: troupe.local.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	49, // 48: troupe.local.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
+	50, // 49: troupe.local.OperationChanged.operation:type_name -> mesos.v1.Operation
+	51, // 50: troupe.local.OperationForgotten.uuid:type_name -> mesos.v1.UUID
+	52, // 51: troupe.local.RolesChanged.weights:type_name -> mesos.v1.WeightInfo
+	53, // 52: troupe.local.RolesChanged.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	54, // 53: troupe.local.MaintenanceChanged.schedules:type_name -> mesos.v1.maintenance.Schedule
+	55, // 54: troupe.local.MaintenanceChanged.machines:type_name -> mesos.v1.MachineInfo
+	23, // 55: troupe.local.AgentViewChanged.facts:type_name -> troupe.local.AgentFact
+	24, // 56: troupe.local.AgentFact.agent:type_name -> troupe.local.AgentSelfChanged
+	25, // 57: troupe.local.AgentFact.framework:type_name -> troupe.local.LocalFrameworkChanged
+	26, // 58: troupe.local.AgentFact.executor:type_name -> troupe.local.LocalExecutorChanged
+	27, // 59: troupe.local.AgentFact.task:type_name -> troupe.local.LocalTaskChanged
+	28, // 60: troupe.local.AgentFact.framework_forgotten:type_name -> troupe.local.LocalFrameworkForgotten
+	29, // 61: troupe.local.AgentFact.executor_forgotten:type_name -> troupe.local.LocalExecutorForgotten
+	30, // 62: troupe.local.AgentFact.task_forgotten:type_name -> troupe.local.LocalTaskForgotten
+	18, // 63: troupe.local.AgentFact.operation:type_name -> troupe.local.OperationChanged
+	19, // 64: troupe.local.AgentFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
+	33, // 65: troupe.local.AgentSelfChanged.agent:type_name -> mesos.v1.AgentInfo
+	35, // 66: troupe.local.AgentSelfChanged.total:type_name -> mesos.v1.Resource
+	56, // 67: troupe.local.AgentSelfChanged.drain_config:type_name -> mesos.v1.DrainConfig
+	34, // 68: troupe.local.AgentSelfChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	42, // 69: troupe.local.LocalFrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
+	48, // 70: troupe.local.LocalExecutorChanged.executor:type_name -> mesos.v1.ExecutorInfo
+	57, // 71: troupe.local.LocalExecutorChanged.container_id:type_name -> mesos.v1.ContainerID
+	35, // 72: troupe.local.LocalExecutorChanged.resources:type_name -> mesos.v1.Resource
+	45, // 73: troupe.local.LocalTaskChanged.task:type_name -> mesos.v1.Task
+	2,  // 74: troupe.local.LocalTaskChanged.shelf:type_name -> troupe.local.LocalTaskChanged.Shelf
+	57, // 75: troupe.local.LocalTaskChanged.container_id:type_name -> mesos.v1.ContainerID
+	44, // 76: troupe.local.LocalFrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	44, // 77: troupe.local.LocalExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	49, // 78: troupe.local.LocalExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	57, // 79: troupe.local.LocalExecutorForgotten.container_id:type_name -> mesos.v1.ContainerID
+	44, // 80: troupe.local.LocalTaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	49, // 81: troupe.local.LocalTaskForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	47, // 82: troupe.local.LocalTaskForgotten.task_id:type_name -> mesos.v1.TaskID
+	83, // [83:83] is the sub-list for method output_type
+	83, // [83:83] is the sub-list for method input_type
+	83, // [83:83] is the sub-list for extension type_name
+	83, // [83:83] is the sub-list for extension extendee
+	0,  // [0:83] is the sub-list for field type_name
 }
 
 func init() { file_local_view_proto_init() }
@@ -2927,7 +3004,7 @@ func file_local_view_proto_init() {
 		(*MasterFact_Operation)(nil),
 		(*MasterFact_OperationForgotten)(nil),
 	}
-	file_local_view_proto_msgTypes[19].OneofWrappers = []any{
+	file_local_view_proto_msgTypes[20].OneofWrappers = []any{
 		(*AgentFact_Agent)(nil),
 		(*AgentFact_Framework)(nil),
 		(*AgentFact_Executor)(nil),
@@ -2944,7 +3021,7 @@ func file_local_view_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_view_proto_rawDesc), len(file_local_view_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

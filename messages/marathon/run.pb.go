@@ -8,6 +8,7 @@ package marathon
 
 import (
 	local "github.com/troupe-project/troupe/messages/local"
+	termination "github.com/troupe-project/troupe/messages/termination"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -106,7 +107,9 @@ type Run struct {
 	// 0: no limit.
 	TimeoutSeconds float64 `protobuf:"fixed64,15,opt,name=timeout_seconds,json=timeoutSeconds" json:"timeout_seconds,omitempty"`
 	// It continues without a client.
-	Detached      bool `protobuf:"varint,16,opt,name=detached" json:"detached,omitempty"`
+	Detached bool `protobuf:"varint,16,opt,name=detached" json:"detached,omitempty"`
+	// Set if the end of its task has decided the result.
+	Termination   *termination.Termination `protobuf:"bytes,17,opt,name=termination" json:"termination,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -251,6 +254,13 @@ func (x *Run) GetDetached() bool {
 		return x.Detached
 	}
 	return false
+}
+
+func (x *Run) GetTermination() *termination.Termination {
+	if x != nil {
+		return x.Termination
+	}
+	return nil
 }
 
 // Stored state of a run.
@@ -700,7 +710,7 @@ var File_marathon_run_proto protoreflect.FileDescriptor
 
 const file_marathon_run_proto_rawDesc = "" +
 	"\n" +
-	"\x12marathon/run.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\"\xa0\x03\n" +
+	"\x12marathon/run.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x1dtermination/termination.proto\"\xe3\x03\n" +
 	"\x03Run\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\x12\x18\n" +
@@ -719,7 +729,8 @@ const file_marathon_run_proto_rawDesc = "" +
 	"created_at\x18\r \x01(\tR\tcreatedAt\x12\x19\n" +
 	"\bended_at\x18\x0e \x01(\tR\aendedAt\x12'\n" +
 	"\x0ftimeout_seconds\x18\x0f \x01(\x01R\x0etimeoutSeconds\x12\x1a\n" +
-	"\bdetached\x18\x10 \x01(\bR\bdetached\"\x85\x01\n" +
+	"\bdetached\x18\x10 \x01(\bR\bdetached\x12A\n" +
+	"\vtermination\x18\x11 \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\x85\x01\n" +
 	"\tRunRecord\x12&\n" +
 	"\x03run\x18\x01 \x01(\v2\x14.troupe.marathon.RunR\x03run\x124\n" +
 	"\n" +
@@ -778,34 +789,36 @@ func file_marathon_run_proto_rawDescGZIP() []byte {
 var file_marathon_run_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_marathon_run_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_marathon_run_proto_goTypes = []any{
-	(RunDue_Kind)(0),     // 0: troupe.marathon.RunDue.Kind
-	(*Run)(nil),          // 1: troupe.marathon.Run
-	(*RunRecord)(nil),    // 2: troupe.marathon.RunRecord
-	(*StartRun)(nil),     // 3: troupe.marathon.StartRun
-	(*FindRuns)(nil),     // 4: troupe.marathon.FindRuns
-	(*RenewRun)(nil),     // 5: troupe.marathon.RenewRun
-	(*DeleteRun)(nil),    // 6: troupe.marathon.DeleteRun
-	(*RunsFound)(nil),    // 7: troupe.marathon.RunsFound
-	(*RunDue)(nil),       // 8: troupe.marathon.RunDue
-	nil,                  // 9: troupe.marathon.StartRun.EnvEntry
-	(*App)(nil),          // 10: troupe.marathon.App
-	(*local.Caller)(nil), // 11: troupe.local.Caller
+	(RunDue_Kind)(0),                // 0: troupe.marathon.RunDue.Kind
+	(*Run)(nil),                     // 1: troupe.marathon.Run
+	(*RunRecord)(nil),               // 2: troupe.marathon.RunRecord
+	(*StartRun)(nil),                // 3: troupe.marathon.StartRun
+	(*FindRuns)(nil),                // 4: troupe.marathon.FindRuns
+	(*RenewRun)(nil),                // 5: troupe.marathon.RenewRun
+	(*DeleteRun)(nil),               // 6: troupe.marathon.DeleteRun
+	(*RunsFound)(nil),               // 7: troupe.marathon.RunsFound
+	(*RunDue)(nil),                  // 8: troupe.marathon.RunDue
+	nil,                             // 9: troupe.marathon.StartRun.EnvEntry
+	(*termination.Termination)(nil), // 10: troupe.termination.Termination
+	(*App)(nil),                     // 11: troupe.marathon.App
+	(*local.Caller)(nil),            // 12: troupe.local.Caller
 }
 var file_marathon_run_proto_depIdxs = []int32{
-	1,  // 0: troupe.marathon.RunRecord.run:type_name -> troupe.marathon.Run
-	10, // 1: troupe.marathon.RunRecord.definition:type_name -> troupe.marathon.App
-	9,  // 2: troupe.marathon.StartRun.env:type_name -> troupe.marathon.StartRun.EnvEntry
-	11, // 3: troupe.marathon.StartRun.caller:type_name -> troupe.local.Caller
-	11, // 4: troupe.marathon.FindRuns.caller:type_name -> troupe.local.Caller
-	11, // 5: troupe.marathon.RenewRun.caller:type_name -> troupe.local.Caller
-	11, // 6: troupe.marathon.DeleteRun.caller:type_name -> troupe.local.Caller
-	1,  // 7: troupe.marathon.RunsFound.runs:type_name -> troupe.marathon.Run
-	0,  // 8: troupe.marathon.RunDue.kind:type_name -> troupe.marathon.RunDue.Kind
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	10, // 0: troupe.marathon.Run.termination:type_name -> troupe.termination.Termination
+	1,  // 1: troupe.marathon.RunRecord.run:type_name -> troupe.marathon.Run
+	11, // 2: troupe.marathon.RunRecord.definition:type_name -> troupe.marathon.App
+	9,  // 3: troupe.marathon.StartRun.env:type_name -> troupe.marathon.StartRun.EnvEntry
+	12, // 4: troupe.marathon.StartRun.caller:type_name -> troupe.local.Caller
+	12, // 5: troupe.marathon.FindRuns.caller:type_name -> troupe.local.Caller
+	12, // 6: troupe.marathon.RenewRun.caller:type_name -> troupe.local.Caller
+	12, // 7: troupe.marathon.DeleteRun.caller:type_name -> troupe.local.Caller
+	1,  // 8: troupe.marathon.RunsFound.runs:type_name -> troupe.marathon.Run
+	0,  // 9: troupe.marathon.RunDue.kind:type_name -> troupe.marathon.RunDue.Kind
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_marathon_run_proto_init() }

@@ -8,6 +8,7 @@ package marathon
 
 import (
 	v1 "github.com/troupe-project/troupe/messages/mesos/v1"
+	termination "github.com/troupe-project/troupe/messages/termination"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
@@ -687,8 +688,10 @@ type TaskFailure struct {
 	Version   *string                `protobuf:"bytes,7,opt,name=version" json:"version,omitempty"`
 	SlaveId   *string                `protobuf:"bytes,8,opt,name=slave_id,json=slaveId" json:"slave_id,omitempty"`
 	// Only for pods: start time of the instance, and the task of the container that determined its state.
-	StartedAt     *string `protobuf:"bytes,9,opt,name=started_at,json=startedAt" json:"started_at,omitempty"`
-	ContainerId   *string `protobuf:"bytes,10,opt,name=container_id,json=containerId" json:"container_id,omitempty"`
+	StartedAt   *string `protobuf:"bytes,9,opt,name=started_at,json=startedAt" json:"started_at,omitempty"`
+	ContainerId *string `protobuf:"bytes,10,opt,name=container_id,json=containerId" json:"container_id,omitempty"`
+	// Unset if the cause is unknown, or an earlier version has recorded the failure.
+	Termination   *termination.Termination `protobuf:"bytes,11,opt,name=termination" json:"termination,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -791,6 +794,13 @@ func (x *TaskFailure) GetContainerId() string {
 		return *x.ContainerId
 	}
 	return ""
+}
+
+func (x *TaskFailure) GetTermination() *termination.Termination {
+	if x != nil {
+		return x.Termination
+	}
+	return nil
 }
 
 // Stored state of an instance whose task may be running.
@@ -1080,8 +1090,9 @@ type ContainerRecord struct {
 	TaskId *string                `protobuf:"bytes,2,opt,name=task_id,json=taskId" json:"task_id,omitempty"`
 	State  *string                `protobuf:"bytes,3,opt,name=state" json:"state,omitempty"`
 	// Time of the last state change.
-	Since         *string `protobuf:"bytes,4,opt,name=since" json:"since,omitempty"`
-	Message       *string `protobuf:"bytes,5,opt,name=message" json:"message,omitempty"`
+	Since         *string                  `protobuf:"bytes,4,opt,name=since" json:"since,omitempty"`
+	Message       *string                  `protobuf:"bytes,5,opt,name=message" json:"message,omitempty"`
+	Termination   *termination.Termination `protobuf:"bytes,6,opt,name=termination" json:"termination,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1149,6 +1160,13 @@ func (x *ContainerRecord) GetMessage() string {
 		return *x.Message
 	}
 	return ""
+}
+
+func (x *ContainerRecord) GetTermination() *termination.Termination {
+	if x != nil {
+		return x.Termination
+	}
+	return nil
 }
 
 // Stored state of an instance whose volumes are destroyed at the next offer of its agent.
@@ -1279,7 +1297,7 @@ var File_marathon_task_proto protoreflect.FileDescriptor
 
 const file_marathon_task_proto_rawDesc = "" +
 	"\n" +
-	"\x13marathon/task.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x14mesos/v1/mesos.proto\"\x8e\x05\n" +
+	"\x13marathon/task.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1dtermination/termination.proto\"\x8e\x05\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\x12\x19\n" +
@@ -1337,7 +1355,7 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\fLastResponse\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12!\n" +
 	"\fcontent_type\x18\x02 \x01(\tR\vcontentType\x12\x12\n" +
-	"\x04body\x18\x03 \x01(\tR\x04body\"\x96\x02\n" +
+	"\x04body\x18\x03 \x01(\tR\x04body\"\xd9\x02\n" +
 	"\vTaskFailure\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x18\n" +
@@ -1350,7 +1368,8 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\n" +
 	"started_at\x18\t \x01(\tR\tstartedAt\x12!\n" +
 	"\fcontainer_id\x18\n" +
-	" \x01(\tR\vcontainerId\"\xf6\a\n" +
+	" \x01(\tR\vcontainerId\x12A\n" +
+	"\vtermination\x18\v \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\xf6\a\n" +
 	"\x0eInstanceRecord\x12)\n" +
 	"\x04task\x18\x01 \x01(\v2\x15.troupe.marathon.TaskR\x04task\x123\n" +
 	"\n" +
@@ -1384,13 +1403,14 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x128\n" +
 	"\x05value\x18\x02 \x01(\v2\".troupe.marathon.HealthCheckResultR\x05value:\x028\x01\"N\n" +
 	"\aLeaving\x12C\n" +
-	"\x10min_running_time\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\"\x84\x01\n" +
+	"\x10min_running_time\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\"\xc7\x01\n" +
 	"\x0fContainerRecord\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05state\x18\x03 \x01(\tR\x05state\x12\x14\n" +
 	"\x05since\x18\x04 \x01(\tR\x05since\x12\x18\n" +
-	"\amessage\x18\x05 \x01(\tR\amessage\"u\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x12A\n" +
+	"\vtermination\x18\x06 \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"u\n" +
 	"\rReleaseRecord\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x19\n" +
@@ -1416,24 +1436,25 @@ func file_marathon_task_proto_rawDescGZIP() []byte {
 
 var file_marathon_task_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_marathon_task_proto_goTypes = []any{
-	(*Task)(nil),                 // 0: troupe.marathon.Task
-	(*CheckResult)(nil),          // 1: troupe.marathon.CheckResult
-	(*CheckStatus)(nil),          // 2: troupe.marathon.CheckStatus
-	(*LocalVolume)(nil),          // 3: troupe.marathon.LocalVolume
-	(*IpAddress)(nil),            // 4: troupe.marathon.IpAddress
-	(*HealthCheckResult)(nil),    // 5: troupe.marathon.HealthCheckResult
-	(*ReadinessCheckResult)(nil), // 6: troupe.marathon.ReadinessCheckResult
-	(*LastResponse)(nil),         // 7: troupe.marathon.LastResponse
-	(*TaskFailure)(nil),          // 8: troupe.marathon.TaskFailure
-	(*InstanceRecord)(nil),       // 9: troupe.marathon.InstanceRecord
-	(*Leaving)(nil),              // 10: troupe.marathon.Leaving
-	(*ContainerRecord)(nil),      // 11: troupe.marathon.ContainerRecord
-	(*ReleaseRecord)(nil),        // 12: troupe.marathon.ReleaseRecord
-	(*LostRecord)(nil),           // 13: troupe.marathon.LostRecord
-	nil,                          // 14: troupe.marathon.InstanceRecord.HealthEntry
-	(*v1.Attribute)(nil),         // 15: mesos.v1.Attribute
-	(*v1.DomainInfo)(nil),        // 16: mesos.v1.DomainInfo
-	(*durationpb.Duration)(nil),  // 17: google.protobuf.Duration
+	(*Task)(nil),                    // 0: troupe.marathon.Task
+	(*CheckResult)(nil),             // 1: troupe.marathon.CheckResult
+	(*CheckStatus)(nil),             // 2: troupe.marathon.CheckStatus
+	(*LocalVolume)(nil),             // 3: troupe.marathon.LocalVolume
+	(*IpAddress)(nil),               // 4: troupe.marathon.IpAddress
+	(*HealthCheckResult)(nil),       // 5: troupe.marathon.HealthCheckResult
+	(*ReadinessCheckResult)(nil),    // 6: troupe.marathon.ReadinessCheckResult
+	(*LastResponse)(nil),            // 7: troupe.marathon.LastResponse
+	(*TaskFailure)(nil),             // 8: troupe.marathon.TaskFailure
+	(*InstanceRecord)(nil),          // 9: troupe.marathon.InstanceRecord
+	(*Leaving)(nil),                 // 10: troupe.marathon.Leaving
+	(*ContainerRecord)(nil),         // 11: troupe.marathon.ContainerRecord
+	(*ReleaseRecord)(nil),           // 12: troupe.marathon.ReleaseRecord
+	(*LostRecord)(nil),              // 13: troupe.marathon.LostRecord
+	nil,                             // 14: troupe.marathon.InstanceRecord.HealthEntry
+	(*termination.Termination)(nil), // 15: troupe.termination.Termination
+	(*v1.Attribute)(nil),            // 16: mesos.v1.Attribute
+	(*v1.DomainInfo)(nil),           // 17: mesos.v1.DomainInfo
+	(*durationpb.Duration)(nil),     // 18: google.protobuf.Duration
 }
 var file_marathon_task_proto_depIdxs = []int32{
 	4,  // 0: troupe.marathon.Task.ip_addresses:type_name -> troupe.marathon.IpAddress
@@ -1444,21 +1465,23 @@ var file_marathon_task_proto_depIdxs = []int32{
 	2,  // 5: troupe.marathon.CheckResult.tcp:type_name -> troupe.marathon.CheckStatus
 	2,  // 6: troupe.marathon.CheckResult.command:type_name -> troupe.marathon.CheckStatus
 	7,  // 7: troupe.marathon.ReadinessCheckResult.last_response:type_name -> troupe.marathon.LastResponse
-	0,  // 8: troupe.marathon.InstanceRecord.task:type_name -> troupe.marathon.Task
-	15, // 9: troupe.marathon.InstanceRecord.attributes:type_name -> mesos.v1.Attribute
-	16, // 10: troupe.marathon.InstanceRecord.domain:type_name -> mesos.v1.DomainInfo
-	14, // 11: troupe.marathon.InstanceRecord.health:type_name -> troupe.marathon.InstanceRecord.HealthEntry
-	6,  // 12: troupe.marathon.InstanceRecord.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	11, // 13: troupe.marathon.InstanceRecord.containers:type_name -> troupe.marathon.ContainerRecord
-	10, // 14: troupe.marathon.InstanceRecord.leaving:type_name -> troupe.marathon.Leaving
-	17, // 15: troupe.marathon.InstanceRecord.min_running_time:type_name -> google.protobuf.Duration
-	17, // 16: troupe.marathon.Leaving.min_running_time:type_name -> google.protobuf.Duration
-	5,  // 17: troupe.marathon.InstanceRecord.HealthEntry.value:type_name -> troupe.marathon.HealthCheckResult
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	15, // 8: troupe.marathon.TaskFailure.termination:type_name -> troupe.termination.Termination
+	0,  // 9: troupe.marathon.InstanceRecord.task:type_name -> troupe.marathon.Task
+	16, // 10: troupe.marathon.InstanceRecord.attributes:type_name -> mesos.v1.Attribute
+	17, // 11: troupe.marathon.InstanceRecord.domain:type_name -> mesos.v1.DomainInfo
+	14, // 12: troupe.marathon.InstanceRecord.health:type_name -> troupe.marathon.InstanceRecord.HealthEntry
+	6,  // 13: troupe.marathon.InstanceRecord.readiness:type_name -> troupe.marathon.ReadinessCheckResult
+	11, // 14: troupe.marathon.InstanceRecord.containers:type_name -> troupe.marathon.ContainerRecord
+	10, // 15: troupe.marathon.InstanceRecord.leaving:type_name -> troupe.marathon.Leaving
+	18, // 16: troupe.marathon.InstanceRecord.min_running_time:type_name -> google.protobuf.Duration
+	18, // 17: troupe.marathon.Leaving.min_running_time:type_name -> google.protobuf.Duration
+	15, // 18: troupe.marathon.ContainerRecord.termination:type_name -> troupe.termination.Termination
+	5,  // 19: troupe.marathon.InstanceRecord.HealthEntry.value:type_name -> troupe.marathon.HealthCheckResult
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_marathon_task_proto_init() }

@@ -738,7 +738,9 @@ type WantedVolume struct {
 	// Why tasks must wait; empty if they can start.
 	Problem string `protobuf:"bytes,6,opt,name=problem" json:"problem,omitempty"`
 	// The latest record that the framework has seen.
-	Seen          *DiskRecord `protobuf:"bytes,7,opt,name=seen" json:"seen,omitempty"`
+	Seen *DiskRecord `protobuf:"bytes,7,opt,name=seen" json:"seen,omitempty"`
+	// The absent hosts whose return would end the problem.
+	AwaitedHosts  []string `protobuf:"bytes,8,rep,name=awaited_hosts,json=awaitedHosts" json:"awaited_hosts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -818,6 +820,13 @@ func (x *WantedVolume) GetProblem() string {
 func (x *WantedVolume) GetSeen() *DiskRecord {
 	if x != nil {
 		return x.Seen
+	}
+	return nil
+}
+
+func (x *WantedVolume) GetAwaitedHosts() []string {
+	if x != nil {
+		return x.AwaitedHosts
 	}
 	return nil
 }
@@ -1144,9 +1153,11 @@ func (x *VolumeCopy) GetLastWriter() string {
 type VolumeLocation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
-	// Why tasks must wait. If set, the following fields are empty.
+	// Why tasks must wait. If set, the other fields are empty, except the name and awaited_hosts.
 	Problem string `protobuf:"bytes,2,opt,name=problem" json:"problem,omitempty"`
-	AgentId string `protobuf:"bytes,3,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
+	// See WantedVolume.
+	AwaitedHosts []string `protobuf:"bytes,10,rep,name=awaited_hosts,json=awaitedHosts" json:"awaited_hosts,omitempty"`
+	AgentId      string   `protobuf:"bytes,3,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
 	// Persistence ID.
 	Id string `protobuf:"bytes,4,opt,name=id" json:"id,omitempty"`
 	// In MB; 0: no limit.
@@ -1154,9 +1165,11 @@ type VolumeLocation struct {
 	// It must have files already.
 	Filled bool `protobuf:"varint,6,opt,name=filled" json:"filled,omitempty"`
 	// The counter, the last period and the decision of its record.
-	Counter       uint64 `protobuf:"varint,7,opt,name=counter" json:"counter,omitempty"`
-	Period        string `protobuf:"bytes,8,opt,name=period" json:"period,omitempty"`
-	Decision      uint64 `protobuf:"varint,9,opt,name=decision" json:"decision,omitempty"`
+	Counter  uint64 `protobuf:"varint,7,opt,name=counter" json:"counter,omitempty"`
+	Period   string `protobuf:"bytes,8,opt,name=period" json:"period,omitempty"`
+	Decision uint64 `protobuf:"varint,9,opt,name=decision" json:"decision,omitempty"`
+	// Name of the agent; earlier versions don't set it.
+	Host          string `protobuf:"bytes,11,opt,name=host" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1203,6 +1216,13 @@ func (x *VolumeLocation) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *VolumeLocation) GetAwaitedHosts() []string {
+	if x != nil {
+		return x.AwaitedHosts
+	}
+	return nil
 }
 
 func (x *VolumeLocation) GetAgentId() string {
@@ -1252,6 +1272,13 @@ func (x *VolumeLocation) GetDecision() uint64 {
 		return x.Decision
 	}
 	return 0
+}
+
+func (x *VolumeLocation) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
 }
 
 var File_wire_volumes_proto protoreflect.FileDescriptor
@@ -1314,7 +1341,7 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\x0eManagedVolumes\x121\n" +
 	"\x06wanted\x18\x01 \x03(\v2\x19.troupe.wire.WantedVolumeR\x06wanted\x123\n" +
 	"\achanges\x18\x02 \x03(\v2\x19.troupe.wire.RecordChangeR\achanges\x12%\n" +
-	"\x0emissing_agents\x18\x03 \x03(\tR\rmissingAgents\"\xc4\x01\n" +
+	"\x0emissing_agents\x18\x03 \x03(\tR\rmissingAgents\"\xe9\x01\n" +
 	"\fWantedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x19\n" +
@@ -1322,7 +1349,8 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\bdecision\x18\x04 \x01(\x04R\bdecision\x12\x12\n" +
 	"\x04size\x18\x05 \x01(\x03R\x04size\x12\x18\n" +
 	"\aproblem\x18\x06 \x01(\tR\aproblem\x12+\n" +
-	"\x04seen\x18\a \x01(\v2\x17.troupe.wire.DiskRecordR\x04seen\"X\n" +
+	"\x04seen\x18\a \x01(\v2\x17.troupe.wire.DiskRecordR\x04seen\x12#\n" +
+	"\rawaited_hosts\x18\b \x03(\tR\fawaitedHosts\"X\n" +
 	"\vVolumeClaim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04jobs\x18\x02 \x03(\tR\x04jobs\x12!\n" +
@@ -1356,17 +1384,20 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"unrecorded\x12\x14\n" +
 	"\x05tasks\x18\x06 \x03(\tR\x05tasks\x12\x1f\n" +
 	"\vlast_writer\x18\a \x01(\tR\n" +
-	"lastWriter\"\xe3\x01\n" +
+	"lastWriter\"\x9c\x02\n" +
 	"\x0eVolumeLocation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x19\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\x12#\n" +
+	"\rawaited_hosts\x18\n" +
+	" \x03(\tR\fawaitedHosts\x12\x19\n" +
 	"\bagent_id\x18\x03 \x01(\tR\aagentId\x12\x0e\n" +
 	"\x02id\x18\x04 \x01(\tR\x02id\x12\x12\n" +
 	"\x04size\x18\x05 \x01(\x03R\x04size\x12\x16\n" +
 	"\x06filled\x18\x06 \x01(\bR\x06filled\x12\x18\n" +
 	"\acounter\x18\a \x01(\x04R\acounter\x12\x16\n" +
 	"\x06period\x18\b \x01(\tR\x06period\x12\x1a\n" +
-	"\bdecision\x18\t \x01(\x04R\bdecisionB:Z3github.com/troupe-project/troupe/messages/wire;wire\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\bdecision\x18\t \x01(\x04R\bdecision\x12\x12\n" +
+	"\x04host\x18\v \x01(\tR\x04hostB:Z3github.com/troupe-project/troupe/messages/wire;wire\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_wire_volumes_proto_rawDescOnce sync.Once
