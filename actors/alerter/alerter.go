@@ -8,6 +8,7 @@
 // Guarantees:
 //   - A problem is durable before it is sent, and stays due until the receiver has accepted it, for up to a week after its
 //     end. A failover repeats at most the last message to each receiver.
+//   - A problem is resolved only if its observer has been connected for long enough to find it, or was removed.
 //   - A receiver gets nothing from outside its group.
 //   - Delays are measured with timers, so a change of the clock neither announces nor resolves a problem.
 package alerter
@@ -80,7 +81,7 @@ func (a *Alerter) checkDue(ctx actors.Context) {
 	a.uptime += checkInterval
 	ctx.After(checkInterval, &alerts.CheckDue{})
 	if a.storage.loaded {
-		ctx.Send(a.sender, &alerts.FindProblems{Failing: a.failingReceivers(), Events: a.wantedEvents()})
+		ctx.Send(a.sender, &alerts.FindProblems{Failing: a.failingReceivers(), Events: a.wantedEvents(), Observers: a.openObservers()})
 	}
 }
 

@@ -9,11 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/actortest"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 const (
@@ -33,7 +36,8 @@ type world struct {
 	registry map[string][]byte
 	troubles []*trouble.Trouble
 	events   []*trouble.Trouble
-	unknown  []string
+	// observers are the agents and frameworks with their sessions.
+	observers []*alerts.Observer
 	// down contains the receivers that fail, and got the messages that the others have accepted, such as "+a -b".
 	down map[string]bool
 	got  map[string][]string
@@ -50,7 +54,7 @@ func newWorld(t *testing.T, receivers ...*alerts.Receiver) *world {
 	for _, r := range receivers {
 		w.change(0, &alerts.AddReceiver{Receiver: r, Groups: []string{"/"}})
 	}
-	w.wait(settleTime)
+	w.wait(2 * time.Minute)
 	return w
 }
 
@@ -90,7 +94,12 @@ func (w *world) handle(effects actortest.Effects) {
 			}
 			reply = &local.RegistryOperationApplied{}
 		case *alerts.FindProblems:
-			found := &alerts.ProblemsFound{Troubles: slices.Clone(w.troubles), Events: w.events, Unknown: w.unknown}
+			found := &alerts.ProblemsFound{Troubles: slices.Clone(w.troubles), Events: w.events}
+			for _, observer := range w.observers {
+				if slices.Contains(msg.Observers, observer.Name) {
+					found.Observers = append(found.Observers, observer)
+				}
+			}
 			for _, failing := range msg.Failing {
 				found.Troubles = append(found.Troubles, problemOf(failing.Key, failing.Group, failing.Severity))
 			}
@@ -286,32 +295,85 @@ func TestRejectedAddress(t *testing.T) {
 	w.expect("mail", "-addresses of receiver mail: ")
 }
 
-func TestResolutionWaitsForTheSource(t *testing.T) {
-	w := newWorld(t, webhook("team", "/"))
-	a := problemOf("chronos: a", "/", critical)
-	w.during(2*time.Minute, a)
-	w.failOver()
-	w.during(90 * time.Second)
-	w.during(2*time.Minute, a)
-	w.unknown = []string{"chronos: "}
-	w.during(10 * time.Minute)
-	w.expect("team", "+chronos: a")
-	w.unknown = nil
-	w.wait(time.Minute)
-	w.expect("team", "-chronos: a")
+// Each event makes an observer miss a problem for as long as its kind allows. Only the real end resolves it.
+func TestNoKindIsResolvedByItsObserver(t *testing.T) {
+	connected := func(session string) []*alerts.Observer {
+		return []*alerts.Observer{{Name: "observer", Session: session}}
+	}
+	events := map[string]func(*world){
+		"master failover": (*world).failOver,
+		"quick restart":   func(w *world) { w.observers = connected("2") },
+		"absence": func(w *world) {
+			w.observers = connected("")
+			w.wait(3 * time.Minute)
+			w.failOver()
+			w.wait(3 * time.Minute)
+			w.observers = connected("1")
+		},
+	}
+	var all []*trouble.Trouble
+	for _, kind := range kinds.All() {
+		if kind.Most >= warning {
+			one := problemOf(kind.Name, "", kind.Most)
+			one.Observer, all = "observer", append(all, one)
+		}
+	}
+	for name, event := range events {
+		w := newWorld(t, webhook("team", "/"))
+		w.observers = connected("1")
+		w.during(2*time.Minute, all...)
+		if got := strings.Fields(strings.Join(w.got["team"], " ")); len(got) != len(all) {
+			t.Fatalf("%s: %d of %d kinds were announced", name, len(got), len(all))
+		}
+		w.got, w.troubles = map[string][]string{}, nil
+		event(w)
+		for waited := time.Duration(0); len(w.troubles) < len(all); waited += checkInterval {
+			w.during(checkInterval, slices.DeleteFunc(slices.Clone(all), func(one *trouble.Trouble) bool { return kinds.Of(one).Detection > waited+checkInterval })...)
+		}
+		w.expect("team")
+		w.during(time.Minute)
+		if got := strings.Count(strings.Join(w.got["team"], " "), "-"); got != len(all) {
+			t.Errorf("%s: %d of %d kinds were resolved at their end", name, got, len(all))
+		}
+	}
 }
 
-func TestDiskOfAbsentAgentIsNotResolved(t *testing.T) {
+// Version 0.2.0 has stored no observer. The problem isn't announced again, and lasts until its agent is removed.
+func TestProblemOfOutdatedMaster(t *testing.T) {
 	w := newWorld(t, webhook("team", "/"))
 	disk := problemOf("disk", "", critical)
 	disk.Summary = "agent h1: the disk is read-only"
 	w.during(2*time.Minute, disk)
-	w.unknown = []string{"agent h1: "}
-	w.during(5 * time.Minute)
+	w.observers, w.troubles = []*alerts.Observer{{Name: "agent h1"}}, nil
+	w.failOver()
+	w.wait(10 * time.Minute)
 	w.expect("team", "+disk")
-	w.unknown = nil
-	w.during(time.Minute)
+	w.observers = nil
+	w.wait(3 * time.Minute)
 	w.expect("team", "-disk")
+}
+
+// An app that is starting again isn't known to work. The notice about a drained agent describes what was intended.
+func TestNoticeKeepsProblemOpen(t *testing.T) {
+	w := newWorld(t, webhook("team", "/"))
+	w.during(2*time.Minute, problemOf("app_unready", "/", critical), problemOf("agent_draining", "", warning))
+	w.during(10*time.Minute, problemOf("app_unready", "/", trouble.Severity_NOTICE), problemOf("agent_draining", "", trouble.Severity_NOTICE))
+	w.expect("team", "+app_unready +agent_draining", "-agent_draining")
+	w.during(time.Minute)
+	w.expect("team", "-app_unready")
+}
+
+func TestOnlyNewReceiversHaveTheirOwnGroupKey(t *testing.T) {
+	w := newWorld(t, webhook("new", "/"))
+	w.registry[receiverKey("old")], _ = proto.Marshal(&alerts.Record{Receiver: webhook("old", "/")})
+	w.failOver()
+	for _, name := range []string{"new", "old"} {
+		w.change(0, &alerts.AddReceiver{Receiver: webhook(name, "/"), Replace: true, Groups: []string{"/"}})
+	}
+	w.history()
+	if got := w.response.(*alerts.AlertsListed).Receivers; !got[0].OwnGroupKey || got[1].OwnGroupKey {
+		t.Errorf("got %v", got)
+	}
 }
 
 func TestSilences(t *testing.T) {

@@ -3,7 +3,6 @@ package alerter
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -11,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 // problem is one occurrence of a problem, or an event.
@@ -23,6 +23,9 @@ type problem struct {
 	// lasted counts toward its announcement, and absent toward its end.
 	lasted, absent time.Duration
 	lastSeen       int64
+	// session is the last one of its observer, and blind is how long that observer may still need to find it again.
+	session string
+	blind   time.Duration
 	// worst is its last state with the highest severity that has lasted. The history and the resolution show it.
 	worst *trouble.Trouble
 }
@@ -36,8 +39,6 @@ const (
 	escalateAfter = 15 * time.Second
 	// maxStep limits the effect of a single list after a long pause.
 	maxStep = 30 * time.Second
-	// settleTime is how long a new leader needs to find the problems that the former one knew.
-	settleTime = 2 * time.Minute
 	// flapWindow is the time in which earlier occurrences delay the end of a problem.
 	flapWindow = 6 * time.Hour
 
@@ -74,33 +75,72 @@ func (a *Alerter) follow(ctx actors.Context, found *alerts.ProblemsFound) {
 			recurrences[identity(p.record.Trouble)]++
 		}
 	}
+	lingering := map[string]bool{}
 	for _, t := range withSeverityOfConsequences(found.Troubles) {
-		if t.Severity < trouble.Severity_WARNING {
-			continue
-		}
-		if key, known := open[identity(t)]; known {
+		key, known := open[identity(t)]
+		switch {
+		case t.Severity < trouble.Severity_WARNING: // A start or an update, for example, doesn't show that an app works again.
+			lingering[key] = kinds.Of(t).Grouping != kinds.Planned
+		case known:
 			a.update(ctx, key, t, step)
-		} else {
+		default:
 			open[identity(t)] = a.begin(ctx, t)
 		}
 	}
+	sessions := map[string]string{}
+	for _, observer := range found.Observers {
+		sessions[observer.Name] = observer.Session
+	}
 	for key, p := range a.problems.All() {
-		t := p.record.Trouble
-		// The key of a host's problem has no source, but its summary has.
-		isSource := func(prefix string) bool {
-			return strings.HasPrefix(t.Key, prefix) || strings.HasPrefix(t.Summary, prefix)
+		if !p.isOpen() {
+			continue
 		}
-		if !p.isOpen() || p.present || p.confirmed && slices.ContainsFunc(found.Unknown, isSource) {
+		isObserved := p.followObserver(sessions, step)
+		if p.present || p.confirmed && (!isObserved || lingering[key]) {
+			p.absent = 0
 			continue
 		}
 		p.absent += step
 		switch {
 		case !p.confirmed && p.absent >= resolveAfter[0]:
 			a.problems.Delete(key)
-		case p.confirmed && a.uptime >= settleTime && p.absent >= resolveAfter[min(recurrences[identity(t)], len(resolveAfter)-1)]:
+		case p.confirmed && p.blind <= 0 && p.absent >= resolveAfter[min(recurrences[identity(p.record.Trouble)], len(resolveAfter)-1)]:
 			a.end(key, p)
 		}
 	}
+}
+
+// followObserver notes a restart of the problem's observer, and reports whether that observer is connected. One without a
+// session is this master, or was removed.
+func (p *problem) followObserver(sessions map[string]string, step time.Duration) (connected bool) {
+	session, exists := sessions[p.record.Trouble.Observer]
+	switch {
+	case exists && session == "":
+		p.blind = p.detection()
+		return false
+	case exists && p.session != "" && session != p.session:
+		p.blind = p.detection()
+	default:
+		p.blind = max(0, p.blind-step)
+	}
+	p.session = session
+	return true
+}
+
+// detection covers the kind that was announced, because a restarted observer may first find only a milder one.
+func (p *problem) detection() time.Duration {
+	return max(kinds.Of(p.record.Trouble).Detection, kinds.Named(p.record.Name).Detection)
+}
+
+// openObservers returns the observers of the open problems.
+func (a *Alerter) openObservers() (names []string) {
+	for _, p := range a.problems.All() {
+		if p.isOpen() {
+			names = append(names, p.record.Trouble.Observer)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // withSeverityOfConsequences returns a list in which each cause is as severe as its worst consequence, as in `troupe trouble`.
@@ -124,7 +164,8 @@ func isConsequence(t, cause *trouble.Trouble) bool {
 	if cause == nil || cause.Cause != cause.Key || cause.Key == t.Key {
 		return false
 	}
-	return cause.Kind != t.Kind || len(t.Affected) > 0 && strings.HasPrefix(t.Affected[0], "agent ")
+	noun, _ := t.Object()
+	return cause.Kind != t.Kind || noun == "agent"
 }
 
 func (a *Alerter) begin(ctx actors.Context, t *trouble.Trouble) (key string) {
@@ -160,6 +201,8 @@ func (a *Alerter) update(ctx actors.Context, key string, t *trouble.Trouble, ste
 	}
 	if !p.confirmed && p.lasted >= announceAfter {
 		p.confirmed, p.record.Name = true, t.Kind
+		a.changed(key)
+	} else if p.confirmed && (t.Observer != before.Observer || t.Kind != before.Kind) { // The next leader decides by these.
 		a.changed(key)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 // receiver is a stored receiver with the state of its deliveries. Its times are values of Alerter.uptime.
@@ -62,7 +63,7 @@ func (a *Alerter) addReceiver(ctx actors.Context, add *alerts.AddReceiver) *aler
 			return r.record.Type == alerts.Heartbeat || !alerts.Within(p.record.Trouble.Group, r.record.Group)
 		})
 	}
-	r.record.Created = ctx.Now().Unix()
+	r.record.Created, r.record.OwnGroupKey = ctx.Now().Unix(), former == nil || former.record.OwnGroupKey
 	a.enableStorage()
 	a.receivers.Set(key, r)
 	a.changed(key)
@@ -94,7 +95,7 @@ func (a *Alerter) forget(r *receiver, selected func(*problem) bool) {
 func (a *Alerter) failingReceivers() (found []*trouble.Trouble) {
 	for _, r := range a.receivers.All() {
 		add := func(t *trouble.Trouble) {
-			t.Severity, t.Next = trouble.Severity_WARNING, "troupe alert test "+r.record.Name
+			t.Next = "troupe alert test " + r.record.Name
 			if r.record.Group != "/" {
 				t.Group = r.record.Group
 			}
@@ -113,7 +114,7 @@ func (a *Alerter) failingReceivers() (found []*trouble.Trouble) {
 			})
 		}
 	}
-	return found
+	return kinds.Complete(found)
 }
 
 func (a *Alerter) list(ctx actors.Context, request *alerts.ListAlerts) {

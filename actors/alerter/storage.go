@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 // storage tracks the differences between the alerter's state and the registry.
@@ -87,7 +88,10 @@ func (a *Alerter) entriesFetched(ctx actors.Context, fetched *local.EntriesFetch
 		case record.Silence != nil:
 			a.silences.Set(entry.Key, record.Silence)
 		case record.Problem.GetTrouble() != nil:
-			a.problems.Set(entry.Key, &problem{record: record.Problem, confirmed: true, lastSeen: ctx.Now().Unix()})
+			kinds.UpgradeStored(record.Problem.Trouble)
+			p := &problem{record: record.Problem, confirmed: true, lastSeen: ctx.Now().Unix()}
+			p.blind = p.detection()
+			a.problems.Set(entry.Key, p)
 		}
 		_, number, _ := strings.Cut(entry.Key, "-")
 		serial, _ := strconv.ParseUint(number, 10, 64)

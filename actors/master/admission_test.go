@@ -36,6 +36,7 @@ func TestReportsOfConfinedFrameworksAreAttributed(t *testing.T) {
 	attribute(reported, f)
 	want := &trouble.Trouble{
 		Kind: "group_framework", Severity: trouble.Severity_WARNING, Text: `a deployer's framework in /lab reports: "lost\nnext: x"`, Next: "troupe why F",
+		Summary: "a deployer's framework in /lab reports a problem", Output: `"lost\nnext: x"`,
 	}
 	if !proto.Equal(reported[0], want) {
 		t.Errorf("got %v", reported[0])

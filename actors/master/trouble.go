@@ -38,7 +38,9 @@ func boundedTo(limit int, reported []*trouble.Trouble) []*trouble.Trouble {
 		t = proto.CloneOf(t) // The sender may be in this process and share the message.
 		t.Kind, t.Text, t.Next = shortened(t.GetKind(), longestAffected), shortened(t.GetText(), longestText), shortened(t.GetNext(), longestText)
 		t.Affected, t.Hosts, t.Group = boundedNames(t.Affected), boundedNames(t.Hosts), shortened(t.Group, longestAffected)
-		t.Key, t.Cause, t.Summary, t.Consequences = "", "", "", nil
+		t.Summary, t.Output, t.Reason = shortened(t.Summary, longestText), shortened(t.Output, longestText), shortened(t.Reason, longestText)
+		t.Volume, t.Unit = shortened(t.Volume, longestAffected), shortened(t.Unit, longestAffected)
+		t.Key, t.Cause, t.Observer, t.Consequences = "", "", "", nil
 		cut[i] = t
 	}
 	for _, t := range reported[kept:] {
@@ -102,8 +104,9 @@ func attribute(reported []*trouble.Trouble, f *framework) {
 	for i, t := range reported {
 		reported[i] = &trouble.Trouble{
 			Kind: "group_framework", Severity: min(t.Severity, trouble.Severity_WARNING), Since: t.Since, Others: t.Others,
-			Text: "a deployer's framework in " + f.group() + " reports: " + strconv.Quote(t.Text), Next: "troupe why " + f.id,
+			Text: "a deployer's framework in " + f.group() + " reports", Next: "troupe why " + f.id,
 		}
+		reported[i].Quote(strconv.Quote(t.Text), " a problem")
 	}
 }
 

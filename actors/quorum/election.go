@@ -200,6 +200,9 @@ func (q *Quorum) consult(ctx actors.Context, m *raftpb.Message) {
 	if kind := message.GetKind(); kind == wire.ConsultMember_VOTE || kind == wire.ConsultMember_PRE_VOTE {
 		message.Pair = new(q.isPair())
 	}
+	if message.GetKind() == wire.ConsultMember_HEARTBEAT_ANSWERED {
+		message.Troubles = q.self.troubles
+	}
 	q.addBlankFields(to, message)
 	if !q.wrote.IsZero() {
 		message.WrittenAgo = new(uint64(max(0, ctx.Now().Sub(q.wrote).Milliseconds())))
@@ -257,6 +260,9 @@ func (q *Quorum) consulted(ctx actors.Context, msg *wire.ConsultMember) {
 		return
 	}
 	q.noteSender(ctx, from, msg)
+	if msg.GetKind() == wire.ConsultMember_HEARTBEAT_ANSWERED {
+		from.troubles = msg.Troubles
+	}
 	if q.raft == nil || msg.GetTo() != q.self.id { // The message is for the member that had this address.
 		return
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -29,6 +30,8 @@ type member struct {
 	hello *wire.ConsultMember
 	// problem is the reason why it doesn't participate or its messages are refused.
 	problem string
+	// troubles are what its node has found on its host. Members send them to the leader with their heartbeats.
+	troubles []*trouble.Trouble
 	// vouched is the life of a blank member that may receive the log. vouchedIn is the Raft term in which this was
 	// confirmed.
 	vouched   string

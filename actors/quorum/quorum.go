@@ -179,6 +179,8 @@ func (q *Quorum) Receive(ctx actors.Context, msg actors.Message) {
 		q.disconnected(ctx, msg.Pid, false)
 	case *local.ActorTerminated:
 		q.disconnected(ctx, msg.Pid, true)
+	case *local.ProblemsFound:
+		q.self.troubles = msg.Troubles
 	case *local.JoinElection:
 		q.stand(ctx, msg)
 	case *local.LeaveElection:

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation/coordination"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // cluster contains only the members of a quorum, on a virtual clock.
@@ -63,7 +64,7 @@ func (o *observer) Receive(ctx actors.Context, msg actors.Message) {
 	case *local.MastersChanged:
 		o.change = msg
 	case *local.ChangeEntries, *local.ReadEntries, *local.RegisterInstance, *local.ChangeMasters, *local.RestoreQuorum, *local.ReleaseFramework,
-		*local.InitQuorum:
+		*local.InitQuorum, *local.ProblemsFound:
 		ctx.Send(actors.PID{Name: quorum.Name, Address: ctx.Self().Address}, msg)
 	}
 }
@@ -185,6 +186,21 @@ func (c *cluster) read(leader int) map[string]string {
 		read[entry.Key] = string(entry.Value)
 	}
 	return read
+}
+
+func TestProblemsOfFormerLeaderAreStillKnown(t *testing.T) {
+	c := newCluster(t, 1, 3)
+	first, _ := c.leader(2 * time.Second)
+	c.nodes[first].Crash()
+	second, _ := c.leader(2 * time.Second)
+	c.nodes[first].Restart()
+	for _, found := range [][]*trouble.Trouble{{{Kind: "disk_filling"}}, nil} {
+		c.pass(time.Second)
+		c.Send(c.nodes[first].PID("observer"), &local.ProblemsFound{Troubles: found})
+		if c.pass(time.Second); !trouble.Same(c.standby[second].heard.Troubles, found) {
+			t.Errorf("the leader knows %v, want %v", c.standby[second].heard.Troubles, found)
+		}
+	}
 }
 
 // The basic case for all other tests: the leader stores an entry and dies, and the next leader has the entry.

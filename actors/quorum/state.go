@@ -364,6 +364,9 @@ func (q *Quorum) tell(ctx actors.Context) {
 	for _, m := range voters {
 		if m.quiet < q.patience() || m == q.self {
 			now.Present++
+			if m != q.self && q.isLeader() {
+				now.Troubles = append(now.Troubles, m.troubles...)
+			}
 		} else {
 			now.Missing = append(now.Missing, m.address)
 			if m.problem != "" {

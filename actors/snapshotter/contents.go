@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 // This file reports volumes that may have the wrong files, until an operator restores or accepts them.
@@ -25,7 +26,9 @@ const (
 )
 
 func troubleOf(v *snapshots.Volume, kind string, severity trouble.Severity) *trouble.Trouble {
-	return &trouble.Trouble{Kind: kind, Severity: severity, Affected: []string{"volume " + v.Name}, AffectedCount: 1, Group: groupOf(v.Name)}
+	return &trouble.Trouble{
+		Kind: kind, Severity: severity, Volume: v.Name, Affected: []string{"volume " + v.Name}, AffectedCount: 1, Group: groupOf(v.Name), Observer: kinds.Snapshotter,
+	}
 }
 
 // groupOf returns the group for the problem of a volume or an app; empty at the top level.

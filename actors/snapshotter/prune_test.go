@@ -54,6 +54,25 @@ func TestFailedBackupIsPruned(t *testing.T) {
 }
 
 // A requested prune decides by a new list.
+// The next master would otherwise report the failure as resolved while it repeats the snapshot.
+func TestFailureSurvivesFailover(t *testing.T) {
+	w, survey := newConfiguredWorld(t, &snapshots.Settings{})
+	w.failure = "the disk is broken"
+	w.send(&snapshots.CreateSnapshots{Volume: "/shop/data", Survey: survey})
+	w.wait(2 * surveyInterval)
+	w.failure = ""
+	if w.failOver(); !w.report.Incomplete && len(w.report.Troubles) == 0 {
+		t.Error("the first report claims that all is well")
+	}
+	w.wait(10 * time.Minute)
+	w.expectTroubles("snapshot_failed")
+	w.send(&snapshots.CreateSnapshots{Volume: "/shop/data", Survey: survey})
+	w.wait(2 * surveyInterval)
+	w.failOver()
+	w.wait(10 * time.Minute)
+	w.expectTroubles()
+}
+
 func TestRequestedPrune(t *testing.T) {
 	w, survey := newConfiguredWorld(t, &snapshots.Settings{})
 	prune := func() *snapshots.Outcome {

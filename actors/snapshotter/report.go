@@ -29,6 +29,7 @@ func (s *Snapshotter) report(ctx actors.Context) {
 	report := &snapshots.Report{Settings: s.settings()}
 	if report.Settings != nil {
 		latest, series := s.catalog.latest(s.settings(), ctx.Now()), s.catalog.series(s.settings(), ctx.Now())
+		report.Incomplete = s.catalog.listed == 0 || s.survey == nil || s.survey.Error != ""
 		report.Troubles = append(s.repositoryTroubles(ctx.Now()), s.hostPathTroubles(ctx.Now())...)
 		if latest[""] != nil {
 			report.Latest = append(report.Latest, latest[""])

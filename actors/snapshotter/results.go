@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
 // failure is a series of failed attempts.
@@ -27,17 +28,33 @@ const (
 	maxRetry         = time.Hour
 )
 
+// maxStoredFailures keeps the record small. The oldest ones may belong to deleted volumes.
+const maxStoredFailures = 200
+
 // record notes the result of an attempt. The problem is empty after a success.
 func (s *Snapshotter) record(ctx actors.Context, subject, problem string, delay time.Duration) {
 	if problem == "" {
-		s.failures.Delete(subject)
+		s.clearFailure(ctx, subject)
 		return
+	}
+	if !s.failures.Has(subject) {
+		failing := append(s.storage.record.Failures, &snapshots.FailingJob{Subject: subject, Error: text.FirstLine(problem), Since: ctx.Now().Unix()})
+		s.storage.record.Failures = failing[max(0, len(failing)-maxStoredFailures):]
+		s.store(ctx)
 	}
 	f := cmp.Or(s.failures.Get(subject), &failure{since: ctx.Now().Unix()})
 	f.text, f.retry, f.count = problem, s.uptime+min(delay<<min(f.count, 10), maxRetry), f.count+1
 	f.last = ctx.Now().Unix()
 	s.failures.Set(subject, f)
 	ctx.Log().Warn().Str("subject", subject).Str("reason", problem).Msg("snapshot job failed")
+}
+
+func (s *Snapshotter) clearFailure(ctx actors.Context, subject string) {
+	if record := s.storage.record; s.failures.Has(subject) {
+		s.failures.Delete(subject)
+		record.Failures = slices.DeleteFunc(record.Failures, func(one *snapshots.FailingJob) bool { return one.Subject == subject })
+		s.store(ctx)
+	}
 }
 
 // finish removes a job from the queue, and applies its result.
@@ -72,7 +89,7 @@ func (s *Snapshotter) apply(ctx actors.Context, j *job, result *snapshots.JobFin
 		s.store(ctx)
 	}
 	if subject := subjects[j.kind]; result.Damaged && j.isExclusive() {
-		s.failures.Delete(subject)
+		s.clearFailure(ctx, subject)
 	} else if subject != "" {
 		s.record(ctx, subject, result.Error, firstRetry)
 	}

@@ -48,6 +48,9 @@ func (s *Snapshotter) recordFetched(ctx actors.Context, fetched *local.EntriesFe
 		s.storage.loaded, s.storage.record = true, &snapshots.Record{}
 		for _, entry := range fetched.Entries {
 			_ = codec.UnmarshalWire(entry.Value, s.storage.record) // The registrar has checked it.
+			for _, one := range s.storage.record.Failures {
+				s.failures.Set(one.Subject, &failure{text: one.Error, since: one.Since, last: one.Since})
+			}
 			s.tick(ctx)
 		}
 		s.report(ctx)
@@ -93,7 +96,7 @@ func (s *Snapshotter) configure(ctx actors.Context, msg *snapshots.Configure) {
 	}
 	s.storage.record.Settings, s.storage.record.Missing = settings, nil
 	s.abort(ctx, func(*job) bool { return true }, "`troupe snapshot setup` has changed the settings")
-	s.catalog, s.failures, s.stateSerial = catalog{}, ordered.Map[string, *failure]{}, 0
+	s.catalog, s.failures, s.storage.record.Failures, s.stateSerial = catalog{}, ordered.Map[string, *failure]{}, nil, 0
 	s.storage.responses = append(s.storage.responses, response{ctx.Sender(), &snapshots.Outcome{UnusedSecret: former.GetSecret()}})
 	s.store(ctx)
 	if former == nil {

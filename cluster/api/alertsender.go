@@ -18,8 +18,10 @@ import (
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/egress"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 // AlertSender returns the adapter of the alerter.
@@ -41,9 +43,10 @@ func (m *Master) findProblems(ctx context.Context, request *alerts.FindProblems)
 		return nil
 	}
 	m.failingReceivers.Store(&request.Failing)
-	found := &alerts.ProblemsFound{Troubles: m.troubles.All(ctx), Unknown: m.disconnectedSources()}
-	for _, one := range found.Troubles {
-		one.Text = "" // It can contain output of tasks.
+	found := m.troubles.Found(ctx, request)
+	found.Observers = append(found.Observers, m.snapshotObserver())
+	if slices.ContainsFunc(request.Observers, func(name string) bool { return strings.HasPrefix(name, masterObserver) }) {
+		found.Observers = append(found.Observers, m.masterObservers(ctx)...)
 	}
 	if len(request.Events) > 0 {
 		found.Events = m.recentEvents()
@@ -61,37 +64,39 @@ func (m *Master) recentEvents() (events []*trouble.Trouble) {
 				continue
 			}
 			event := proto.CloneOf(one)
-			event.Kind, event.Summary, event.Text = eventKinds[one.Kind], one.Text, ""
-			event.Key = fmt.Sprintf("%s: %s at %.3f", f.Framework.GetName(), one.Text, one.Since)
+			event.Kind, event.Summary, event.Text, event.Output = eventKinds[one.Kind], cmp.Or(one.Summary, one.Text), "", ""
+			event.Key = fmt.Sprintf("%s: %s at %.3f", f.Framework.GetName(), event.Summary, one.Since)
 			events = append(events, event)
 		}
 	}
 	return events
 }
 
-// disconnectedSources returns the beginnings of the keys or summaries of problems that frameworks and agents can't report now.
-func (m *Master) disconnectedSources() (prefixes []string) {
-	connected := map[string]bool{}
-	note := func(source string, is bool) { connected[source] = connected[source] || is }
-	frameworks, _ := m.view.Frameworks(nil)
-	for _, f := range frameworks {
-		note(f.Fact.Framework.GetName(), f.Fact.Connected)
+// masterObserver precedes the address of a member of the quorum in the observer of its host's problems.
+const masterObserver = "master "
+
+func (m *Master) masterObservers(ctx context.Context) (all []*alerts.Observer) {
+	if m.config.Members == nil {
+		return nil
 	}
-	for _, a := range m.view.Agents(nil) {
-		note("agent "+a.Fact.Agent.GetHostname(), a.Fact.Connected)
+	shown, _ := m.config.Masters(ctx) // After an error, no member counts as present.
+	for _, address := range m.config.Members() {
+		isPresent := slices.ContainsFunc(shown.GetMembers(), func(member *local.QuorumMember) bool { return member.Address == address && member.Present })
+		all = append(all, observer(masterObserver+address, isPresent))
 	}
-	for _, info := range m.view.RecoveringAgents(nil) {
-		note("agent "+info.GetHostname(), false)
+	return all
+}
+
+func observer(name string, isPresent bool) *alerts.Observer {
+	if !isPresent {
+		return &alerts.Observer{Name: name}
 	}
-	for _, lost := range m.view.LostAgents() {
-		note("agent "+lost.Hostname, false)
-	}
-	for source, is := range connected {
-		if !is {
-			prefixes = append(prefixes, source+": ")
-		}
-	}
-	return prefixes
+	return &alerts.Observer{Name: name, Session: "present"}
+}
+
+func (m *Master) snapshotObserver() *alerts.Observer {
+	report := m.snapshots.report.Load()
+	return observer(kinds.Snapshotter, report != nil && !report.Incomplete)
 }
 
 func (m *Master) receiverURL(ctx context.Context, secret string) ([]byte, error) {

@@ -33,7 +33,7 @@ func (m *Master) missingSecrets() (found []*trouble.Trouble) {
 			user = "job " + demand.ID
 		}
 		found = append(found, &trouble.Trouble{
-			Kind: "secret_missing", Severity: trouble.Severity_WARNING, Group: demand.Group, Affected: []string{user}, AffectedCount: 1,
+			Kind: "secret_missing", Reason: demand.Secret, Group: demand.Group, Affected: []string{user}, AffectedCount: 1,
 			Text: user + " uses the secret " + demand.Secret + ", which no longer exists, so its next task can't start",
 			Next: text.ShellLine("troupe", "secret", "set", demand.Secret),
 		})

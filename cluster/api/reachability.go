@@ -117,7 +117,7 @@ func (r *reachResult) record(ctx context.Context, now time.Time, err error) {
 
 func (a announcedAPI) trouble(result *reachResult) *trouble.Trouble {
 	return &trouble.Trouble{
-		Kind: "api_unreachable", Key: a.name + ": ", Severity: trouble.Severity_WARNING, Since: float64(result.failingSince.UnixMicro()) / 1e6,
+		Kind: "api_unreachable", Key: a.name + ": ", Observer: a.name, Severity: trouble.Severity_WARNING, Since: float64(result.failingSince.UnixMicro()) / 1e6,
 		Hosts: []string{a.host}, Next: text.ShellLine("ssh", a.host) + " ss --listening --tcp --numeric --processes",
 		Text: "the master can't reach " + a.name + " at " + a.address + ", so commands and pages that need it fail; " +
 			"open that port in the firewall, or correct the address: " + result.failure,

@@ -105,6 +105,21 @@ func TestWebhook(t *testing.T) {
 	}
 }
 
+func TestWebhookIsRoutedByReceiverAndSeverity(t *testing.T) {
+	event, warning := problem("finished", "", 60), problem("warning", "", 0)
+	event.Event, event.Trouble.Severity, warning.Trouble.Severity = true, trouble.Severity_NOTICE, trouble.Severity_WARNING
+	for want, message := range map[string]*alerts.SendMessage{
+		`{}:{cluster="prod"} critical`:             {Receiver: &alerts.Receiver{Name: "a"}, Problems: []*alerts.Problem{event, problem("critical", "", 0), warning}},
+		`{receiver="a"}:{cluster="prod"} warning`:  {Receiver: &alerts.Receiver{Name: "a", OwnGroupKey: true}, Problems: []*alerts.Problem{problem("ended", "", 60), warning}},
+		`{receiver="b"}:{cluster="prod"} critical`: {Receiver: &alerts.Receiver{Name: "b", OwnGroupKey: true}, Problems: []*alerts.Problem{problem("ended", "", 60), event}},
+	} {
+		var body webhookMessage
+		if err := json.Unmarshal(newSender().webhookBody(message, time.Now()), &body); err != nil || body.GroupKey+" "+body.CommonLabels["severity"] != want {
+			t.Errorf("got %+v and %v, want %s", body, err, want)
+		}
+	}
+}
+
 const hostile = "@channel <!here> <@U1> a@everyone ``` *bold* [a](http://b) <http://c|d> \x1b[0m\u202e\r\nBcc: all@example.com\r\n\r\n.\r\n"
 
 func TestChatTextStaysText(t *testing.T) {

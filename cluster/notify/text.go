@@ -154,7 +154,7 @@ func problemEntry(t *trouble.Trouble, p *alerts.Problem) entry {
 	if p.GetEnded() == 0 || known == nil {
 		e.details = append(e.details, line("Next step: ", cmp.Or(t.Next, "troupe trouble")))
 	}
-	if p.GetEnded() == 0 && t.Kind == "agent_unreachable" && strings.HasPrefix(t.Next, "ssh ") && !strings.Contains(t.Summary, "; it can't start: ") {
+	if p.GetEnded() == 0 && t.Kind == "agent_unreachable" {
 		e.details = append(e.details, "If the host doesn't respond, check its power and its network.")
 	}
 	return e

@@ -54,14 +54,21 @@ func (s *Sender) webhookBody(message *alerts.SendMessage, now time.Time) []byte 
 		Version: "4", Status: resolved, Receiver: message.Receiver.Name, ExternalURL: s.Page(),
 		GroupKey: fmt.Sprintf("{}:{cluster=%q}", s.clusterName()), GroupLabels: map[string]string{"cluster": s.clusterName()},
 	}
+	if message.Receiver.OwnGroupKey {
+		body.GroupKey = fmt.Sprintf("{receiver=%q}:{cluster=%q}", message.Receiver.Name, s.clusterName())
+	}
+	highest := trouble.Severity_SEVERITY_UNSPECIFIED // of the firing alerts, or else of the resolved ones
 	problems := slices.Concat(message.Problems, message.Ongoing)
 	if message.Test { // It has its own group, so that it doesn't change an open incident.
 		test := &trouble.Trouble{Key: fmt.Sprint("test ", now.UnixNano()), Severity: message.Receiver.Severity, Summary: testSummary}
 		problems, body.GroupKey = []*alerts.Problem{{Name: "test", Trouble: test, Started: now.Unix()}}, body.GroupKey+":test"
 	}
 	for _, p := range problems {
-		if p.Ended == 0 {
-			body.Status = firing
+		if p.Ended == 0 && body.Status != firing {
+			body.Status, highest = firing, trouble.Severity_SEVERITY_UNSPECIFIED
+		}
+		if p.Ended == 0 || body.Status != firing {
+			highest = max(highest, severityOf(p))
 		}
 		if len(body.Alerts) == maxAlerts {
 			body.TruncatedAlerts++
@@ -71,8 +78,19 @@ func (s *Sender) webhookBody(message *alerts.SendMessage, now time.Time) []byte 
 		body.CommonLabels, body.CommonAnnotations = common(body.CommonLabels, alert.Labels), common(body.CommonAnnotations, alert.Annotations)
 		body.Alerts = append(body.Alerts, alert)
 	}
+	if body.CommonLabels != nil { // Services route the whole message by it.
+		body.CommonLabels["severity"] = strings.ToLower(highest.String())
+	}
 	encoded, _ := json.Marshal(body) // These types can't fail.
 	return encoded
+}
+
+// severityOf returns at least the severity that was delivered, because a pager must get the end of a problem that it has got as critical.
+func severityOf(p *alerts.Problem) trouble.Severity {
+	if len(p.Notifications) > 0 {
+		return max(p.Trouble.Severity, p.Notifications[0].Severity)
+	}
+	return p.Trouble.Severity
 }
 
 func (s *Sender) webhookAlert(p *alerts.Problem, consequences []*trouble.Trouble) webhookAlert {
@@ -83,9 +101,7 @@ func (s *Sender) webhookAlert(p *alerts.Problem, consequences []*trouble.Trouble
 			members = append(members, one)
 		}
 	}
-	if len(p.Notifications) > 0 { // A pager must get the end of a problem that it has got as critical.
-		t.Severity = max(t.Severity, p.Notifications[0].Severity)
-	}
+	t.Severity = severityOf(p)
 	folded := trouble.Fold(members)[0]
 	digest := sha256.Sum256([]byte(s.Cluster + "\x00" + t.Key))
 	alert := webhookAlert{

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -60,7 +61,7 @@ func (a *Adapter) Receive(messenger actors.Messenger, from actors.PID, msg actor
 		case errors.Is(err, errIgnored):
 			return
 		case err != nil:
-			answer.Failure = err.Error()
+			answer.Failure, answer.TimedOut = err.Error(), os.IsTimeout(err)
 		}
 		messenger.Send(from, answer)
 	}()

@@ -287,7 +287,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	n.atStop(func() error { stopFollowing(); return nil })
 	finders := []finder{endingCertificates(options.TLS), options.unclearAddress, nearFileLimit, n.nearConnectionLimit, hangingDisk(config.WorkDir),
 		fillingDisks(dataDirectories(options, config)...), fullTemporary(os.TempDir()), deadProxy, options.Network.Guard.Troubles, n.unreachableAddress(options.Place),
-		wrongClock(toMaster, func() (string, error) { return options.pageOf(handler.Master()) })}
+		compareWithLeader(toMaster, func() (string, error) { return options.pageOf(handler.Master()) })}
 	if !options.Attended {
 		finders = append(finders, frequentStarts(config.WorkDir, time.Now()))
 		if os.Getenv("INVOCATION_ID") != "" { // systemd has started the agent.

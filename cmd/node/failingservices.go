@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/troupe-project/troupe/cluster/units"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -32,11 +30,7 @@ func (w *serviceWatch) find(ctx context.Context) []*trouble.Trouble {
 			units.Of("master"), units.Of("marathon"), units.Of("chronos"), units.Of("dns"), "troupe-lb", "troupe-batch").Output()
 		w.update(string(output))
 	}
-	var found []*trouble.Trouble
-	for _, one := range w.found { // The monitor modifies its results.
-		found = append(found, proto.CloneOf(one))
-	}
-	return found
+	return w.found
 }
 
 // update compares the output of `systemctl show` with the previous one.
@@ -53,7 +47,7 @@ func (w *serviceWatch) update(output string) {
 		w.restarts[unit], _ = strconv.Atoi(properties["NRestarts"])
 		if last, isKnown := before[unit]; isKnown && w.restarts[unit]-last >= 2 {
 			w.found = append(w.found, &trouble.Trouble{
-				Kind: "service_failing", Severity: trouble.Severity_WARNING,
+				Kind: "service_failing", Unit: unit, Severity: trouble.Severity_WARNING,
 				Text: "the service " + unit + " of its host keeps failing", Next: "journalctl --unit=" + unit + " --output=cat --lines=20" + trouble.OnThatHost,
 			})
 		}

@@ -95,7 +95,7 @@ func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*op
 		Allocator: runtime.PID(allocatorName), MaxExecutors: int(f.options.Master.GetMaxExecutorsPerAgent()), Streams: fmt.Sprintf("stream-%d", f.serial),
 		Flags: f.options.Flags, Unused: f.options.Unused, Build: f.options.Build, LogFile: f.options.LogFile,
 		Counters: runtime.Counters, Gauges: f.gauges, Timers: f.timers, Log: f.options.Log, Fallback: webui.Handler(), Access: f.options.guard(),
-		Hooks: f.options.Hooks, LossesPID: f.losses, ToAgents: f.toAgents, Provider: f.options.Provider, ServicePrincipals: f.options.ServicePrincipals, Network: f.options.Master.GetNetworkRange() != "", MaxSubscribers: int(f.options.MaxSubscribers), Troubles: f.monitor.all,
+		Hooks: f.options.Hooks, LossesPID: f.losses, ToAgents: f.toAgents, Provider: f.options.Provider, ServicePrincipals: f.options.ServicePrincipals, Network: f.options.Master.GetNetworkRange() != "", MaxSubscribers: int(f.options.MaxSubscribers), Troubles: f.troubles,
 		Grants:   grants,
 		Services: services, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
 		Secrets: secrets, Images: f.images,

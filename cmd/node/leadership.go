@@ -26,7 +26,7 @@ func missingServers(ensemble zookeeper.Ensemble) finder {
 		all := len(ensemble.Servers)
 		host, _, _ := net.SplitHostPort(missing[0])
 		found := &trouble.Trouble{
-			Kind: "zookeeper_server", Severity: trouble.Severity_WARNING, Next: "ssh " + host + " systemctl status zookeeper",
+			Kind: "zookeeper_server", Hosts: []string{host}, Severity: trouble.Severity_WARNING, Next: "ssh " + host + " systemctl status zookeeper",
 			Text: fmt.Sprintf("%d of %d ZooKeeper servers don't respond: %s", len(missing), all, strings.Join(missing, ", ")),
 		}
 		if len(missing) > (all-1)/2 {
@@ -67,7 +67,7 @@ func hangingZooKeeper(ensemble zookeeper.Ensemble, timeout time.Duration, stored
 		}
 		host, _, _ := net.SplitHostPort(ensemble.Servers[0])
 		return []*trouble.Trouble{{
-			Kind: "zookeeper_hangs", Severity: trouble.Severity_CRITICAL, Next: text.ShellLine("ssh", host) + " journalctl --unit=zookeeper --lines=20",
+			Kind: "zookeeper_hangs", Hosts: []string{host}, Severity: trouble.Severity_CRITICAL, Next: text.ShellLine("ssh", host) + " journalctl --unit=zookeeper --lines=20",
 			Text: "ZooKeeper responds but stores no changes; the disks of its servers may hang: " + strings.Join(ensemble.Servers, ", "),
 		}}
 	}

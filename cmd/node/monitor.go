@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/rest"
@@ -25,6 +26,8 @@ import (
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // monitor finds problems of a node that its actors can't detect, such as an unavailable server or an expiring
@@ -110,12 +113,14 @@ func (l *monitor) check(ctx context.Context) bool {
 	}
 	var now []*trouble.Trouble
 	for _, one := range l.finders {
-		now = append(now, one.end(deadline.Done())...)
+		for _, found := range one.end(deadline.Done()) { // A finder can return the same values again.
+			now = append(now, proto.CloneOf(found))
+		}
 	}
 	if ctx.Err() != nil {
 		return false // Checks that were canceled prove no problem.
 	}
-	keepStart(before, now)
+	keepStart(before, kinds.Complete(now))
 	l.found.Store(&now)
 	return !trouble.Same(before, now)
 }
@@ -163,11 +168,12 @@ const (
 	clockTolerance = 10 * time.Second
 )
 
-// wrongClock compares the time with that of the master, if there is one. If they differ too much, certificates are
-// rejected, and times in logs are misleading.
-func wrongClock(client *http.Client, page func() (string, error)) finder {
-	var last time.Time  // time of the last comparison
-	var compared string // the master of the last comparison
+// compareWithLeader compares this host's clock and version with those of the master, if there is one. With a wrong clock,
+// certificates are rejected, and times in logs are misleading. An outdated leader can't know that it is.
+func compareWithLeader(client *http.Client, page func() (string, error)) finder {
+	var last time.Time     // time of the last comparison
+	var compared string    // the master of the last comparison
+	var outdated time.Time // since when the leader has been outdated
 	var found []*trouble.Trouble
 	return func(ctx context.Context) []*trouble.Trouble {
 		master, err := page()
@@ -175,17 +181,20 @@ func wrongClock(client *http.Client, page func() (string, error)) finder {
 		if err != nil || master == compared && found == nil && now.Sub(last) < clockInterval && !wasSet(last, now) {
 			return found
 		}
-		off, err := clockOffset(ctx, client, master)
+		off, reported, err := askClockAndVersion(ctx, client, master)
 		if err != nil {
 			return found // The next check retries.
 		}
 		compared, last, found = master, now, nil
 		if off.Abs() > clockTolerance {
-			found = []*trouble.Trouble{{
-				Kind: "clock_off", Severity: trouble.Severity_WARNING, Next: "timedatectl" + trouble.OnThatHost,
-				Text: "its clock is " + difference(off) + " the master's",
-			}}
+			found = []*trouble.Trouble{{Kind: "clock_off", Next: "timedatectl" + trouble.OnThatHost, Text: "its clock is " + difference(off) + " the master's"}}
 		}
+		if reported == "" || version.Level(reported) >= version.Level(version.Reported()) { // Masters of Mesos report none.
+			outdated = time.Time{}
+			return found
+		}
+		outdated = cmp.Or(outdated, now)
+		found = append(found, outdatedLeader(master, reported, now.Sub(outdated)))
 		return found
 	}
 }
@@ -195,14 +204,15 @@ func wasSet(before, now time.Time) bool {
 	return (now.Round(0).Sub(before.Round(0)) - now.Sub(before)).Abs() > clockTolerance
 }
 
-// clockOffset returns how far this host's clock is ahead of that of a node.
-func clockOffset(ctx context.Context, client *http.Client, page string) (time.Duration, error) {
-	header, err := rest.Client{HTTP: client, URL: page}.Call(ctx, http.MethodGet, "/health", nil, nil)
+// askClockAndVersion returns how far this host's clock is ahead of that of a node, and the version that the node reports.
+func askClockAndVersion(ctx context.Context, client *http.Client, page string) (off time.Duration, reported string, err error) {
+	node := rest.Client{HTTP: client, URL: page, Header: http.Header{version.Header: {version.Reported()}}}
+	header, err := node.Call(ctx, http.MethodGet, "/health", nil, nil)
 	if header == nil { // A refusal also has the time.
-		return 0, err
+		return 0, "", err
 	}
 	there, err := http.ParseTime(header.Get("Date"))
-	return time.Now().Round(0).Sub(there).Round(time.Second), err
+	return time.Now().Round(0).Sub(there).Round(time.Second), header.Get(version.Header), err
 }
 
 func difference(off time.Duration) string {
@@ -224,7 +234,7 @@ func (q *ownQuorum) wrongClock(to api.ToAgents) finder {
 			if member == q.options.Self || slices.Contains(now.Missing, member) {
 				continue
 			}
-			off, err := clockOffset(ctx, to.Client, to.Scheme+"://"+member+"/")
+			off, _, err := askClockAndVersion(ctx, to.Client, to.Scheme+"://"+member+"/")
 			if err == nil && off.Abs() > clockTolerance {
 				different = append(different, off)
 			}
@@ -354,6 +364,7 @@ func endingCertificates(files *transport.TLS) finder {
 			found.Severity = trouble.Severity_CRITICAL
 			found.Text = fmt.Sprintf("its certificate %s expired at %s, and new connections fail", path, end.UTC().Format(time.RFC3339))
 		}
+		found.Reason = found.Text // It is the same for the certificate of an authority on all hosts.
 		return []*trouble.Trouble{found}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // expect runs the finder once, and requires one trouble with this text; empty: none.
@@ -39,7 +40,20 @@ func TestWrongClocksAreReported(t *testing.T) {
 		master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Date", time.Now().Add(off).Round(time.Second).UTC().Format(http.TimeFormat))
 		}))
-		wrongClock(master.Client(), func() (string, error) { return master.URL + "/", nil }).expect(t, want)
+		compareWithLeader(master.Client(), func() (string, error) { return master.URL + "/", nil }).expect(t, want)
+		master.Close()
+	}
+}
+
+// Masters of Mesos report no version.
+func TestOutdatedLeaderIsNamed(t *testing.T) {
+	for reported, want := range map[string]string{"0.1.0+2": "the leading master 127.0.0.1 still has version 0.1.0;", version.Reported(): "", "": ""} {
+		master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get(version.Header) != "" {
+				w.Header().Set(version.Header, reported)
+			}
+		}))
+		compareWithLeader(master.Client(), func() (string, error) { return master.URL + "/", nil }).expect(t, want)
 		master.Close()
 	}
 }
@@ -51,7 +65,7 @@ func TestCorrectedClocks(t *testing.T) {
 		w.Header().Set("Date", time.Now().Add(off).UTC().Format(http.TimeFormat))
 	}))
 	defer master.Close()
-	find := wrongClock(master.Client(), func() (string, error) { return master.URL + "/", nil })
+	find := compareWithLeader(master.Client(), func() (string, error) { return master.URL + "/", nil })
 	find.expect(t, "behind the master's")
 	off = 0
 	find.expect(t, "")

@@ -150,6 +150,7 @@ func (q *ownQuorum) begin(n *Node, options MasterOptions) error {
 		return err
 	}
 	watch.Watch(pid)
+	n.background(func(ctx context.Context) { n.front.shareTroubles(ctx, q, pid) })
 	return nil
 }
 
@@ -209,7 +210,7 @@ func (q *ownQuorum) missing(context.Context) (found []*trouble.Trouble) {
 	if len(silent) > 0 {
 		host, _, _ := net.SplitHostPort(silent[0])
 		found = append(found, &trouble.Trouble{
-			Kind: "master_missing", Severity: trouble.Severity_WARNING, Next: text.ShellLine("ssh", host) + " systemctl status " + units.Of("master"),
+			Kind: "master_missing", Hosts: []string{host}, Unit: units.Of("master"), Severity: trouble.Severity_WARNING, Next: text.ShellLine("ssh", host) + " systemctl status " + units.Of("master"),
 			Text: "no response from master " + strings.Join(silent, ", "),
 		})
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/version"
 )
@@ -144,4 +146,24 @@ func unfinishedUpgrade(versions *local.ClusterVersions) []*trouble.Trouble {
 		Kind: "upgrade_unfinished", Severity: trouble.Severity_NOTICE, Next: "troupe version" + trouble.OnThatHost,
 		Text: "new features are refused until these are upgraded: " + outdated,
 	}}
+}
+
+// upgradeTime is how long an unfinished upgrade is only a notice.
+const upgradeTime = time.Hour
+
+// outdatedLeader is the problem of an agent whose leading master, at the given page, has had an older version for some time.
+func outdatedLeader(page, reported string, lasted time.Duration) *trouble.Trouble {
+	host := page
+	if at, err := url.Parse(page); err == nil {
+		host = at.Hostname()
+	}
+	number, _, _ := strings.Cut(reported, "+")
+	one := &trouble.Trouble{
+		Kind: "leader_outdated", Reason: host, Next: text.ShellLine("ssh", host, "troupe", "version"),
+		Text: "the leading master " + host + " still has version " + text.FirstLine(number) + "; upgrade its host",
+	}
+	if lasted >= upgradeTime {
+		one.Severity = trouble.Severity_WARNING
+	}
+	return one
 }

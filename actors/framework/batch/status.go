@@ -176,8 +176,9 @@ func (j *job) result() string {
 }
 
 func (j *job) trouble(kind string, severity trouble.Severity, predicate string) *trouble.Trouble {
+	text := fmt.Sprintf("batch job %d %s", j.id(), predicate)
 	return &trouble.Trouble{
-		Kind: kind, Severity: severity, Text: fmt.Sprintf("batch job %d %s", j.id(), predicate), Group: j.spec().Group,
+		Kind: kind, Severity: severity, Text: text, Summary: text, Group: j.spec().Group,
 		Affected: []string{fmt.Sprint("job batch-", j.id())}, AffectedCount: 1, Next: fmt.Sprint("troupe batch show ", j.id()),
 	}
 }

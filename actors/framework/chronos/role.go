@@ -71,7 +71,7 @@ func (c *Chronos) quotaTrouble(job *pb.Job) *trouble.Trouble {
 	}
 	report := func(format string, args ...any) *trouble.Trouble {
 		return &trouble.Trouble{
-			Kind: "job_quota", Severity: trouble.Severity_WARNING, Next: "troupe quota",
+			Kind: "job_quota", Severity: trouble.Severity_WARNING, Reason: fmt.Sprintf(format, args...), Next: "troupe quota",
 			Text: "job " + job.Name + " can't run: " + fmt.Sprintf(format, args...),
 		}
 	}

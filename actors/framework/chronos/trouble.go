@@ -14,6 +14,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -44,7 +45,7 @@ func (c *Chronos) findTroubles(s *framework.Session) (found []*trouble.Trouble) 
 	}
 	c.changed = c.changed || c.orphans.Len() > 0
 	found = append(found, c.orphans.Troubles(s, func(id string) bool { return c.runs[id] != nil })...)
-	return append(found, c.outdatedTroubles()...)
+	return kinds.Complete(append(found, c.outdatedTroubles()...))
 }
 
 // recentRuns returns the finished runs as events for notifications.
@@ -83,7 +84,7 @@ func (c *Chronos) overdue(j *job, now time.Time) *trouble.Trouble {
 	isLate := func(due int64) bool { return due != 0 && now.Sub(time.UnixMilli(due)) >= overdueTime }
 	report := func(due int64, reason string, hosts ...string) *trouble.Trouble {
 		return &trouble.Trouble{
-			Kind: "job_overdue", Severity: trouble.Severity_WARNING, Since: float64(due) / 1e3, Hosts: hosts,
+			Kind: "job_overdue", Severity: trouble.Severity_WARNING, Since: float64(due) / 1e3, Hosts: hosts, Reason: cmp.Or(reason, "overdue"),
 			Text: "job " + j.name() + " is overdue" + reason, Next: "troupe job history " + text.ShellLine(j.name()),
 		}
 	}

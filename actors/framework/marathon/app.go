@@ -31,13 +31,14 @@ type app struct {
 	sharers      []string // apps that have used or awaited its network since hadNetwork changed
 	hadNetwork   bool     // the last result of hasNetwork while it had sharers
 
-	hasCanaries bool        // It has canaries, or needs some.
-	canaries    *demand     // set while canaries wait for offers
-	leaving     *pb.Leaving // the mark of one of its leaving instances; nil if it has none
-	pulls       *pulls      // of its current update
-	rebalancer  rebalancer
-	loss        loss
-	hadAccident bool // An instance has failed or was lost since the app last had all of its instances ready.
+	hasCanaries   bool        // It has canaries, or needs some.
+	canaries      *demand     // set while canaries wait for offers
+	leaving       *pb.Leaving // the mark of one of its leaving instances; nil if it has none
+	pulls         *pulls      // of its current update
+	rebalancer    rebalancer
+	loss          loss
+	checkTimedOut bool // The last health check that failed got no response.
+	hadAccident   bool // An instance has failed or was lost since the app last had all of its instances ready.
 	// becameUnhealthy means that a healthy instance has failed its check since then.
 	becameUnhealthy bool
 }

@@ -300,11 +300,13 @@ func (m *Marathon) autoscaleTroubles() (found []*trouble.Trouble) {
 		}
 		one := &trouble.Trouble{
 			Kind: kind, Severity: trouble.Severity_WARNING, Since: inSeconds(a.scaler.since), Next: "troupe why " + id,
-			Text: "app " + id + " can't be scaled automatically: " + a.scaler.failure, Affected: []string{"app " + id}, AffectedCount: 1,
+			Text: "app " + id + " can't be scaled automatically", Reason: kind, Affected: []string{"app " + id}, AffectedCount: 1,
 		}
 		if kind == autoscaleAtMaximum {
 			one.Severity = trouble.Severity_NOTICE
 			one.Text = fmt.Sprintf("the load of app %s needs more than its maximum of %d instances", id, a.definition().GetAutoscale().GetMax())
+		} else {
+			one.Quote(a.scaler.failure, "")
 		}
 		found = append(found, one)
 	}

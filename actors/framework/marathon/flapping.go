@@ -99,10 +99,8 @@ func (o *outages) trouble(now time.Time, a *app) *trouble.Trouble {
 		severity, state, count = trouble.Severity_CRITICAL, "has been unavailable", n
 	}
 	text := fmt.Sprintf("app %s %s %d times in the last %v minutes", a.id(), state, count, flapWindow.Minutes())
-	if why := lastCheckFailure(a); why != "" {
-		text += ", because its health check fails: " + why
-	}
-	return &trouble.Trouble{Kind: "app_flapping", Severity: severity, Since: inSeconds(first), Text: text, Next: "troupe why " + a.id()}
+	flapping := &trouble.Trouble{Kind: "app_flapping", Severity: severity, Since: inSeconds(first), Text: text, Reason: reasonUnready, Next: "troupe why " + a.id()}
+	return quoteCheck(flapping, lastCheckFailure(a))
 }
 
 // lastCheckFailure returns the cause of the latest failed health check of an app's instances; empty if there is none.

@@ -237,6 +237,9 @@ func (m *Marathon) probed(s *framework.Session, msg *pb.Probed) {
 	case msg.Readiness:
 		m.processReadiness(i, msg)
 	default:
+		if msg.Failure != "" {
+			i.app.checkTimedOut = msg.TimedOut
+		}
 		m.processCheck(s, i, msg.Check, msg.Failure)
 	}
 }

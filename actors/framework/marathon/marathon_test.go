@@ -37,6 +37,7 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 // The state must not contain functions, channels or pointers to external data, which can't be recorded.
@@ -654,6 +655,8 @@ func (w *world) see(effects actortest.Effects) {
 			w.showVolumes(msg)
 		case *pb.AppsChanged:
 			fmt.Fprintf(&w.out, "deployment %s\n", short(msg.DeploymentId))
+		case *wire.ReportTroubles:
+			fmt.Fprintf(&w.out, "%s\n", codec.Describe(withoutRepetitions(msg)))
 		default:
 			fmt.Fprintf(&w.out, "%s\n", codec.Describe(msg))
 		}
@@ -808,4 +811,18 @@ func (w *world) everything() *local.EntriesFetched {
 // it again with -rewrite.
 func TestRecordings(t *testing.T) {
 	replaytest.Check(t, "testdata/update.trace", framework.Spec(func() framework.Scheduler { return marathon.New(marathon.Config{}) }))
+}
+
+// withoutRepetitions omits the fields of problems that only repeat parts of their texts.
+func withoutRepetitions(report *wire.ReportTroubles) *wire.ReportTroubles {
+	report = proto.CloneOf(report)
+	for _, one := range report.Troubles {
+		if one.Output == "" {
+			one.Summary = ""
+		}
+		if one.Output = ""; one.Reason != kinds.ReasonNoResponse {
+			one.Reason = ""
+		}
+	}
+	return report
 }

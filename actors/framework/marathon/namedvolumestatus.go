@@ -154,6 +154,16 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 		first.Host, first.Name), ""
 }
 
+// unusableVolume returns the first volume of a demand that can't be used; nil if there is none.
+func (m *Marathon) unusableVolume(d *demand) *pb.VolumeRecord {
+	for _, name := range volumeNames(d.definition()) {
+		if g := m.volumes.Current(name); g != nil && !m.volumes.Usable(g) {
+			return g
+		}
+	}
+	return nil
+}
+
 // volumeTroubles reports the volumes that can't be used, unless the problem of a waiting app names them, and those that nobody uses.
 func (m *Marathon) volumeTroubles(s *framework.Session, ofApps []*trouble.Trouble) []*trouble.Trouble {
 	found := slices.Concat(m.volumes.Troubles(), m.reclaimedTroubles(), m.copyTroubles())
@@ -172,10 +182,11 @@ func (m *Marathon) volumeTroubles(s *framework.Session, ofApps []*trouble.Troubl
 			users = m.usersByVolume()
 		}
 		one := &trouble.Trouble{Kind: "volume_unavailable", Severity: trouble.Severity_WARNING, Text: m.problemOf(g), Next: "troupe volume list"}
-		one.Affected = []string{"volume " + g.Name}
+		one.Volume, one.Affected = g.Name, []string{"volume " + g.Name}
 		if g.Host != "" {
 			one.Hosts = []string{g.Host}
 		}
+		one.Hosts = append(one.Hosts, m.volumes.AwaitedHosts(g)...)
 		disputed := m.volumes.IsDisputed(g)
 		if disputed {
 			one.Severity = trouble.Severity_CRITICAL
@@ -186,7 +197,7 @@ func (m *Marathon) volumeTroubles(s *framework.Session, ofApps []*trouble.Troubl
 			}
 		}
 		one.AffectedCount = uint32(len(one.Affected))
-		if disputed || !slices.ContainsFunc(ofApps, func(other *trouble.Trouble) bool { return strings.Contains(other.Text, one.Text) }) {
+		if disputed || !slices.ContainsFunc(ofApps, func(other *trouble.Trouble) bool { return other.Volume == g.Name }) {
 			found = append(found, one)
 		}
 	}

@@ -247,7 +247,7 @@ func (m *Marathon) namesOf(a *app) *pb.ServiceNames {
 // withNetworkRefusal replaces the reason why an app waits if the master refuses the network.
 func (m *Marathon) withNetworkRefusal(a *app, waits *trouble.Trouble) *trouble.Trouble {
 	if refusal := m.services.link.Refusal(); refusal != "" && sharedNetwork(a.current()) != nil {
-		waits.Text = "app " + a.id() + " is waiting: " + refusal
+		waits.Text, waits.Reason = "app "+a.id()+" is waiting: "+refusal, refusal
 	}
 	return waits
 }

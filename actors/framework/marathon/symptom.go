@@ -258,11 +258,13 @@ func (m *Marathon) stuckTrouble(s *framework.Session, a *app) *trouble.Trouble {
 	if severity == trouble.Severity_NOTICE {
 		return nil
 	}
-	text := fmt.Sprintf("app %s has made no progress in its deployment for %v minutes, and has %s", a.id(), stallTime.Minutes(), a.readyText())
+	stuck := &trouble.Trouble{Kind: "deployment_stuck", Severity: severity, Since: inSeconds(d.progress.at), Next: "troupe why " + a.id()}
 	if d.actions[a.id()].GetAction() == releaseApplication {
-		text = fmt.Sprintf("the release of app %s hasn't finished after %v minutes", a.id(), stallTime.Minutes())
+		stuck.Text = fmt.Sprintf("the release of app %s hasn't finished after %v minutes", a.id(), stallTime.Minutes())
+		return stuck
 	}
-	return &trouble.Trouble{Kind: "deployment_stuck", Severity: severity, Since: inSeconds(d.progress.at), Text: text, Next: "troupe why " + a.id()}
+	stuck.Text, stuck.Reason = fmt.Sprintf("app %s has made no progress in its deployment for %v minutes, and has %s", a.id(), stallTime.Minutes(), a.readyText()), reasonUnready
+	return quoteCheck(stuck, whyNotReady(a))
 }
 
 // unreadyTrouble reports an app that has lacked ready instances for some time; nil if it hasn't.
@@ -273,19 +275,28 @@ func (m *Marathon) unreadyTrouble(s *framework.Session, a *app) *trouble.Trouble
 	}
 	one := &trouble.Trouble{
 		Kind: "app_unready", Severity: m.severityOf(s, a), Since: inSeconds(since), Text: "app " + a.id() + " has " + a.readyText(), Next: "troupe why " + a.id(),
+		Reason: reasonUnready,
 	}
-	if a.wanted() == 0 { // If the earlier step is stuck, that is reported.
+	if quoteCheck(one, whyNotReady(a)); a.wanted() == 0 { // If the earlier step is stuck, that is reported.
 		one.Severity, one.Text = trouble.Severity_NOTICE, one.Text+", and waits for an earlier step of its deployment"
 	}
 	return one
 }
 
+// reasonUnready is the reason of the problems of an app that lacks ready instances.
+const reasonUnready = "not_ready"
+
 func (a *app) readyText() string {
-	text := fmt.Sprintf("%d of %d instances ready", ready(a), a.expected())
-	if why := whyNotReady(a); why != "" {
-		text += ", because its health check fails: " + why
+	return fmt.Sprintf("%d of %d instances ready", ready(a), a.expected())
+}
+
+// quoteCheck adds the failure of a health check to a problem, unless it is empty.
+func quoteCheck(one *trouble.Trouble, failure string) *trouble.Trouble {
+	if failure == "" {
+		return one
 	}
-	return text
+	one.Text += ", because its health check fails"
+	return one.Quote(failure, "")
 }
 
 // hostsOf returns the hosts on which an app has lost instances, or has some that aren't ready.

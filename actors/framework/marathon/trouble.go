@@ -12,6 +12,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 // troubles contains problems of apps, which the master shows to operators: apps that fail repeatedly, wait for
@@ -110,7 +111,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 		return m.instances[id] != nil && !m.instances[id].record.GetSuspended()
 	})...)
 	found = append(found, m.outdatedTroubles()...)
-	m.troubles.addStarts(s, found)
+	m.troubles.addStarts(s, kinds.Complete(found))
 	return found
 }
 
@@ -141,7 +142,10 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 		}
 		one.Affected, one.AffectedCount = []string{"app " + a.id()}, 1
 		if one.Kind != "app_failing" && one.Severity > trouble.Severity_NOTICE {
-			one.Hosts = m.hostsOf(s, a)
+			one.Hosts = append(m.hostsOf(s, a), one.Hosts...)
+		}
+		if one.Output != "" && a.checkTimedOut {
+			one.Reason = kinds.ReasonNoResponse
 		}
 		switch at, isKnown := index[a.id()]; {
 		case !isKnown:
@@ -223,8 +227,9 @@ func (m *Marathon) deploymentTrouble(s *framework.Session, d *deployment, a *app
 	}
 	waits := &trouble.Trouble{
 		Kind: "deployment_waits", Severity: trouble.Severity_NOTICE, Since: inSeconds(d.begun()), Next: "troupe app show " + id,
-		Text: "app " + id + " has " + a.readyText(),
+		Text: "app " + id + " has " + a.readyText(), Reason: reasonUnready,
 	}
+	quoteCheck(waits, whyNotReady(a))
 	if whyNotReady(a) != "" {
 		waits.Severity, waits.Next = m.severityOf(s, a), "troupe why "+id
 	}
@@ -239,16 +244,21 @@ func (m *Marathon) waitTrouble(d *demand) *trouble.Trouble {
 	id := d.appID()
 	one := &trouble.Trouble{Kind: "app_waits", Severity: trouble.Severity_CRITICAL, Since: inSeconds(d.since), Next: "troupe why " + id}
 	if problem, lacks := m.volumeProblem(d); problem != "" {
-		one.Text, one.Lacks = "app "+id+" is waiting: "+problem, lacks
+		one.Text, one.Lacks, one.Reason = "app "+id+" is waiting: "+problem, lacks, problem
+		if g := m.unusableVolume(d); g != nil {
+			one.Volume, one.Hosts = g.Name, m.volumes.AwaitedHosts(g)
+		}
 		return one
 	}
 	for _, i := range d.peers() {
 		if i.awaitsVolumes() && i.state == mesos.TaskState_TASK_UNREACHABLE {
 			one.Text = "app " + id + " is waiting for the unreachable host " + i.agent.host + ", which has its persistent volumes"
+			one.Reason = i.agent.host
 			return one
 		}
 	}
 	worst := d.offers.worst()
+	one.Reason = d.waitReason()
 	if worst == suits {
 		one.Kind, one.Text = "no_offers", "app "+id+" is waiting and has received no offers"
 		return one

@@ -12,7 +12,7 @@ import (
 
 func (s *snapshot) cutOffAgent(host string, since float64) *trouble.Trouble {
 	return &trouble.Trouble{
-		Kind: "agent_cut_off", Severity: trouble.Severity_CRITICAL, Since: since, Next: lastMessages(host, "mesos-slave"),
+		Kind: "agent_cut_off", Hosts: []string{host}, Since: since, Next: lastMessages(host, "mesos-slave"),
 		Text: "agent " + host + " runs Mesos" + s.cutOff() + ", or replace it with a Troupe agent",
 	}
 }

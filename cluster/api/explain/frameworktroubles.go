@@ -2,13 +2,15 @@ package explain
 
 import (
 	"fmt"
+	"maps"
+	"path"
 	"slices"
+	"strings"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/units"
+	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/text"
@@ -37,13 +39,14 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		// Finished tasks whose last status the framework hasn't acknowledged don't need it.
 		active := slices.DeleteFunc(slices.Clone(f.Tasks), func(task *view.Task) bool { return task.GetState().IsTerminal() })
 		// After a restore, Marathon and Chronos end once with an error, and continue under the restored ID.
-		isIdle := len(active) == 0 && (cause == "" || s.hasNamesake(f))
+		unattended := s.unattendedApps(f)
+		isIdle := len(active)+len(unattended) == 0 && (cause == "" || s.hasNamesake(f))
 		if isIdle && !s.isExpected(f, now) {
 			continue
 		}
 		name := nameOfFramework(f)
 		gone := &trouble.Trouble{
-			Kind: "framework_gone", Key: name + ": ", Severity: trouble.Severity_CRITICAL, Since: inSeconds(s.view.Away(f.ID())), Next: command("why", name),
+			Kind: kindFrameworkGone, Key: name + ": ", Observer: observerOf(f), Severity: trouble.Severity_CRITICAL, Since: inSeconds(s.view.Away(f.ID())), Next: command("why", name),
 			Text: "framework " + name + " is disconnected",
 		}
 		if secrets.IsConfined(f.Fact.Framework.Labels) { // Like the problems that it reports, so that no deployer can raise an alarm.
@@ -55,7 +58,8 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		} else if cause != "" {
 			gone.Text += " (" + cause + ")"
 		} else if slices.Contains(packagedFrameworks, info.GetName()) && info.GetHostname() != "" {
-			gone.Next = lastMessages(info.GetHostname(), units.Of(info.GetName()))
+			gone.Hosts, gone.Unit = []string{info.GetHostname()}, units.Of(info.GetName())
+			gone.Next = lastMessages(info.GetHostname(), gone.Unit)
 		}
 		if len(active) > 0 {
 			effect := "its tasks continue, but failed ones aren't replaced"
@@ -64,13 +68,51 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 			}
 			gone.Text += "; " + effect
 			gone = newAffected(active, f).addAffectedTasks(gone)
+		} else if len(unattended) > 0 {
+			gone.Text += ", so its apps aren't restarted"
 		} else if isIdle {
 			work := map[string]string{"marathon": "no apps are started", "chronos": "no jobs run", "troupe-batch": "no batch jobs start"}[f.Fact.Framework.GetName()]
 			gone.Severity, gone.Text = trouble.Severity_WARNING, gone.Text+", so "+work+" (if it is no longer needed: "+command("teardown", f.ID())+")"
 		}
-		found = append(found, gone)
+		found = append(append(found, gone), unattended...)
 	}
 	return found
+}
+
+const (
+	kindFrameworkGone = "framework_gone"
+	kindUnattended    = "app_unattended"
+)
+
+// unattendedApps returns the apps of a disconnected Marathon whose tasks have all ended or are unreachable. The master keeps an
+// ended task until its framework has acknowledged the end.
+func (s *snapshot) unattendedApps(f *view.Framework) (found []*trouble.Trouble) {
+	if secrets.IsConfined(f.Fact.Framework.Labels) || s.hasNamesake(f) {
+		return nil
+	}
+	runs := map[string]bool{}
+	for _, task := range slices.Concat(f.Tasks, f.Unreachable) {
+		if id := appOf(task); id != "" {
+			runs[id] = runs[id] || !task.GetState().IsTerminal() && task.GetState() != mesos.TaskState_TASK_UNREACHABLE
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(runs)) {
+		if name := nameOfFramework(f); !runs[id] {
+			found = append(found, &trouble.Trouble{
+				Kind: kindUnattended, Key: name + ": ", Observer: name, Group: path.Dir(id), Affected: []string{"app " + id}, AffectedCount: 1,
+				Text: "app " + id + " has no running instance, and " + name + " can't start one while it is disconnected", Next: command("why", name),
+			})
+		}
+	}
+	return found
+}
+
+// appOf returns the ID of a task's app; empty if it isn't one of Marathon.
+func appOf(task *view.Task) string {
+	if !strings.Contains(task.GetTaskId().GetValue(), ".instance-") {
+		return ""
+	}
+	return view.TaskRun{LocalTaskChanged: &local.LocalTaskChanged{Task: task.Task}}.App()
 }
 
 // isExpected reports whether a disconnected framework is missed although it has no tasks. Chronos has none between the runs of its
@@ -115,10 +157,11 @@ func crashingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 			continue
 		}
 		crashing := &trouble.Trouble{
-			Kind: "framework_restarts", Key: nameOfFramework(f) + ": ", Severity: trouble.Severity_WARNING, Since: inSeconds(first), Next: command("why", nameOfFramework(f)),
+			Kind: "framework_restarts", Key: nameOfFramework(f) + ": ", Since: inSeconds(first), Next: command("why", nameOfFramework(f)),
 			Text: fmt.Sprintf("framework %s keeps losing its connection, at least %d times so far; it may be crashing", nameOfFramework(f), len(recent)),
 		}
 		if info.GetHostname() != "" {
+			crashing.Hosts = []string{info.GetHostname()}
 			crashing.Next = text.ShellLine("ssh", info.GetHostname()) + " journalctl --unit=" + units.Of(info.GetName()) + " --lines=50"
 		}
 		found = append(found, crashing)
@@ -144,9 +187,8 @@ func reportedByFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 			if reported.IsEvent() {
 				continue
 			}
-			words := reportedText(f, reported)
-			reported = proto.CloneOf(reported)
-			reported.Text, reported.Key, reported.Group = words, nameOfFramework(f)+": ", groupOf(f, reported)
+			reported = reportedBy(nameOfFramework(f), reported)
+			reported.Key, reported.Observer, reported.Group = nameOfFramework(f)+": ", observerOf(f), groupOf(f, reported)
 			found = append(found, reported)
 		}
 	}

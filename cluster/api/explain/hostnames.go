@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 // namesOf returns all names of a host, given one of them: the hostname of its agent, the name with which it has joined, and its
@@ -65,7 +66,7 @@ func (s *snapshot) indexHosts() {
 func (s *snapshot) addHostNames(all []*trouble.Trouble) {
 	lost := map[string][]string{} // hosts by key
 	for _, one := range all {
-		if slices.Contains(absences, one.Kind) {
+		if kinds.Of(one).IsAbsence() {
 			lost[one.Key] = one.Hosts
 		}
 	}

@@ -25,7 +25,7 @@ func NetworkTroubles(network *routing.Network) (found []*trouble.Trouble) {
 			one.Affected = append(one.Affected, "agent "+host)
 		}
 		if len(hosts) > 0 {
-			one.Next = trouble.From(next, hosts[0])
+			one.Hosts, one.Observer, one.Next = []string{hosts[0]}, "agent "+hosts[0], trouble.From(next, hosts[0])
 		}
 		found = append(found, one)
 	}

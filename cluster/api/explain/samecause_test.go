@@ -5,14 +5,19 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/api/apitest"
+	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 func appTrouble(kind, id, text string, hosts ...string) *trouble.Trouble {
@@ -68,8 +73,8 @@ func TestLostHostIsOneEntry(t *testing.T) {
 	w.troubles(led)
 	h := &Troubles{Handler: &Handler{View: w.view, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.2": "h2"}[ip] }}, Own: func() []*trouble.Trouble {
 		return []*trouble.Trouble{
-			{Kind: "master_missing", Severity: trouble.Severity_WARNING, Next: "ssh 10.0.0.2 systemctl status troupe-master"},
-			{Kind: "dns_gone", Severity: trouble.Severity_WARNING, Next: "ssh 10.0.0.3 systemctl status troupe-dns"},
+			{Kind: "master_missing", Severity: trouble.Severity_WARNING, Hosts: []string{"10.0.0.2"}},
+			{Kind: "dns_gone", Severity: trouble.Severity_WARNING, Hosts: []string{"10.0.0.3"}},
 		}
 	}}
 	all := h.visibleSnapshot(nil).everyTrouble(night)
@@ -135,34 +140,61 @@ NOTICE agent h2
 	}
 }
 
-func TestSummariesHaveNoOutput(t *testing.T) {
-	for text, want := range map[string]string{
-		"app /a fails repeatedly, last on h1: Command exited with status 3: password\nsecret":  "app /a fails repeatedly, last on h1: Command exited with status 3",
-		"job j has failed, last on h1: password; it is now disabled":                           "job j has failed, last on h1",
-		"app /a has 0 of 1 instances ready, because its health check fails: password":          "app /a has 0 of 1 instances ready, because its health check fails",
-		"task t of f has failed 2 times: it failed: password":                                  "task t of f has failed 2 times",
-		"all tasks of f fail, 3 so far; the last one: password":                                "all tasks of f fail, 3 so far",
-		`a deployer's framework in /shop reports: "password, last on h1: Command exited with"`: "a deployer's framework in /shop reports a problem",
-		"app /a is waiting: no agent has enough free CPUs":                                     "app /a is waiting: no agent has enough free CPUs",
-	} {
-		if got := withoutOutput(&trouble.Trouble{Text: text}); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
+// Whatever the kind, and whoever reports it, the alerter gets nothing that a task has written.
+func TestAlerterGetsNoOutput(t *testing.T) {
+	var reported []*trouble.Trouble
+	for _, kind := range kinds.All() {
+		reported = append(reported, (&trouble.Trouble{Kind: kind.Name, Text: "it fails", Reason: "MARKER"}).Quote("MARKER\nMARKER", ""))
+	}
+	marathon := reporting("marathon")
+	marathon.Troubles = append(slices.Clip(reported), appTrouble("app_failing", "/outdated", "fails repeatedly, last on h1: MARKER"))
+	w := newWorld(t, marathon, agentFact("S1", func(a *local.AgentChanged) { a.Troubles = reported }))
+	w.troubles(led)
+	allocator := apitest.NewNode(func(*apitest.Node, actors.Message) (actors.Message, error) { return w.refusals, nil })
+	h := &Troubles{Handler: &Handler{View: w.view, Messenger: allocator.Messenger()}, Own: func() []*trouble.Trouble { return reported }}
+	found := h.Found(t.Context(), &alerts.FindProblems{})
+	if len(found.Troubles) < 2*len(reported) || strings.Contains(found.String(), "MARKER") || !strings.Contains(lines(h.All(t.Context())), "it fails: MARKER") {
+		t.Errorf("got %v", found)
 	}
 }
 
-func TestSummariesKeepTheCause(t *testing.T) {
-	const start = "app /a fails repeatedly, last on h1"
-	for quoted, want := range map[string]string{
-		"Command terminated with signal Segmentation fault (core dumped): password":           ": Command terminated with signal Segmentation fault (core dumped)",
-		"Command terminated with signal Terminated, since its health checks failed: password": ": Command terminated with signal Terminated, because its health checks failed",
-		"Task was killed since health check failed. Reason: password":                         ", because its health checks failed",
-		"Failed to launch container: failed to pull image 'a': password":                      ", because its image can't be pulled",
-		"Failed to launch container: password":                                                ", because its container can't be started",
-		"Memory limit exceeded: Requested: 64MB":                                              ", because it exceeded its memory limit",
+func TestSessionsOfObservers(t *testing.T) {
+	impostor := frameworkFact("F2", "marathon")
+	impostor.Framework.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new("troupe.confined"), Value: new("true")}}}
+	sessions := func(facts ...any) string {
+		w := newWorld(t, facts...)
+		w.troubles(led)
+		var all []string
+		for _, one := range (&Troubles{Handler: &Handler{View: w.view}}).Found(t.Context(), &alerts.FindProblems{Observers: []string{"agent host-of-S1", "marathon"}}).Observers {
+			all = append(all, one.Name+"="+one.Session)
+		}
+		return strings.Join(all, ", ")
+	}
+	registered := func(at float64) any { return agentFact("S1", func(a *local.AgentChanged) { a.ReregisteredTime = at }) }
+	if got := sessions(gone("marathon"), impostor); got != "marathon=" {
+		t.Errorf("without the agent and Marathon: %s", got)
+	}
+	if before, after := sessions(registered(2e9)), sessions(registered(3e9)); before == after {
+		t.Errorf("the session is still %s after a restart", after)
+	}
+}
+
+func TestAppsOfDisconnectedMarathon(t *testing.T) {
+	unacknowledged := func(id string, state mesos.TaskState) *local.TaskChanged {
+		fact := taskFact("F", id, id, state, 0, "")
+		fact.Shelf = local.TaskChanged_ACTIVE
+		return fact
+	}
+	dead := unacknowledged("shop_web.instance-1", mesos.TaskState_TASK_FAILED)
+	for _, facts := range [][]any{
+		{dead},
+		{dead, unacknowledged("db.instance-1", mesos.TaskState_TASK_FAILED), unacknowledged("db.instance-2", mesos.TaskState_TASK_RUNNING)},
 	} {
-		if got := withoutOutput(&trouble.Trouble{Text: start + ": " + quoted}); got != start+want {
-			t.Errorf("got %q, want %q", got, start+want)
+		w := newWorld(t, append([]any{agentFact("S1"), stoppedMarathon()}, facts...)...)
+		w.troubles(led)
+		all := (&Troubles{Handler: &Handler{View: w.view}}).All(t.Context())
+		if got := outline(trouble.Fold(all)); got != "CRITICAL marathon: framework_gone s1\n  marathon: app /shop/web\n" || all[1].Group != "/shop" || strings.Contains(lines(all), "teardown") {
+			t.Errorf("got\n%s%v", got, all)
 		}
 	}
 }

@@ -14,11 +14,12 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
-// kinds contains functions that find troubles of one kind each. Agents, frameworks and this master's node report
+// finders contains functions that find troubles of one kind each. Agents, frameworks and this master's node report
 // those that only they can detect.
-var kinds = []func(s *snapshot, now time.Time) []*trouble.Trouble{
+var finders = []func(s *snapshot, now time.Time) []*trouble.Trouble{
 	leaderlessCluster,
 	reportedByNode,
 	unreachableAgents,
@@ -72,7 +73,7 @@ func leaderlessCluster(s *snapshot, _ time.Time) []*trouble.Trouble {
 // missing ZooKeeper servers. It returns an empty string if there is none.
 func (s *snapshot) nextOfMasters() string {
 	for _, own := range s.own {
-		if layerOf(own) == mastersLayer {
+		if layerOf(own) == kinds.Masters {
 			return trouble.From(own.Next, s.self.Master.GetHostname())
 		}
 	}
@@ -92,9 +93,12 @@ func reportedByNode(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		if own.Kind == "upgrade_unfinished" && isOverdue(own.Since, now) {
 			own.Severity = trouble.Severity_WARNING
 		}
-		if host := s.self.Master.GetHostname(); strings.HasSuffix(own.Next, trouble.OnThatHost) {
-			own.Key = "master: " // An agent on the same host can have the same problem.
-			own.Text, own.Next = "master "+host+": "+own.Text, trouble.From(own.Next, host)
+		if strings.HasSuffix(own.Next, trouble.OnThatHost) {
+			if len(own.Hosts) == 0 {
+				own.Hosts = []string{s.self.Master.GetHostname()}
+			}
+			own.Key, own.Next = "master: ", trouble.From(own.Next, own.Hosts[0]) // An agent on the same host can have the same problem.
+			withSource("master "+own.Hosts[0], own)
 		}
 		found = append(found, own)
 	}
@@ -215,7 +219,7 @@ func impededAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 	return s.agentsThat(func(a *view.Agent) bool { return a.Fact.Impediment != "" && a.Fact.Connected }, func(a *view.Agent) *trouble.Trouble {
 		short, command := trouble.OnHost(a.Fact.Impediment)
 		return &trouble.Trouble{
-			Kind: "agent_impeded", Severity: trouble.Severity_CRITICAL, Since: inSeconds(s.view.Impeded(a.ID())), Next: trouble.From(command, hostOf(a)),
+			Kind: "agent_impeded", Observer: "agent " + hostOf(a), Since: inSeconds(s.view.Impeded(a.ID())), Next: trouble.From(command, hostOf(a)),
 			Text: "agent " + hostOf(a) + " can't launch tasks: " + short,
 		}
 	})
@@ -293,9 +297,8 @@ func reportedByAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		}
 		connected++
 		for _, reported := range a.Fact.Troubles {
-			reported = proto.CloneOf(reported)
-			reported.Text, reported.Next = "agent "+hostOf(a)+": "+reported.Text, trouble.From(reported.Next, hostOf(a))
-			reported.Key, reported.Hosts, reported.Group = "", []string{hostOf(a)}, ""
+			reported = reportedBy("agent "+hostOf(a), reported)
+			reported.Hosts, reported.Group, reported.Next = []string{hostOf(a)}, "", trouble.From(reported.Next, hostOf(a))
 			if len(reported.Affected) > 0 {
 				reported.Key = "agent " + hostOf(a) + ": "
 			}
@@ -313,7 +316,7 @@ func reportedByAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 	}
 	leader := s.self.Master.GetHostname()
 	wrong := &trouble.Trouble{
-		Kind: kindLeaderClock, Severity: trouble.Severity_CRITICAL, Next: text.ShellLine("ssh", leader, "timedatectl"),
+		Kind: kindLeaderClock, Hosts: []string{leader}, Next: text.ShellLine("ssh", leader, "timedatectl"),
 		Text: fmt.Sprintf("the clock of the leading master %s is wrong: it differs from the clocks of %d of %d agents", leader, wrongClocks, connected),
 	}
 	return append(slices.DeleteFunc(found, func(one *trouble.Trouble) bool {

@@ -18,12 +18,12 @@ import (
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 // Troubles serves GET /trouble, which Mesos doesn't have. It returns the problems in the cluster, most severe first.
-// The kinds of problems are defined in troublekinds.go and frameworktroubles.go. Without a leading master, each master responds with what it
+// Package kinds lists them. Without a leading master, each master responds with what it
 // knows. With group=cause, the problems with one cause share an entry. With all=true, the number of entries is not limited.
 type Troubles struct {
 	*Handler
@@ -121,14 +121,14 @@ func (s *snapshot) troubles(now time.Time) []*trouble.Trouble { return shortened
 // everyTrouble returns all troubles at this time, most severe first.
 func (s *snapshot) everyTrouble(now time.Time) []*trouble.Trouble {
 	var all []*trouble.Trouble
-	visible := kinds
+	visible := finders
 	if s.who.SeesOnlyGroups() { // The problems of hosts can name the tasks of other groups.
 		visible = []func(*snapshot, time.Time) []*trouble.Trouble{leaderlessCluster, missingFrameworks, reportedByFrameworks, failingTasks, slowTasks}
 	}
 	for _, find := range visible {
 		all = append(all, find(s, now)...)
 	}
-	s.identify(all)
+	s.identify(kinds.Complete(all))
 	all = s.withoutRemovedHosts(all)
 	assignCauses(all)
 	s.excusePlannedAbsences(all, now)
@@ -183,24 +183,24 @@ func shortenedTo(limit int, sorted []*trouble.Trouble) (short []*trouble.Trouble
 func (t *Troubles) explainWaiting(ctx context.Context, s *snapshot, all []*trouble.Trouble) {
 	// Computed only for waiting frameworks, because it adds up the resources of all agents.
 	room := sync.OnceValue(func() room { return s.room(t.View.Roles(s.who)) })
-	byText := map[string]*trouble.Trouble{}
-	for _, one := range all {
-		byText[one.Text] = one
-	}
+	frameworks := map[string]*view.Framework{}
 	for _, f := range s.registered {
-		known := map[[2]string]shortage{}
-		for _, reported := range f.Fact.Troubles {
-			one := byText[reportedText(f, reported)]
-			if one == nil || reported.Kind != kindNoOffers && reported.Kind != kindWaits && reported.Lacks == "" {
-				continue
-			}
-			need := [2]string{reported.Kind, reported.Lacks}
-			if _, isKnown := known[need]; !isKnown {
-				known[need] = t.shortageOf(ctx, s, room(), f, reported)
-			}
-			if why := known[need]; why.text != "" {
-				one.Text, one.Next = one.Text+": "+why.text, why.next
-			}
+		if len(f.Fact.Troubles) > 0 && f.Fact.Connected {
+			frameworks[observerOf(f)] = f
+		}
+	}
+	known := map[[3]string]shortage{}
+	for _, one := range all {
+		f := frameworks[one.Observer]
+		if f == nil || one.Kind != kindNoOffers && one.Kind != kindWaits && one.Lacks == "" {
+			continue
+		}
+		need := [3]string{one.Observer, one.Kind, one.Lacks}
+		if _, isKnown := known[need]; !isKnown {
+			known[need] = t.shortageOf(ctx, s, room(), f, one)
+		}
+		if why := known[need]; why.text != "" {
+			one.Text, one.Next = one.Text+": "+why.text, why.next
 		}
 	}
 }
@@ -317,9 +317,4 @@ func (s *snapshot) reservedForOthers(f *view.Framework, lacks string) (reason *R
 		}
 	}
 	return reason, host
-}
-
-// reportedText returns the text of a trouble reported by a framework, preceded by the framework's name.
-func reportedText(f *view.Framework, reported *trouble.Trouble) string {
-	return nameOfFramework(f) + ": " + text.FirstLine(reported.Text)
 }

@@ -54,7 +54,7 @@ func (a *Audit) Report(effect Effect) func(path string, err error) {
 		switch at := slices.IndexFunc(a.Troubles, func(t *trouble.Trouble) bool { return strings.HasPrefix(t.Text, begin) }); {
 		case at < 0:
 			a.Troubles = append(a.Troubles, &trouble.Trouble{
-				Kind: trouble.KindDefinitionOutdated, Severity: effect.severity, Text: begin + problem, Next: a.Next, Affected: []string{a.Object}, AffectedCount: 1,
+				Kind: trouble.KindDefinitionOutdated, Severity: effect.severity, Text: begin + problem, Reason: problem, Next: a.Next, Affected: []string{a.Object}, AffectedCount: 1,
 			})
 		case len(a.Troubles[at].Text) < maxText:
 			a.Troubles[at].Text += ". " + problem

@@ -206,6 +206,14 @@ func (l *Ledger) dispute(g *Entry) string {
 	return ""
 }
 
+// AwaitedHosts returns the hosts that a volume waits for, because one of them may have a later generation.
+func (l *Ledger) AwaitedHosts(g *Entry) []string {
+	if !g.Present || !l.awaiting || l.confirmed[g.Name] {
+		return nil
+	}
+	return l.absent()[:min(len(l.absent()), mostListed)]
+}
+
 // recording returns a text while the disk of the current entry doesn't have its state yet.
 func (l *Ledger) recording(g *Entry) string {
 	if c := l.copies[g.Uuid]; c != nil && !c.Unrecorded && (c.Found == nil || l.wantedRecord(g) != nil) {

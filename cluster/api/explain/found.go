@@ -1,0 +1,53 @@
+package explain
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/troupe-project/troupe/messages/alerts"
+)
+
+// Found returns the problems for the alerter, and the sessions of those of its observers that are agents or frameworks.
+func (t *Troubles) Found(ctx context.Context, request *alerts.FindProblems) *alerts.ProblemsFound {
+	s := t.visibleSnapshot(nil)
+	found := &alerts.ProblemsFound{Troubles: t.find(ctx, s)}
+	s.addHostNames(found.Troubles)
+	for _, one := range found.Troubles {
+		one.Text, one.Output, one.Reason = "", "", "" // They can contain output of tasks.
+	}
+	if len(request.Observers) == 0 {
+		return found
+	}
+	sessions := s.sessions()
+	for _, name := range request.Observers {
+		if session, exists := sessions[name]; exists {
+			found.Observers = append(found.Observers, &alerts.Observer{Name: name, Session: session})
+		}
+	}
+	return found
+}
+
+// sessions returns Observer.session for all agents and frameworks, by name. Of several with one name, a connected one counts.
+func (s *snapshot) sessions() map[string]string {
+	sessions := map[string]string{}
+	add := func(name string, connected bool, registered float64) {
+		session := ""
+		if connected {
+			session = fmt.Sprintf("%f", registered)
+		}
+		sessions[name] = max(sessions[name], session)
+	}
+	for _, a := range s.agents {
+		add("agent "+hostOf(a), a.Fact.Connected && s.silent[addressOf(a)].IsZero(), max(a.Fact.RegisteredTime, a.Fact.ReregisteredTime))
+	}
+	for _, info := range s.recovering {
+		add("agent "+info.GetHostname(), false, 0)
+	}
+	for _, lost := range s.lost {
+		add("agent "+lost.Hostname, false, 0)
+	}
+	for _, f := range s.registered {
+		add(observerOf(f), f.Fact.Connected, max(f.Fact.RegisteredTime, f.Fact.ReregisteredTime))
+	}
+	return sessions
+}

@@ -1,0 +1,105 @@
+package kinds
+
+import (
+	"go/scanner"
+	"go/token"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// sources returns the files of the product that use problems, without the table.
+func sources(t *testing.T) map[string][]byte {
+	t.Helper()
+	files := map[string][]byte{}
+	err := filepath.WalkDir("../../..", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/kinds/") || strings.Contains(path, "/examples/") {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		if strings.Contains(string(content), "trouble") {
+			files[path] = content
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func TestTableMatchesSource(t *testing.T) {
+	reported := regexp.MustCompile(`(?:Trouble\{\{?\s*Kind: |\.Kind(?:, [\w.]+)* = )"([a-z]+_[a-z_]+)"`)
+	literals := map[string]bool{}
+	for path, content := range sources(t) {
+		for _, found := range reported.FindAllSubmatch(content, -1) {
+			if Rank(&trouble.Trouble{Kind: string(found[1])}) < 0 {
+				t.Errorf("%s reports the kind %s, which needs a row in table.go", path, found[1])
+			}
+		}
+		var s scanner.Scanner
+		s.Init(token.NewFileSet().AddFile(path, -1, len(content)), content, nil, 0)
+		for _, kind, literal := s.Scan(); kind != token.EOF; _, kind, literal = s.Scan() {
+			literals[literal] = true
+		}
+	}
+	for n, k := range table {
+		if !literals[`"`+k.Name+`"`] || Rank(&trouble.Trouble{Kind: k.Name}) != n || k.Least > k.Most {
+			t.Errorf("the row of %s is unused, repeated or invalid", k.Name)
+		}
+	}
+}
+
+func TestComplete(t *testing.T) {
+	got := Complete([]*trouble.Trouble{
+		{Kind: "disk_hangs", Text: "it hangs"},
+		{Kind: "app_waits", Severity: warning},
+		(&trouble.Trouble{Kind: "of_a_user", Text: "it fails"}).Quote("password", " with an error"),
+	})
+	for n, want := range []*trouble.Trouble{
+		{Kind: "disk_hangs", Severity: critical, Text: "it hangs", Summary: "it hangs"},
+		{Kind: "app_waits", Severity: warning},
+		{Kind: "of_a_user", Severity: notice, Text: "it fails: password", Summary: "it fails with an error", Output: "password"},
+	} {
+		if !proto.Equal(got[n], want) {
+			t.Errorf("got %v, want %v", got[n], want)
+		}
+	}
+}
+
+func TestOutdatedSummaries(t *testing.T) {
+	const failing = "app /a fails repeatedly, last on h1"
+	for text, want := range map[string]string{
+		failing + ": Command exited with status 3: password\nsecret":                                      failing + ": Command exited with status 3",
+		failing + ": Command terminated with signal Segmentation fault (core dumped): password":           failing + ": Command terminated with signal Segmentation fault (core dumped)",
+		failing + ": Command terminated with signal Terminated, since its health checks failed: password": failing + ": Command terminated with signal Terminated, because its health checks failed",
+		failing + ": Task was killed since health check failed. Reason: password":                         failing + ", because its health checks failed",
+		failing + ": Failed to launch container: failed to pull image 'a': password":                      failing + ", because its image can't be pulled",
+		failing + ": Failed to launch container: password":                                                failing + ", because its container can't be started",
+		failing + ": Memory limit exceeded: Requested: 64MB":                                              failing + ", because it exceeded its memory limit",
+		"job j has failed, last on h1: password; it is now disabled":                                      "job j has failed, last on h1",
+		"app /a has 0 of 1 instances ready, because its health check fails: password":                     "app /a has 0 of 1 instances ready, because its health check fails",
+		"app /a is waiting: no agent has enough free CPUs":                                                "app /a is waiting: no agent has enough free CPUs",
+	} {
+		one := &trouble.Trouble{Text: text}
+		if UpgradeReported(one); one.Summary != want {
+			t.Errorf("got %q, want %q", one.Summary, want)
+		}
+	}
+}
+
+// The text of a current report decides nothing.
+func TestCurrentReportsAreNotParsed(t *testing.T) {
+	one := Complete([]*trouble.Trouble{{Kind: "job_waits", Text: "job j is due but waiting: volume /v is away", Next: "ssh h1 ls"}})[0]
+	before := proto.CloneOf(one)
+	if UpgradeReported(one); !proto.Equal(one, before) {
+		t.Errorf("got %v", one)
+	}
+}
