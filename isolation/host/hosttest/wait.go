@@ -6,16 +6,21 @@ import (
 )
 
 // Eventually waits until check returns no error. After Patience, the test fails with the last error. The intervals between
-// the checks grow with the time waited, so that waiting tests leave the processors to the others.
+// the checks grow with the time waited and with the duration of a check, so that waiting tests leave the processors to the others.
 func Eventually(t testing.TB, what string, check func() error) {
 	t.Helper()
 	began := time.Now()
-	for err := check(); err != nil; err = check() {
+	for {
+		checked := time.Now()
+		err := check()
+		if err == nil {
+			return
+		}
 		waited := time.Since(began)
 		if waited > Patience {
 			t.Fatalf("%s: %v", what, err)
 		}
-		time.Sleep(min(5*time.Millisecond+waited/10, 200*time.Millisecond))
+		time.Sleep(max(min(5*time.Millisecond+waited/10, 200*time.Millisecond), min(4*time.Since(checked), waited/4, time.Second)))
 	}
 }
 
