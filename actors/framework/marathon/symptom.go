@@ -98,6 +98,7 @@ func (m *Marathon) noteShortfall(s *framework.Session, id string) {
 	if a == nil {
 		m.troubles.short.Delete(id)
 		m.troubles.outages.Delete(id)
+		m.troubles.recovering.Delete(id)
 		return
 	}
 	isShort := ready(a) < a.expected()
@@ -267,10 +268,29 @@ func (m *Marathon) stuckTrouble(s *framework.Session, a *app) *trouble.Trouble {
 	return quoteCheck(stuck, whyNotReady(a))
 }
 
-// unreadyTrouble reports an app that has lacked ready instances for some time; nil if it hasn't.
-func (m *Marathon) unreadyTrouble(s *framework.Session, a *app) *trouble.Trouble {
+// recoveryChecks is the number of checks without a problem after which an app has recovered. They take symptomDelay, whatever
+// happens to the clock.
+const recoveryChecks = 20
+
+// followRecoveries notes which apps haven't recovered from a problem yet. Their shortfalls are reported without a delay.
+// Otherwise the problem of a crashing app would end whenever a launch is late, or an instance runs for a moment.
+func (t *troubles) followRecoveries(found []*trouble.Trouble) {
+	for id, checks := range t.recovering.All() {
+		if t.recovering.Set(id, checks-1); checks == 1 {
+			t.recovering.Delete(id)
+		}
+	}
+	for _, one := range found {
+		if _, id := one.Object(); one.Severity > trouble.Severity_NOTICE || t.recovering.Has(id) {
+			t.recovering.Set(id, recoveryChecks)
+		}
+	}
+}
+
+// unreadyTrouble reports an app that has lacked ready instances for at least this delay; nil if it hasn't.
+func (m *Marathon) unreadyTrouble(s *framework.Session, a *app, delay time.Duration) *trouble.Trouble {
 	since := m.shortSince(s, a).time()
-	if s.Now().Sub(since) < symptomDelay {
+	if s.Now().Sub(since) < delay {
 		return nil
 	}
 	one := &trouble.Trouble{

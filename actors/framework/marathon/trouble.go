@@ -26,6 +26,8 @@ type troubles struct {
 	outages  ordered.Map[string, *outages]  // by app ID; see flapping.go
 	unserved map[string]moment              // since when a domain hasn't been served, by app ID
 	starts   map[string]moment              // see addStarts
+	// recovering contains the apps that have recently had a problem, with the remaining checks; see followRecoveries.
+	recovering ordered.Map[string, int]
 	// published contains the apps with published ports, and since when one of them is not served; 0 if all are.
 	published ordered.Map[string, moment]
 	orphans   orphans.Tasks
@@ -91,7 +93,7 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 
 // watchTroubles schedules the next check if there may be problems.
 func (m *Marathon) watchTroubles(s *framework.Session) {
-	m.troubles.Await(s, len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.HasDomains() || m.troubles.published.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.recovering.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.HasDomains() || m.troubles.published.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
@@ -101,6 +103,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 		m.measureProgress(s, d)
 	}
 	found := m.appTroubles(s)
+	m.troubles.followRecoveries(found)
 	found = append(found, m.volumeTroubles(s, found)...)
 	found = append(found, m.autoscaleTroubles()...)
 	found = append(found, m.ingress.Troubles(s.Now())...)
@@ -182,7 +185,7 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 	}
 	for id := range m.troubles.short.All() {
 		a := m.apps.Get(id)
-		add(a, m.unreadyTrouble(s, a))
+		add(a, m.unreadyTrouble(s, a, symptomDelay))
 	}
 	for id, o := range m.troubles.outages.All() {
 		if o.prune(momentOf(s.Now())); len(o.recent) == 0 {
@@ -190,6 +193,12 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 		} else {
 			a := m.apps.Get(id)
 			add(a, o.trouble(s.Now(), a))
+		}
+	}
+	for id := range m.troubles.recovering.All() {
+		if _, isListed := index[id]; !isListed && m.troubles.short.Has(id) {
+			a := m.apps.Get(id)
+			add(a, m.unreadyTrouble(s, a, 0))
 		}
 	}
 	return found
