@@ -363,6 +363,21 @@ func TestNoticeKeepsProblemOpen(t *testing.T) {
 	w.expect("team", "-app_unready")
 }
 
+// Marathon takes an instance on a disconnected agent for ready, although it may have crashed again.
+func TestAppOnDisconnectedAgentStaysOpen(t *testing.T) {
+	w := newWorld(t, webhook("team", "/"))
+	failing := problemOf("app_failing", "/", critical)
+	failing.Affected = []string{"app /web"}
+	w.during(2*time.Minute, failing)
+	w.observers = []*alerts.Observer{{Name: "app /web"}}
+	w.during(10 * time.Minute)
+	w.observers = nil
+	w.wait(time.Minute)
+	w.expect("team", "+app_failing")
+	w.wait(2 * time.Minute)
+	w.expect("team", "-app_failing")
+}
+
 func TestOnlyNewReceiversHaveTheirOwnGroupKey(t *testing.T) {
 	w := newWorld(t, webhook("new", "/"))
 	w.registry[receiverKey("old")], _ = proto.Marshal(&alerts.Record{Receiver: webhook("old", "/")})

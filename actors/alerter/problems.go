@@ -96,6 +96,9 @@ func (a *Alerter) follow(ctx actors.Context, found *alerts.ProblemsFound) {
 			continue
 		}
 		isObserved := p.followObserver(sessions, step)
+		if _, isHidden := sessions[p.subject()]; isHidden && !p.present {
+			isObserved, p.blind = false, p.detection()
+		}
 		if p.present || p.confirmed && (!isObserved || lingering[key]) {
 			p.absent = 0
 			continue
@@ -132,11 +135,24 @@ func (p *problem) detection() time.Duration {
 	return max(kinds.Of(p.record.Trouble).Detection, kinds.Named(p.record.Name).Detection)
 }
 
+// subject returns the name of an app that doesn't run as it should; otherwise it is empty. Its framework sees it through the
+// agents of its tasks, so these are observers, too. The master lists this name if one of them is disconnected.
+func (p *problem) subject() string {
+	t := p.record.Trouble
+	if noun, _ := t.Object(); noun == "app" && kinds.Of(t).Grouping == kinds.Outage {
+		return t.Affected[0]
+	}
+	return ""
+}
+
 // openObservers returns the observers of the open problems.
 func (a *Alerter) openObservers() (names []string) {
 	for _, p := range a.problems.All() {
 		if p.isOpen() {
 			names = append(names, p.record.Trouble.Observer)
+			if app := p.subject(); app != "" {
+				names = append(names, app)
+			}
 		}
 	}
 	slices.Sort(names)

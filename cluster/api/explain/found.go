@@ -3,6 +3,7 @@ package explain
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/troupe-project/troupe/messages/alerts"
 )
@@ -20,7 +21,8 @@ func (t *Troubles) Found(ctx context.Context, request *alerts.FindProblems) *ale
 	}
 	sessions := s.sessions()
 	for _, name := range request.Observers {
-		if session, exists := sessions[name]; exists {
+		// A new leader doesn't know which tasks run on the agents that haven't registered.
+		if session, exists := sessions[name]; exists || strings.HasPrefix(name, "app ") && len(s.recovering) > 0 {
 			found.Observers = append(found.Observers, &alerts.Observer{Name: name, Session: session})
 		}
 	}
@@ -28,6 +30,7 @@ func (t *Troubles) Found(ctx context.Context, request *alerts.FindProblems) *ale
 }
 
 // sessions returns Observer.session for all agents and frameworks, by name. Of several with one name, a connected one counts.
+// It also contains the apps that have a task on a disconnected agent, because their frameworks only know its last state.
 func (s *snapshot) sessions() map[string]string {
 	sessions := map[string]string{}
 	add := func(name string, connected bool, registered float64) {
@@ -37,8 +40,10 @@ func (s *snapshot) sessions() map[string]string {
 		}
 		sessions[name] = max(sessions[name], session)
 	}
+	away := map[string]bool{} // by ID
 	for _, a := range s.agents {
-		add("agent "+hostOf(a), a.Fact.Connected && s.silent[addressOf(a)].IsZero(), max(a.Fact.RegisteredTime, a.Fact.ReregisteredTime))
+		away[a.ID()] = !a.Fact.Connected || !s.silent[addressOf(a)].IsZero()
+		add("agent "+hostOf(a), !away[a.ID()], max(a.Fact.RegisteredTime, a.Fact.ReregisteredTime))
 	}
 	for _, info := range s.recovering {
 		add("agent "+info.GetHostname(), false, 0)
@@ -48,6 +53,11 @@ func (s *snapshot) sessions() map[string]string {
 	}
 	for _, f := range s.registered {
 		add(observerOf(f), f.Fact.Connected, max(f.Fact.RegisteredTime, f.Fact.ReregisteredTime))
+		for _, task := range f.Tasks {
+			if away[task.GetAgentId().GetValue()] && appOf(task) != "" {
+				add("app "+appOf(task), false, 0)
+			}
+		}
 	}
 	return sessions
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 // This file finds the troubles of frameworks and their tasks.
@@ -85,12 +86,17 @@ const (
 )
 
 // unattendedApps returns the apps of a disconnected Marathon whose tasks have all ended or are unreachable. The master keeps an
-// ended task until its framework has acknowledged the end.
+// ended task until its framework has acknowledged the end. Apps that had ended earlier are in Marathon's last report.
 func (s *snapshot) unattendedApps(f *view.Framework) (found []*trouble.Trouble) {
 	if secrets.IsConfined(f.Fact.Framework.Labels) || s.hasNamesake(f) {
 		return nil
 	}
 	runs := map[string]bool{}
+	for _, one := range f.Fact.Troubles {
+		if noun, id := one.Object(); noun == "app" && one.Severity == trouble.Severity_CRITICAL && kinds.Of(one).Grouping == kinds.Outage {
+			runs[id] = false
+		}
+	}
 	for _, task := range slices.Concat(f.Tasks, f.Unreachable) {
 		if id := appOf(task); id != "" {
 			runs[id] = runs[id] || !task.GetState().IsTerminal() && task.GetState() != mesos.TaskState_TASK_UNREACHABLE

@@ -179,6 +179,25 @@ func TestSessionsOfObservers(t *testing.T) {
 	}
 }
 
+func TestAppsOnDisconnectedAgents(t *testing.T) {
+	task := taskFact("F", "web.instance-1", "web", mesos.TaskState_TASK_RUNNING, 0, "")
+	for _, c := range []struct {
+		agent any
+		want  int
+	}{
+		{agentFact("S1"), 0},
+		{agentFact("S1", func(a *local.AgentChanged) { a.Connected = false }), 1},
+		{&local.AgentRecovering{Agent: agentFact("S2").Agent}, 2},
+	} {
+		w := newWorld(t, c.agent, stoppedMarathon(), task)
+		w.troubles(led)
+		found := (&Troubles{Handler: &Handler{View: w.view}}).Found(t.Context(), &alerts.FindProblems{Observers: []string{"app /web", "app /db"}})
+		if len(found.Observers) != c.want {
+			t.Errorf("with %v, the apps %v aren't observed, want %d", c.agent, found.Observers, c.want)
+		}
+	}
+}
+
 func TestAppsOfDisconnectedMarathon(t *testing.T) {
 	unacknowledged := func(id string, state mesos.TaskState) *local.TaskChanged {
 		fact := taskFact("F", id, id, state, 0, "")
@@ -186,8 +205,11 @@ func TestAppsOfDisconnectedMarathon(t *testing.T) {
 		return fact
 	}
 	dead := unacknowledged("shop_web.instance-1", mesos.TaskState_TASK_FAILED)
+	reported := stoppedMarathon()
+	reported.Troubles = []*trouble.Trouble{{Kind: "app_waits", Severity: trouble.Severity_CRITICAL, Affected: []string{"app /shop/web"}}}
 	for _, facts := range [][]any{
 		{dead},
+		{reported},
 		{dead, unacknowledged("db.instance-1", mesos.TaskState_TASK_FAILED), unacknowledged("db.instance-2", mesos.TaskState_TASK_RUNNING)},
 	} {
 		w := newWorld(t, append([]any{agentFact("S1"), stoppedMarathon()}, facts...)...)
