@@ -71,6 +71,7 @@ type streamedBody struct {
 	mu sync.Mutex
 	// The transport can still read after the exchange has ended, when neither request nor control may be used any more.
 	started, complete, failed, ended bool
+	completed                        time.Time
 	reading                          sync.WaitGroup
 }
 
@@ -101,6 +102,7 @@ func (b *streamedBody) Read(into []byte) (int, error) {
 	n, err := b.request.Body.Read(into)
 	b.update(func() {
 		if b.complete = err == io.EOF; b.complete {
+			b.completed = time.Now()
 			b.copyTrailer()
 		}
 		if b.failed, b.ended = err != nil && err != io.EOF, err != nil; b.multiplexed || err == io.EOF {
@@ -148,6 +150,16 @@ func (b *streamedBody) result() error {
 		return io.EOF
 	}
 	return errBody
+}
+
+// sentSince returns since when an instance has had the complete request that began at a time; false if it hasn't.
+func (b *streamedBody) sentSince(began time.Time) (time.Time, bool) {
+	if b == nil {
+		return began, true
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.completed, b.complete
 }
 
 // isUnread reports whether the next bytes of an HTTP/1 connection still belong to the body.

@@ -95,6 +95,7 @@ func (x *exchange) send() (*http.Response, error) {
 	var tried []*backend
 	ctx, err := x.request.Context(), errNoInstance
 	unsent := true
+	var sent time.Time // of the last attempt
 	for len(tried) < maxAttempts {
 		b := x.choose(tried, unsent)
 		if b == nil {
@@ -107,14 +108,16 @@ func (x *exchange) send() (*http.Response, error) {
 			x.outcome.version = x.version.name
 		}
 		var response *http.Response
-		sent := time.Now()
-		if response, err = x.attempt(sent); err == nil && x.isUnexpected(response) {
+		sent = time.Now()
+		silence := x.watchSilence(sent)
+		response, err = x.attempt(sent)
+		if silence.Stop(); err == nil && x.isUnexpected(response) {
 			err = errUpgrade
 		}
 		if err == nil {
 			waited := time.Since(sent)
 			x.version.count(response.StatusCode, waited)
-			x.watchOutage(sent.Add(waited), response.StatusCode >= http.StatusInternalServerError)
+			x.observer().add(sent.Add(waited), resultOf(response.StatusCode))
 			x.app.count(response.StatusCode, sent.Sub(x.began)+waited)
 			return response, nil
 		}
@@ -133,8 +136,12 @@ func (x *exchange) send() (*http.Response, error) {
 			break
 		}
 	}
-	if !unsent && ctx.Err() == nil && !x.body.hasFailed() { // Refused connections have their own report, and clients may leave at any time.
-		x.watchOutage(time.Now(), true)
+	switch {
+	case unsent: // Refused connections have their own report.
+	case x.hasClientFailed():
+		x.observer().addUnanswered(sent, time.Now())
+	default:
+		x.observer().add(time.Now(), failed)
 	}
 	return nil, err
 }

@@ -25,7 +25,7 @@ import (
 type Consumer interface {
 	// Use replaces the routes, which are by app ID, and the thumbprint for ACME challenges. It must not change them.
 	Use(routes map[string]*pb.Route, thumbprint string)
-	// Report sets the fields Busy, Down, Traffic and Balancer.Haproxy of the next request.
+	// Report sets the fields Busy, Down, Traffic, Recovered and Balancer.Haproxy of the next request.
 	Report(*pb.FetchRoutes)
 }
 
@@ -36,6 +36,8 @@ type Feed struct {
 	Find func(context.Context) (string, error)
 	// Host and Name identify the balancer.
 	Host, Name string
+	// Transient means that Marathon doesn't report the balancer after it has disconnected.
+	Transient bool
 	// Dir is the directory for the copy.
 	Dir string
 	Log zerolog.Logger
@@ -177,6 +179,10 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 		"host": {f.Host}, "name": {f.Name}, "term": {last.Term}, "number": {strconv.FormatUint(last.Number, 10)}, "wait": {wait.String()},
 		"busy": some(report.Busy), "down": some(report.Down), "lacking": some(report.Lacking), "extended": {"true"},
 		"lacking_passwords": some(report.LackingPasswords), "unusable_passwords": some(report.UnusablePasswords), "kept": some(f.kept(time.Now())),
+		"recovered": some(report.Recovered), "reports_recovery": {"true"},
+	}
+	if f.Transient {
+		query.Set("transient", "true")
 	}
 	for _, counts := range report.Traffic[:min(len(report.Traffic), maxReported)] {
 		content, _ := proto.Marshal(counts) // Its texts come from a valid message.

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"hash/maphash"
+	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -11,14 +12,43 @@ import (
 // This file finds the versions of apps that fail nearly all requests. The balancer decides, because only it sees paths and clients.
 
 const (
-	// A sample lasts at least sampleTime, and has at least sampleSize requests. Two failed ones in a row are an outage.
-	sampleTime = 30 * time.Second
-	sampleSize = 5
+	// A sample lasts at least sampleTime, and has at least sampleSize requests. outageSamples failed ones in a row are an outage.
+	sampleTime    = 30 * time.Second
+	sampleSize    = 5
+	outageSamples = 2
 	// manySources is the number of paths or clients with errors that one broken URL with one client doesn't explain.
 	manySources = 3
-	// outageForgotten is the time without requests after which errors don't count any more.
+	// outageForgotten is the time without requests after which errors no longer show that an outage continues.
 	outageForgotten = 10 * time.Minute
 )
+
+// patience contains the times after which a request without a response counts.
+type patience struct {
+	// With usual, it fails if its client leaves. If clients leave earlier, but after least, it is only abandoned.
+	least, usual time.Duration
+	// With longest, it fails although its client still waits.
+	longest time.Duration
+}
+
+// defaultPatience counts clients with a timeout of ten seconds as usual, and allows long polls of ten minutes.
+var defaultPatience = patience{least: 1500 * time.Millisecond, usual: 9 * time.Second, longest: 11 * time.Minute}
+
+// result is what a request shows about an instance.
+type result int
+
+const (
+	succeeded result = iota
+	failed
+	// abandoned means that an impatient client has left. It takes manySources of them to show an outage.
+	abandoned
+)
+
+func resultOf(status int) result {
+	if status >= http.StatusInternalServerError {
+		return failed
+	}
+	return succeeded
+}
 
 // outage follows the requests of a version from its first error. The zero value has seen none.
 type outage struct {
@@ -26,6 +56,10 @@ type outage struct {
 	failedSamples int
 	lastError     time.Time
 	answered      bool // A request has succeeded since lastError.
+	// assumed means that the outage lasts only because no requests have shown its end.
+	assumed bool
+	// marked is Route.Failing.
+	marked bool
 }
 
 type sample struct {
@@ -40,26 +74,39 @@ type sample struct {
 var pathSeed = maphash.MakeSeed()
 
 // add counts a request. path is the part below the path of the route.
-func (o *outage) add(now time.Time, failed bool, path string, client netip.Addr) {
+func (o *outage) add(now time.Time, r result, path string, client netip.Addr) {
 	if o.expire(now); o.began.IsZero() {
-		if !failed {
+		if r == succeeded {
 			return
 		}
 		o.began = now
 	}
-	o.requests, o.answered = o.requests+1, !failed
-	if failed {
-		o.errors, o.lastError = o.errors+1, now
-		o.atRoot = o.atRoot || strings.Trim(path, "/") == ""
-		o.paths, o.clients = withSource(o.paths, maphash.String(pathSeed, path)), withSource(o.clients, client)
+	o.requests, o.answered = o.requests+1, r == succeeded
+	if r != succeeded {
+		o.errors, o.lastError, o.clients = o.errors+1, now, withSource(o.clients, client)
+	}
+	if r == failed {
+		o.atRoot, o.paths = o.atRoot || strings.Trim(path, "/") == "", withSource(o.paths, maphash.String(pathSeed, path))
 	}
 	switch {
 	case o.requests < sampleSize || now.Sub(o.began) < sampleTime:
 	case !o.sampleFails():
-		*o = outage{}
-	case failed: // The errors must last until the end of the sample.
-		o.sample, o.failedSamples = sample{began: now}, o.failedSamples+1
+		o.end()
+	case r != succeeded: // The errors must last until the end of the sample.
+		o.sample, o.failedSamples, o.assumed = sample{began: now}, o.failedSamples+1, false
 	}
+}
+
+func (o *outage) end() { *o = outage{marked: o.marked} }
+
+// mark sets Route.Failing. The outage that Marathon knows also applies after a restart, and to new versions, until requests
+// succeed. They get additional time, because requests that hang fail only when their clients leave.
+func (o *outage) mark(now time.Time, failing bool) {
+	if failing && !o.marked && !o.lasts() {
+		*o = outage{sample: sample{began: now.Add(sampleTime)}, lastError: now.Add(sampleTime), failedSamples: outageSamples, assumed: true}
+	}
+	o.marked = failing
+	o.expire(now)
 }
 
 // sampleFails requires less for an outage to continue than to begin, so that it is reported once.
@@ -76,12 +123,17 @@ func (o *outage) expire(now time.Time) {
 	if o.began.IsZero() {
 		return
 	}
-	if quiet := now.Sub(o.lastError); quiet >= outageForgotten || o.answered && quiet >= sampleTime {
-		*o = outage{}
+	quiet := now.Sub(o.lastError)
+	o.assumed = o.assumed || quiet >= outageForgotten
+	if o.answered && quiet >= sampleTime || o.assumed && !(o.marked && o.lasts()) {
+		o.end()
 	}
 }
 
-func (o *outage) lasts() bool { return o.failedSamples >= 2 }
+func (o *outage) lasts() bool { return o.failedSamples >= outageSamples }
+
+// isConfirmed reports whether recent requests show the outage.
+func (o *outage) isConfirmed() bool { return o.lasts() && !o.assumed }
 
 func withSource[T comparable](known []T, source T) []T {
 	if len(known) == manySources || slices.Contains(known, source) {
@@ -90,11 +142,45 @@ func withSource[T comparable](known []T, source T) []T {
 	return append(known, source)
 }
 
-// watchOutage counts the result of a request for the version of its last attempt.
-func (x *exchange) watchOutage(now time.Time, failed bool) {
-	if v := x.version; v != nil {
+// observer counts the result of a request for the version of its last attempt. It stays valid after the exchange.
+type observer struct {
+	version  *versionMetrics // nil: unknown
+	path     string
+	client   netip.Addr
+	body     *streamedBody
+	patience *patience
+	// isStream means that the client expects a stream, whose header may arrive only with the first message.
+	isStream bool
+}
+
+func (x *exchange) observer() observer {
+	r := x.request
+	isStream := strings.HasPrefix(r.Header.Get("Accept"), "text/event-stream") || isGRPC(r) && r.Header["Grpc-Timeout"] == nil
+	return observer{x.version, strings.TrimPrefix(r.URL.Path, x.site.path), x.client.address, x.body, &x.proxy.patience, isStream}
+}
+
+func (o observer) add(now time.Time, r result) {
+	if v := o.version; v != nil {
 		v.mu.Lock()
 		defer v.mu.Unlock()
-		v.outage.add(now, failed, strings.TrimPrefix(x.request.URL.Path, x.site.path), x.client.address)
+		v.outage.add(now, r, o.path, o.client)
 	}
+}
+
+// addUnanswered counts a request that has had no response until now. The time of an upload doesn't count.
+func (o observer) addUnanswered(sent, now time.Time) {
+	since, isComplete := o.body.sentSince(sent)
+	switch waited := now.Sub(since); {
+	case o.isStream || !isComplete:
+	case waited >= o.patience.usual:
+		o.add(now, failed)
+	case waited >= o.patience.least:
+		o.add(now, abandoned)
+	}
+}
+
+// watchSilence counts a request after the longest patience, unless the timer is stopped.
+func (x *exchange) watchSilence(sent time.Time) *time.Timer {
+	o := x.observer()
+	return time.AfterFunc(o.patience.longest, func() { o.addUnanswered(sent, time.Now()) })
 }

@@ -1,16 +1,20 @@
 package proxy
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -47,7 +51,7 @@ func TestOutages(t *testing.T) {
 				path += fmt.Sprint(second % c.paths)
 			}
 			if c.sends(second) {
-				o.add(now, c.fails(second), path, netip.AddrFrom4([4]byte{192, 0, 2, byte(second % c.clients)}))
+				o.add(now, map[bool]result{false: succeeded, true: failed}[c.fails(second)], path, netip.AddrFrom4([4]byte{192, 0, 2, byte(second % c.clients)}))
 			}
 			if o.expire(now); o.lasts() != before {
 				got = append(got, second)
@@ -84,4 +88,113 @@ func TestOutageIsReported(t *testing.T) {
 			t.Errorf("%s: reported %v", name, report.Traffic)
 		}
 	}
+}
+
+// Clients request the home page every second, and leave without a response.
+func TestUnansweredRequests(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		waits   time.Duration
+		clients int
+		want    bool
+	}{
+		{"a patient client", 10 * time.Second, 1, true},
+		{"an impatient client", 5 * time.Second, 1, false},
+		{"many impatient clients", 5 * time.Second, 3, true},
+		{"many clients that cancel", time.Second, 3, false},
+	} {
+		v := &versionMetrics{}
+		for second := range 100 {
+			o, sent := observer{version: v, path: "/", client: netip.AddrFrom4([4]byte{3: byte(second % c.clients)}), patience: &defaultPatience}, time.Unix(int64(second), 0)
+			o.addUnanswered(sent, sent.Add(c.waits))
+		}
+		if v.outage.isConfirmed() != c.want {
+			t.Errorf("%s: outage is %t", c.name, !c.want)
+		}
+	}
+}
+
+// Only a complete request that expects a prompt header can hang.
+func TestHangingRequests(t *testing.T) {
+	endless, upload := io.Pipe()
+	defer upload.Close()
+	go upload.Write([]byte("begin"))
+	for name, c := range map[string]struct {
+		body   io.Reader
+		accept string
+		stays  bool
+		want   int
+	}{
+		"a client that leaves": {want: 1},
+		"a client that stays":  {stays: true, want: 1},
+		"a complete upload":    {body: strings.NewReader(strings.Repeat("x", 2*smallBody)), want: 1},
+		"a slow upload":        {body: endless},
+		"server-sent events":   {accept: "text/event-stream"},
+	} {
+		ctx, leave := context.WithCancel(t.Context())
+		arrived := make(chan struct{})
+		p := newProxy(zerolog.Nop(), 100, nil)
+		if p.patience = (patience{longest: time.Hour}); c.stays {
+			p.patience.longest = 0
+		}
+		hang := func(_ http.ResponseWriter, r *http.Request) {
+			if c.body != io.Reader(endless) {
+				io.Copy(io.Discard, r.Body)
+			}
+			close(arrived)
+			<-ctx.Done()
+			io.Copy(io.Discard, r.Body)
+			<-r.Context().Done()
+		}
+		p.Use(map[string]*pb.Route{"/shop": {Domains: []*pb.Domain{{Name: "a.test", Backends: []string{instance(t, hang)}, Versions: []string{"v1"}}}}}, "")
+		check := func() error {
+			v := p.metrics.apps["/shop"].versions["v1"]
+			v.mu.Lock()
+			defer v.mu.Unlock()
+			if v.outage.errors != c.want {
+				return fmt.Errorf("%s: %d errors, want %d", name, v.outage.errors, c.want)
+			}
+			return nil
+		}
+		front := httptest.NewServer(p)
+		request := must(http.NewRequestWithContext(ctx, "POST", front.URL, c.body))
+		request.Host, request.Header["Accept"] = "a.test", []string{c.accept}
+		go front.Client().Do(request)
+		if <-arrived; c.stays {
+			hosttest.Eventually(t, "the request counts", check)
+		}
+		leave()
+		front.Close() // It waits for the handler.
+		if err := check(); err != nil && !c.stays {
+			t.Error(err)
+		}
+	}
+}
+
+// The outage in a route ends only with requests that succeed: not by a restart of the balancer, a new version, or idle time.
+func TestRecovery(t *testing.T) {
+	p := newProxy(zerolog.Nop(), 100, nil)
+	use := func(version string) *outage {
+		p.Use(map[string]*pb.Route{"/shop": {Failing: true, Domains: []*pb.Domain{{Name: "a.test", Backends: []string{"127.0.0.1:1"}, Versions: []string{version}}}}}, "")
+		return &p.metrics.apps["/shop"].versions[version].outage
+	}
+	now := time.Now()
+	expect := func(state string, after time.Duration, want string) {
+		t.Helper()
+		now = now.Add(after)
+		if failing, recovered := p.metrics.traffic(now); fmt.Sprint(len(failing), recovered) != want {
+			t.Errorf("%s: failing %v, recovered %v", state, failing, recovered)
+		}
+	}
+	o := use("v1")
+	expect("after a restart", time.Hour, "0 []")
+	for range sampleSize {
+		o.add(now, failed, "/", netip.Addr{})
+	}
+	expect("after errors", 0, "1 []")
+	expect("without requests", time.Hour, "0 []")
+	o = use("v2")
+	expect("with a new version", time.Hour, "0 []")
+	o.add(now, succeeded, "/", netip.Addr{})
+	expect("after a success", 0, "0 [/shop]")
 }

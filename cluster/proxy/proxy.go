@@ -42,6 +42,7 @@ type Proxy struct {
 	verifier  *verifier
 	accessLog *accessLog // nil: there is none
 	stall     time.Duration
+	patience  patience
 	trusted   []netip.Prefix
 	// stopping makes responses close their connections.
 	stopping atomic.Bool
@@ -87,7 +88,7 @@ type member struct {
 
 // newProxy returns a proxy without routes that processes at most maxRequests at the same time.
 func newProxy(log zerolog.Logger, maxRequests int, certified func(domain string) bool) *Proxy {
-	p := &Proxy{log: log, requests: limiter{limit: maxRequests}, metrics: newMetrics(), certified: certified, verifier: newVerifier(), stall: stallTimeout, backends: map[string]*backend{}}
+	p := &Proxy{log: log, requests: limiter{limit: maxRequests}, metrics: newMetrics(), certified: certified, verifier: newVerifier(), stall: stallTimeout, patience: defaultPatience, backends: map[string]*backend{}}
 	p.failures = log.Sample(&zerolog.BurstSampler{Burst: failuresLogged, Period: time.Minute})
 	p.table.Store(&table{})
 	return p
@@ -150,7 +151,7 @@ func (p *Proxy) Report(to *pb.FetchRoutes) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	to.Traffic = p.metrics.traffic()
+	to.Traffic, to.Recovered = p.metrics.traffic(time.Now())
 	for address, b := range p.backends {
 		switch {
 		case !b.retired.Load():

@@ -72,6 +72,7 @@ func (m *metrics) useVersions(id string, route *pb.Route) {
 			m.versionLatency.DeleteLabelValues(id, version)
 		}
 		v.mu.Lock()
+		v.outage.mark(time.Now(), route.Failing)
 		if route.Canary == "" {
 			v.trial = nil
 		} else if route.Canary != v.trial.GetCanary() {
@@ -82,19 +83,24 @@ func (m *metrics) useVersions(id string, route *pb.Route) {
 }
 
 // traffic returns the counts of the apps with a canary, and the versions with an outage. The versions of an app are next to each other.
-func (m *metrics) traffic() (traffic []*pb.TrafficCounts) {
-	now := time.Now()
+// recovered contains the failing apps with a version that works.
+func (m *metrics) traffic(now time.Time) (traffic []*pb.TrafficCounts, recovered []string) {
 	for _, app := range m.apps {
+		works := false
 		for _, v := range app.versions {
 			v.mu.Lock()
 			if v.trial != nil {
 				traffic = append(traffic, proto.CloneOf(v.trial))
 			}
-			if v.outage.expire(now); v.outage.lasts() {
+			if v.outage.expire(now); v.outage.isConfirmed() {
 				traffic = append(traffic, &pb.TrafficCounts{AppId: app.id, Version: v.name})
 			}
+			works = works || !v.outage.lasts()
 			v.mu.Unlock()
 		}
+		if works && app.route.GetFailing() {
+			recovered = append(recovered, app.id)
+		}
 	}
-	return traffic
+	return traffic, recovered
 }

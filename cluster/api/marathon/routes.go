@@ -60,10 +60,11 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 		Balancer: &pb.Balancer{
 			Host: query.Get("host"), Name: query.Get("name"), HttpPort: int32(number("http_port", 16)), HttpsPort: int32(number("https_port", 16)),
 			Haproxy: flag(r, "haproxy", false), Extended: flag(r, "extended", false),
+			ReportsRecovery: flag(r, "reports_recovery", false), Transient: flag(r, "transient", false),
 		},
 		Term: query.Get("term"), Number: number("number", 64), Wait: durationpb.New(wait), Stopping: flag(r, "stopping", false),
 		Busy: query["busy"], Down: query["down"], Lacking: query["lacking"], Traffic: parseTraffic(query["traffic"]),
-		LackingPasswords: query["lacking_passwords"], UnusablePasswords: query["unusable_passwords"], Kept: query["kept"],
+		LackingPasswords: query["lacking_passwords"], UnusablePasswords: query["unusable_passwords"], Kept: query["kept"], Recovered: query["recovered"],
 	})
 	if !ok {
 		return
@@ -135,5 +136,16 @@ func (g *Gateway) renew(w http.ResponseWriter, r *http.Request, id string) {
 	request := &pb.RenewCertificates{AppId: id, Domain: strings.ToValidUTF8(r.URL.Query().Get("domain"), "?")}
 	if started, ok := gateway.Ask[*pb.RenewalsStarted](g.API, w, r, request); ok {
 		web.Value(w, http.StatusAccepted, object{"domains": objectsOf(started.Domains)})
+	}
+}
+
+// balancers handles /v2/balancers/HOST, which Marathon doesn't have.
+func (g *Gateway) balancers(w http.ResponseWriter, r *http.Request, path []string) {
+	if len(path) != 1 {
+		sendFailure(w, errUnknownPath)
+	} else if g.Allowed(w, r, http.MethodDelete) {
+		if _, ok := gateway.Ask[*pb.BalancersForgotten](g.API, w, r, &pb.ForgetBalancers{Host: strings.ToValidUTF8(path[0], "?")}); ok {
+			w.WriteHeader(http.StatusNoContent)
+		}
 	}
 }
