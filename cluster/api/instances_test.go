@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/apitest"
 	"github.com/troupe-project/troupe/cluster/api/operator"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // TestStoredDataOfFrameworks tests which principals can access the data that the masters' quorum stores for frameworks.
@@ -117,6 +118,21 @@ func TestInstanceOnRevokedHost(t *testing.T) {
 		body := fmt.Sprintf(`{"stand":{"framework":"marathon","leaves":%v,"instance":{"id":"a","hostname":%q,"ip":0,"port":0}}}`, test.leaves, test.host)
 		if response := request(m, http.MethodPost, "/instances", body, "Content-Type", "application/json"); response.StatusCode != test.want {
 			t.Errorf("%+v: status %d", test, response.StatusCode)
+		}
+	}
+}
+
+// Marathon learns which web ports the firewalls of registered agents close.
+func TestFirewallsForMarathon(t *testing.T) {
+	node := apitest.NewNode(func(*apitest.Node, actors.Message) (actors.Message, error) { return nil, nil })
+	m := NewMaster(MasterConfig{Messenger: node.Messenger(), Actor: actors.PID{Name: "master", Address: apitest.Address}, Build: goldenBuild})
+	m.View().Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: sightFacts()})
+	m.noteHost(routing.PortReport{AgentID: m.view.Agents(nil)[0].ID(), Machine: "edge", ClosedWebPorts: []uint16{443}})
+	m.noteHost(routing.PortReport{AgentID: "removed", Machine: "attic"})
+	for framework, want := range map[string]bool{"marathon": true, "chronos": false} {
+		body := bodyOf(t, request(m, http.MethodPost, "/instances", `{"versions":{"framework":"`+framework+`"}}`, "Content-Type", "application/json"))
+		if strings.Contains(string(body), `"firewalls":[{"host":"edge","closed_ports":[443]}]`) != want {
+			t.Errorf("%s gets %s", framework, body)
 		}
 	}
 }

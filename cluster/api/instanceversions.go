@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -28,6 +29,9 @@ func (m *Master) awaitVersions(w http.ResponseWriter, r *http.Request, framework
 	for {
 		versions := m.versions(r.Context(), framework)
 		versions.Quotas, versions.DeactivatedAgents = m.quotasFor(access.Rights(r)), m.view.DeactivatedAgents()
+		if webui.ServiceKind(framework) == "marathon" {
+			versions.Firewalls = m.firewalls()
+		}
 		digest := digestOf(versions, m.namedVolumes(access.Rights(r), framework))
 		if digest != r.Header.Get(calls.DigestHeader) || !sleep.UntilNext(waiting, digestInterval) {
 			w.Header().Set(calls.DigestHeader, digest)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
@@ -119,6 +120,28 @@ func (m *Master) firewallTroubles() (found []*trouble.Trouble) {
 		})
 	}
 	return found
+}
+
+// firewalls returns the web ports that the hosts of registered agents close. If several agents report one name, such as
+// localhost, an open port counts.
+func (m *Master) firewalls() (all []*local.HostFirewall) {
+	closed := map[string][]int32{}
+	for id, host := range m.ports.reportedHosts() {
+		if host.machine == "" || m.view.AgentPID(id) == "" {
+			continue
+		}
+		others, isShared := closed[host.machine]
+		closed[host.machine] = nil
+		for _, port := range host.closedWebPorts {
+			if !isShared || slices.Contains(others, int32(port)) {
+				closed[host.machine] = append(closed[host.machine], int32(port))
+			}
+		}
+	}
+	for _, machine := range slices.Sorted(maps.Keys(closed)) {
+		all = append(all, &local.HostFirewall{Host: machine, ClosedPorts: closed[machine]})
+	}
+	return all
 }
 
 // ownerName returns the ID of a task's app, or the task's name.

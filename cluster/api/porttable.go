@@ -50,6 +50,9 @@ type reportedHost struct {
 	addresses   []netip.Addr
 	ranges      [][2]uint16
 	hasFirewall bool
+	// machine and closedWebPorts are those of routing.PortReport.
+	machine        string
+	closedWebPorts []uint16
 }
 
 // versionedTable is the table for all groups, with a hash of each group's ports. Its Version covers only the hosts.
@@ -84,7 +87,7 @@ func (m *Master) portTable(w http.ResponseWriter, r *http.Request) {
 
 func (m *Master) noteHost(report routing.PortReport) {
 	addresses := append(report.Addresses, addressOfAgent(m.view.AgentPID(report.AgentID))...)
-	host := reportedHost{onlyIPv4(addresses), routing.PortRanges(m.view.AgentInfo(report.AgentID).GetResources()), report.HasFirewall}
+	host := reportedHost{onlyIPv4(addresses), routing.PortRanges(m.view.AgentInfo(report.AgentID).GetResources()), report.HasFirewall, report.Machine, report.ClosedWebPorts}
 	m.ports.mu.Lock()
 	defer m.ports.mu.Unlock()
 	if m.ports.hosts == nil {

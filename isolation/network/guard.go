@@ -32,9 +32,14 @@ const (
 	reportTimeout = 5 * time.Second
 	// repairTime is the time in which the exceptions for containers return after a reload of the firewall.
 	repairTime = 2 * time.Second
+	// reloadTime is how long a firewall can close all ports while its rules are loaded.
+	reloadTime = 10 * time.Second
 	// combineTime combines the changes of containers that start or end at the same time.
 	combineTime = 100 * time.Millisecond
 )
+
+// webPorts are the ports of load balancers whose state the agent reports.
+var webPorts = []uint16{80, 443}
 
 // Guard maintains the packet filters in the network namespaces of an agent's containers. They separate confined containers
 // from other groups, and close private ports to clients outside the cluster. guardpolicy.go contains the rules.
@@ -198,6 +203,10 @@ func (g *Guard) readHost() error {
 		return fmt.Errorf("read the addresses of the host: %w", err)
 	}
 	current.hasFirewall, err = firewall.RejectsIncoming()
+	if closed, err := firewall.ClosedPorts(current.entrances, webPorts...); err == nil {
+		current.closedWebPorts = closed
+		current.machine, _ = os.Hostname() // Without a name, the ports aren't reported.
+	}
 	if current.hasContainers {
 		current.obstacles, _ = firewall.Obstacles() // After an error, the next change reads them again.
 	}
@@ -208,6 +217,9 @@ func (g *Guard) readHost() error {
 	}
 	if current.obstructedSince = g.host.obstructedSince; len(g.host.obstacles) == 0 {
 		current.obstructedSince = time.Now()
+	}
+	if current.closedSince = g.host.closedSince; !slices.Equal(current.closedWebPorts, g.host.closedWebPorts) {
+		current.closedSince = time.Now()
 	}
 	g.host = current
 	return nil
@@ -275,6 +287,9 @@ func (g *Guard) newReport() routing.PortReport {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	report := routing.PortReport{AgentID: g.options.AgentID(), Addresses: g.host.outer, HasFirewall: g.host.hasFirewall}
+	if len(g.host.closedWebPorts) == 0 || time.Since(g.host.closedSince) >= reloadTime {
+		report.Machine, report.ClosedWebPorts = g.host.machine, g.host.closedWebPorts
+	}
 	for _, c := range g.containers {
 		if report.NeedsTable = report.NeedsTable || g.dependsOnTable(c); c.isConfined {
 			report.Groups = append(report.Groups, routing.Visible(c.groups)...)

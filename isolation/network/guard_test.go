@@ -430,6 +430,15 @@ func TestGuardClosesPrivatePorts(t *testing.T) {
 	if report := s.guard.newReport(); !report.HasFirewall || !slices.Contains(report.Addresses, parseAddresses(here)[0]) || strings.Contains(fmt.Sprint(report.Addresses), "172.30.") {
 		t.Errorf("the report is %+v", report)
 	}
+	hosttest.Eventually(t, "the agent reports that the web ports have stayed closed", func() error {
+		s.guard.mu.Lock()
+		s.guard.host.closedSince = time.Now().Add(-reloadTime)
+		s.guard.mu.Unlock()
+		if report := s.guard.newReport(); report.Machine == "" || !slices.Equal(report.ClosedWebPorts, webPorts) {
+			return fmt.Errorf("the report is %+v", report)
+		}
+		return nil
+	})
 }
 
 func TestLeadsToContainer(t *testing.T) {

@@ -213,7 +213,15 @@ type hostNetwork struct {
 	// bridges are the subnets of containers, and subnets those of other interfaces.
 	bridges, subnets []netip.Prefix
 
+	// entrances are the addresses in outer with their interfaces.
+	entrances []firewall.Entrance
+
 	hasFirewall bool
+	// machine is the name of the host; empty until its firewall has been read.
+	machine string
+	// closedWebPorts are those of webPorts that the firewall has closed since closedSince.
+	closedWebPorts []uint16
+	closedSince    time.Time
 	// hasContainers means that the built-in bridge is in use. obstacles is empty otherwise.
 	hasContainers   bool
 	obstacles       []firewall.Obstacle
@@ -245,6 +253,8 @@ func readHostNetwork() (hostNetwork, error) {
 			h.bridges = append(h.bridges, subnet)
 		default:
 			h.outer, h.subnets = append(h.outer, address), append(h.subnets, subnet)
+			link, _, _ := strings.Cut(one.Label, ":") // The label of an alias begins with its interface.
+			h.entrances = append(h.entrances, firewall.Entrance{Link: link, Index: one.LinkIndex, Address: address})
 		}
 		if h.all = append(h.all, address); bits < 31 {
 			h.broadcasts = append(h.broadcasts, broadcastOf(subnet))

@@ -66,17 +66,11 @@ func applyToProbe(conn *nftables.Conn, r *nftables.Rule) (verdicts []*expr.Verdi
 		case *expr.Meta, *expr.Payload, *expr.Ct, *expr.Fib:
 			value, holds = loadFromProbe(e)
 		case *expr.Bitwise:
-			value = slices.Clone(value)
-			for i := range min(len(value), len(e.Mask), len(e.Xor)) {
-				value[i] = value[i]&e.Mask[i] ^ e.Xor[i]
-			}
+			value = applyMask(value, e)
 		case *expr.Cmp:
-			order := bytes.Compare(value, e.Data)
-			holds = value == nil || map[expr.CmpOp]bool{
-				expr.CmpOpEq: order == 0, expr.CmpOpNeq: order != 0, expr.CmpOpLt: order < 0, expr.CmpOpLte: order <= 0, expr.CmpOpGt: order > 0, expr.CmpOpGte: order >= 0,
-			}[e.Op]
+			holds = value == nil || compares(value, e)
 		case *expr.Range:
-			holds = (bytes.Compare(value, e.FromData) >= 0 && bytes.Compare(value, e.ToData) <= 0) == (e.Op == expr.CmpOpEq)
+			holds = isInRange(value, e)
 		case *expr.Lookup:
 			found := elementsWith(conn, &nftables.Set{Table: r.Table, Name: e.SetName}, value)
 			if e.IsDestRegSet && e.DestRegister == unix.NFT_REG_VERDICT {
@@ -87,7 +81,7 @@ func applyToProbe(conn *nftables.Conn, r *nftables.Rule) (verdicts []*expr.Verdi
 			if e.Name == "comment" {
 				continue
 			}
-			holds = matchesProbe(e.Info)
+			holds = matchesProbe(e.Info, probePort)
 		default:
 			holds = false
 		}
@@ -96,6 +90,25 @@ func applyToProbe(conn *nftables.Conn, r *nftables.Rule) (verdicts []*expr.Verdi
 		}
 	}
 	return nil, conditional
+}
+
+func applyMask(value []byte, e *expr.Bitwise) []byte {
+	value = slices.Clone(value)
+	for i := range min(len(value), len(e.Mask), len(e.Xor)) {
+		value[i] = value[i]&e.Mask[i] ^ e.Xor[i]
+	}
+	return value
+}
+
+func compares(value []byte, e *expr.Cmp) bool {
+	order := bytes.Compare(value, e.Data)
+	return map[expr.CmpOp]bool{
+		expr.CmpOpEq: order == 0, expr.CmpOpNeq: order != 0, expr.CmpOpLt: order < 0, expr.CmpOpLte: order <= 0, expr.CmpOpGt: order > 0, expr.CmpOpGte: order >= 0,
+	}[e.Op]
+}
+
+func isInRange(value []byte, e *expr.Range) bool {
+	return (bytes.Compare(value, e.FromData) >= 0 && bytes.Compare(value, e.ToData) <= 0) == (e.Op == expr.CmpOpEq)
 }
 
 // loadFromProbe returns a property of the probe; nil for its interface.
@@ -156,13 +169,13 @@ func verdictsOf(elements []nftables.SetElement) (verdicts []*expr.Verdict) {
 	return verdicts
 }
 
-// matchesProbe evaluates an extension of iptables.
-func matchesProbe(info xt.InfoAny) bool {
+// matchesProbe evaluates an extension of iptables for a probe to a port.
+func matchesProbe(info xt.InfoAny, port uint16) bool {
 	switch info := info.(type) {
 	case *xt.ConntrackMtinfo3: // With the alias, it is -m state.
 		return info.MatchFlags&^uint16(xt.ConntrackStateAlias) == uint16(xt.ConntrackState) && (info.InvertFlags == 0) == (uint32(info.StateMask)&expr.CtStateBitNEW != 0)
 	case *xt.Tcp:
-		hasPort := info.DstPorts[0] <= probePort && probePort <= info.DstPorts[1]
+		hasPort := info.DstPorts[0] <= port && port <= info.DstPorts[1]
 		return info.SrcPorts == [2]uint16{0, 0xffff} && info.Option == 0 && hasPort == (info.InvFlags&xt.TcpInvDestPorts == 0) &&
 			(tcpSYN&info.FlagsMask == info.FlagsCmp) == (info.InvFlags&xt.TcpInvFlags == 0)
 	case *xt.AddrTypeV1:
