@@ -83,6 +83,9 @@ type MasterConfig struct {
 	JoinedAt func(ip string) string
 	// Services records connected services; nil: they aren't recorded.
 	Services *operator.Services
+	// ForgetService durably removes the missing services of a type on a host from Services, and reports whether there were
+	// any. Optional.
+	ForgetService func(ctx context.Context, service, host string) (bool, error)
 	// Versions returns those of the masters, of the instances of Marathon and Chronos, and of the instances of the given
 	// framework, for version.Feature.Check. It returns no servers while they are unknown. Optional.
 	Versions func(ctx context.Context, framework string) *local.ClusterVersions

@@ -89,6 +89,8 @@ func (m *Master) endpoints() endpoints {
 		{"/masters", access.Needs(rights.ViewFlags).In(access.ReadOnly), "All masters, beginning with the leader, and the log position of each.", m.masters},
 		{"/failed-agent", access.Needs(rights.RegisterAgent).In(access.ReadWrite), "POST reports why the agent of a host can't start: hostname and problem.",
 			m.troubles.AgentFailed},
+		{"/forget-service", access.Needs(rights.StartMaintenance, rights.StopMaintenance).In(access.ReadWrite),
+			"POST stops reporting a missing DNS server or instance of a framework: service=dns or service=FRAMEWORK, and host=NAME.", m.forgetService},
 		{"/change-masters", access.Needs(rights.StartMaintenance, rights.StopMaintenance).In(access.ReadWrite),
 			"POST adds a master to the built-in quorum or removes one: add or remove, with its host:port.", m.changeMasters},
 		{"/quorum", access.Needs(rights.ViewFlags).In(access.ReadOnly), "The state of the built-in quorum as this master knows it, without a redirect to the leader.",

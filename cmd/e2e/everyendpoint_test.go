@@ -70,6 +70,7 @@ var masterRequests = []endpointRequest{
 	{"GET", "/master/network/ports?app=/web", "", ok, ""},
 	{"POST", "/master/port-table", "{}", http.StatusServiceUnavailable, ""},
 	{"POST", "/master/network/revoke?hostname=attic", "", ok, ""},
+	{"POST", "/master/forget-service?service=dns&host=attic", "", http.StatusNotFound, ""},
 	{"POST", "/master/failed-agent", "hostname=attic", http.StatusBadRequest, ""},
 	{"POST", "/master/framework-troubles", `{"framework_id":{"value":"none"}}`, http.StatusBadRequest, ""},
 	{"POST", "/master/instances", `{"read":{"framework":"marathon"}}`, http.StatusNotFound, ""},

@@ -63,7 +63,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 	},
 	access.MarathonEndpoints: {
 		{groupViewers, groupDeployers}: "/v2/apps /v2/apply /v2/deployments /v2/events /v2/groups /v2/info /v2/moves /v2/plan /v2/plugins /v2/pods /v2/queue /v2/runs /v2/tasks /v2/volumes",
-		{rootViewers, rootAdmins}:      "/config /logging /metrics /v2/artifacts /v2/images /v2/leader",
+		{rootViewers, rootAdmins}:      "/config /logging /metrics /v2/artifacts /v2/balancers /v2/images /v2/leader",
 		{nobody, nobody}:               "/v2/routes",
 	},
 	access.ChronosEndpoints: {

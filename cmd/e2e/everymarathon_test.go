@@ -41,7 +41,8 @@ var marathonRequests = []marathonRequest{
 	{"POST", "/v2/volumes/data::restore", `{"host": "none"}`, ok},
 	{"POST", "/v2/volumes/data@2::commit", "", http.StatusConflict}, // no agent has created it
 	{"DELETE", "/v2/volumes/data", "", ok},
-	{"GET", "/v2/routes", "", http.StatusForbidden}, // only for load balancers
+	{"GET", "/v2/routes", "", http.StatusForbidden},            // only for load balancers
+	{"DELETE", "/v2/balancers/attic", "", http.StatusNotFound}, // none is missing
 	{"GET", "/v2/queue", "", ok},
 	{"DELETE", "/v2/queue//web/delay", "", http.StatusNotFound}, // the app is not delayed
 	{"GET", "/v2/deployments", "", ok},

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -291,6 +292,21 @@ func TestTroubleNameServers(t *testing.T) {
 	n.tells("DNS server", "is disconnected", "systemctl status troupe-dns")
 	names.restart()
 	n.quiet()
+	names.kill(syscall.SIGKILL)
+	n.forget("dns")
+}
+
+// forget ends the problem of a missing service with the command in its text, which then has nothing to remove.
+func (n night) forget(service string) {
+	n.t.Helper()
+	n.tells("troupe forget "+service, "ssh")
+	command := strings.Fields(regexp.MustCompile("`troupe (forget .*)`").FindStringSubmatch(n.troupe("trouble").stdout)[1])
+	for _, want := range []int{0, 3} {
+		if got := n.troupe(command...); got.status != want {
+			n.t.Errorf("%v: %v", command, got)
+		}
+	}
+	n.quiet()
 }
 
 // HAProxy continues without the balancer, which hides that for a while. Without HAProxy, all apps behind it are
@@ -312,8 +328,7 @@ func TestTroubleBalancers(t *testing.T) {
 	if shown := n.troupe("trouble"); !strings.Contains(shown.stdout, "hits: app /shop") {
 		t.Errorf("the affected apps are missing: %v", shown)
 	}
-	lb.restart()
-	n.quiet()
+	n.forget("lb")
 }
 
 // Certificates expire.

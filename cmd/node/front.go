@@ -97,7 +97,7 @@ func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*op
 		Counters: runtime.Counters, Gauges: f.gauges, Timers: f.timers, Log: f.options.Log, Fallback: webui.Handler(), Access: f.options.guard(),
 		Hooks: f.options.Hooks, LossesPID: f.losses, ToAgents: f.toAgents, Provider: f.options.Provider, ServicePrincipals: f.options.ServicePrincipals, Network: f.options.Master.GetNetworkRange() != "", MaxSubscribers: int(f.options.MaxSubscribers), Troubles: f.troubles,
 		Grants:   grants,
-		Services: services, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
+		Services: services, ForgetService: f.forgetService, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
 		Secrets: secrets, Images: f.images,
 		Alerter: runtime.PID(alerter.Kind), Snapshotter: runtime.PID(snapshotter.Kind), Egress: f.egressPolicy,
 		IsRevoked: func(hostname string) bool { return f.hosts.isRevoked(hostname) && !f.runsMaster(hostname) },

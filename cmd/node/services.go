@@ -2,8 +2,10 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -50,24 +52,79 @@ func (f *front) missingServices(ctx context.Context) []*trouble.Trouble {
 		return nil
 	}
 	f.askMasters(ctx, term)
-	now, found := &local.KnownServices{}, unfinishedUpgrade(term.versions(""))
+	found := unfinishedUpgrade(term.versions(""))
 	for _, one := range term.All() {
+		if missing := missingService(one); missing != nil {
+			found = append(found, missing)
+		} else if isLongMissing(one) { // It is a master or an unknown client, so no problem ends.
+			term.Update(func(known *trouble.Services) { known.Stopped(one.Name) })
+		}
+	}
+	f.storeServices(ctx, term, term.All()) // After an error, the next check tries again.
+	return found
+}
+
+// upgradeWait is how long a missing server counts for the upgrade gate.
+const upgradeWait = 24 * time.Hour
+
+func isLongMissing(one trouble.Missing) bool {
+	return !one.Since.IsZero() && time.Since(one.Since) > upgradeWait
+}
+
+// storeServices writes the services to the registry, if they have changed. The caller holds term.mu.
+func (f *front) storeServices(ctx context.Context, term *termServices, all []trouble.Missing) error {
+	next := &local.KnownServices{}
+	for _, one := range all {
 		known := &local.KnownService{Name: one.Name, Version: one.Version}
 		if !one.Since.IsZero() {
 			known.LeftNanos = one.Since.UnixNano()
-			if missing := missingService(one); missing != nil {
-				found = append(found, missing)
+		}
+		next.Services = append(next.Services, known)
+	}
+	if proto.Equal(next, term.stored) {
+		return nil
+	}
+	answer, err := f.node.runtime.Messenger().Ask(ctx, term.registrar, &local.ApplyRegistryOperation{Operation: &local.ApplyRegistryOperation_SetServices{SetServices: next}})
+	if err != nil {
+		return err
+	}
+	if applied, ok := answer.(*local.RegistryOperationApplied); !ok || applied.Error != "" {
+		return fmt.Errorf("the registrar has refused the services: %s", applied.GetError())
+	}
+	term.stored = next
+	return nil
+}
+
+// forgetService implements api.MasterConfig.ForgetService.
+func (f *front) forgetService(ctx context.Context, service, host string) (found bool, err error) {
+	term := f.services.Load()
+	if term == nil {
+		return false, errors.New("this master no longer leads")
+	}
+	term.mu.Lock()
+	defer term.mu.Unlock()
+	if !f.readServices(ctx, term) {
+		return false, errors.New("the registry is not available")
+	}
+	isRemoved := func(one trouble.Missing) bool {
+		name := parseServiceName(one.Name)
+		return !one.Since.IsZero() && name.service == service && name.host == host
+	}
+	all := term.All()
+	if !slices.ContainsFunc(all, isRemoved) {
+		return false, nil
+	}
+	if err := f.storeServices(ctx, term, slices.DeleteFunc(all, isRemoved)); err != nil {
+		return false, err
+	}
+	term.Update(func(known *trouble.Services) {
+		for _, one := range known.Missing(time.Now()) {
+			if isRemoved(one) {
+				known.Stopped(one.Name)
 			}
 		}
-		now.Services = append(now.Services, known)
-	}
-	if !proto.Equal(now, term.stored) {
-		answer, err := f.node.runtime.Messenger().Ask(ctx, term.registrar, &local.ApplyRegistryOperation{Operation: &local.ApplyRegistryOperation_SetServices{SetServices: now}})
-		if applied, ok := answer.(*local.RegistryOperationApplied); err == nil && ok && applied.Error == "" {
-			term.stored = now
-		}
-	}
-	return found
+	})
+	return true, nil
 }
 
 // readServices adds the services that the last leader knew, once. It returns false if the registry is not available yet.
@@ -93,25 +150,42 @@ func (f *front) readServices(ctx context.Context, term *termServices) bool {
 	return true
 }
 
-// missingService returns nil if the name is not one of a known type.
-func missingService(gone trouble.Missing) *trouble.Trouble {
-	at := strings.LastIndexByte(gone.Name, ' ')
-	host, _, err := net.SplitHostPort(gone.Name[at+1:])
+// serviceName contains the parts of the name of a DNS server or of a framework's instance.
+type serviceName struct {
+	// service is "dns" or the name of the framework.
+	service       string
+	isInstance    bool
+	address, host string
+}
+
+// parseServiceName returns the zero value for other names.
+func parseServiceName(name string) serviceName {
+	at := strings.LastIndexByte(name, ' ')
+	host, _, err := net.SplitHostPort(name[at+1:])
 	if at < 0 || err != nil {
+		return serviceName{}
+	}
+	service, isInstance := strings.CutPrefix(text.FirstLine(name[:at]), operator.InstanceService)
+	if !isInstance && service != "dns" {
+		return serviceName{}
+	}
+	return serviceName{service, isInstance, text.FirstLine(name[at+1:]), host}
+}
+
+// missingService returns nil unless a service is missing, and its name is one of a known type.
+func missingService(gone trouble.Missing) *trouble.Trouble {
+	name := parseServiceName(gone.Name)
+	if gone.Since.IsZero() || name.service == "" {
 		return nil
 	}
-	name, address := text.FirstLine(gone.Name[:at]), text.FirstLine(gone.Name[at+1:])
-	found := &trouble.Trouble{Severity: trouble.Severity_WARNING, Since: float64(gone.Since.UnixMicro()) / 1e6}
-	if name == "dns" {
-		found.Kind, found.Next = "dns_gone", text.ShellLine("ssh", host, "systemctl status "+units.Of("dns"))
-		found.Text = "DNS server " + address + " is disconnected; its clients can't resolve tasks (if it was removed, this message ends after a day)"
-		return found
+	found := &trouble.Trouble{
+		Kind: "dns_gone", Severity: trouble.Severity_WARNING, Since: float64(gone.Since.UnixMicro()) / 1e6, Hosts: []string{name.host}, Unit: units.Of(name.service),
+		Text: "DNS server " + name.address + " is disconnected; its clients can't resolve tasks",
 	}
-	framework, isInstance := strings.CutPrefix(name, operator.InstanceService)
-	if !isInstance {
-		return nil
+	if name.isInstance {
+		found.Kind, found.Text = "instance_missing", fmt.Sprintf("instance of %s on %s doesn't respond and can't take over", name.service, name.host)
 	}
-	found.Kind, found.Next = "instance_missing", text.ShellLine("ssh", host, text.ShellLine("systemctl", "status", units.Of(framework)))
-	found.Text = fmt.Sprintf("instance of %s on %s doesn't respond and can't take over (if it was removed, this message ends after a day)", framework, host)
+	found.Text += " (if it was removed, run `" + text.ShellLine("troupe", "forget", name.service, name.host) + "`)"
+	found.Next = text.ShellLine("ssh", name.host, text.ShellLine("systemctl", "status", found.Unit))
 	return found
 }

@@ -33,20 +33,20 @@ func TestMissingServices(t *testing.T) {
 	missing := func(now time.Time) map[string]string {
 		found := map[string]string{}
 		for _, one := range services.All(now) {
-			if row := missingService(one); !one.Since.IsZero() && row != nil {
-				found[row.Text[:30]] = row.Kind + " " + row.Next
+			if row := missingService(one); row != nil {
+				found[row.Text[:30]] = fmt.Sprint(row.Kind, row.Hosts, row.Unit, ": ", row.Next)
 			}
 		}
 		return found
 	}
 	want := map[string]string{
-		"DNS server ns2:53 is disconnec": "dns_gone ssh ns2 'systemctl status troupe-dns'",
-		"instance of my app on s1 doesn": `instance_missing ssh s1 'systemctl status '\''my app'\'''`,
+		"DNS server ns2:53 is disconnec": "dns_gone[ns2]troupe-dns: ssh ns2 'systemctl status troupe-dns'",
+		"instance of my app on s1 doesn": `instance_missing[s1]my app: ssh s1 'systemctl status '\''my app'\'''`,
 	}
 	if got := missing(now); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if got := missing(now.Add(time.Minute)); len(got) != 4 || got["DNS server ns4:53 is disconnec"] == "" {
-		t.Errorf("a minute later: %v", got)
+	if got := missing(now.Add(30 * 24 * time.Hour)); len(got) != 4 || got["DNS server ns4:53 is disconnec"] == "" {
+		t.Errorf("a month later: %v", got)
 	}
 }

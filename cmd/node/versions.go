@@ -53,7 +53,7 @@ func (f *front) askMasters(ctx context.Context, term *termServices) {
 		return
 	}
 	masters := askVersions(ctx, f.toAgents, shown.Members)
-	// ZooKeeper lists only the running masters, so the others count until they are forgotten like any service.
+	// ZooKeeper lists only the running masters, so the others count until they have been missing for upgradeWait.
 	_, incomplete := f.agreement.(*Election)
 	term.Update(func(known *trouble.Services) {
 		now := time.Now()
@@ -127,7 +127,7 @@ func (t *termServices) versions(framework string) *local.ClusterVersions {
 	for _, one := range t.All() {
 		instance, isInstance := strings.CutPrefix(one.Name, operator.InstanceService)
 		at := strings.LastIndexByte(instance, ' ')
-		if isInstance && at >= 0 && (instance[:at] == framework || webui.ServiceKind(instance[:at]) != "") {
+		if isInstance && at >= 0 && !isLongMissing(one) && (instance[:at] == framework || webui.ServiceKind(instance[:at]) != "") {
 			versions.Servers = append(versions.Servers, &local.ServerVersion{
 				Name: instance[:at], Address: instance[at+1:], Version: one.Version, Missing: !one.Since.IsZero()})
 		}

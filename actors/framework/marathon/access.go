@@ -74,6 +74,8 @@ func (m *Marathon) authorize(msg actors.Message) *pb.Refused {
 		return m.require(deployer, msg.Id)
 	case *pb.ResetDelay:
 		return m.requireFor(deployer, msg.AppId)
+	case *pb.ForgetBalancers:
+		return m.require(admin, "/")
 	case *pb.RenewCertificates:
 		return m.requireFor(deployer, msg.AppId)
 	case *pb.StartRun:

@@ -10,81 +10,46 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// frontend is where a load balancer serves virtual hosts.
-type frontend struct {
-	address string // address of the connection, regardless of the host that the balancer specifies
-	port    int32
-	// failure is the result of the last check since the balancer disconnected; empty if the port was open or hasn't
-	// been checked.
-	failure string
-	// replaced means that the built-in balancer has taken over the port.
-	replaced bool
-}
+// mostAffected is the number of apps or hosts that a problem lists by name.
+const mostAffected = 5
 
-const (
-	frontendTimeout = 2 // seconds
-	// mostAffected is the number of apps that are listed by name.
-	mostAffected = 5
-)
-
-func (m *Marathon) recordBalancer(host string, msg *pb.Listen) {
-	m.frontends.Delete(host)
-	if end := strings.LastIndexByte(msg.GetRemoteAddress(), ':'); end > 0 && msg.GetBalancerPort() > 0 {
-		port := msg.GetBalancerPort()
-		m.frontends.Set(host, &frontend{address: fmt.Sprintf("%s:%d", msg.GetRemoteAddress()[:end], port), port: port})
+// ingressTroubles returns the problems of balancers, domains and certificates.
+func (m *Marathon) ingressTroubles(s *framework.Session) []*trouble.Trouble {
+	now, out := s.Now(), &m.journal
+	isWanted := func(id string) bool { return m.apps.Get(id) != nil && m.apps.Get(id).wanted() > 0 }
+	if m.connected { // Balancers may reach Marathon only through the master.
+		m.ingress.NoteAbsences(now, out)
 	}
-}
-
-// missingBalancers reports balancers that have disconnected. HAProxy may still be running without them, so their ports
-// are checked.
-func (m *Marathon) missingBalancers(s *framework.Session) (found []*trouble.Trouble) {
-	for _, missing := range m.balancers.Missing(s.Now()) {
-		at := cmp.Or(m.frontends.Get(missing.Name), &frontend{})
-		if at.replaced || m.ingress.HasBuiltinAt(s.Now(), missing.Name, at.port) {
-			m.frontends.Set(missing.Name, &frontend{replaced: true})
-			continue
-		}
-		one := &trouble.Trouble{
-			Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Since: inSeconds(missing.Since),
-			Next: text.ShellLine("ssh", missing.Name) + " journalctl _COMM=troupe --lines=20",
-			Text: "load balancer on " + missing.Name + " is disconnected; HAProxy there doesn't learn of new tasks (forgotten after a day)",
-		}
-		if at.port > 0 {
-			s.Send(actors.PID{Name: Prober, Address: s.Self().Address}, &pb.Probe{
-				Balancer: missing.Name, Protocol: "TCP", Address: at.address, TimeoutSeconds: frontendTimeout,
-			})
-			if at.failure != "" {
-				one.Severity = trouble.Severity_CRITICAL
-				one.Text = fmt.Sprintf("load balancer on %s is down: port %d doesn't accept connections: %s", missing.Name, at.port, at.failure)
-				one.Affected, one.AffectedCount = m.balancedApps()
-			}
-		}
-		found = append(found, one)
+	m.ingress.CheckBalancers(now, out, m.versions.GetFirewalls())
+	m.ingress.CheckRequests(now, out, isWanted)
+	for _, probe := range m.ingress.Probes() {
+		s.Send(actors.PID{Name: Prober, Address: s.Self().Address}, probe)
 	}
-	return found
+	ofDomains := m.ingress.Track(now, out, append(m.ingress.Problems(now), m.unservedDomains(s)...), isWanted)
+	return append(m.ingress.BalancerTroubles(now, m.haproxyApps), ofDomains...)
 }
 
-func (m *Marathon) frontendProbed(msg *pb.Probed) {
-	if at := m.frontends.Get(msg.Balancer); at != nil {
-		at.failure = msg.Failure
+// frontendOf returns where a balancer serves virtual hosts; empty if that is unknown. It uses the address of the connection,
+// regardless of the host that the balancer specifies.
+func frontendOf(msg *pb.Listen) string {
+	end := strings.LastIndexByte(msg.GetRemoteAddress(), ':')
+	if end <= 0 || msg.GetBalancerPort() <= 0 {
+		return ""
 	}
+	return fmt.Sprintf("%s:%d", msg.GetRemoteAddress()[:end], msg.GetBalancerPort())
 }
 
-// balancedApps returns some names of apps that load balancers serve, and the number of all.
-func (m *Marathon) balancedApps() (names []string, count uint32) {
+// haproxyApps returns the IDs of the apps with a group of HAProxy.
+func (m *Marathon) haproxyApps() (ids []string) {
 	for _, a := range m.apps {
-		if a.definition().GetLabels()["HAPROXY_GROUP"] == "" {
-			continue
-		}
-		if count++; count <= mostAffected {
-			names = append(names, "app "+a.id())
+		if a.definition().GetLabels()["HAPROXY_GROUP"] != "" {
+			ids = append(ids, a.id())
 		}
 	}
-	return names, count
+	return ids
 }
 
 // portsOfHAProxy calls each for the ports of an app that a connected HAProxy serves, with a function that returns their

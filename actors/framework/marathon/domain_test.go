@@ -21,9 +21,9 @@ import (
 
 // entry is the part of the world that serves domains. Its commands in scripts are:
 //
-//	balancer HOST [frozen|stop] [haproxy|extended] [closed] [busy=HOST] [down=HOST] [failing=HOST]
+//	balancer HOST [frozen|stop] [haproxy|extended] [closed] [busy=HOST] [down=HOST] [failing=HOST] [recovered=APP] [outdated]
 //	                      connects a balancer, which confirms all routes at once unless it is frozen. It reports the
-//	                      instance on a host as busy or down, or its version as failing.
+//	                      instance on a host as busy or down, or its version as failing. An outdated one can't report a recovery.
 //	authority [elsewhere] [refuses] [unavailable] [busy] [retry-after=D] [suggests=D] [former] [deactivated] [hangs]
 //	                      sets the outcome of orders: the domain doesn't answer, or the ACME server doesn't issue
 //	                      certificates. They are valid for three hours, or for the time of valid=D. The server suggests
@@ -55,6 +55,7 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 		host := d.CmdArgs[0].Key
 		next := &pb.FetchRoutes{Term: e.balancers[host].GetTerm(), Number: e.balancers[host].GetNumber(), Stopping: d.HasArg("stop")}
 		next.Balancer, next.Wait = &pb.Balancer{Host: host, HttpPort: 80, HttpsPort: 443, Haproxy: d.HasArg("haproxy"), Extended: d.HasArg("extended")}, durationpb.New(time.Minute)
+		next.Balancer.ReportsRecovery, next.Recovered = !d.HasArg("outdated"), strings.Fields(argument(t, d, "recovered"))
 		if d.HasArg("closed") {
 			next.Balancer.HttpPort, next.Balancer.HttpsPort = 0, 0
 		}

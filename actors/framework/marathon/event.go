@@ -25,9 +25,7 @@ func (m *Marathon) addListener(s *framework.Session, msg *pb.Listen) {
 	s.Watch(s.Sender())
 	came := listener{s.Sender(), msg.GetRemoteAddress(), msg.GetEventTypes(), msg.GetBalancer(), msg.GetBalancerGroups()}
 	m.listeners.Set(came.pid.Text(), came)
-	if m.balancers.Came(came.balancer) {
-		m.recordBalancer(came.balancer, msg)
-	}
+	m.ingress.StreamOpened(&m.journal, msg, frontendOf(msg))
 	m.sendListenerEvent(s, "event_stream_attached", came)
 }
 
@@ -36,7 +34,7 @@ func (m *Marathon) removeListener(s *framework.Session, pid string) {
 	if m.listeners.Has(pid) {
 		left := m.listeners.Get(pid)
 		m.listeners.Delete(pid)
-		m.balancers.Left(left.balancer, s.Now())
+		m.ingress.StreamClosed(s.Now(), left.balancer)
 		m.sendListenerEvent(s, "event_stream_detached", left)
 	}
 }

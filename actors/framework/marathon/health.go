@@ -229,7 +229,7 @@ func (i *instance) hostPorts(definition *pb.App) []int32 {
 
 func (m *Marathon) probed(s *framework.Session, msg *pb.Probed) {
 	if msg.Balancer != "" {
-		m.frontendProbed(msg)
+		m.ingress.Probed(&m.journal, msg)
 		return
 	}
 	switch i := m.instances[msg.TaskId]; {

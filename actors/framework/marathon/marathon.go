@@ -33,7 +33,6 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -96,8 +95,6 @@ type Marathon struct {
 	dice      *actors.Dice
 	offered   ordered.Map[string, offeredAgent] // recently offered agents by ID, oldest first
 	listeners ordered.Map[string, listener]     // by PID
-	balancers trouble.Services                  // by host
-	frontends ordered.Map[string, *frontend]    // ports of balancers, by host
 	counts    map[string]int64                  // for /metrics, since this instance became the leader
 	common    common                            // of the last task
 	needs     cachedNeeds                       `image:"-"`
@@ -303,7 +300,7 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		s.Reply(&pb.InfoFound{FrameworkId: s.FrameworkID().GetValue(), MasterUrl: m.masterURL})
 	case *pb.FindMetrics:
 		m.findMetrics(s)
-	case *pb.FetchRoutes, *pb.RoutesDue, *pb.WithdrawalsDue, *pb.FindCertificate, *pb.FindPasswords, *pb.CertificateTended:
+	case *pb.FetchRoutes, *pb.RoutesDue, *pb.WithdrawalsDue, *pb.FindCertificate, *pb.FindPasswords, *pb.ForgetBalancers, *pb.CertificateTended:
 		m.ingress.Receive(s, &m.journal, msg)
 	case *pb.RenewCertificates:
 		m.renewCertificates(s, msg)

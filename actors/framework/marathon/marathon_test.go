@@ -35,9 +35,9 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/trouble/kinds"
 	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
-	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
 // The state must not contain functions, channels or pointers to external data, which can't be recorded.

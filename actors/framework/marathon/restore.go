@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -121,8 +122,8 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 		m.drill, m.ingress.ReadOnly = string(entry.Value), true
 	case strings.HasPrefix(entry.Key, snapshots.DrillKey+"/"):
 		m.startedInDrill.Set(strings.TrimPrefix(entry.Key, snapshots.DrillKey), true)
-	case strings.HasPrefix(entry.Key, keyLost):
-		m.journal.Forget(entry.Key)
+	case strings.HasPrefix(entry.Key, ingress.KeyPrefix):
+		return m.ingress.Restore(s.Now(), &m.journal, entry)
 	case strings.HasPrefix(entry.Key, keyRelease):
 		if release := (&pb.ReleaseRecord{}); decodes(release) {
 			m.releases[release.GetInstanceId()] = release
@@ -147,7 +148,6 @@ const (
 	keyVolume     = "marathon/volume/"
 	keyRun        = "marathon/run/"
 	keyLevel      = "marathon/level"
-	keyLost       = "marathon/lost/" // only stored by earlier versions
 )
 
 // Stored carries out actions that waited for this change.

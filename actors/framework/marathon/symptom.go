@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -339,7 +341,7 @@ const requestsFailing = "requests_failing"
 var unservedCauses = []string{notInHAProxy, requestsFailing, "domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received", "passwords_not_received"}
 
 // unservedDomains reports one domain of each app whose requests have failed for some time.
-func (m *Marathon) unservedDomains(s *framework.Session) (found []*trouble.Trouble) {
+func (m *Marathon) unservedDomains(s *framework.Session) (found []*pb.ProblemRecord) {
 	before := m.troubles.unserved
 	m.troubles.unserved = map[string]moment{}
 	if !m.ingress.HasDomains() {
@@ -352,9 +354,9 @@ func (m *Marathon) unservedDomains(s *framework.Session) (found []*trouble.Troub
 		}
 		since := cmp.Or(before[a.id()], momentOf(s.Now()))
 		m.troubles.unserved[a.id()] = since
-		if s.Now().Sub(since.time()) >= delay {
+		if s.Now().Sub(since.time()) >= delay || m.ingress.IsUnserved(a.id()) {
 			one.Since = inSeconds(since.time())
-			found = append(found, one)
+			found = append(found, &pb.ProblemRecord{AppId: a.id(), Trouble: one})
 		}
 	}
 	return found
@@ -383,7 +385,7 @@ func (m *Marathon) unservedDomain(s *framework.Session, a *app) (worst *trouble.
 				delay = 0 // The balancer has waited.
 			}
 			worst = &trouble.Trouble{
-				Kind: "domain_unserved", Severity: severity, Text: "domain " + status.Name + " of app " + a.id() + " isn't served: " + problem.Text,
+				Kind: ingress.KindUnserved, Severity: severity, Reason: problem.Cause, Text: "domain " + status.Name + " of app " + a.id() + " isn't served: " + problem.Text,
 				Affected: []string{"app " + a.id()}, AffectedCount: 1, Next: "troupe why " + a.id(),
 			}
 		}

@@ -93,7 +93,7 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 
 // watchTroubles schedules the next check if there may be problems.
 func (m *Marathon) watchTroubles(s *framework.Session) {
-	m.troubles.Await(s, len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.recovering.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.HasDomains() || m.troubles.published.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.recovering.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.NeedsChecks() || m.troubles.published.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.volumes.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
@@ -106,10 +106,8 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	m.troubles.followRecoveries(found)
 	found = append(found, m.volumeTroubles(s, found)...)
 	found = append(found, m.autoscaleTroubles()...)
-	found = append(found, m.ingress.Troubles(s.Now())...)
-	found = append(found, m.unservedDomains(s)...)
+	found = append(found, m.ingressTroubles(s)...)
 	found = append(found, m.portTroubles(s)...)
-	found = append(found, m.missingBalancers(s)...)
 	found = append(found, m.troubles.orphans.Troubles(s, func(id string) bool {
 		return m.instances[id] != nil && !m.instances[id].record.GetSuspended()
 	})...)

@@ -111,6 +111,7 @@ var resources = map[string]handler{
 	"leader":      (*Gateway).leader,
 	"events":      gateway.ReadOnly((*Gateway).events),
 	"routes":      gateway.ReadOnly((*Gateway).routes),
+	"balancers":   (*Gateway).balancers,
 	"pods":        (*Gateway).pods,
 	"plugins":     (*Gateway).plugins,
 	"artifacts":   (*Gateway).artifacts,

@@ -89,7 +89,7 @@ func (f *balancerFlags) checkBuiltin() error {
 // --marathon is set. It sends only the credential of a balancer, whichever one it is given.
 func (f *balancerFlags) feed(log zerolog.Logger) (*proxy.Feed, error) {
 	d := f.domains
-	feed := &proxy.Feed{Host: hostname("localhost"), Name: net.JoinHostPort(f.options.Listener, strconv.Itoa(int(f.options.HTTP))), Dir: d.workDir, Log: log}
+	feed := &proxy.Feed{Host: hostname("localhost"), Name: net.JoinHostPort(f.options.Listener, strconv.Itoa(int(f.options.HTTP))), Transient: isTask(), Dir: d.workDir, Log: log}
 	direct := f.set.Changed("marathon") && !f.set.Changed("master")
 	if !direct {
 		if _, err := d.master.Find(); err != nil {
@@ -242,7 +242,7 @@ func (d localDomains) serve(ctx context.Context, marathon *marathonFlags, addres
 		return listener, inFlag(flag, err)
 	}
 	quiet := log.Level(zerolog.ErrorLevel) // Marathon is in the same process, so it is unavailable only while it starts.
-	feed := &proxy.Feed{Client: &http.Client{Transport: &http.Transport{}}, Host: hostname("localhost"), Dir: dir, Log: quiet}
+	feed := &proxy.Feed{Client: &http.Client{Transport: &http.Transport{}}, Host: hostname("localhost"), Transient: true, Dir: dir, Log: quiet}
 	feed.Find = func(context.Context) (string, error) { return "http://" + address, nil }
 	if user, err := login("http_credentials", marathon.credentials); err == nil {
 		feed.Client = cli.WithCredential(feed.Client, new(user.ForBalancer()))

@@ -183,7 +183,9 @@ func (f *balancerFlags) sources(log zerolog.Logger) (sources []balancer.Marathon
 			if err != nil {
 				return nil, err
 			}
-			query.Set("host", host)
+			if !isTask() {
+				query.Set("host", host)
+			}
 			return []balancer.Marathon{{Client: feed.Client, Find: feed.Find, Query: query}}, nil
 		}
 	}

@@ -124,11 +124,13 @@ func (f *serviceFlags) shown() map[string]any {
 // serviceHeader returns a header that identifies the daemon, so that its absence can be reported. Daemons that run as
 // tasks have none, since their framework replaces them, possibly on another host.
 func serviceHeader(parts ...string) map[string]string {
-	if os.Getenv("MESOS_SANDBOX") != "" {
+	if isTask() {
 		return nil
 	}
 	return map[string]string{calls.ServiceHeader: strings.Join(parts, " ")}
 }
+
+func isTask() bool { return os.Getenv("MESOS_SANDBOX") != "" }
 
 // hostname returns the name of this machine, or the given alternative.
 func hostname(otherwise string) string {

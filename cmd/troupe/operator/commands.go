@@ -33,6 +33,7 @@ func Commands() []*cobra.Command {
 		newCertCommand(),
 		newWhyCommand(),
 		newTroubleCommand(),
+		newForgetCommand(),
 		newUICommand(),
 		newLoginCommand(),
 		newLogoutCommand(),

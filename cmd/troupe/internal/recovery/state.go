@@ -47,6 +47,7 @@ const (
 	keyApp         = "marathon/app"
 	keyInstance    = "marathon/instance/"
 	keyVolume      = "marathon/volume/"
+	keyIngress     = "marathon/lost/" // the load balancers of the former hosts, and the problems that they have seen
 	keyJobDrill    = "chronos/drill"
 	keyJob         = "chronos/job/"
 	keyBatchHeader = "batch/header"
@@ -277,7 +278,7 @@ func removeReplaced(state *registry.Backup, present registry.Backup) (names []st
 func adaptMarathon(entries *[]*local.Entry, agents map[string]string, drill bool) error {
 	latest := "0" // precedes all versions
 	isMarathon := slices.ContainsFunc(*entries, hasPrefix(keyApp))
-	*entries = slices.DeleteFunc(*entries, hasPrefix(snapshots.DrillKey))
+	*entries = slices.DeleteFunc(*entries, hasPrefix(snapshots.DrillKey, keyIngress))
 	err := cmp.Or(
 		keepInterrupted(entries, agents),
 		each(entries, keyInstance, func(instance *marathon.InstanceRecord) bool {

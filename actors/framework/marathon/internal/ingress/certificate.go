@@ -104,6 +104,19 @@ func (c *certificate) isCurrent(now time.Time) bool {
 	return c.stored.GetCertificate() != "" && now.Before(c.renewal())
 }
 
+// isRidOf reports whether it is known that a certificate no longer has a kind of problem.
+func (c *certificate) isRidOf(now time.Time, kind string) bool {
+	switch has := c.stored.GetCertificate() != ""; {
+	case c.source == pb.Domain_NONE:
+		return true
+	case kind == kindExpires, kind == keptCause:
+		return has && !c.expiresSoon(now)
+	case c.source == pb.Domain_OWN:
+		return has && !c.invalid
+	}
+	return c.isCurrent(now)
+}
+
 // isMissing reports whether it is known that a domain lacks its certificate.
 func (c *certificate) isMissing() bool { return c.stored != nil && c.stored.Certificate == "" }
 

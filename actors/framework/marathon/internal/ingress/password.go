@@ -72,14 +72,14 @@ func (g *Ingress) isCertificate(secret string) bool {
 	return false
 }
 
-// passwordTroubles reports the apps whose requests are denied because of their secret.
-func (g *Ingress) passwordTroubles(now time.Time) (found []*trouble.Trouble) {
+// passwordProblems reports the apps whose requests are denied because of their secret.
+func (g *Ingress) passwordProblems(now time.Time) (found []*pb.ProblemRecord) {
 	for id := range g.routes.All() {
 		if problem := g.passwordProblem(now, id); problem.GetCause() == unusablePasswords {
-			found = append(found, &trouble.Trouble{
+			found = append(found, &pb.ProblemRecord{AppId: id, Trouble: &trouble.Trouble{
 				Kind: unusablePasswords, Severity: trouble.Severity_CRITICAL, Text: "app " + id + ": " + problem.Text,
 				Next: "troupe why " + id, Affected: []string{"app " + id}, AffectedCount: 1,
-			})
+			}})
 		}
 	}
 	return found

@@ -1,5 +1,6 @@
 // Package ingress contains what load balancers need to serve the domains of Marathon's apps: routes and certificates. All of
-// it follows from the apps, from the stored certificates and from the requests of balancers, so none of it is stored.
+// it follows from the apps, from the stored certificates and from the requests of balancers. Only the known balancers (roster.go)
+// and the open problems (problem.go) are stored.
 //
 // The scheduler reports changed apps, passes on the messages of balancers and of the Certifier, and ends each turn with Settle:
 //
@@ -68,9 +69,11 @@ type Ingress struct {
 	//
 	// Invariant: it is empty between turns.
 	dirty     ordered.Map[string, bool]
-	balancers ordered.Map[string, *balancer] // by host and name
-	stopped   ordered.Map[string, time.Time] // when balancers were stopped on purpose, by host
-	vacancies ordered.Map[string, *vacancy]  // by Domain.Key
+	balancers ordered.Map[string, *balancer]         // by host and name
+	roster    ordered.Map[string, *member]           // by memberKey
+	problems  ordered.Map[string, *pb.ProblemRecord] // by problemKey
+	failing   ordered.Map[string, bool]              // IDs of the apps with Route.Failing
+	vacancies ordered.Map[string, *vacancy]          // by Domain.Key
 	// thumbprint is that of the ACME account, which the change thumbprintNumber has set.
 	thumbprint       string
 	thumbprintNumber uint64
@@ -121,14 +124,18 @@ const (
 	maxRoutesWait = 2 * time.Second
 	// balancerTimeout is the time without a request after which a balancer counts as disconnected.
 	balancerTimeout = 10 * time.Second
-	// balancerForgotten is the time after which a disconnected balancer is not reported any more.
-	balancerForgotten = 24 * time.Hour
+	// reportLifetime is how long the last request of a disconnected balancer is kept, which shows whether it is outdated.
+	reportLifetime = 24 * time.Hour
 )
 
 // HTTP status codes of refusals.
 const forbidden, notFound = 403, 404
 
 func (b *balancer) connected(now time.Time) bool { return now.Sub(b.seen) < balancerTimeout }
+
+func (b *balancer) isServing(now time.Time) bool {
+	return b.connected(now) && b.last.Balancer.GetHttpPort() > 0
+}
 
 // confirms reports whether a balancer has applied a change.
 func (g *Ingress) confirms(b *balancer, number uint64) bool {
@@ -148,7 +155,7 @@ func (g *Ingress) distributed(now time.Time, number uint64) bool {
 // serving returns a connected balancer with an open port; nil if there is none.
 func (g *Ingress) serving(now time.Time) *pb.Balancer {
 	for b := range g.balancers.Values() {
-		if b.connected(now) && b.last.Balancer.GetHttpPort() > 0 {
+		if b.isServing(now) {
 			return b.last.Balancer
 		}
 	}
@@ -165,7 +172,7 @@ func (g *Ingress) Listeners(now time.Time, port int32) (addresses []string) {
 	return addresses
 }
 
-// Receive handles a request of a balancer, a response of the Certifier, or a timer.
+// Receive handles a request of a balancer or an operator, a response of the Certifier, or a timer.
 func (g *Ingress) Receive(s *framework.Session, out *journal.Journal, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *pb.FetchRoutes:
@@ -174,6 +181,12 @@ func (g *Ingress) Receive(s *framework.Session, out *journal.Journal, msg actors
 		g.sendRoutes(s, out, g.balancers.Get(msg.Balancer))
 	case *pb.WithdrawalsDue:
 		g.withdrawals.ticking, g.changed = false, true
+	case *pb.ForgetBalancers:
+		if g.forgetBalancers(s.Now(), out, msg.Host) {
+			out.Answer(s, &pb.BalancersForgotten{})
+		} else {
+			s.Reply(&pb.Refused{Status: notFound, Message: "No load balancer on '" + msg.Host + "' is missing"})
+		}
 	case *pb.FindCertificate:
 		g.findCertificate(s, msg)
 	case *pb.FindPasswords:
@@ -184,11 +197,11 @@ func (g *Ingress) Receive(s *framework.Session, out *journal.Journal, msg actors
 }
 
 func (g *Ingress) fetchRoutes(s *framework.Session, out *journal.Journal, msg *pb.FetchRoutes) {
-	key := msg.Balancer.GetHost() + " " + msg.Balancer.GetName()
+	key := routesKey(msg.Balancer)
 	if g.term == "" {
 		g.term = s.NewID()
 	}
-	g.forgetBalancers(s.Now())
+	g.expireReports(s.Now())
 	closedSince := s.Now()
 	if former := g.balancers.Get(key); former != nil {
 		if !former.closedSince.IsZero() && former.connected(s.Now()) {
@@ -200,15 +213,13 @@ func (g *Ingress) fetchRoutes(s *framework.Session, out *journal.Journal, msg *p
 		return
 	}
 	g.changed = true
-	g.stopped.Delete(msg.Balancer.GetHost())
 	if msg.Stopping {
-		if g.balancers.Has(key) && g.stopped.Len() < maxBalancers {
-			g.stopped.Set(msg.Balancer.GetHost(), s.Now())
-		}
+		g.noteStop(s.Now(), out, msg.Balancer)
 		g.balancers.Delete(key)
 		s.Reply(&pb.RoutesFetched{})
 		return
 	}
+	g.noteFetch(s.Now(), out, msg.Balancer)
 	if msg.Balancer.GetHttpPort() > 0 || !g.HasDomains() { // That of a local cluster waits for a domain.
 		closedSince = time.Time{}
 	}
@@ -216,15 +227,10 @@ func (g *Ingress) fetchRoutes(s *framework.Session, out *journal.Journal, msg *p
 	g.balancers.Set(key, &balancer{last: msg, seen: s.Now(), closedSince: closedSince, waiter: s.Sender(), timer: s.After(wait, &pb.RoutesDue{Balancer: key})})
 }
 
-func (g *Ingress) forgetBalancers(now time.Time) {
+func (g *Ingress) expireReports(now time.Time) {
 	for key, b := range g.balancers.All() {
-		if now.Sub(b.seen) > balancerForgotten {
+		if now.Sub(b.seen) > reportLifetime {
 			g.balancers.Delete(key)
-		}
-	}
-	for host, since := range g.stopped.All() {
-		if now.Sub(since) > balancerForgotten {
-			g.stopped.Delete(host)
 		}
 	}
 }
@@ -365,7 +371,7 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 		bases = append(bases, &pb.Domain{Name: spec.Name, Path: spec.Path, Redirect: served.target, Source: d.published.Source, Certificate: d.published.Certificate})
 	}
 	apps.Serve(id, targets)
-	next := &pb.Route{AppId: id}
+	next := &pb.Route{AppId: id, Failing: g.failing.Has(id)}
 	r.passwords, r.unmet = nil, ordered.Map[string, string]{}
 	for n, target := range targets {
 		bases[n].Hsts = target.HSTS

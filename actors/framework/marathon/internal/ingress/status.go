@@ -15,14 +15,7 @@ import (
 const (
 	// expiryWarning is how long before its expiry a certificate is reported.
 	expiryWarning = 14 * 24 * time.Hour
-	startBalancer = "sudo systemctl enable --now troupe-lb"
-	// restartTime is how long a balancer can be stopped before this is reported.
-	restartTime = time.Minute
-	// startTimeout is the time that a balancer gets to open its ports.
-	startTimeout = 20 * time.Second
-	// maxAffected is the number of apps that a problem lists by name.
-	maxAffected  = 5
-	minuteFormat = "2006-01-02 15:04 UTC"
+	minuteFormat  = "2006-01-02 15:04 UTC"
 	// keptCause is the problem of a certificate that works, but isn't from the current ACME server.
 	keptCause = "certificate_kept"
 )
@@ -57,7 +50,6 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 		served := &pb.Domain{Name: spec.Name, Redirect: spec.target} // the sum of its entries
 		for _, entry := range r.entries(spec.Domain) {
 			served.Backends, served.Denied = append(served.Backends, entry.Backends...), entry.Denied
-			served.Versions = append(served.Versions, entry.Versions...)
 			status.Routes = append(status.Routes, &pb.Domain{
 				Path: entry.Path, StripPath: entry.StripPath, Redirect: entry.Redirect, Password: entry.Password, Allow: entry.Allow, Denied: entry.Denied,
 				Versions: slices.Compact(slices.Sorted(slices.Values(entry.Versions))),
@@ -100,13 +92,16 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 	if len(served.Backends) == 0 && !served.Denied && served.Redirect == "" {
 		found = append(found, &pb.DomainProblem{Cause: "no_ready_instance", Text: "no ready instance has its port, so requests get status 503"})
 	}
-	failing := false
-	for b := range g.balancers.Values() {
+	for key, b := range g.balancers.All() {
 		host := b.last.Balancer.GetHost()
 		if !b.connected(now) {
 			continue
 		}
-		failing = failing || b.failsAll(r.sent.AppId, served.Versions)
+		if m := g.roster.Get(key); m != nil && m.record.BlockedSince != 0 && !isLocal(served.Name) {
+			found = append(found, &pb.DomainProblem{
+				Cause: "balancer_blocked", Text: blockedText(m.record), Advice: "Add a rule that accepts TCP to " + portList(m.record.BlockedPorts) + ".",
+			})
+		}
 		if at := slices.IndexFunc(served.Backends, func(address string) bool { return slices.Contains(b.last.Down, address) }); at >= 0 {
 			found = append(found, &pb.DomainProblem{
 				Cause: "instance_down", Text: "the load balancer on " + host + " can't connect to the instance at " + served.Backends[at],
@@ -120,17 +115,18 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 			})
 		}
 	}
-	if failing {
-		found = append(found, &pb.DomainProblem{
-			Cause: "requests_failing", Text: "nearly all requests get a status of 500 or more, although its instances are ready",
+	if g.failing.Has(r.sent.AppId) && len(served.Backends) > 0 {
+		problem := &pb.DomainProblem{
+			Cause: "requests_failing", Text: "nearly all requests get no response or a status of 500 or more, although its instances are ready",
 			Advice: "Look for the cause in the app's output: " + text.ShellLine("troupe", "app", "logs", r.sent.AppId, "--tail=50"),
-		})
+		}
+		if !g.failsRequests(now, r) {
+			problem.Text = "nearly all requests have failed, and no load balancer has seen a recovery yet"
+			problem.Advice = "This ends within a minute after requests succeed. " + problem.Advice
+		}
+		found = append(found, problem)
 	}
 	return found
-}
-
-func balancerLog(host string) string {
-	return text.ShellLine("ssh", host) + " journalctl --unit=troupe-lb --lines=20"
 }
 
 // explain returns why the certificate is missing or needs attention; nil if it doesn't.
@@ -207,50 +203,20 @@ func (c *certificate) expiry(now time.Time) string {
 	return "expires at " + end.Format(minuteFormat)
 }
 
-// Troubles reports missing balancers, denied domains, unusable passwords, and certificates that are missing or expire soon.
-func (g *Ingress) Troubles(now time.Time) (found []*trouble.Trouble) {
+// Problems finds denied domains, unusable passwords, and certificates that are missing or expire soon. Pass them to Track.
+func (g *Ingress) Problems(now time.Time) (found []*pb.ProblemRecord) {
 	if g.domains.Len() == 0 {
 		return nil
 	}
 	g.changed = true // Certificates become due as time passes.
-	g.forgetBalancers(now)
-	for b := range g.balancers.Values() {
-		if host := b.last.Balancer.GetHost(); !b.connected(now) {
-			found = append(found, &trouble.Trouble{
-				Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Since: float64(b.seen.UnixMicro()) / 1e6, Next: balancerLog(host),
-				Text: "load balancer on " + host + " is disconnected; it is down, or doesn't learn of new instances and certificates (forgotten after a day)",
-			})
-		} else if !b.closedSince.IsZero() && now.Sub(b.closedSince) >= startTimeout {
-			found = append(found, &trouble.Trouble{
-				Kind: "balancer_closed", Severity: trouble.Severity_CRITICAL, Since: float64(b.closedSince.UnixMicro()) / 1e6, Next: balancerLog(host),
-				Text: "load balancer on " + host + " is running, but hasn't opened its ports",
-			})
-		}
-	}
-	for host, since := range g.stopped.All() {
-		if now.Sub(since) >= restartTime && g.serving(now) != nil {
-			found = append(found, &trouble.Trouble{
-				Kind: "balancer_gone", Severity: trouble.Severity_NOTICE, Since: float64(since.UnixMicro()) / 1e6, Next: text.ShellLine("ssh", host) + " " + startBalancer,
-				Text: "load balancer on " + host + " was stopped; requests fail while domains point to this host (forgotten after a day)",
-			})
-		}
-	}
-	if g.serving(now) == nil && !now.Before(g.withdrawals.notBefore) {
-		none := &trouble.Trouble{Kind: "no_balancer", Severity: trouble.Severity_CRITICAL, Next: startBalancer, Text: "apps have domains, but no load balancer is connected"}
-		for id := range g.routes.All() {
-			if none.AffectedCount++; none.AffectedCount <= maxAffected {
-				none.Affected = append(none.Affected, "app "+id)
-			}
-		}
-		found = append(found, none)
-	}
+	g.expireReports(now)
 	for id, r := range g.routes.All() {
 		for name, label := range r.unmet.All() {
 			if g.hasBuiltin(now) {
-				found = append(found, &trouble.Trouble{
-					Kind: "domain_denied", Severity: trouble.Severity_CRITICAL, Next: "troupe why " + id, Affected: []string{"app " + id}, AffectedCount: 1,
+				found = append(found, &pb.ProblemRecord{AppId: id, Subject: name, Trouble: &trouble.Trouble{
+					Kind: kindDenied, Severity: trouble.Severity_CRITICAL, Next: "troupe why " + id, Affected: []string{"app " + id}, AffectedCount: 1,
 					Text: fmt.Sprintf("domain %s of app %s: %s; use HAProxy, or remove the label", name, id, denial(label).Text),
-				})
+				}})
 			}
 		}
 	}
@@ -263,7 +229,7 @@ func (g *Ingress) Troubles(now time.Time) (found []*trouble.Trouble) {
 		id := g.certificateOwner(name)
 		one := &trouble.Trouble{Severity: trouble.Severity_WARNING, Next: "troupe why " + id, Affected: []string{"app " + id}, AffectedCount: 1}
 		if soon {
-			one.Kind, one.Text = "certificate_expires", fmt.Sprintf("certificate of %s %s", name, c.expiry(now))
+			one.Kind, one.Text = kindExpires, fmt.Sprintf("certificate of %s %s", name, c.expiry(now))
 		} else if problem.Cause == keptCause {
 			one.Kind, one.Text, one.Severity = keptCause, fmt.Sprintf("domain %s: %s", name, problem.Text), trouble.Severity_NOTICE
 		} else {
@@ -274,9 +240,9 @@ func (g *Ingress) Troubles(now time.Time) (found []*trouble.Trouble) {
 		} else if !has || now.After(c.stored.NotAfter.AsTime()) {
 			one.Severity = trouble.Severity_CRITICAL
 		}
-		found = append(found, one)
+		found = append(found, &pb.ProblemRecord{Subject: name, Trouble: one})
 	}
-	return append(found, g.passwordTroubles(now)...)
+	return append(found, g.passwordProblems(now)...)
 }
 
 // isKept reports whether all balancers serve a domain with an earlier certificate. Marathon forgets that one when it restarts.
@@ -304,8 +270,8 @@ func (g *Ingress) HasOnlyHAProxy(now time.Time) bool {
 	return g.serving(now) != nil && !g.hasBuiltin(now)
 }
 
-// HasBuiltinAt reports whether a connected built-in balancer has this HTTP port of a host; 0 stands for any port.
-func (g *Ingress) HasBuiltinAt(now time.Time, host string, port int32) bool {
+// hasBuiltinAt reports whether a connected built-in balancer has this HTTP port of a host; 0 stands for any port.
+func (g *Ingress) hasBuiltinAt(now time.Time, host string, port int32) bool {
 	for b := range g.balancers.Values() {
 		if at := b.last.Balancer; b.connected(now) && !at.GetHaproxy() && at.GetHost() == host && (port == 0 || at.GetHttpPort() == port) {
 			return true

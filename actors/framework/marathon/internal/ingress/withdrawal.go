@@ -45,6 +45,9 @@ func (g *Ingress) Withdraw(s *framework.Session, task string, addresses []string
 // AwaitBalancers is called after a failover.
 func (g *Ingress) AwaitBalancers(s *framework.Session) {
 	g.withdrawals.notBefore = s.Now().Add(reconnectTimeout)
+	for m := range g.roster.Values() {
+		m.deadline = s.Now().Add(returnTimeout)
+	}
 }
 
 // endWithdrawals reports the tasks that don't have to wait any longer.

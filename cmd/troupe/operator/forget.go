@@ -1,0 +1,39 @@
+package operator
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+)
+
+func newForgetCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "forget SERVICE HOST",
+		Short: "Stop reporting a missing service that was removed on purpose",
+		Long: `Stop reporting a missing service that was removed on purpose. SERVICE is lb, dns, or the name of a framework with a missing instance,
+such as marathon. Nothing is stopped or deleted. If the service connects again, it is monitored again.`,
+		Args: cli.Arguments(2, 2, "a service and its host"),
+	}
+	set := flags.On(command.Flags())
+	marathon := apps.DefineMarathons(set)
+	var cluster *cli.Cluster
+	cluster = cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) (err error) {
+		service, host := args[0], args[1]
+		if service == "lb" { // Balancers connect to Marathon, and the other services to the master.
+			err = apps.ForgetBalancers(command.Context(), marathon.In(cluster), host)
+		} else {
+			err = leader.Exchange(command.Context(), http.MethodPost, "/forget-service?"+url.Values{"service": {service}, "host": {host}}.Encode(), nil, nil)
+		}
+		if err == nil {
+			_, err = fmt.Fprintf(command.OutOrStdout(), "%s on %s is no longer expected\n", service, host)
+		}
+		return err
+	})
+	return command
+}
