@@ -117,6 +117,20 @@ func (s *verifiedScene) call(dial dialer, kind, token string) int {
 		kind, s.framework.GetValue(), s.id.GetValue()), "Authorization: Bearer "+token)
 }
 
+// resubscribe subscribes after a restart. Like an executor, it repeats the call while the agent is recovering its containers.
+func (s *verifiedScene) resubscribe(dial dialer, token string) {
+	s.t.Helper()
+	hosttest.Eventually(s.t, "the executor subscribes", func() error {
+		status := s.call(dial, "SUBSCRIBE", token)
+		if status == http.StatusServiceUnavailable {
+			return fmt.Errorf("status %d", status)
+		} else if status != http.StatusOK {
+			s.t.Fatalf("the executor gets status %d", status)
+		}
+		return nil
+	})
+}
+
 // token returns the one in the environment of the executor's process.
 func (s *verifiedScene) token() (token string) {
 	hosttest.Eventually(s.t, "the executor has a token", func() error {
@@ -137,6 +151,10 @@ func TestOnlyTheExecutorUsesItsAPI(t *testing.T) {
 	s := newVerifiedScene(t, true)
 	token := s.token()
 	for _, round := range []string{"at first", "after a restart"} {
+		if round == "after a restart" {
+			s.restart(true)
+			s.resubscribe(encrypted(asStranger), token)
+		}
 		for _, test := range []struct {
 			who      string
 			dial     dialer
@@ -157,7 +175,6 @@ func TestOnlyTheExecutorUsesItsAPI(t *testing.T) {
 				}
 			}
 		}
-		s.restart(true)
 	}
 	for _, path := range []string{"/state", "/api/v1", "/api/v1/executor/../../../state", "/health", "/slave(1)/mesos.internal.RunTaskMessage"} {
 		for _, headers := range [][]string{nil, {"Libprocess-From: master@127.0.0.1:1"}} {
@@ -178,15 +195,7 @@ func TestExecutorSurvivesTheStartOfVerification(t *testing.T) {
 	if status := s.call(encrypted(asStranger), "SUBSCRIBE", ""); status != http.StatusForbidden {
 		t.Errorf("a stranger gets status %d", status)
 	}
-	hosttest.Eventually(t, "the executor subscribes", func() error {
-		status := s.call(s.asUser, "SUBSCRIBE", "")
-		if status == http.StatusServiceUnavailable {
-			return fmt.Errorf("status %d", status)
-		} else if status != http.StatusOK {
-			t.Fatalf("the executor gets status %d", status)
-		}
-		return nil
-	})
+	s.resubscribe(s.asUser, "")
 }
 
 func TestOnlyTheExecutorUsesLibprocess(t *testing.T) {
