@@ -103,7 +103,7 @@ func (m *Marathon) changeRunningVersions(s *framework.Session, d *pb.Deployment,
 			setInstances(now.after, instances)
 		}
 		if !now.unchanged() {
-			m.apply(now, m.version(s))
+			m.apply(s, now, m.version(s))
 			m.makeCurrent(s, m.apps.Get(c.id))
 			first.Actions = append(first.Actions, action(kindOf(now), c.id))
 		}
@@ -198,7 +198,7 @@ func (m *Marathon) haltOf(d *deployment) *pb.Abort {
 func (m *Marathon) undo(s *framework.Session, a *app, why *pb.Abort) change {
 	previous := a.current()
 	c := m.restoringImages(change{id: a.id(), before: a.definition(), after: proto.CloneOf(previous)})
-	m.apply(c, m.version(s))
+	m.apply(s, c, m.version(s))
 	if previous != nil {
 		c.after.VersionInfo = previous.VersionInfo // The file that has failed doesn't count as applied.
 	}

@@ -140,7 +140,7 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 		}
 		record.Before = append(record.Before, before)
 		if n < len(changes) { // The definitions of the others are already stored.
-			m.apply(c, d.GetVersion())
+			m.apply(s, c, d.GetVersion())
 			m.startInDrill(c)
 			m.requireVolumes(s, c.after)
 		}
@@ -158,7 +158,7 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 }
 
 // apply stores the new definition of an app. The deployment determines when tasks use it.
-func (m *Marathon) apply(c change, version string) {
+func (m *Marathon) apply(s *framework.Session, c change, version string) {
 	m.createImplicitGroup(c)
 	m.rolesChanged = m.rolesChanged || c.before.GetRole() != c.after.GetRole()
 	a := m.app(c.id)
@@ -167,9 +167,10 @@ func (m *Marathon) apply(c change, version string) {
 	defer m.noteAuthor(a, version)
 	a.record.Abort = nil
 	// The deployment of a failing version may have succeeded, since it is complete as soon as the tasks have started.
-	if a.fails() {
+	if a.fails() || a.isBetweenCrashes(s) {
 		m.noteFailed(a)
 	}
+	a.queue.crashed = false
 	if c.after == nil {
 		if c.before != nil {
 			a.define(&pb.App{Id: new(c.id), Version: &version})

@@ -141,7 +141,7 @@ func (m *Marathon) withdrawImage(s *framework.Session, c change, next []change) 
 			if restoresBuild {
 				after.Container.Docker.Image = new(a.nameOfBuild(c.after))
 			}
-			m.apply(change{id: a.id(), before: step, after: after, images: restored, otherImage: true}, m.version(s))
+			m.apply(s, change{id: a.id(), before: step, after: after, images: restored, otherImage: true}, m.version(s))
 			m.makeCurrent(s, a)
 		}
 	}

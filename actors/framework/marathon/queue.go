@@ -18,6 +18,8 @@ type backoff struct {
 	pause  uint64        // number of delays, used to ignore outdated timers
 	paused bool
 	held   bool // It has waited for a better offer.
+	// crashed means that the last failed task of the latest version has run for less than provenTime.
+	crashed bool
 }
 
 // viable is how long a task must run to reset the delay: its failure then counts as the first one.

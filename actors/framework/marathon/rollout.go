@@ -123,12 +123,22 @@ func (m *Marathon) countFailure(s *framework.Session, i *instance) {
 	if a.record.GetFailures() == 0 {
 		a.ready = a.readyInstances()
 	}
-	a.record.Failures = new(a.record.GetFailures() + 1)
+	a.record.Failures, a.queue.crashed = new(a.record.GetFailures()+1), !i.ranFor(s, provenTime)
 	m.keep(a)
 }
 
 // fails reports whether instances of the current version have failed, and none is ready.
 func (a *app) fails() bool { return a.record.GetFailures() > 0 && a.readyInstances() == 0 }
+
+// provenTime is how long an instance without checks must run to show that its version works, after another one has crashed.
+const provenTime = 10 * time.Second
+
+// isBetweenCrashes reports whether the instances of a crashing version are ready only because they have just been started.
+func (a *app) isBetweenCrashes(s *framework.Session) bool {
+	current := a.current()
+	return a.queue.crashed && a.queue.failedRecently(s) && current != nil && !isChecked(current) &&
+		!slices.ContainsFunc(a.instances, func(i *instance) bool { return !i.stale(current) && i.ranFor(s, provenTime) })
+}
 
 // forgetFailures resets the count when another instance becomes ready.
 func (m *Marathon) forgetFailures(a *app) {
