@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/types"
-
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
@@ -28,9 +26,10 @@ var (
 	restrictiveRule = pattern.Of(`(?i)!|\b(ClientIP|Header|Method|Path|Query)`)
 	// accessMiddleware matches the definitions of middlewares that refuse clients.
 	accessMiddleware = pattern.Of(`^traefik\.(?:http|tcp)\.middlewares\.([^.]+)\.(basicauth|digestauth|forwardauth|ipallowlist|ipwhitelist|plugin)\.`)
-	stripMiddleware  = pattern.Of(`^traefik\.http\.middlewares\.([^.]+)\.stripprefix\.prefixes$`)
-	// entryPointProtection matches Traefik's flags and variables that apply to all routers of an entry point.
-	entryPointProtection = pattern.Of(`(?i)entrypoints[._]([^.=\s]+)[._]http[._](middlewares|tls[._]options)`)
+	// middlewareSetting matches a part of a middleware's definition: its name, and the type with the option.
+	middlewareSetting = pattern.Of(`^traefik\.(?:http|tcp)\.middlewares\.([^.]+)\.(.+)$`)
+	// entryPointProtection matches Traefik's flags and variables that apply to all routers of an entry point, with their values.
+	entryPointProtection = pattern.Of(`(?i)(entrypoints[._][^.=\s]+[._]http[._](middlewares|tls[._]options))(?:=((?: *, *|[^\s,])+))?`)
 	ruleToken            = pattern.Of("`[^`]*`|\"[^\"]*\"|\\w+|&&|\\|\\||\\S")
 	plainHost            = pattern.Of(`^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$`)
 	plainPrefix          = pattern.Of(`^(/[\w~@+=-][\w.~@+=-]*)*$`)
@@ -73,8 +72,8 @@ func (s *composeService) checkTraefikLabels() {
 			s.warnOfProtection(place, "the rule in "+name, "the service's only protection")
 		}
 	}
-	stripped := s.strippedPrefixes()
-	s.checkStrippedPrefixes(place, labels, stripped)
+	known := s.middlewares()
+	s.checkStrippedPrefixes(place, labels, known.strippedPrefixes())
 	for _, name := range sortedKeys(labels) {
 		value := strings.ToLower(labels[name])
 		switch {
@@ -83,29 +82,13 @@ func (s *composeService) checkTraefikLabels() {
 		case strings.HasSuffix(name, ".sticky.cookie") && value != "false", strings.HasSuffix(name, ".sticky.cookie.name"):
 			s.remark(place, "%s has no equivalent; requests of one client go to any instance, unless HAProxy serves them with HAPROXY_0_STICKY", name)
 		}
-		if subject := traefikProtection(name, labels[name], stripped); subject != "" {
+		if subject := traefikProtection(name, labels[name], known); subject != "" {
 			s.warnOfProtection(place, subject, "the service's only protection")
 		}
 		if defined := accessMiddleware().FindStringSubmatch(name); defined != nil && !usesMiddleware(labels, defined[1]) {
 			s.warnOfProtection(place, "the middleware "+defined[1], "the only protection of other services")
 		}
 	}
-}
-
-// strippedPrefixes returns the prefixes that middlewares remove, by their names. Any service can define a middleware.
-func (c *compose) strippedPrefixes() map[string][]string {
-	stripped := map[string][]string{}
-	for _, name := range sortedKeys(c.project.Services) {
-		service := c.project.Services[name]
-		for _, labels := range []types.Labels{service.Labels, cmp.Or(service.Deploy, &types.DeployConfig{}).Labels} {
-			for label, value := range labels {
-				if found := stripMiddleware().FindStringSubmatch(strings.ToLower(label)); found != nil && value != "" {
-					stripped[found[1]] = strings.Split(strings.ReplaceAll(value, " ", ""), ",")
-				}
-			}
-		}
-	}
-	return stripped
 }
 
 // checkStrippedPrefixes reports the middlewares of the service's routers that remove a prefix. Troupe's label removes the
@@ -152,9 +135,15 @@ func (s *composeService) checkStrippedPrefixes(place string, labels map[string]s
 
 // checkEntryPoints reports the protection in the settings of Traefik itself.
 func (s *composeService) checkEntryPoints() {
-	for key, settings := range [][]string{s.Entrypoint, s.Command, sortedKeys(s.Environment)} {
-		for _, found := range entryPointProtection().FindAllStringSubmatch(strings.Join(settings, " "), -1) {
-			s.warnOfProtection([]string{"entrypoint", "command", "environment"}[key], "Traefik's setting "+found[0], "the only protection of other services")
+	var variables []string
+	for _, name := range sortedKeys(s.Environment) {
+		variables = append(variables, name+"="+*cmp.Or(s.Environment[name], new("")))
+	}
+	for key, settings := range [][]string{s.Entrypoint, s.Command, variables} {
+		for _, found := range entryPointProtection().FindAllStringSubmatch(strings.Join(settings, "\n"), -1) {
+			if isList := strings.EqualFold(found[2], "middlewares") && found[3] != ""; !isList || s.middlewares().protective(found[3]) != "" {
+				s.warnOfProtection([]string{"entrypoint", "command", "environment"}[key], "Traefik's setting "+found[1], "the only protection of other services")
+			}
 		}
 	}
 }
@@ -162,14 +151,6 @@ func (s *composeService) checkEntryPoints() {
 func (s *composeService) warnOfProtection(key, subject, role string) {
 	s.warnOnce(fmt.Sprintf("%s: service %s: %s has no effect, and may be %s; before you add a domain, see the labels TROUPE_PASSWORD and TROUPE_ALLOW",
 		s.placeOf(key), s.Name, subject, role))
-}
-
-// middlewaresIn returns the names in a router's list, without their providers.
-func middlewaresIn(list string) (names []string) {
-	for item := range strings.SplitSeq(strings.ToLower(list), ",") {
-		names = append(names, strings.TrimSuffix(strings.TrimSuffix(strings.TrimSpace(item), "@docker"), "@swarm"))
-	}
-	return names
 }
 
 // usesMiddleware reports whether a router of the same service has a middleware.
@@ -183,8 +164,7 @@ func usesMiddleware(labels map[string]string, middleware string) bool {
 var publicEntryPoints = strings.Fields("web websecure web-secure http https")
 
 // traefikProtection describes a label that may restrict access; empty for other labels.
-func traefikProtection(name, value string, stripped map[string][]string) string {
-	mayProtect := func(middleware string) bool { return stripped[middleware] == nil }
+func traefikProtection(name, value string, known middlewares) string {
 	isPublic := func(entry string) bool {
 		return slices.Contains(publicEntryPoints, strings.ToLower(strings.TrimSpace(entry)))
 	}
@@ -194,8 +174,8 @@ func traefikProtection(name, value string, stripped map[string][]string) string 
 	case frontendProtection().MatchString(name):
 		return "the label " + name // Its value can contain passwords.
 	case router == nil:
-	case router[2] == "middlewares" && slices.ContainsFunc(middlewaresIn(value), mayProtect):
-		return "the middleware " + value + " of the router " + router[1]
+	case router[2] == "middlewares" && known.protective(value) != "":
+		return "the middleware " + known.protective(value) + " of the router " + router[1]
 	case router[2] == "tls.options":
 		return "the TLS option " + value + " of the router " + router[1]
 	case router[2] == "entrypoints" && !slices.ContainsFunc(strings.Split(value, ","), isPublic):
