@@ -89,7 +89,7 @@ func (g *Grants) limit(r *http.Request, who Principal) (Principal, error) {
 		}
 		return who, nil
 	}
-	if who.undecided = errUndecided; err == errUnproved {
+	if who.undecided = errUndecided; errors.Is(err, errUnproved) {
 		who.undecided = errUnknownToLeader
 	}
 	if !g.acceptsUndecided(who) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -88,9 +90,9 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 				}
 				w.Header().Set("WWW-Authenticate", strings.Join(challenges, ","))
 				if who.unverified {
-					setNoLeader(w)
+					setCode(w, calls.CodeNoLeader)
 					respond(w, http.StatusUnauthorized, errUnverified.Error())
-				} else {
+				} else if !who.RefuseExpired(w) {
 					refuse(w, http.StatusUnauthorized)
 				}
 				return
@@ -105,7 +107,7 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 			}
 			r = r.WithContext(With(r.Context(), who))
 		} else if rule.Identify {
-			if who, _ := g.identify(g.Optional, "", r); who.Name != "" {
+			if who, _ := g.identify(g.Optional, "", r); who.Name != "" || who.expired != "" {
 				w.principal = who.Name
 				r = r.WithContext(With(r.Context(), who))
 			}
@@ -145,7 +147,8 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 }
 
 // identify tries the authenticators in order, and returns the first authenticated principal with its grants. If these
-// are needed but unknown, only undecided is set. If no master has answered, only unverified is set.
+// are needed but unknown, only undecided is set. If no master has answered, only unverified is set. For an expired
+// token, only expired is set.
 func (g *Guard) identify(authenticators []Authenticator, realm string, r *http.Request) (who Principal, challenges []string) {
 	if proof := r.Header.Get("Authorization"); proof != "" {
 		client, _ := netip.ParseAddrPort(r.RemoteAddr) // The zero value, for an invalid address, is treated as one host.
@@ -156,10 +159,13 @@ func (g *Guard) identify(authenticators []Authenticator, realm string, r *http.R
 	if g.Grants != nil {
 		authenticators = append([]Authenticator{g.Grants}, authenticators...)
 	}
-	unverified := false
+	var refused Principal
 	for _, authenticator := range authenticators {
 		who, err := authenticator.Authenticate(r)
-		unverified = unverified || isMasters(authenticator) && err != nil && err != errNoProof && err != errUnproved
+		refused.unverified = refused.unverified || isMasters(authenticator) && err != nil && err != errNoProof && !errors.Is(err, errUnproved)
+		if expired, is := err.(expiredError); is {
+			refused.expired = expired
+		}
 		if who.secretless && slices.ContainsFunc(authenticators, isMasters) {
 			continue // Only the masters know the grants of a provider's user.
 		}
@@ -176,7 +182,7 @@ func (g *Guard) identify(authenticators []Authenticator, realm string, r *http.R
 			challenges = append(challenges, challenge)
 		}
 	}
-	return Principal{unverified: unverified}, challenges
+	return refused, challenges
 }
 
 func isMasters(authenticator Authenticator) bool {
@@ -366,6 +372,7 @@ type Principal struct {
 	secretless bool
 	undecided  error
 	unverified bool
+	expired    expiredError
 }
 
 // IsZero reports whether the client is not authenticated.

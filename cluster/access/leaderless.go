@@ -124,13 +124,13 @@ func refuseUndecided(w http.ResponseWriter, who Principal) {
 		respond(w, http.StatusForbidden, who.undecided.Error())
 		return
 	}
-	setNoLeader(w)
+	setCode(w, calls.CodeNoLeader)
 	respond(w, http.StatusServiceUnavailable, "No leader elected: "+errUndecided.Error())
 }
 
-// setNoLeader is like web.SetCode, whose package imports this one.
-func setNoLeader(w http.ResponseWriter) {
+// setCode is like web.SetCode, whose package imports this one.
+func setCode(w http.ResponseWriter, code string) {
 	if _, enabled := w.Header()[calls.CodeHeader]; enabled {
-		w.Header().Set(calls.CodeHeader, calls.CodeNoLeader)
+		w.Header().Set(calls.CodeHeader, code)
 	}
 }

@@ -182,7 +182,7 @@ func (g *Guard) keepsGrants(r *http.Request, admitted Principal) bool {
 	}
 	switch {
 	case err != nil:
-		return !admitted.limited && err != errUnproved
+		return !admitted.limited && !errors.Is(err, errUnproved)
 	case !now.limited:
 		return true
 	case !admitted.limited:

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -75,7 +76,7 @@ var errUnverified = errors.New("no leading master can verify the credential; try
 func (m *Masters) Authenticate(r *http.Request) (Principal, error) {
 	who, err := m.authenticate(r, askTimeout)
 	// A revoked client could disconnect early to avoid the check.
-	if err != nil && err != errUnproved && r.Context().Err() == nil {
+	if err != nil && !errors.Is(err, errUnproved) && r.Context().Err() == nil {
 		if known := m.use(r.Header.Get("Authorization")); known.isValid(leaderlessValidity) {
 			return known.who, nil
 		}
@@ -130,7 +131,7 @@ func (m *Masters) check(ctx context.Context, proof string, timeout time.Duration
 	if checks.finished++; checks.finished == checks.started {
 		delete(m.pending, digest)
 	}
-	if number < checks.latestAnswered || err != nil && err != errUnproved {
+	if number < checks.latestAnswered || err != nil && !errors.Is(err, errUnproved) {
 		return who, err
 	}
 	checks.latestAnswered = number
@@ -194,7 +195,9 @@ func (m *Masters) ask(ctx context.Context, proof string, timeout time.Duration) 
 	}
 	leader := rest.Client{HTTP: m.Client, Leader: m.Leader, Header: http.Header{"Authorization": {proof}}}
 	_, err = leader.Call(ctx, http.MethodGet, "/rights?acls=true&grants=true", nil, &answer)
-	if status := rest.StatusOf(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
+	if rest.CodeOf(err) == calls.CodeTokenExpired {
+		return who, expiredError(rest.Refusal(err).Text())
+	} else if status := rest.StatusOf(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
 		return who, errUnproved
 	} else if err != nil {
 		return who, fmt.Errorf("ask the leading master: %w", err)

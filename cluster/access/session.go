@@ -154,7 +154,9 @@ func (g *Guard) Require(w http.ResponseWriter, r *http.Request) bool {
 		return true
 	}
 	w.Header().Set("WWW-Authenticate", `Session realm="`+g.Prefix+string(ReadWrite)+`"`)
-	refuse(w, http.StatusUnauthorized)
+	if !Of(r).RefuseExpired(w) {
+		refuse(w, http.StatusUnauthorized)
+	}
 	return false
 }
 

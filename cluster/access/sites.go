@@ -58,6 +58,9 @@ func (g *Guard) RefuseOtherSites(next http.Handler) http.Handler {
 				w.Header().Set("WWW-Authenticate", challenges[0])
 				status = http.StatusUnauthorized
 			}
+			if who.RefuseExpired(w) {
+				return
+			}
 			respond(w, status, fmt.Sprintf("The host name %.253q requires a credential. Use an IP address, or add the name to --allowed_hosts of this service", hostName(r.Host)))
 		}
 	})

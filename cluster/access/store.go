@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -24,6 +25,8 @@ type Store struct {
 	cache registrycache.Cache[grantTable]
 	// learned is called with the lock for each table that the registry contains; optional.
 	learned func(*grantTable)
+	// notedTokens contains the tokens whose use is being stored.
+	notedTokens sync.Map
 }
 
 // newTable returns the table for entries that the registry contains. The caller must hold the lock.

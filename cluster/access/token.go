@@ -148,22 +148,28 @@ func (g *Grants) Authenticate(r *http.Request) (Principal, error) {
 	if !strings.HasPrefix(secret, secretPrefix) {
 		return Principal{}, errNoProof
 	}
-	table, err := g.store.Load().table(r.Context())
+	store := g.store.Load()
+	table, err := store.table(r.Context())
 	if err != nil {
 		who, err := g.Leader.authenticate(r, standbyTimeout)
-		if err != nil && err != errUnproved {
+		if err != nil && !errors.Is(err, errUnproved) {
 			err = errUndecided
 		}
 		return who, err
 	}
 	digest := sha256.Sum256([]byte(secret))
 	principal := table.tokens[digest]
-	if name != "" && tokenPrefix+name != principal || !isValid(table.grantees[principal].GetToken(), digest[:]) {
+	token := table.grantees[principal].GetToken()
+	if token == nil || name != "" && tokenPrefix+name != principal {
 		return Principal{}, errTokenInvalid
 	}
+	store.noteUse(principal, token)
+	if !isValid(token, digest[:]) {
+		return Principal{}, expiryOf(principal, token)
+	}
 	who := Principal{Name: principal, token: digest[:]}
-	if end := table.grantees[principal].Token.Expires; end != 0 {
-		who.Expires = time.Unix(end, 0)
+	if token.Expires != 0 {
+		who.Expires = time.Unix(token.Expires, 0)
 	}
 	return who, nil
 }

@@ -42,7 +42,9 @@ func (m *Master) registryClient(w http.ResponseWriter, r *http.Request) bool {
 	w.Header().Set("Docker-Distribution-API-Version", "registry/2.0")
 	if m.config.Access.IsClosed() && access.Name(r) == "" {
 		w.Header().Set("WWW-Authenticate", `Basic realm="`+m.config.Access.Prefix+string(access.ReadWrite)+`"`)
-		web.Refuse(http.StatusUnauthorized, "401 Unauthorized.").Send(w)
+		if !access.Of(r).RefuseExpired(w) {
+			web.Refuse(http.StatusUnauthorized, "401 Unauthorized.").Send(w)
+		}
 		return false
 	}
 	return m.authenticated(inImageStore)(w, r)

@@ -77,7 +77,9 @@ func (m *Master) logIn(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	} else if who = guard.Login(r, given.Principal, given.Secret); who.Name == "" {
-		web.Refuse(http.StatusUnauthorized, "Unknown user name or wrong password").Send(w)
+		if !who.RefuseExpired(w) {
+			web.Refuse(http.StatusUnauthorized, "Unknown user name or wrong password").Send(w)
+		}
 		return
 	}
 	token, expires, err := guard.Logins.Issue(who)

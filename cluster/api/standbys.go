@@ -25,6 +25,7 @@ func (m *Master) ownTroubles() (all []*trouble.Trouble) {
 	all = append(all, m.snapshotTroubles()...)
 	all = append(append(all, m.networkTroubles()...), m.firewallTroubles()...)
 	all = append(all, m.missingSecrets()...)
+	all = append(all, m.expiringTokens()...)
 	if m.config.Members != nil && m.config.Services != nil {
 		all = append(all, withoutStandby(m.findServices(nil), m.config.Services.All(), m.config.Members(), time.Now())...)
 	}

@@ -372,6 +372,29 @@ func (c *shared) testGrantCommands(t *testing.T) {
 		}
 		return nil
 	})
+	const expired = "the token brief expired at 2"
+	for _, address := range []string{c.master.address + "/state", c.master.address + "/v2/", c.master.address + "/services/marathon/v2/apps",
+		c.agent.address + "/state", c.marathon.address + "/v2/apps", c.chronos.address + "/v1/scheduler/jobs"} {
+		if status, text := c.ask(t, "token:brief", "GET", address, ""); status != http.StatusUnauthorized || !strings.Contains(text, expired) {
+			t.Errorf("an expired token at %s: %d %s", address, status, text)
+		}
+	}
+	for _, command := range []string{"agents", "app list", "job list", "image list"} {
+		if got := c.troupe(t, "token:brief", strings.Fields(command)...); got.status == 0 || !strings.Contains(got.stderr, expired) {
+			t.Errorf("troupe %s with an expired token: %v", command, got)
+		}
+	}
+	isReported := func(user string) bool {
+		return strings.Contains(c.troupe(t, user, "trouble").stdout, "the token brief for /shop expired")
+	}
+	eventually(t, "the admin of its group sees the problem", func() error { return errorUnless(isReported("ann")) })
+	if isReported(c.token(t, "ops", "blog-admin", "--admin=/blog")) {
+		t.Error("a user of another group sees the token")
+	}
+	c.must(t, "ops", "token", "revoke", "blog-admin")
+	if c.must(t, "ann", "token", "revoke", "brief"); isReported("ops") {
+		t.Error("a revoked token is reported")
+	}
 }
 
 func (c *shared) testAccessFiles(t *testing.T) {

@@ -11,7 +11,8 @@ import (
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
-// The grants of tokens and of the provider's groups apply at standby masters, and after a failover.
+// The grants of tokens and of the provider's groups apply at standby masters, and after a failover. So does the warning
+// about a token that expires soon.
 func TestGrantsSurviveFailover(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
@@ -51,7 +52,11 @@ func TestGrantsSurviveFailover(t *testing.T) {
 		return errorUnless(got.status == 0, got)
 	})
 	c.must(t, "ops", "access", "grant", "ann", "viewer", "/shop")
-	token := c.token(t, "ops", "ci", "--deployer=/shop")
+	token := c.token(t, "ops", "ci", "--deployer=/shop", "--expires=13days")
+	reportsToken := func() error {
+		_, text := c.ask(t, "ops", "GET", c.master.address+"/trouble", "")
+		return errorUnless(strings.Contains(text, "the token ci for /shop is in use"), text)
+	}
 	for range 2 {
 		for _, master := range masters {
 			want := map[bool]int{true: ok, false: http.StatusTemporaryRedirect}[master == c.master]
@@ -63,6 +68,7 @@ func TestGrantsSurviveFailover(t *testing.T) {
 				})
 			}
 		}
+		eventually(t, "the token is reported", reportsToken)
 		member := newUIClient(t, c.master)
 		logInAtProvider(t, member.client, "http://"+c.master.address+"/session/provider", "olga")
 		member.expect(ok, `"levels":{"/shop":"deployer"}`, "GET", "/rights?grants=true", "")
@@ -74,6 +80,7 @@ func TestGrantsSurviveFailover(t *testing.T) {
 			c.master.kill(syscall.SIGKILL)
 			masters = slices.DeleteFunc(masters, func(master *daemon) bool { return master == c.master })
 			awaitLeader()
+			eventually(t, "the new leader reports the token before its next use", reportsToken)
 		}
 	}
 }

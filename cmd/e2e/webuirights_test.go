@@ -24,7 +24,7 @@ func TestWebUIHidesForbiddenActions(t *testing.T) {
 	b := openBrowser(t)
 	b.must("Page.navigate", map[string]any{"url": "http://" + master.address + "/"}, nil)
 	b.logIn("reader", "wrong")
-	b.awaitText("Wrong user name or password.")
+	b.awaitText("Unknown user name or wrong password")
 	for _, who := range []struct{ name, finds string }{{"reader", "false"}, {"ops", "true"}} {
 		b.logIn(who.name, "secret")
 		b.awaitText("Live", "1 agent active")

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/units"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
@@ -103,6 +104,11 @@ func reportedByNode(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		found = append(found, own)
 	}
 	return found
+}
+
+// reportedForGroups returns the problems of reportedByNode that belong to the groups of the user.
+func reportedForGroups(s *snapshot, now time.Time) []*trouble.Trouble {
+	return slices.DeleteFunc(reportedByNode(s, now), func(one *trouble.Trouble) bool { return one.Group == "" || s.who.Level(one.Group) < rights.Viewer })
 }
 
 func unreachableAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {

@@ -43,7 +43,7 @@ async function show(problem) {
   form.onsubmit = async (event) => {
     event.preventDefault();
     const {principal, secret} = /** @type {any} */ (Object.fromEntries(new FormData(form)));
-    await logIn({principal, secret}).catch((error) => { output.textContent = error.status === 401 ? 'Wrong user name or password.' : error.message; });
+    await logIn({principal, secret}).catch((error) => { output.textContent = error.message; });
   };
   const other = provider && h('p', null, h('a', {href: `${at('/session/provider')}?${new URLSearchParams({to: target()})}`}, `Log in with ${provider}`));
   main.replaceChildren(h('h1', null, 'Log in'), ...(other ? [other] : []), form,

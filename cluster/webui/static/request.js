@@ -23,7 +23,7 @@ function reason(text) {
 /** @param {number} status @param {string} text */
 function explain(status, text) {
   switch (status) {
-    case 401: return 'Authentication required. Try again and enter your user name and password.';
+    case 401: return /^(401 |$)/.test(text) ? 'Authentication required. Try again with your user name and password.' : text;
     case 403: return `You don’t have permission to do this. Ask an operator of this cluster for access.${/^403 /.test(text) ? '' : `\n${text}`}`;
   }
   if (/locked by one or more deployments/.test(text)) return 'Another deployment is in progress. Wait until it has finished, or stop it on the “Deployments” page.';

@@ -17,8 +17,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/calls"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
@@ -187,8 +189,8 @@ func (c *Cluster) detect(ctx context.Context, orDefault bool) (*Endpoint, error)
 	return c.leader, nil
 }
 
-// withGivenCredential returns the leader with the credential in the command's --credential, if it accepts it. That of a
-// service is unknown to the masters.
+// withGivenCredential returns the leader with the credential in the command's --credential, if it knows it. That of a
+// service is unknown to the masters. An expired token is known, so the command fails with that reason.
 func (c *Cluster) withGivenCredential(ctx context.Context, leader Endpoint) Endpoint {
 	_, _, inAddress := c.access.set.Login()
 	if usesFlag := c.access.set == c.set; usesFlag || inAddress && !*c.master.defaultCredential || !c.set.Changed("credential") {
@@ -204,7 +206,10 @@ func (c *Cluster) withGivenCredential(ctx context.Context, leader Endpoint) Endp
 	}
 	given.Client = WithCredential(&plain, credential)
 	var session struct{ Principal string }
-	if err := given.Get(ctx, "/session", &session); err != nil || session.Principal == "" {
+	if err := given.Get(ctx, "/session", &session); err != nil {
+		return leader
+	}
+	if session.Principal == "" && rest.CodeOf(given.Get(ctx, "/rights", &struct{}{})) != calls.CodeTokenExpired {
 		return leader
 	}
 	return given

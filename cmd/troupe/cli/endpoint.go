@@ -236,7 +236,7 @@ func (e Endpoint) askOnce(ctx context.Context, method, path string, body io.Read
 		text := string(refused.Body[:min(len(refused.Body), 1024)])
 		switch refused.StatusCode {
 		case http.StatusUnauthorized:
-			if rest.CodeOf(err) == calls.CodeNoLeader { // The credential may be valid.
+			if code := rest.CodeOf(err); code == calls.CodeNoLeader || code == calls.CodeTokenExpired { // The response has the reason.
 				break
 			}
 			text = "set --credential to a file with a valid principal and secret, or run `troupe login` if the cluster has an identity provider" + HostCredentialHint()

@@ -71,6 +71,7 @@ var table = []Kind{
 	{"data_key_missing", critical, critical, Services, Separate, usual, "The leading master lacks the key of the secrets."},
 	{"grants_lost", critical, critical, Services, Separate, usual, "The registry lacks the grants that the cluster has had."},
 	{"grants_unenforced", critical, critical, Services, Separate, usual, "A daemon doesn't enforce grants, so users can bypass them."},
+	{"token_expiring", warning, warning, Services, Separate, usual, "A token in use expires within two weeks, or has expired. The problem ends when the token is revoked."},
 	{"quota_bypassed", warning, warning, Services, Separate, usual, "Apps of a group escape its quota, because they have another role."},
 	{"receiver_failing", warning, warning, Services, Separate, 5 * time.Minute, "Three notifications in a row to a receiver have failed."},
 	{"address_rejected", warning, warning, Services, Separate, usual, "A mail server has rejected some addresses of a receiver."},

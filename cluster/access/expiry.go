@@ -1,0 +1,62 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+// expiredError refuses a token that has expired. Only a client with the token's secret gets it.
+type expiredError string
+
+func (e expiredError) Error() string { return string(e) }
+
+// Is makes the error a final refusal, like that of a wrong secret.
+func (expiredError) Is(target error) bool { return target == errUnproved }
+
+func expiryOf(principal string, token *local.AccessToken) expiredError {
+	return expiredError(fmt.Sprintf("the token %s expired at %s; ask an admin of its groups for a new one (`troupe token create`)",
+		strings.TrimPrefix(principal, tokenPrefix), time.Unix(token.Expires, 0).UTC().Format("2006-01-02 15:04 MST")))
+}
+
+// RefuseExpired sends status 401 with the reason, and returns true, if the client has sent an expired token. It is not meant for use
+// outside Troupe.
+func (p Principal) RefuseExpired(w http.ResponseWriter) bool {
+	if p.expired != "" {
+		setCode(w, calls.CodeTokenExpired)
+		respond(w, http.StatusUnauthorized, p.expired.Error())
+	}
+	return p.expired != ""
+}
+
+// usePeriod is the time before a token's expiry in which a request shows that it is in use. It includes a month before the two weeks
+// of the warning, so that the token of a monthly job is reported in time.
+const usePeriod = 45 * 24 * time.Hour
+
+// noteUse stores that a token is in use. That takes one write for each token, and the request doesn't wait for it.
+func (s *Store) noteUse(principal string, token *local.AccessToken) {
+	if token.InUse || token.Expires == 0 || time.Until(time.Unix(token.Expires, 0)) > usePeriod {
+		return
+	}
+	if _, pending := s.notedTokens.LoadOrStore(token, true); pending {
+		return
+	}
+	go func() {
+		defer s.notedTokens.Delete(token)
+		// After an error, the next request with the token repeats the write.
+		_ = s.update(context.Background(), false, func(grantees map[string]*local.Grantee) error {
+			if current := proto.CloneOf(grantees[principal]); slices.Equal(current.GetToken().GetDigest(), token.Digest) {
+				current.Token.InUse, grantees[principal] = true, current
+			}
+			return nil
+		})
+	}()
+}

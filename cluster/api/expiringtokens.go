@@ -1,0 +1,53 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// tokenWarningTime is how long before its expiry a token in use is a problem.
+const tokenWarningTime = 14 * 24 * time.Hour
+
+// expiringTokens finds the tokens in use that expire soon.
+func (m *Master) expiringTokens() (found []*trouble.Trouble) {
+	if m.config.Grants == nil || !m.view.Self().GetRecovered() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // A busy registrar must not delay the metrics.
+	defer cancel()
+	grantees, _, _ := m.config.Grants.List(ctx)
+	for _, grantee := range grantees {
+		found = append(found, tokenTroubles(grantee, m.config.Now())...)
+	}
+	return found
+}
+
+// tokenTroubles returns a problem for each group of a token, so that the receivers of each group are notified. The problems last until
+// the token is revoked: its expiry is what they warn of, so it must not resolve them.
+func tokenTroubles(grantee *local.Grantee, now time.Time) (found []*trouble.Trouble) {
+	token := grantee.Token
+	expires := time.Unix(token.GetExpires(), 0)
+	since := expires.Add(-tokenWarningTime)
+	if !token.GetInUse() || now.Before(since) {
+		return nil
+	}
+	_, name, _ := strings.Cut(grantee.Principal, ":")
+	state := "is in use, and expires at %s"
+	if !now.Before(expires) {
+		state = "expired at %s, so its clients are refused"
+	}
+	state = fmt.Sprintf(state, expires.UTC().Format("2006-01-02 15:04 MST"))
+	for _, grant := range grantee.Grants {
+		found = append(found, &trouble.Trouble{
+			Kind: "token_expiring", Severity: trouble.Severity_WARNING, Since: float64(max(since.Unix(), token.Created)),
+			Key: "token " + name + " " + grant.Group + ": ", Group: grant.Group, Affected: []string{"token " + name}, AffectedCount: 1, Next: "troupe token list",
+			Text: fmt.Sprintf("the token %s for %s %s; give its clients a new token, then run `troupe token revoke %[1]s`", name, grant.Group, state),
+		})
+	}
+	return found
+}
