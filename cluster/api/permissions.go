@@ -45,7 +45,7 @@ func (m *Master) permissions() []permission {
 		{"PUT POST DELETE", alertsPath + "/", m.authenticated(administersReceivers)},
 		{"POST", silencesPath, m.authenticated(administersReceivers)},
 		{"GET", snapshots.Path, filtered},
-		{"POST", snapshots.Path + "/", m.authenticated(deployerOfAnyGroup)},
+		{"GET POST", snapshots.Path + "/", m.authenticated(deployerOfAnyGroup)},
 		{"GET", images.DistributionPath, m.registryClient},
 		{"GET POST PUT PATCH DELETE", images.DistributionPath + "/", m.registryClient},
 		{"GET", images.Path, filtered},

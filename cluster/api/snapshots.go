@@ -31,7 +31,8 @@ import (
 func (m *Master) snapshotEndpoints() []endpoint {
 	return []endpoint{
 		{snapshots.Path, access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
-			"The snapshots of volumes and of the masters' state. POST /snapshots/create, /restore, /delete, /check, /prune, /accept and /setup change them.", m.withSecrets(m.serveSnapshots)},
+			"The snapshots of volumes and of the masters' state. POST /snapshots/create, /restore, /delete, /check, /prune, /accept and /setup change them. " +
+				"GET /snapshots/plan?id=ID returns the other volumes and the changed secrets that a restore concerns.", m.withSecrets(m.serveSnapshots)},
 		{snapshots.JobsPath, access.Rule{}, "POST claims, renews or finishes a job of an agent, which authenticates with a token from its registration.",
 			m.withSecrets(m.snapshotJobs)},
 	}
@@ -84,31 +85,37 @@ func (m *Master) snapshotStatus(r *http.Request) (*snapshots.Status, error) {
 	return visible, nil
 }
 
-// findSnapshot returns a snapshot for whose group the caller has a level.
-func (m *Master) findSnapshot(r *http.Request, id string, level rights.Level) error {
+// findSnapshot returns a snapshot for whose group the caller has a level, and the status that contains it.
+func (m *Master) findSnapshot(r *http.Request, id string, level rights.Level) (*snapshots.Snapshot, *snapshots.Status, error) {
 	status, err := m.snapshotStatus(r)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	if one := ordered.First(status.Snapshots, func(one *snapshots.Snapshot) bool { return one.Id == id }); one != nil {
-		return requireFor(access.Rights(r), level, one.Volume)
+		return one, status, requireFor(access.Rights(r), level, one.Volume)
 	}
-	return web.Refuse(http.StatusNotFound, fmt.Sprintf("there is no snapshot %.80q; see `troupe snapshot list`", id))
+	return nil, nil, web.Refuse(http.StatusNotFound, fmt.Sprintf("there is no snapshot %.80q; see `troupe snapshot list`", id))
 }
 
 func (m *Master) serveSnapshots(w http.ResponseWriter, r *http.Request) error {
+	action, who := nameBelow(r, snapshots.Path), access.Rights(r)
+	if r.Method != http.MethodPost && action != "" {
+		if action != "plan" {
+			return web.Refuse(http.StatusMethodNotAllowed, "expected POST, or GET /snapshots/plan")
+		}
+		return m.planRestore(w, r)
+	}
 	if r.Method != http.MethodPost {
 		status, err := m.snapshotStatus(r)
 		if err != nil {
 			return err
 		}
 		if web.Query(r).Get("sizes") == "true" {
-			status.Sizes = m.volumeSizes(r.Context(), access.Rights(r))
+			status.Sizes = m.volumeSizes(r.Context(), who)
 		}
 		sendMessage(w, r, status)
 		return nil
 	}
-	action, who := nameBelow(r, snapshots.Path), access.Rights(r)
 	request := map[string]proto.Message{
 		"setup": &snapshots.Setup{}, "create": &snapshots.CreateSnapshots{}, "restore": &snapshots.RestoreSnapshot{}, "delete": &snapshots.DeleteSnapshot{},
 		"check": &snapshots.CheckRepository{}, "prune": &snapshots.PruneRepository{}, "accept": &snapshots.AcceptVolume{},
@@ -134,7 +141,9 @@ func (m *Master) serveSnapshots(w http.ResponseWriter, r *http.Request) error {
 			request.Survey, request.Expire = m.surveyVolumes(r.Context()), request.Expire && request.Volume == ""
 		}
 	case *snapshots.RestoreSnapshot:
-		err = cmp.Or(m.findSnapshot(r, request.Id, rights.Deployer), m.findDestination(who, request))
+		if _, _, err = m.findSnapshot(r, request.Id, rights.Deployer); err == nil {
+			err = m.findDestination(who, request)
+		}
 		work = func() *snapshots.Outcome {
 			outcome := m.askSnapshotter(r.Context(), request)
 			if r.Context().Err() != nil {
@@ -150,7 +159,7 @@ func (m *Master) serveSnapshots(w http.ResponseWriter, r *http.Request) error {
 		request.Volume = path.Clean("/" + request.Volume)
 		err = requireFor(who, rights.Deployer, request.Volume)
 	case *snapshots.DeleteSnapshot:
-		err = m.findSnapshot(r, request.Id, rights.Admin)
+		_, _, err = m.findSnapshot(r, request.Id, rights.Admin)
 	default:
 		err = requireFor(who, rights.Admin, "")
 	}

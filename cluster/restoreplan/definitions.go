@@ -1,4 +1,4 @@
-package snapshot
+package restoreplan
 
 import (
 	"fmt"
@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -105,6 +104,6 @@ func (d Definitions) ChangedSecrets(volumes []string, moment int64, changed map[
 	if len(names) == 0 {
 		return ""
 	}
-	return cli.Printable(fmt.Sprintf("changed since the snapshots of %s: secret %s. If the data depends on a former value, as a database does on "+
-		"its password, set that again with `troupe secret rollback` or `troupe secret set`", strings.Join(volumes, ", "), strings.Join(names, ", secret ")))
+	return fmt.Sprintf("changed since the snapshots of %s: secret %s. If the data depends on a former value, as a database does on "+
+		"its password, set that again with `troupe secret rollback` or `troupe secret set`", strings.Join(volumes, ", "), strings.Join(names, ", secret "))
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -214,6 +215,11 @@ func TestSnapshotPermissions(t *testing.T) {
 		_, sizes, _ := strings.Cut(text, `"sizes"`)
 		return errorUnless(strings.Contains(sizes, "shop_data") && !strings.Contains(text, "blog") && !strings.Contains(text, os.TempDir()), text)
 	})
+	for request, want := range map[[2]string]int{{deployer, own}: ok, {deployer, other}: http.StatusForbidden, {viewer, own}: http.StatusForbidden} {
+		if status, text := c.ask(t, request[0], "GET", c.master.address+"/snapshots/plan?id="+request[1], ""); status != want {
+			t.Errorf("the plan for %v: %d %s", request, status, text)
+		}
+	}
 	c.fails(t, viewer, 5, "deployer", "snapshot", "create", "shop/data")
 	c.fails(t, deployer, 5, "deployer for /blog", "snapshot", "create", "blog/data")
 	c.fails(t, deployer, 5, "deployer for /blog", "snapshot", "accept", "blog/data")

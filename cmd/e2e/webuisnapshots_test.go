@@ -3,10 +3,11 @@ package e2e
 import (
 	"os"
 	"testing"
+	"time"
 )
 
-// The page of the volumes shows their used sizes, takes a snapshot, and restores it. It doesn't restore only one of an app's volumes,
-// even if the other one has no snapshots.
+// The page of the volumes shows their used sizes, takes a snapshot, and restores it. Before the user confirms, it warns
+// of changed secrets. It doesn't restore only one of the volumes that apps connect, even if another one has no snapshots.
 func TestWebUISnapshots(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t)
@@ -16,7 +17,12 @@ func TestWebUISnapshots(t *testing.T) {
 	c := &volumeCluster{t: t, master: s.master, marathon: s.startService("marathon")}
 	s.master.awaitAgents(1)
 	c.setUpSnapshots()
-	c.succeeds("", "app", "run", "shop/db", "--file="+writeTemporary(t, []byte(`{"mem": 32, "portDefinitions": [], `+startedOnce+`}`)),
+	setPassword := func(value string) {
+		c.succeeds("", "secret", "set", "--no_restart", "shop/password", "--file="+writeTemporary(t, []byte(value)))
+	}
+	setPassword("first")
+	c.succeeds("", "app", "run", "shop/db", "--file="+writeTemporary(t, []byte(`{"mem": 32, "portDefinitions": [], `+startedOnce+`,
+		"env": {"PASSWORD": {"secret": "password"}}, "secrets": {"password": {"source": "shop/password"}}}`)),
 		"--volume=data:files", "--command=head -c 3M /dev/zero > files/filler; printf x >> files/rows; exec sleep 1000")
 	c.await("", "exec", "shop/db", "--", "test", "-e", "files/rows") // The next command measures the volume.
 	c.await(`"lastUsedAt": "2`, "volume", "list", "-o", "json")
@@ -27,7 +33,12 @@ func TestWebUISnapshots(t *testing.T) {
 	b.awaitText("Restore…")
 
 	c.succeeds("", "exec", "shop/db", "--", "sh", "-c", "printf y >> files/rows")
+	saved := time.Now().Unix()
+	eventually(t, "the second of the snapshot is over", func() error { return errorUnless(time.Now().Unix() > saved) })
+	setPassword("second")
 	b.pressIn("/shop/data", "Restore…")
+	b.awaitText("Changed since the snapshots of /shop/data: secret shop/password")
+	b.fits("snapshots-secret", os.Getenv("PICTURES"))
 	b.press("Restore")
 	b.awaitText("/shop/data@1", "replaced")
 	c.await("^xx(using .*\n)?$", "exec", "shop/db", "--", "cat", "files/rows")
@@ -37,13 +48,16 @@ func TestWebUISnapshots(t *testing.T) {
 	c.succeeds("", "apply", "--yes", writeTemporary(t, []byte(`{"id": "/lab/db", "cmd": "touch tables/rows log/rows; exec sleep 1000", "mem": 32, "portDefinitions": [],
 		`+startedOnce+`, "container": {"volumes": [
 			{"containerPath": "tables", "persistent": {"name": "tables"}}, {"containerPath": "log", "persistent": {"name": "log", "backup": {"off": true}}}]}}`)))
+	c.succeeds("", "apply", "--yes", writeTemporary(t, []byte(`{"id": "/lab/archiver", "cmd": "true", "instances": 0, "container": {"volumes": [
+		{"containerPath": "log", "persistent": {"name": "log"}}, {"containerPath": "archive", "persistent": {"name": "archive"}}]}}`)))
 	c.await(`(?s)("lastUsedAt": "2.*){4}`, "volume", "list", "-o", "json")
 	c.await("of /lab/tables ", "snapshot", "create", "lab/tables")
 	b.must("Page.reload", map[string]any{}, nil)
 	b.awaitText("/lab/tables", "Restore…")
 	b.pressIn("/lab/tables", "Restore…")
+	b.awaitText("Its apps also use /lab/archive, /lab/log", "with --alone")
 	b.press("Restore")
-	b.awaitText("Its apps also use /lab/log", "--together")
+	b.awaitText("Not restored")
 	b.fits("snapshots-together", os.Getenv("PICTURES"))
 	c.succeeds("", "app", "delete", "lab/db")
 }

@@ -1,7 +1,8 @@
 // Snapshots and used sizes of named volumes. Only the master has them.
 
 import {ask, field, typed} from './dialog.js';
-import {bytes, time} from './format.js';
+import {h} from './dom.js';
+import {bytes, capital, time} from './format.js';
 import {apart, button} from './parts.js';
 import {read, send} from './request.js';
 import {mayChange} from './rights.js';
@@ -61,35 +62,42 @@ async function until(next, done, say, left) {
   }
 }
 
-/** Takes the same steps as `troupe volume restore --snapshot`. @param {Volume} volume @param {Snapshot[]} snapshots */
-const restore = ({name, apps}, snapshots) => ask({
-  title: `Restore ${name}?`, button: 'Restore', danger: true,
-  about: 'Its apps run until the files are complete, then restart with them and their present secrets. The old files stay as a replaced generation. Keep this dialog open.',
-  fields: field('snapshot', 'Snapshot', {options: snapshots.toReversed().map((one) => [one.id, `${time(one.time)}, ${bytes(one.bytes ?? 0)} (${one.id})`])}),
-  async act(values, say, left) {
-    const chosen = typed(values, 'snapshot');
-    /** @type {Volume[]} */
-    const shared = (await read('/v2/volumes')).volumes.filter((/** @type {any} */ one) => !one.backup?.live && one.apps.some((/** @type {string} */ id) => apps.includes(id)));
-    const others = shared.some((one) => one.name === name) ? shared.map((one) => one.name).filter((other) => other !== name) : [];
-    if (others.length > 0) {
-      throw new Error(`Its apps also use ${others.join(', ')}. Run "troupe volume restore ${name} --snapshot=${chosen}" with --together or --alone.`);
-    }
-    const {id} = await change('POST', name, '::restore?online=true', {});
-    try {
-      const next = await until(() => change('GET', id), ({available, state}) => available || state !== 'restoring', say, left);
-      if (next.state !== 'restoring') throw new Error('Another restore of the volume has replaced this one.');
-      say(`Filling ${id} on ${next.host}…`);
-      await perform('restore', {id: chosen, agent: {id: next.agentId}, persistence_id: next.persistenceId}, left);
-    } catch (error) {
-      await change('GET', id).then(({state}) => state === 'restoring' ? change('DELETE', id) : undefined).catch(() => {}); // Otherwise it stays in the list.
-      throw error;
-    }
-    await until(() => change('POST', id, '::commit?online=true'), ({state}) => state !== 'restoring', say, left);
-  },
-});
+/** Takes the same steps as `troupe volume restore --snapshot`. @param {Volume} volume */
+function restore({name, snapshots}) {
+  const options = snapshots.toReversed().map((one) => [one.id, `${time(one.time)}, ${bytes(one.bytes ?? 0)} (${one.id})`]);
+  const notice = h('p', {role: 'alert', class: 'warn'});
+  const check = async (id = '') => {
+    const seen = notice.textContent;
+    const {companions, warning} = await read(`/snapshots/plan?id=${id}`);
+    notice.textContent = capital(warning);
+    if (companions || warning && notice.textContent !== seen) throw new Error('Not restored; see above.');
+  };
+  const preview = (id = options[0][0]) => check(id).catch(() => {});
+  preview();
+  ask({
+    title: `Restore ${name}?`, button: 'Restore', danger: true,
+    about: 'Its apps restart when the files are complete. The old files stay as a replaced generation. Keep this dialog open.',
+    fields: h('div', {onchange: (/** @type {any} */ event) => preview(event.target.value)}, field('snapshot', 'Snapshot', {options}), notice),
+    async act(values, say, left) {
+      const chosen = typed(values, 'snapshot');
+      await check(chosen);
+      const {id} = await change('POST', name, '::restore?online=true', {});
+      try {
+        const next = await until(() => change('GET', id), ({available, state}) => available || state !== 'restoring', say, left);
+        if (next.state !== 'restoring') throw new Error('Another restore of the volume has replaced this one.');
+        say(`Filling ${id} on ${next.host}…`);
+        await perform('restore', {id: chosen, agent: {id: next.agentId}, persistence_id: next.persistenceId}, left);
+      } catch (error) {
+        await change('GET', id).then(({state}) => state === 'restoring' ? change('DELETE', id) : undefined).catch(() => {}); // Otherwise it stays in the list.
+        throw error;
+      }
+      await until(() => change('POST', id, '::commit?online=true'), ({state}) => state !== 'restoring', say, left);
+    },
+  });
+}
 
 /** Returns the buttons for the current generation of a volume. @param {Volume} volume */
 export const snapshotButtons = (volume) => volume.setUp && ['ready', 'unavailable'].includes(volume.state) && mayChange(volume.name) && [
   volume.state === 'ready' && button('Snapshot…', () => create(volume)), ' ',
-  volume.snapshots.length > 0 && button('Restore…', () => restore(volume, volume.snapshots)),
+  volume.snapshots.length > 0 && button('Restore…', () => restore(volume)),
 ];

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
@@ -236,10 +237,13 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 		if err := way.checkTarget(ctx, command.ErrOrStderr(), appid.Absolute(args[0]), archive); err != nil {
 			return err
 		}
-		before := way.readBeforeRestore(ctx)
+		before, err := way.readBeforeRestore(ctx)
+		if err != nil {
+			return cli.ForScripts(err)
+		}
 		volumes := make([]Volume, 1)
 		if o.choice != "" {
-			volumes, err = way.restoreChosen(ctx, out, args[0], settings, o)
+			volumes, err = way.restoreChosen(ctx, out, args[0], settings, o, restoreplan.Define(before.apps))
 		} else {
 			volumes[0], err = way.restoreVolume(ctx, args[0], settings, archive)
 		}

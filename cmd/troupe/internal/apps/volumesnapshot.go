@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
@@ -70,7 +71,7 @@ type snapshotOptions struct {
 }
 
 // restoreChosen implements `troupe volume restore --snapshot`. The first result is the volume with this name.
-func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name string, settings VolumeSettings, o snapshotOptions) ([]Volume, error) {
+func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name string, settings VolumeSettings, o snapshotOptions, users restoreplan.Definitions) ([]Volume, error) {
 	leader, err := p.leader(ctx)
 	if err != nil {
 		return nil, err
@@ -87,10 +88,6 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 		if err := p.confirmOrigin(ctx, appid.Absolute(name), one); err != nil {
 			return nil, err
 		}
-	}
-	users, err := p.definitions(ctx)
-	if err != nil {
-		return nil, err
 	}
 	restores, err := o.restores(status, users, Restore{Name: name, Snapshot: one, settings: settings})
 	if err != nil {
@@ -127,7 +124,7 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 
 // restores returns the requested restore, followed by those of the other volumes of its apps. Only the user knows whether they must fit
 // together: a database breaks on a later log, but must not lose its rows because a folder of uploads is restored.
-func (o snapshotOptions) restores(status *snapshots.Status, users snapshot.Definitions, own Restore) ([]Restore, error) {
+func (o snapshotOptions) restores(status *snapshots.Status, users restoreplan.Definitions, own Restore) ([]Restore, error) {
 	all, name := []Restore{own}, appid.Absolute(own.Name)
 	if own.Snapshot.Volume != name {
 		if o.together {
@@ -135,24 +132,20 @@ func (o snapshotOptions) restores(status *snapshots.Status, users snapshot.Defin
 		}
 		return all, nil
 	}
-	companions := users.Companions(name)
-	if len(users.Users(name)) == 0 { // Its apps were deleted, and may be applied again after the restore.
-		companions = slices.DeleteFunc(slices.Clone(own.Snapshot.Together), func(other string) bool { return other == name || len(users.Users(other)) > 0 })
-	}
-	found, missing := snapshot.AtMomentOf(status.Snapshots, own.Snapshot, companions)
+	plan := users.Plan(status.Snapshots, own.Snapshot)
 	switch {
-	case o.alone || len(companions) == 0:
+	case o.alone || len(plan.Companions) == 0:
 		return all, nil
-	case len(missing) > 0:
+	case len(plan.Missing) > 0:
 		return nil, cli.Refused(errors.New(cli.Printable(fmt.Sprintf("%s was not restored: its apps also use %s, without a snapshot of the same moment. "+
-			"Choose another snapshot, or restore each volume with --alone if they needn't fit together", name, strings.Join(missing, ", ")))))
+			"Choose another snapshot, or restore each volume with --alone if they needn't fit together", name, strings.Join(plan.Missing, ", ")))))
 	case !o.together:
 		return nil, cli.Refused(errors.New(cli.Printable(fmt.Sprintf("the apps of %s also use %s. Add --together to return all of them to the same moment, "+
-			"as a database and its log need, or --alone to restore only %[1]s", name, strings.Join(companions, ", ")))))
+			"as a database and its log need, or --alone to restore only %[1]s", name, strings.Join(plan.Companions, ", ")))))
 	case o.discard:
 		return nil, cli.UsageError{Err: errors.New("flag --discard_current can't be used with --together; scale the apps to 0, and restore each volume with --alone and the same time")}
 	}
-	for _, other := range found {
+	for _, other := range plan.Found {
 		all = append(all, Restore{Name: other.Volume, Snapshot: other, settings: VolumeSettings{Host: own.settings.Host}})
 	}
 	return all, nil

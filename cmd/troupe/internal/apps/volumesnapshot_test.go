@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/cluster/restoreplan"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
@@ -38,7 +38,7 @@ func TestVolumesOfARestore(t *testing.T) {
 		"given to another":    {[]string{"data", "log"}, "/data", "/data"},
 		"deleted app":         {nil, "also use /log. Add --together", "/data /log"},
 	} {
-		users := snapshot.Definitions{}
+		users := restoreplan.Definitions{}
 		for i, volumes := range c.apps {
 			container := &pb.Container{}
 			for volume := range strings.FieldsSeq(volumes) {

@@ -11,46 +11,19 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/messages/local"
-	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // This file relates a restore to the apps of its volumes: what they need before it, and whether they run afterwards.
 
-// definitions returns the volumes and secrets of all apps.
-func (p marathonAddress) definitions(ctx context.Context) (snapshot.Definitions, error) {
-	listed, err := builtin.Apps[struct {
-		ID        string
-		Secrets   map[string]*pb.SecretSource
-		Container struct {
-			Docker  struct{ PullConfig *pb.PullConfig }
-			Volumes []struct {
-				Persistent struct {
-					Name   *string
-					Backup *pb.VolumeBackup
-				}
-			}
-		}
-	}](ctx, p.MarathonClient, "")
-	all := snapshot.Definitions{}
-	for _, app := range listed {
-		container := &pb.Container{Docker: &pb.Docker{PullConfig: app.Container.Docker.PullConfig}}
-		for _, v := range app.Container.Volumes {
-			container.Volumes = append(container.Volumes, &pb.Volume{Persistent: &pb.PersistentVolume{Name: v.Persistent.Name, Backup: v.Persistent.Backup}})
-		}
-		all[app.ID] = &pb.App{Secrets: app.Secrets, Container: container}
-	}
-	return all, err
-}
-
 // warnOfSecrets names the secrets of the volumes' apps that are newer than the snapshots.
-func warnOfSecrets(ctx context.Context, out io.Writer, leader cli.Endpoint, users snapshot.Definitions, restores []Restore) {
+func warnOfSecrets(ctx context.Context, out io.Writer, leader cli.Endpoint, users restoreplan.Definitions, restores []Restore) {
 	var volumes []string
 	for _, r := range restores {
 		volumes = append(volumes, appid.Absolute(r.Name))
@@ -58,15 +31,12 @@ func warnOfSecrets(ctx context.Context, out io.Writer, leader cli.Endpoint, user
 	if len(users.Secrets(volumes...)) == 0 {
 		return
 	}
-	list, changed := &local.SecretList{}, map[string]int64{}
+	list := &local.SecretList{}
 	if err := leader.Get(ctx, secretstore.Path, list); err != nil {
 		fmt.Fprintln(out, "warning: it is unknown whether secrets have changed since the snapshot:", cli.Printable(err.Error()))
 	}
-	for _, secret := range list.Secrets {
-		changed[secret.Name] = int64(secret.Changed)
-	}
-	if text := users.ChangedSecrets(volumes, restores[0].Snapshot.Time, changed); text != "" {
-		fmt.Fprintln(out, "warning:", text)
+	if text := users.ChangedSecrets(volumes, restores[0].Snapshot.Time, restoreplan.ChangeTimes(list.Secrets)); text != "" {
+		fmt.Fprintln(out, "warning:", cli.Printable(text))
 	}
 }
 
@@ -76,21 +46,17 @@ const launchTime = 15 * time.Second
 // beforeRestore is the state that a restore is compared with.
 type beforeRestore struct {
 	volumes []Volume
-	running map[string]bool // by app ID
+	apps    []restoreplan.App
 }
 
-// readBeforeRestore ignores errors, because the restore reports them.
-func (p marathonAddress) readBeforeRestore(ctx context.Context) beforeRestore {
-	before := beforeRestore{running: map[string]bool{}}
-	before.volumes, _ = VolumesOf(ctx, p.Service)
-	listed, _ := builtin.Apps[struct {
-		ID           string
-		TasksRunning int
-	}](ctx, p.MarathonClient, "")
-	for _, app := range listed {
-		before.running[app.ID] = app.TasksRunning > 0
-	}
-	return before
+func (p marathonAddress) readBeforeRestore(ctx context.Context) (before beforeRestore, err error) {
+	before.volumes, _ = VolumesOf(ctx, p.Service) // The restore reports this error.
+	before.apps, err = builtin.Apps[restoreplan.App](ctx, p.MarathonClient, "")
+	return before, err
+}
+
+func (b beforeRestore) wasRunning(id string) bool {
+	return slices.ContainsFunc(b.apps, func(app restoreplan.App) bool { return app.ID == id && app.TasksRunning > 0 })
 }
 
 // awaitUsers waits until the apps of restored volumes run. If one fails, or was running and can't be launched again, the error has
@@ -117,7 +83,7 @@ func (f rollouts) awaitUsers(ctx context.Context, out, warnings io.Writer, befor
 	for _, r := range users {
 		waiting := absentVolume(r.id, restored[0], now)
 		if waiting == "" {
-			if waiting, err = r.awaitLaunched(ctx); err == nil && waiting != "" && before.running[r.id] {
+			if waiting, err = r.awaitLaunched(ctx); err == nil && waiting != "" && before.wasRunning(r.id) {
 				err = &rolloutFailure{reason: cli.Printable(waiting + "; see `troupe why " + r.id + "`")}
 			}
 		}

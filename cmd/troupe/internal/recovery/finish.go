@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
@@ -202,7 +203,7 @@ func (p *Plan) restoreVolumes(ctx context.Context, out io.Writer, leader cli.End
 func switchedTogether(volumes []volume) (sets [][]volume) {
 	for _, v := range volumes {
 		if at := slices.IndexFunc(sets, func(set []volume) bool {
-			return slices.Contains(v.companions, set[0].Name) && snapshot.SameMoment(v.source, set[0].source)
+			return slices.Contains(v.companions, set[0].Name) && restoreplan.SameMoment(v.source, set[0].source)
 		}); at >= 0 {
 			sets[at] = append(sets[at], v)
 		} else {

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/actors/registrar"
 	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cmd/internal/restic"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
@@ -300,7 +301,7 @@ func lastComplete(list []*snapshots.Snapshot, volume string, needs func(*snapsho
 		if one.Volume != volume {
 			continue
 		}
-		if _, missing := snapshot.AtMomentOf(list, one, needs(one)); len(missing) == 0 {
+		if _, missing := restoreplan.AtMomentOf(list, one, needs(one)); len(missing) == 0 {
 			return one
 		}
 	}
@@ -398,7 +399,7 @@ func (p *Plan) findSeparated(list []*snapshots.Snapshot) {
 				continue
 			}
 			keepsFiles := !other.isRestored() && other.Used && !other.Lost
-			if !keepsFiles && (!other.isRestored() || other.source == nil || other.Name < v.Name || snapshot.SameMoment(v.source, other.source)) {
+			if !keepsFiles && (!other.isRestored() || other.source == nil || other.Name < v.Name || restoreplan.SameMoment(v.source, other.source)) {
 				continue
 			}
 			advice := "they have no snapshots of a common one"

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cmd/internal/restic"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
@@ -81,7 +82,7 @@ func TestFormat1(t *testing.T) {
 
 // lostPlan returns a plan in which all volumes with snapshots are lost. apps contains the names of each app's volumes.
 func lostPlan(list []*snapshots.Snapshot, apps map[string]string) *Plan {
-	p := &Plan{source: &snapshots.Snapshot{}, contents: &contents{apps: snapshot.Definitions{}}}
+	p := &Plan{source: &snapshots.Snapshot{}, contents: &contents{apps: restoreplan.Definitions{}}}
 	for id, names := range apps {
 		app := &marathon.App{Container: &marathon.Container{}, Secrets: map[string]*marathon.SecretSource{"password": {Source: &id}}}
 		for name := range strings.FieldsSeq(names) {

@@ -23,7 +23,7 @@ import (
 
 	frameworksdk "github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/cluster/registry"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
@@ -60,7 +60,7 @@ type contents struct {
 	// agents contains the host names by ID.
 	agents  map[string]string
 	secrets map[string]*local.StoredSecret // without those of Troupe itself
-	apps    snapshot.Definitions
+	apps    restoreplan.Definitions
 	// versions contains the stored definitions of each app, oldest first.
 	versions map[string][]*marathon.App
 	jobs     int
@@ -112,7 +112,7 @@ func sortEntries(entries []*local.Entry) {
 }
 
 func read(state registry.Backup) (*contents, error) {
-	c := &contents{record: &snapshots.Record{}, agents: map[string]string{}, secrets: map[string]*local.StoredSecret{}, apps: snapshot.Definitions{}}
+	c := &contents{record: &snapshots.Record{}, agents: map[string]string{}, secrets: map[string]*local.StoredSecret{}, apps: restoreplan.Definitions{}}
 	c.placed, c.versions = map[string]bool{}, map[string][]*marathon.App{}
 	own, ofFrameworks := state.Entries, []*local.Entry{}
 	for _, framework := range state.Frameworks {

@@ -1,0 +1,59 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/restoreplan"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
+)
+
+// restorePlan is the response to GET /snapshots/plan.
+type restorePlan struct {
+	restoreplan.Plan
+	// Warning is what a user must read before the restore; empty if there is nothing.
+	Warning string `json:"warning"`
+}
+
+// planRestore handles GET /snapshots/plan. It considers only the apps and secrets that the caller may view, so the result is that of
+// `troupe volume restore` and reveals nothing of other groups.
+func (m *Master) planRestore(w http.ResponseWriter, r *http.Request) error {
+	who := access.Rights(r)
+	one, status, err := m.findSnapshot(r, web.Query(r).Get("id"), rights.Deployer)
+	if err != nil {
+		return err
+	}
+	var listed struct{ Apps []restoreplan.App }
+	body, err := m.callScheduler(r.Context(), "marathon", http.MethodGet, "/v2/apps", nil)
+	if err == nil {
+		err = json.Unmarshal(body, &listed)
+	}
+	if err != nil {
+		return web.Unavailable("the apps of the volume are unknown: " + err.Error())
+	}
+	m.noticeRestoredSecrets(r.Context())
+	stored, err := m.config.Secrets.List(r.Context())
+	if err != nil {
+		return err
+	}
+	apps := restoreplan.Define(slices.DeleteFunc(listed.Apps, func(app restoreplan.App) bool { return who.Level(path.Dir(app.ID)) < rights.Viewer }))
+	stored = slices.DeleteFunc(stored, func(secret *local.SecretInfo) bool { return who.Level(secrets.Owner(secret.Name)) < rights.Viewer })
+	plan := restorePlan{apps.Plan(status.Snapshots, one), apps.ChangedSecrets([]string{one.Volume}, one.Time, restoreplan.ChangeTimes(stored))}
+	if len(plan.Companions) > 0 { // The command reports the secrets of the volumes that the user then chooses.
+		flags := "--together or --alone"
+		if len(plan.Missing) > 0 {
+			flags = "--alone, because not all have a snapshot of that moment"
+		}
+		plan.Warning = fmt.Sprintf("its apps also use %s. Run `troupe volume restore %s --snapshot=%s` with %s", strings.Join(plan.Companions, ", "), one.Volume, one.Id, flags)
+	}
+	web.Value(w, http.StatusOK, plan)
+	return nil
+}
