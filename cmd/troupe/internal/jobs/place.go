@@ -59,7 +59,10 @@ func (p chronosAddress) send(ctx context.Context, method, path string, body any)
 }
 
 func refusedByChronos(service cli.Service, err error) error {
-	refused, _ := errors.AsType[*cli.ServiceError](err)
+	refused, isOfChronos := errors.AsType[*cli.ServiceError](err)
+	if !isOfChronos { // The master has refused the search for Chronos.
+		return cli.ForScripts(err)
+	}
 	var reason struct{ Message string }
 	if json.Unmarshal(refused.Body, &reason) != nil || reason.Message == "" {
 		reason.Message = service.Name() + " returned " + refused.Status
