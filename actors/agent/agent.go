@@ -190,11 +190,13 @@ func (a *Agent) Receive(ctx actors.Context, msg actors.Message) {
 	case *local.OperationUpdateRetryDue:
 		a.operationUpdateRetryDue(ctx, msg)
 
-	// Named volumes: volume.go
+	// Named volumes: volume.go, lastwrite.go
 	case *local.DiskRecordsSynced:
 		a.diskRecordsSynced(ctx, msg)
 	case *local.SyncVolumesDue:
 		a.syncVolumesDue(ctx)
+	case *local.LastWriteFound:
+		a.lastWriteFound(ctx, msg)
 	case *wire.ChangeDiskRecords:
 		a.changeDiskRecords(ctx, msg)
 

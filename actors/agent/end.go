@@ -13,7 +13,7 @@ import (
 //	ShutdownAgent (from the master), LeaveCluster (SIGUSR1), --recover=cleanup: executors and their containers are stopped first,
 //	and the agent's ID becomes invalid, so that the next agent in this work directory gets a new one; with --stay_gone,
 //	the successors of a retired agent only remove its remaining containers, and end
-//	StopNode (SIGTERM): after the records of volumes in use are written; executors with checkpoints continue and are recovered, others are stopped within their grace period
+//	StopNode (SIGTERM): immediately; executors with checkpoints continue and are recovered, others are stopped within their grace period
 //	a permanent error: immediately, with a failure status
 
 // shutdownAgent handles the master's request to shut down, because the agent was marked as gone or its machine is taken
@@ -43,13 +43,7 @@ func (a *Agent) leaveCluster(ctx actors.Context, msg *local.LeaveCluster) {
 }
 
 func (a *Agent) stopNode(ctx actors.Context, msg *local.StopNode) {
-	ended := &local.AgentEnded{Reason: msg.GetReason()}
-	if a.volumes.afterSync != nil || !a.countUnwatchedUse(ctx) {
-		a.sendEnded(ctx, ended)
-		return
-	}
-	a.volumes.afterSync = ended
-	ctx.After(volumeInterval, msg) // The disk of a volume can hang.
+	a.sendEnded(ctx, &local.AgentEnded{Reason: msg.GetReason()})
 }
 
 func (a *Agent) terminate(ctx actors.Context) {

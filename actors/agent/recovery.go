@@ -293,6 +293,7 @@ func (a *Agent) containersRecovered(ctx actors.Context, msg *local.ContainersRec
 			a.terminateTasks(ctx, e, found)
 		}
 	}
+	a.resumeVolumes()
 	if a.config.GetRecover() == recoverCleanup || a.retired {
 		a.terminate(ctx)
 		return

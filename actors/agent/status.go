@@ -117,7 +117,6 @@ func (a *Agent) takeTaskStatus(ctx actors.Context, t *task, status *mesos.TaskSt
 	if t.terminal() {
 		t.executor.cleanedUp = from != nil && from.commandTask
 		countTerminal(ctx, t.state.GetState())
-		a.countKilledTask(ctx, t)
 		t.executor.updateContainer(ctx, a)
 		if a.revocable.withheld {
 			a.updateOversubscription(ctx) // before the master can offer the resources of the task again

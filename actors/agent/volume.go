@@ -37,8 +37,8 @@ type namedVolumes struct {
 	// unread: the first read is in progress. syncing: any read is. again: another one must follow it.
 	unread, syncing, again bool
 	timer                  actors.Timer
-	// afterSync is the last message of an agent that stops when the records are written; nil otherwise.
-	afterSync *local.AgentEnded
+	// examining is the ID of the volume whose last write is being searched; empty if there is none.
+	examining string
 }
 
 type namedVolume struct {
@@ -54,6 +54,9 @@ type namedVolume struct {
 	writer namedvolume.Mount
 	// held: a task used it at the last timer. active: that task is known to have run in this life. due: the counter must grow.
 	held, active, due bool
+	// examined is the counter of the record when the files were last searched, and lastWrite the result; see lastwrite.go.
+	examined  uint64
+	lastWrite int64
 }
 
 // adoptVolumes adds volumes that are on the disk, although the checkpoint lacks them.
@@ -133,6 +136,9 @@ func (vs *namedVolumes) nextRecord(found *wire.FoundVolume) *wire.DiskRecord {
 	}
 	next = volumes.Copy(next)
 	next.Used = next.Used || found.HasFiles
+	if v.hasUnwatchedWrite(found) {
+		next.LastUse = v.lastWrite
+	}
 	if next.ClusterId == "" {
 		next.ClusterId = vs.clusterID
 	}
@@ -141,10 +147,11 @@ func (vs *namedVolumes) nextRecord(found *wire.FoundVolume) *wire.DiskRecord {
 
 func (a *Agent) diskRecordsSynced(ctx actors.Context, msg *local.DiskRecordsSynced) {
 	vs := &a.volumes
-	changed := !slices.EqualFunc(vs.found, msg.Volumes, func(a, b *wire.FoundVolume) bool {
-		return a.Id == b.Id && a.HasFiles == b.HasFiles && a.Error == b.Error && volumes.Equal(a.Record, b.Record)
+	read := vs.markPending(msg.Volumes)
+	changed := !slices.EqualFunc(vs.found, read, func(a, b *wire.FoundVolume) bool {
+		return a.Id == b.Id && a.HasFiles == b.HasFiles && a.Error == b.Error && a.RecordPending == b.RecordPending && volumes.Equal(a.Record, b.Record)
 	})
-	vs.found, vs.unread, vs.syncing = msg.Volumes, false, false
+	vs.found, vs.unread, vs.syncing = read, false, false
 	if !slices.EqualFunc(vs.hostnames, msg.Hostnames, func(a, b *local.KeptHostname) bool { return proto.Equal(a, b) }) {
 		vs.hostnames = msg.Hostnames
 		a.renameMembers(ctx)
@@ -167,10 +174,7 @@ func (a *Agent) diskRecordsSynced(ctx actors.Context, msg *local.DiskRecordsSync
 	if vs.again {
 		a.syncVolumes(ctx)
 	}
-	if vs.afterSync != nil && !vs.syncing {
-		a.sendEnded(ctx, vs.afterSync)
-		return
-	}
+	a.examineVolume(ctx)
 	if vs.timer == 0 && vs.byID.Len()+len(vs.found) > 0 {
 		vs.timer = ctx.After(volumeInterval, &local.SyncVolumesDue{})
 	}
@@ -181,17 +185,15 @@ func (vs *namedVolumes) keptHostname(volumeID, app string) string {
 	return ordered.First(vs.hostnames, func(kept *local.KeptHostname) bool { return kept.Volume == volumeID && kept.App == app }).GetHostname()
 }
 
-// syncVolumesDue makes the counters of volumes in use grow, and once more after their last task. A recovered task counts only
-// from the second time on: on a copy of the disk, it has no process, and ends immediately.
+// syncVolumesDue makes the counters of volumes in use grow, and once more after their last task. A recovered task without a known
+// process counts only from the second time on: on a copy of the disk, it ends immediately.
 func (a *Agent) syncVolumesDue(ctx actors.Context) {
 	a.volumes.timer = 0
 	inUse := map[string]bool{}
-	if a.phase != recovering {
-		a.eachMount(func(_ *task, mount namedvolume.Mount) { inUse[mount.ID] = true })
-	}
+	a.eachMount(func(_ *task, mount namedvolume.Mount) { inUse[mount.ID] = true })
 	for id, v := range a.volumes.byID.All() {
 		active := inUse[id] && (v.held || v.active)
-		v.due, v.held, v.active = v.due || v.active || active, inUse[id], active
+		v.due, v.held, v.active = v.due || v.active || active, inUse[id] && a.phase != recovering, active
 	}
 	a.stopReplacedTasks(ctx)
 	a.syncVolumes(ctx)
@@ -316,31 +318,11 @@ func (a *Agent) useVolumes(ctx actors.Context, as *assignment) {
 	}
 }
 
-// countUnwatchedUse begins a period of use for the volumes whose tasks outlive this agent, and reports whether there are any.
-// The master doesn't receive it, so the copy has unknown writes until the next agent has reported, even if the task exits earlier.
-func (a *Agent) countUnwatchedUse(ctx actors.Context) (found bool) {
-	a.eachMount(func(_ *task, mount namedvolume.Mount) {
-		if v := a.volumes.byID.Get(mount.ID); v != nil && a.phase != recovering {
-			v.period, v.due, found = "", true, true
+// resumeVolumes records the use of volumes by recovered tasks that still have a process, and may end before the next timer.
+func (a *Agent) resumeVolumes() {
+	a.eachMount(func(t *task, mount namedvolume.Mount) {
+		if v := a.volumes.byID.Get(mount.ID); v != nil && t.executor.pid != 0 {
+			v.active = true
 		}
 	})
-	if found {
-		a.volumes.reported = false
-		a.syncVolumes(ctx)
-	}
-	return found
-}
-
-// countKilledTask records the use of volumes by a recovered task that was killed before the timer has counted it. It had a
-// process, which may have written while no agent was running.
-func (a *Agent) countKilledTask(ctx actors.Context, t *task) {
-	if t.state.GetState() != mesos.TaskState_TASK_KILLED {
-		return
-	}
-	for _, mount := range volumes.Mounts(t.state.GetContainer(), t.executor.info.GetContainer()) {
-		if v := a.volumes.byID.Get(mount.ID); v != nil && v.period == "" {
-			v.due = true
-			a.syncVolumes(ctx)
-		}
-	}
 }

@@ -10,9 +10,11 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
@@ -148,6 +150,60 @@ func TestNamedVolumeOutlivesAppsAndHosts(t *testing.T) {
 	rows("shop/db", "xxxxx")
 	c.succeeds("/shop/data@1: deleted", "volume", "delete", "shop/data@1")
 	c.fails("does not exist", "volume", "backup", "shop/data@1", backup)
+}
+
+// Tasks write and exit while their agents are killed or hang. The deletion of their replaced volumes is canceled. A task that
+// ends without a write, as in a power failure, leaves a volume that is deleted.
+func TestWritesWithoutAgentAreKept(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	spare := processtest.TempDir(t)
+	hosttest.LetOthersIn(t, spare)
+	start(t, "agent", "--master="+c.master.address, "--work_dir="+spare, "--hostname=host3", "--resources=cpus:4;mem:1024;disk:1024")
+	c.master.awaitAgents(3)
+	hosts, pids := map[string]string{"killed": "host1", "hung": "host2", "idle": "host1"}, map[string]int{}
+	for name, host := range hosts {
+		c.succeeds("", "volume", "create", name, "--host="+host)
+		c.succeeds("", "app", "run", name, "--cpus=0.1", "--mem=32", "--detach", "--volume="+name+":files",
+			"--command=trap 'echo row >> files/pid; kill $!; exit' USR1; trap 'kill $!; exit' USR2; sleep 1000 & echo $$ > files/pid; wait")
+	}
+	for name, host := range hosts {
+		files, _ := filepath.Glob(filepath.Join(c.workDirs[host], "volumes/roles/*", name+"#1#*"))
+		eventually(t, name+" runs", func() (err error) {
+			content, _ := os.ReadFile(filepath.Join(files[0], "data/pid"))
+			pids[name], err = strconv.Atoi(strings.TrimSpace(string(content)))
+			return err
+		})
+		c.await("TASK_RUNNING", "app", "show", name)
+	}
+
+	c.hosts["host1"].kill(syscall.SIGKILL)
+	hung := c.hosts["host2"].command.Process
+	hung.Signal(syscall.SIGSTOP)
+	defer hung.Signal(syscall.SIGCONT)
+	stopped := time.Now()
+	c.await("(?s)host[12][^\n]*unreachable.*host[12][^\n]*unreachable", "agents")
+	for name := range hosts {
+		c.await("ready on host3", "volume", "restore", name, "--empty", "--host=host3", "--detach")
+	}
+	c.succeeds("", "volume", "delete", "killed@1")
+	c.succeeds("", "volume", "delete", "hung@1")
+	c.succeeds("", "volume", "delete", "idle@1")
+	eventually(t, "the records are outdated", func() error { return errorUnless(time.Since(stopped) > 8*time.Second) })
+	for name, signal := range map[string]syscall.Signal{"killed": syscall.SIGUSR1, "hung": syscall.SIGUSR1, "idle": syscall.SIGUSR2} {
+		syscall.Kill(pids[name], signal)
+		eventually(t, name+" has exited", func() error { return errorUnless(syscall.Kill(pids[name], 0) != nil) })
+	}
+
+	c.hosts["host1"].restart()
+	hung.Signal(syscall.SIGCONT)
+	c.await(`SNAPSHOT\n/hung@1 +copy +host2 .*\n/hung +ready .*\n/idle +ready .*\n/killed@1 +copy +host1 .*\n/killed +ready `, "volume", "list")
+	c.succeeds("no volumes to delete", "volume", "prune", "--yes")
+	for _, name := range []string{"killed", "hung"} {
+		c.await("volume /"+name+"@1 on .* has writes that were unknown when it was replaced", "trouble")
+		c.await("row\n", "volume", "backup", name+"@1", "-")
+	}
 }
 
 // An app waits while its disk is missing or older than before, until a person chooses a copy.

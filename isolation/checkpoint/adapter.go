@@ -50,6 +50,8 @@ func (a adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors
 		stored(msg.GetCorrelation(), func(_ *batch, op *operation) { op.valid(s.storeResources(msg)) })
 	case *local.SyncDiskRecords:
 		go s.syncDiskRecords(messenger, from, msg)
+	case *local.FindLastWrite:
+		go func() { messenger.Send(from, s.findLastWrite(msg.GetId())) }()
 	case *local.StoreDrainConfig:
 		stored(msg.GetCorrelation(), func(b *batch, op *operation) { s.storeDrainConfig(b, op, msg) })
 	case *local.StoreDeparture:

@@ -6,13 +6,16 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/diskusage"
 	"github.com/troupe-project/troupe/isolation/internal/gate"
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
@@ -105,6 +108,19 @@ func (s *Store) syncDiskRecords(messenger actors.Messenger, to actors.PID, msg *
 		}
 	}
 	messenger.Send(to, &local.DiskRecordsSynced{Volumes: volume.SyncRecords(volumes, msg.Changes), Hostnames: volume.KeptHostnames(volumes)})
+}
+
+// findLastWrite runs outside the queue, because it reads all directories of a volume.
+func (s *Store) findLastWrite(id string) *local.LastWriteFound {
+	found := &local.LastWriteFound{Id: id}
+	volumes, err := s.currentVolumes()
+	for directory, r := range volumes {
+		if r.PersistenceID() == id && namedvolume.Reserved(r) {
+			found.LastWrite, err = diskusage.LastWrite(filepath.Join(directory, volume.Data))
+		}
+	}
+	found.Error = strings.ToValidUTF8(text(err), "")
+	return found
 }
 
 // Volumes returns the persistent volumes whose directories exist, by directory.

@@ -86,7 +86,7 @@ func (m *Marathon) adjustVolume(g *pb.VolumeRecord, r *resources.Resource, one *
 	volume := resources.Of(*r)
 	switch growth := g.Disk.GetSize() - g.Reserved; {
 	case g.State == pb.VolumeRecord_DELETING:
-		if m.volumes.IsRead(g) { // The offer of a returning agent can precede its report, which may cancel the deletion.
+		if m.volumes.IsDestroyable(g) {
 			one.operations = append(one.operations, release(volume)...)
 		}
 	case !resizes(g):

@@ -36,15 +36,15 @@ func (m *Marathon) volumesSynced(s *framework.Session, msg actors.Message) {
 		m.resumeVolumeCalls(s, v.failure)
 		return
 	}
-	var unread []*pb.VolumeRecord // deletions that may have declined their offers
+	var waiting []*pb.VolumeRecord // deletions that may have declined their offers
 	for open := range v.open.Values() {
-		if open.record.State == pb.VolumeRecord_DELETING && !v.IsRead(open.record) {
-			unread = append(unread, open.record)
+		if open.record.State == pb.VolumeRecord_DELETING && !v.IsDestroyable(open.record) {
+			waiting = append(waiting, open.record)
 		}
 	}
 	v.Observe(volumeEffects{m, s}, report)
-	for _, g := range unread {
-		if g.State == pb.VolumeRecord_DELETING && v.IsRead(g) {
+	for _, g := range waiting {
+		if v.IsDestroyable(g) {
 			m.role(g.Role).more = true
 		}
 	}

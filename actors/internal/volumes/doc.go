@@ -11,16 +11,17 @@
 //
 //  1. A task starts only on a copy whose record exists, belongs to this cluster, is committed and not replaced, and has
 //     the files that it had. The agent checks this for every framework (Refusal).
-//  2. The counter of a record grows when a task starts, every few seconds while one runs, and when the agent stops
-//     before a task. A framework passes the highest counter that it has seen with each task, so the agent also refuses
-//     an older copy.
+//  2. The counter of a record grows when a task starts, and every few seconds while one runs. A framework passes the
+//     highest counter that it has seen with each task, so the agent also refuses an older copy. Writes that no agent has
+//     counted raise the time of the last use (actors/agent/lastwrite.go).
 //  3. Without a request, one copy takes the place of another only if it Supersedes it. Two copies that were both written
 //     never supersede each other, so tasks wait for a person.
 //  4. Each request that chooses a copy is a decision with a higher number than all known ones. It is recorded on the
 //     chosen disk before tasks start there, and afterwards on the disks of the copies that it replaces. Tasks wait
 //     while any disk knows a later decision than the current copy (ShowsLaterDecision).
 //  5. A record changes only if it is still the one that the sender of the change has seen.
-//  6. Only a request destroys a volume, and the master refuses that while a task uses it.
+//  6. Only a request destroys a volume, and the master refuses that while a task uses it. Marathon waits until the
+//     record shows all writes, and cancels the deletion if the request didn't know some of them.
 //  7. A record names its last writer. If Marathon doesn't know that configuration, the app doesn't start without the volume, or
 //     with other paths in it, until it is changed after the volume was found. If it already runs, this is a critical problem.
 //  8. A task of another framework never runs the program of an app on a volume that the app doesn't share while the app's

@@ -19,6 +19,8 @@ const (
 	DefaultManager = "marathon"
 	// MaxHistory limits the periods and the predecessors in a record.
 	MaxHistory = 12
+	// LateSeconds is how long after the last use in a record its task can still have written, or have been counted once more.
+	LateSeconds = 6
 )
 
 // The labels with which Marathon reserves the resources of an instance, including volumes without a name.

@@ -173,7 +173,7 @@ func (w *volumeWorkload) watch() {
 			}
 			delete(w.unchosen, user.Volume)
 			w.lastRow++
-			v.Rows = append(v.Rows, w.lastRow)
+			v.Rows, v.LastWrite = append(v.Rows, w.lastRow), h.Now().Unix()
 			disk.Volumes()[user.Volume] = v
 			app, _, isApp := strings.Cut(user.Task, ".instance-")
 			if other, known := writers[user.Volume]; isApp && known && other != app {

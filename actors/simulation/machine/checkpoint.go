@@ -35,6 +35,8 @@ func (c *checkpoint) Receive(ctx actors.Context, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *local.SyncDiskRecords:
 		ctx.Reply(c.syncRecords(msg))
+	case *local.FindLastWrite:
+		ctx.Reply(&local.LastWriteFound{Id: msg.Id, LastWrite: c.machine.disk.volumes[msg.Id].LastWrite})
 	case *local.Started:
 		c.started(ctx)
 	case *simulation.SyncDue:

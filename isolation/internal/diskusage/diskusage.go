@@ -1,4 +1,4 @@
-// Package diskusage measures the disk space of files that tasks control.
+// Package diskusage measures the disk space and the last change of files that tasks control.
 package diskusage
 
 import (
@@ -19,45 +19,65 @@ func Of(ctx context.Context, paths []string) (sum uint64, err error) {
 	type file struct{ device, number uint64 }
 	seen := map[file]bool{}
 	for _, path := range paths {
-		var top syscall.Stat_t
-		if err := syscall.Stat(path, &top); err == syscall.ENOENT {
-			continue // A nested container was removed together with its changes.
-		} else if err != nil {
-			return 0, &fs.PathError{Op: "stat", Path: path, Err: err}
-		}
-		err := walk(path, func(entry os.DirEntry, err error) error {
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			if err != nil {
-				return ignoreMissing(err)
-			}
-			info, err := entry.Info()
-			if err != nil {
-				return ignoreMissing(err)
-			}
-			status := info.Sys().(*syscall.Stat_t)
-			if status.Dev != top.Dev {
-				if entry.IsDir() {
-					return fs.SkipDir
-				}
-				return nil
-			}
-			if one := (file{uint64(status.Dev), status.Ino}); status.Nlink > 1 && !entry.IsDir() {
+		err := eachFile(ctx, path, ignoreMissing, func(status *syscall.Stat_t) {
+			if one := (file{uint64(status.Dev), status.Ino}); status.Nlink > 1 && status.Mode&syscall.S_IFMT != syscall.S_IFDIR {
 				if seen[one] {
-					return nil
+					return
 				}
 				seen[one] = true
 			}
 			const block = 512
 			sum += uint64(status.Blocks) * block
-			return nil
 		})
 		if err != nil {
 			return 0, err
 		}
 	}
 	return sum, nil
+}
+
+// LastWrite returns the time of the latest change to the content of a file or directory below a path, in seconds since 1970.
+// It skips directories that the caller may not read.
+//
+// A write sets both the modification time and the change time, so the earlier one counts. Programs can set the first to any value,
+// and chown(1) or a copy of the files sets the second.
+func LastWrite(path string) (last int64, err error) {
+	ignore := func(err error) error {
+		if errors.Is(err, fs.ErrPermission) {
+			return nil
+		}
+		return ignoreMissing(err)
+	}
+	err = eachFile(context.Background(), path, ignore, func(status *syscall.Stat_t) {
+		last = max(last, int64(min(status.Mtim.Sec, status.Ctim.Sec)))
+	})
+	return last, err
+}
+
+// eachFile calls visit for a path and the files below it on the same file system. It ends at an error that filter returns.
+func eachFile(ctx context.Context, path string, filter func(error) error, visit func(*syscall.Stat_t)) error {
+	var top syscall.Stat_t
+	if err := syscall.Stat(path, &top); err != nil { // A nested container can be removed together with its changes.
+		return filter(&fs.PathError{Op: "stat", Path: path, Err: err})
+	}
+	return walk(path, func(entry os.DirEntry, err error) error {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			return filter(err)
+		}
+		info, err := entry.Info()
+		if err != nil {
+			return filter(err)
+		}
+		if status := info.Sys().(*syscall.Stat_t); status.Dev == top.Dev {
+			visit(status)
+		} else if entry.IsDir() {
+			return fs.SkipDir
+		}
+		return nil
+	})
 }
 
 // walk calls each for every file below a path. The kernel rejects paths longer than 4096 bytes, but tasks can create

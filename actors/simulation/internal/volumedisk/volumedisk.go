@@ -14,6 +14,8 @@ type Volume struct {
 	HasFiles bool
 	// Rows are the numbers that writers have appended.
 	Rows []int
+	// LastWrite is the time of the last row by the machine's clock, in seconds since 1970.
+	LastWrite int64
 }
 
 // Volumes is the file system with the directories, by persistence ID.

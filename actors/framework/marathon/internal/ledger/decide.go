@@ -138,11 +138,11 @@ func (l *Ledger) fullerCopy(current *Entry) *Entry {
 func (l *Ledger) hasLaterWrites(g *Entry) bool {
 	current, r := l.Current(g.Name), g.Seen
 	known := ordered.First(current.GetPredecessors(), func(p *wire.Predecessor) bool { return p.Id == g.Id })
-	if g.State != Replaced || known == nil || r.GetCounter() <= known.Counter || volumes.Contains(intended(current), r) {
+	if g.State != Replaced || known == nil || r == nil || volumes.Contains(intended(current), r) {
 		return false
 	}
 	isNewPeriod := slices.ContainsFunc(r.Periods, func(p *wire.UsePeriod) bool { return p.Start >= known.Counter })
-	return isNewPeriod || r.Counter > known.Counter+lateCounts || r.LastUse > known.LastUse+lateSeconds
+	return isNewPeriod || r.Counter > known.Counter+lateCounts || wasUsedAfter(r, known.LastUse)
 }
 
 func (l *Ledger) nextDecision(name string) (next uint64) {
@@ -164,7 +164,7 @@ func (l *Ledger) Choose(s Scheduler, g *Entry) {
 			continue
 		}
 		if other != g && l.hasLaterWrites(other) && other.Seen.State == wire.DiskRecord_REPLACED {
-			continue // It is no candidate any more, so this request doesn't decide about its writes.
+			continue // An earlier request has replaced it, so this one doesn't give up its later writes.
 		}
 		p := ordered.First(predecessors, func(p *wire.Predecessor) bool { return p.Id == other.Id })
 		if p == nil {

@@ -243,6 +243,11 @@ func (l *Ledger) LastWriter(g *Entry) string { return l.copies[g.GetUuid()].GetL
 // IsRead reports whether the last report has an entry's copy, with its record if it has one.
 func (l *Ledger) IsRead(g *Entry) bool { return l.found(g) != nil || l.copies[g.Uuid].GetUnrecorded() }
 
+// IsDestroyable reports whether an entry is being deleted, and no further report of its agent can cancel that.
+func (l *Ledger) IsDestroyable(g *Entry) bool {
+	return g.State == Deleting && l.IsRead(g) && !l.found(g).GetRecordPending()
+}
+
 // Returning returns the hosts whose agents haven't registered with the leading master yet.
 func (l *Ledger) Returning() []string { return l.report.GetReturning() }
 

@@ -317,13 +317,56 @@ func TestDeletionOfReplacedCopyWithUnknownWrites(t *testing.T) {
 	lost := w.disconnect("h1")
 	w.Choose(w, w.create(Restoring, "h2"))
 	w.Delete(w, w.on("h1"))
-	if w.IsRead(w.on("h1")) {
+	if w.IsDestroyable(w.on("h1")) {
 		t.Error("the copy could be destroyed before its report")
 	}
 	w.disks["h1"] = lost
 	w.write("h1")
 	w.expect("h2")
 	w.expectState("h1", "copy")
+}
+
+// An agent that was killed or hung registers with its last record, and corrects it later. The deletion waits for that.
+func TestDeletionWaitsForPendingRecord(t *testing.T) {
+	for title, test := range map[string]struct {
+		counts  uint64
+		seconds int64
+		want    string
+	}{
+		"power failure": {0, 0, "deleting"},
+		"last count":    {1, 2, "deleting"},
+		"killed agent":  {0, 60, "copy"},
+		"hung agent":    {1, 60, "copy"},
+	} {
+		t.Run(title, func(t *testing.T) {
+			w := newWorld(t)
+			lost := w.disconnect("h1")
+			w.Choose(w, w.create(Restoring, "h2"))
+			w.Delete(w, w.on("h1"))
+			w.disks["h1"], lost.Found.RecordPending = lost, true
+			if w.sync(); w.IsDestroyable(w.on("h1")) {
+				t.Error("the copy could be destroyed while its record is pending")
+			}
+			lost.Found.Record.Counter += test.counts
+			lost.Found.Record.LastUse += test.seconds
+			lost.Found.RecordPending = false
+			w.expect("h2")
+			w.expectState("h1", test.want)
+			if got := w.IsDestroyable(w.on("h1")); got != (test.want == "deleting") {
+				t.Errorf("destroyable: %t", got)
+			}
+		})
+	}
+}
+
+// A later time alone doesn't make a clone a rival of its original.
+func TestCloneWithLaterFiles(t *testing.T) {
+	w := newWorld(t)
+	w.disks["h2"] = w.snapshot("h1")
+	w.disks["h2"].Found.Record.LastUse += 60
+	w.write("h1")
+	w.expect("h1")
+	w.expectState("h2", "replaced")
 }
 
 // A replaced copy is reported, and no longer offered to `troupe volume prune`, if it was used beyond the last counts of its task.

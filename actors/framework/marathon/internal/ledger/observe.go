@@ -16,8 +16,8 @@ import (
 const (
 	// storedCounts is how far the counter of a volume in use grows before its entry is stored again.
 	storedCounts = 15
-	// lateCounts is how far the reported counter can still grow after the end of the last task, and lateSeconds how far its time can.
-	lateCounts, lateSeconds = 2, 6
+	// lateCounts is how far the reported counter can still grow after the end of the last task.
+	lateCounts = 2
 	// silenceTimeout is how long the counter of a volume in use may stand still before this is reported.
 	silenceTimeout = 30 * time.Second
 	// deletedTimeout is how long a deleted volume is remembered, so that it is deleted again if it reappears.
@@ -209,7 +209,13 @@ func hasUnknownData(g *Entry, r *wire.DiskRecord) bool {
 		return !g.Created && r.Used
 	}
 	isLastCount := g.Present && continues(r, g) && r.Counter <= g.Seen.Counter+lateCounts
-	return !volumes.Contains(g.Seen, r) && !isLastCount
+	return !volumes.Contains(g.Seen, r) && !isLastCount || wasUsedAfter(r, g.Seen.LastUse)
+}
+
+// wasUsedAfter reports whether a record shows a use after a known one, apart from the last counts of its task. Both times are from
+// the clock of the copy's host. The counter doesn't show such a use if the agent was stopped or hung meanwhile.
+func wasUsedAfter(r *wire.DiskRecord, known int64) bool {
+	return known > 0 && r.GetLastUse() > known+volumes.LateSeconds
 }
 
 // see remembers a record, unless it lacks data that the current generation has had.
