@@ -153,15 +153,18 @@ func TestNamedVolumeOutlivesAppsAndHosts(t *testing.T) {
 }
 
 // Tasks write and exit while their agents are killed or hang. The deletion of their replaced volumes is canceled. A task that
-// ends without a write, as in a power failure, leaves a volume that is deleted.
-func TestWritesWithoutAgentAreKept(t *testing.T) {
+// ends without a write, as in a power failure, leaves a volume that is deleted. On a third host, a volume outgrows its size.
+func TestUnwatchedWritesAndOversizedVolume(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
 	c := startVolumeCluster(t)
 	spare := processtest.TempDir(t)
 	hosttest.LetOthersIn(t, spare)
-	start(t, "agent", "--master="+c.master.address, "--work_dir="+spare, "--hostname=host3", "--resources=cpus:4;mem:1024;disk:1024")
+	host3 := start(t, "agent", "--master="+c.master.address, "--work_dir="+spare, "--hostname=host3", "--resources=cpus:4;mem:1024;disk:1024")
 	c.master.awaitAgents(3)
+	c.succeeds("", "volume", "create", "shop/large", "--host=host3") // Its agent measures it in the meantime.
+	c.succeeds("", "app", "run", "shop/filler", "--cpus=0.1", "--mem=32", "--detach", "--volume=large:files:1MB",
+		"--command=head -c 10M /dev/urandom > files/rows; exec sleep 1000")
 	hosts, pids := map[string]string{"killed": "host1", "hung": "host2", "idle": "host1"}, map[string]int{}
 	for name, host := range hosts {
 		c.succeeds("", "volume", "create", name, "--host="+host)
@@ -204,6 +207,15 @@ func TestWritesWithoutAgentAreKept(t *testing.T) {
 		c.await("volume /"+name+"@1 on .* has writes that were unknown when it was replaced", "trouble")
 		c.await("row\n", "volume", "backup", name+"@1", "-")
 	}
+
+	const oversized = "warning: agent host3: volume /shop/large uses 10MB, but its size is 1MB"
+	c.await(oversized, "trouble")
+	host3.kill(syscall.SIGKILL)
+	c.await("host3.*disconnected|host3.*unreachable", "agents")
+	host3.restart()
+	c.await(oversized, "trouble")
+	c.succeeds("", "app", "update", "shop/filler", "--volume=files:20MB", "--detach", "--force")
+	eventually(t, "the problem ends", func() error { return errorUnless(c.try(true, oversized, "trouble") != nil) })
 }
 
 // An app waits while its disk is missing or older than before, until a person chooses a copy.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,6 +38,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/network"
 	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/isolation/tasklinks"
+	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/egress"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -285,8 +287,10 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	}
 	stopFollowing := detector.Follow(n.runtime.Messenger(), n.transport, options.Master, self, options.Log)
 	n.atStop(func() error { stopFollowing(); return nil })
+	usage := volume.NewUsage(containerizer.volumes.Volumes, filepath.Join(config.WorkDir, "volume-usage.json"))
+	n.background(func(ctx context.Context) { go usage.Run(ctx) }) // A disk that hangs must not keep the node from stopping.
 	finders := []finder{endingCertificates(options.TLS), options.unclearAddress, nearFileLimit, n.nearConnectionLimit, hangingDisk(config.WorkDir),
-		fillingDisks(dataDirectories(options, config)...), fullTemporary(os.TempDir()), deadProxy, options.Network.Guard.Troubles, n.unreachableAddress(options.Place),
+		fillingDisks(usage.Largest, dataDirectories(options, config)...), fullTemporary(os.TempDir()), deadProxy, options.Network.Guard.Troubles, n.unreachableAddress(options.Place),
 		compareWithLeader(toMaster, func() (string, error) { return options.pageOf(handler.Master()) })}
 	if !options.Attended {
 		finders = append(finders, frequentStarts(config.WorkDir, time.Now()))
@@ -296,7 +300,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	}
 	n.monitor(func(found []*trouble.Trouble) {
 		runtime.Messenger().Send(self, &local.ProblemsFound{Troubles: found})
-	}, append(finders, containerizer.finders...)...)
+	}, slices.Concat(finders, containerizer.finders, []finder{usage.Troubles})...) // The master keeps only the first problems.
 	return nil
 }
 

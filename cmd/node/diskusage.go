@@ -67,7 +67,8 @@ func dataDirectories(options AgentOptions, config *local.AgentConfig) []string {
 }
 
 // fillingDisks reports the file systems of these directories that are almost full, will be full soon, or are read-only.
-func fillingDisks(directories ...string) finder {
+// largestVolumes lists those of a device, and is nil on a master.
+func fillingDisks(largestVolumes func(device uint64) string, directories ...string) finder {
 	histories := map[uint64]*diskHistory{} // by device
 	return func(context.Context) (found []*trouble.Trouble) {
 		var seen []uint64
@@ -88,7 +89,11 @@ func fillingDisks(directories ...string) finder {
 				})
 				continue
 			}
-			if one := histories[device].check(time.Now(), directory, usageOf(disk)); one != nil {
+			volumes := ""
+			if largestVolumes != nil {
+				volumes = largestVolumes(device)
+			}
+			if one := histories[device].check(time.Now(), directory, usageOf(disk), volumes); one != nil {
 				found = append(found, one)
 			}
 		}
@@ -96,8 +101,9 @@ func fillingDisks(directories ...string) finder {
 	}
 }
 
-// check records the present usage, and returns the problem of the disk, if it has one.
-func (h *diskHistory) check(now time.Time, directory string, usage diskUsage) *trouble.Trouble {
+// check records the present usage, and returns the problem of the disk, if it has one. The problem names volumes of any group, so
+// it must not belong to a group.
+func (h *diskHistory) check(now time.Time, directory string, usage diskUsage, largestVolumes string) *trouble.Trouble {
 	h.record(now, usage.used)
 	bytes, inodes := percent(usage.used, usage.available), percent(usage.usedInodes, usage.freeInodes)
 	highest := max(bytes, inodes)
@@ -106,6 +112,7 @@ func (h *diskHistory) check(now time.Time, directory string, usage diskUsage) *t
 	flag := "-h"
 	if h.isFull && inodes > bytes {
 		one.Text, flag = fmt.Sprintf("the disk of %s uses %d%% of its inodes", directory, inodes), "-i"
+		largestVolumes = "" // They may have few files.
 	}
 	one.Next = text.ShellLine("df", flag, directory) + trouble.OnThatHost
 	if highest >= criticalPercent {
@@ -115,6 +122,9 @@ func (h *diskHistory) check(now time.Time, directory string, usage diskUsage) *t
 		one.Text += ", and will be full within a day at its present rate"
 	} else if !h.isFull {
 		return nil
+	}
+	if largestVolumes != "" {
+		one.Text += "; largest volumes: " + largestVolumes
 	}
 	return one
 }

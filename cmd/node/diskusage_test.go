@@ -22,10 +22,21 @@ func TestFillingDisk(t *testing.T) {
 		history, got := diskHistory{}, ""
 		for minute := range uint64(31) {
 			used := is.used(minute)
-			got = history.check(time.Unix(int64(60*minute), 0), "/data", diskUsage{used: used, available: size - used}).GetText()
+			got = history.check(time.Unix(int64(60*minute), 0), "/data", diskUsage{used: used, available: size - used}, "").GetText()
 		}
 		if got != is.want {
 			t.Errorf("%s: got %q, want %q", name, got, is.want)
+		}
+	}
+}
+
+func TestFullDiskNamesVolumes(t *testing.T) {
+	for want, usage := range map[string]diskUsage{
+		"the disk of /data is 90% full; largest volumes: /shop/data (8GB)": {used: 90, available: 10},
+		"the disk of /data uses 90% of its inodes":                         {used: 10, available: 90, usedInodes: 90, freeInodes: 10},
+	} {
+		if got := new(diskHistory).check(time.Now(), "/data", usage, "/shop/data (8GB)"); got.GetText() != want || got.Volume != "" {
+			t.Errorf("got %v, want %q", got, want)
 		}
 	}
 }

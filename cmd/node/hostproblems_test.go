@@ -110,7 +110,7 @@ func TestFailingServiceIsReported(t *testing.T) {
 // An idle agent writes nothing, so only this check notices that the disk of its volumes is read-only.
 func TestReadOnlyDiskIsReported(t *testing.T) {
 	disk := hosttest.SmallDisk(t, 1024)
-	find := fillingDisks(disk)
+	find := fillingDisks(nil, disk)
 	find.expect(t, "")
 	if err := syscall.Mount("tmpfs", disk, "tmpfs", syscall.MS_REMOUNT|syscall.MS_RDONLY, ""); err != nil {
 		t.Fatal(err)

@@ -148,7 +148,7 @@ func (f *front) finders() []finder {
 	finders := []finder{endingCertificates(f.options.TLS), f.options.unclearAddress, nearFileLimit, f.node.nearConnectionLimit, f.frequentLeaderChanges, f.rejected.find, f.missingServices, fullTemporary(os.TempDir())}
 	finders = append(finders, f.missingDataKey, f.unprotected, f.unreachableAPIs, f.node.unreachableAddress(f.options.Place))
 	if _, inZooKeeper := f.agreement.(*Election); !inZooKeeper && f.options.WorkDir != "" {
-		finders = append(finders, fullRegistry(f.options.WorkDir), fillingDisks(f.options.WorkDir))
+		finders = append(finders, fullRegistry(f.options.WorkDir), fillingDisks(nil, f.options.WorkDir))
 	}
 	if f.agreement != nil {
 		finders = append(finders, f.agreement.finders(f)...)

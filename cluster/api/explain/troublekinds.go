@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -305,6 +306,9 @@ func reportedByAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		for _, reported := range a.Fact.Troubles {
 			reported = reportedBy("agent "+hostOf(a), reported)
 			reported.Hosts, reported.Group, reported.Next = []string{hostOf(a)}, "", trouble.From(reported.Next, hostOf(a))
+			if path.IsAbs(reported.Volume) {
+				reported.Group = path.Dir(reported.Volume)
+			}
 			if len(reported.Affected) > 0 {
 				reported.Key = "agent " + hostOf(a) + ": "
 			}
@@ -331,6 +335,13 @@ func reportedByAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		}
 		return one.Kind == kindClock
 	}), wrong)
+}
+
+// reportedByAgentsForGroups returns the problems of agents that belong to a group which the caller may view.
+func reportedByAgentsForGroups(s *snapshot, now time.Time) []*trouble.Trouble {
+	return slices.DeleteFunc(reportedByAgents(s, now), func(one *trouble.Trouble) bool {
+		return one.Group == "" || s.who.Level(one.Group) < rights.Viewer
+	})
 }
 
 // command returns a troupe command, quoted for a shell.

@@ -122,8 +122,8 @@ func (s *snapshot) troubles(now time.Time) []*trouble.Trouble { return shortened
 func (s *snapshot) everyTrouble(now time.Time) []*trouble.Trouble {
 	var all []*trouble.Trouble
 	visible := finders
-	if s.who.SeesOnlyGroups() { // The problems of hosts can name the tasks of other groups.
-		visible = []func(*snapshot, time.Time) []*trouble.Trouble{leaderlessCluster, reportedForGroups, missingFrameworks, reportedByFrameworks, failingTasks, slowTasks}
+	if s.who.SeesOnlyGroups() { // The problems of hosts can name the tasks and volumes of other groups.
+		visible = []func(*snapshot, time.Time) []*trouble.Trouble{leaderlessCluster, reportedForGroups, reportedByAgentsForGroups, missingFrameworks, reportedByFrameworks, failingTasks, slowTasks}
 	}
 	for _, find := range visible {
 		all = append(all, find(s, now)...)

@@ -1,0 +1,206 @@
+package volume
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/troupe-project/troupe/isolation/internal/diskusage"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+const (
+	// Measuring reads all directories, so it takes only one part of the time in measureShare, with pauses between these limits.
+	measureShare       = 100
+	minPause, maxPause = 10 * time.Second, time.Hour
+	// A volume is reported from oversizedPercent of its size until it fits again, so that the problem doesn't flap.
+	oversizedPercent = 110
+	// mostNamed is the number of volumes that Largest names.
+	mostNamed   = 3
+	usageFormat = 1
+)
+
+// Usage measures the persistent volumes of an agent, and reports those that exceed their size. It is not meant for use outside Troupe.
+type Usage struct {
+	volumes func() (map[string]*resources.Resource, error)
+	file    string
+
+	mu       sync.Mutex
+	measured map[string]measurement // by directory
+
+	// Only Troubles uses these fields: the last list of volumes that could be read, and the content of the file.
+	known  map[string]*resources.Resource
+	stored map[string]measurement
+}
+
+type measurement struct {
+	Bytes uint64 `json:"bytes"`
+	// OversizedSince is in seconds since 1970; 0 if the volume isn't reported.
+	OversizedSince int64 `json:"oversized_since"`
+	// device is that of the file system, and name identifies the volume for users. Both are unset in a stored measurement.
+	device uint64
+	name   string
+}
+
+// usageFile contains the volumes that are reported, because the first measurement of the next agent can take minutes.
+type usageFile struct {
+	Format  int                    `json:"format"`
+	Volumes map[string]measurement `json:"volumes"`
+}
+
+// NewUsage returns a Usage that knows the problems in its file, until Run has measured their volumes.
+func NewUsage(volumes func() (map[string]*resources.Resource, error), file string) *Usage {
+	u := &Usage{volumes: volumes, file: file, measured: map[string]measurement{}}
+	var former usageFile
+	if content, err := os.ReadFile(file); err == nil && json.Unmarshal(content, &former) == nil && former.Format == usageFormat {
+		u.stored = former.Volumes
+		maps.Copy(u.measured, u.stored)
+	}
+	return u
+}
+
+// Run measures the volumes until the context ends.
+func (u *Usage) Run(ctx context.Context) {
+	for {
+		began := time.Now()
+		u.measure(ctx)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(min(max(measureShare*time.Since(began), minPause), maxPause)):
+		}
+	}
+}
+
+// measure keeps the last result for a volume that it can't read, for example because its disk is not mounted.
+func (u *Usage) measure(ctx context.Context) {
+	all, _ := u.volumes() // Troubles removes the results for destroyed volumes.
+	for directory, r := range all {
+		files := directory
+		if namedvolume.Reserved(r) {
+			files = filepath.Join(directory, Data)
+		}
+		var top syscall.Stat_t
+		if syscall.Stat(files, &top) != nil {
+			continue
+		}
+		if bytes, err := diskusage.Of(ctx, []string{files}); err == nil {
+			name, _ := describe(directory, r)
+			u.mu.Lock()
+			u.measured[directory] = measurement{bytes, u.measured[directory].OversizedSince, uint64(top.Dev), name}
+			u.mu.Unlock()
+		}
+	}
+}
+
+// describe returns the name of a volume for users, and the size in bytes that it should keep; 0 if it has none. A generation that
+// tasks don't use has none, because it can neither grow nor get another size.
+func describe(directory string, r *resources.Resource) (name string, size uint64) {
+	label, isNamed := namedvolume.LabelOf(r)
+	if !isNamed {
+		return r.PersistenceID(), uint64(r.Scalar().Float() * (1 << 20))
+	}
+	record, _ := readRecord(directory, r.PersistenceID()) // Marathon reports a missing or damaged one.
+	if state := record.GetState(); state == wire.DiskRecord_REPLACED || state == wire.DiskRecord_RESTORING {
+		return fmt.Sprintf("%s@%d", label.Name, label.Generation), 0
+	}
+	return label.Name, uint64(namedvolume.SizeOf(r)) << 20
+}
+
+// Troubles compares the last measurements with the present sizes.
+func (u *Usage) Troubles(context.Context) (found []*trouble.Trouble) {
+	if present, err := u.volumes(); err == nil {
+		u.known = present
+	}
+	all := u.known
+	for _, directory := range slices.Sorted(maps.Keys(all)) {
+		name, size := describe(directory, all[directory])
+		m := u.compare(directory, size)
+		if m.OversizedSince == 0 {
+			continue
+		}
+		one := &trouble.Trouble{
+			Kind: "volume_oversized", Severity: trouble.Severity_WARNING, Since: float64(m.OversizedSince), Affected: []string{"volume " + name}, AffectedCount: 1,
+			Text: fmt.Sprintf("volume %s uses %s, but its size is %s, so it can fill the disk", name, formatSize(m.Bytes), formatSize(size)),
+			Next: text.ShellLine("du", "--max-depth=2", "-h", directory) + trouble.OnThatHost,
+		}
+		if namedvolume.Reserved(all[directory]) {
+			one.Text += "; if it needs that space, raise its size in the definition of its app"
+			one.Volume, one.Next = name, "troupe volume list"
+		}
+		found = append(found, one)
+	}
+	u.store(all)
+	return found
+}
+
+// compare decides whether a volume with a size is reported, and returns its measurement.
+func (u *Usage) compare(directory string, size uint64) measurement {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	m, isMeasured := u.measured[directory]
+	switch {
+	case !isMeasured:
+		return m
+	case size == 0 || m.Bytes <= size:
+		m.OversizedSince = 0
+	case m.OversizedSince == 0 && m.Bytes > size/100*oversizedPercent:
+		m.OversizedSince = time.Now().Unix()
+	}
+	u.measured[directory] = m
+	return m
+}
+
+// store forgets the volumes that were destroyed, and updates the file. If the disk is full, the next call tries again.
+func (u *Usage) store(all map[string]*resources.Resource) {
+	u.mu.Lock()
+	maps.DeleteFunc(u.measured, func(directory string, _ measurement) bool { return all[directory] == nil })
+	reported := maps.Clone(u.measured)
+	u.mu.Unlock()
+	maps.DeleteFunc(reported, func(_ string, m measurement) bool { return m.OversizedSince == 0 })
+	if maps.Equal(reported, u.stored) {
+		return
+	}
+	if content, err := json.Marshal(usageFile{usageFormat, reported}); err == nil && text.ReplaceFile(u.file, content, 0o600) == nil {
+		u.stored = reported
+	}
+}
+
+// Largest lists the largest volumes on the file system of a device, with the space that they use; empty if none has a megabyte.
+func (u *Usage) Largest(device uint64) string {
+	u.mu.Lock()
+	all := slices.Collect(maps.Values(u.measured))
+	u.mu.Unlock()
+	all = slices.DeleteFunc(all, func(m measurement) bool { return m.name == "" || m.device != device || m.Bytes < 1<<20 })
+	slices.SortFunc(all, func(a, b measurement) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.name, b.name)) })
+	var names []string
+	for _, m := range all[:min(len(all), mostNamed)] {
+		names = append(names, m.name+" ("+formatSize(m.Bytes)+")")
+	}
+	return strings.Join(names, ", ")
+}
+
+// formatSize has few digits, so that the text of a problem rarely changes.
+func formatSize(bytes uint64) string {
+	unit, amount := "MB", float64(bytes)/(1<<20)
+	if amount >= 1<<10 {
+		unit, amount = "GB", amount/(1<<10)
+	}
+	if amount >= 10 {
+		return fmt.Sprintf("%.0f%s", amount, unit)
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%.1f", amount), ".0") + unit
+}
