@@ -107,9 +107,11 @@ func reportedByNode(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 	return found
 }
 
-// reportedForGroups returns the problems of reportedByNode that belong to the groups of the user.
+// reportedForGroups returns the problems of this node and the agents that belong to the groups of the user.
 func reportedForGroups(s *snapshot, now time.Time) []*trouble.Trouble {
-	return slices.DeleteFunc(reportedByNode(s, now), func(one *trouble.Trouble) bool { return one.Group == "" || s.who.Level(one.Group) < rights.Viewer })
+	return slices.DeleteFunc(slices.Concat(reportedByNode(s, now), reportedByAgents(s, now)), func(one *trouble.Trouble) bool {
+		return one.Group == "" || s.who.Level(one.Group) < rights.Viewer
+	})
 }
 
 func unreachableAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
@@ -335,13 +337,6 @@ func reportedByAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		}
 		return one.Kind == kindClock
 	}), wrong)
-}
-
-// reportedByAgentsForGroups returns the problems of agents that belong to a group which the caller may view.
-func reportedByAgentsForGroups(s *snapshot, now time.Time) []*trouble.Trouble {
-	return slices.DeleteFunc(reportedByAgents(s, now), func(one *trouble.Trouble) bool {
-		return one.Group == "" || s.who.Level(one.Group) < rights.Viewer
-	})
 }
 
 // command returns a troupe command, quoted for a shell.
