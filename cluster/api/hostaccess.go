@@ -1,56 +1,93 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/messages/exposure"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // The master refuses changes of the inputs of a task with access to its host (hostinputs.go). It also reports such tasks: deployers may
 // have chosen an input earlier, and their stored apps and jobs keep writing to its volumes.
 
-// lastRunTime is the time for which the last run of a job stands for the job. It covers a daily schedule.
-const lastRunTime = 25 * time.Hour
-
 // exposedHosts returns a warning for each app, job or other task that has access to its host and an input that deployers control.
-func (m *Master) exposedHosts(grantees []*local.Grantee) (found []*trouble.Trouble) {
+// A task counts while it is active, and a job of Chronos while it is defined.
+func (m *Master) exposedHosts(ctx context.Context, grantees []*local.Grantee) (found []*trouble.Trouble) {
 	deployers, volumeNames := limitedDeployers(grantees), m.volumeNames()
 	if len(deployers) == 0 {
 		return nil
 	}
-	reported := map[string]bool{}
 	frameworks, _ := m.view.Frameworks(nil)
+	workloads := m.definedJobs(ctx, frameworks)
 	for _, f := range frameworks {
-		for _, task := range currentTasks(f, time.Now()) {
-			access := exposure.HostAccess(task)
-			if access == "" {
+		for _, task := range slices.Backward(f.Tasks) {
+			if !task.GetState().IsTerminal() && exposure.HostAccess(task.Task) != "" {
+				workloads = append(workloads, exposure.OfTask(objectOf(task.Task), task.Task, volumeNames))
+			}
+		}
+	}
+	reported := map[string]bool{}
+	for _, w := range workloads {
+		for _, input := range w.Inputs {
+			if w.Access == "" || reported[w.Name] || deployers.Level(input.Group()) < rights.Deployer {
 				continue
 			}
-			object := objectOf(task)
-			for _, input := range exposure.InputsOf(task, volumeNames) {
-				if reported[object] || deployers.Level(input.Group()) < rights.Deployer {
-					continue
-				}
-				reported[object] = true
-				found = append(found, &trouble.Trouble{
-					Kind: "host_exposed", Severity: trouble.Severity_WARNING, Affected: []string{object}, AffectedCount: 1, Next: "troupe access list " + input.Group(),
-					Text: fmt.Sprintf("%s %s, and the deployers of %s may have written its %s, so they may gain access to the host; "+
-						"confine it, or let it use nothing of that group", object, access, input.Group(), input),
-				})
-			}
+			reported[w.Name] = true
+			found = append(found, &trouble.Trouble{
+				Kind: "host_exposed", Severity: trouble.Severity_WARNING, Affected: []string{w.Name}, AffectedCount: 1, Next: "troupe access list " + input.Group(),
+				Text: fmt.Sprintf("%s %s, and the deployers of %s may have written its %s, so they may gain access to the host; "+
+					"confine it, or let it use nothing of that group", w.Name, w.Access, input.Group(), input),
+			})
 		}
 	}
 	return found
 }
+
+// jobDefinitions contains the jobs that each Chronos has last listed, by framework ID.
+type jobDefinitions struct {
+	sync.Mutex
+	listed map[string][]exposure.Workload
+	expiry time.Time
+}
+
+// definedJobs returns the jobs of Chronos. While it doesn't respond, its last list counts. Reading the lists is limited to one
+// percent of the time.
+func (m *Master) definedJobs(ctx context.Context, frameworks []*view.Framework) (all []exposure.Workload) {
+	known := &m.jobDefinitions
+	known.Lock()
+	defer known.Unlock()
+	listed, isDue := map[string][]exposure.Workload{}, !time.Now().Before(known.expiry)
+	for _, f := range frameworks {
+		info := f.Fact.GetFramework()
+		if secrets.FrameworkGroup(info) != "" || webui.ServiceKind(info.GetName()) != "chronos" || !m.isScheduler(info.GetName(), info.GetPrincipal()) {
+			continue
+		}
+		listed[f.ID()] = known.listed[f.ID()]
+		if begun := time.Now(); isDue {
+			if jobs, err := m.definedWorkloads(ctx, info.GetName()); err == nil {
+				listed[f.ID()], known.expiry = jobs, time.Now().Add(min(100*time.Since(begun), maxJobListAge))
+			}
+		}
+		all = append(all, listed[f.ID()]...)
+	}
+	known.listed = listed
+	return all
+}
+
+// maxJobListAge keeps a single slow response from delaying the next list for long.
+const maxJobListAge = 30 * time.Second
 
 // limitedDeployers returns the level deployer for each group in which a principal has at least that level without being an admin of /.
 func limitedDeployers(grantees []*local.Grantee) rights.Set {
@@ -82,19 +119,6 @@ func (m *Master) volumeNames() map[string]string {
 		}
 	}
 	return names
-}
-
-// currentTasks returns the active tasks of a framework, and the last recent run of each job.
-func currentTasks(f *view.Framework, now time.Time) (tasks []*mesos.Task) {
-	seen := map[string]bool{}
-	for _, task := range slices.Backward(slices.Concat(f.Completed, f.Tasks)) {
-		started, _ := task.FirstTimestamp()
-		isLastRun := isRunOfJob(task.Task) && !seen[task.GetName()] && now.Sub(time.Unix(int64(started), 0)) < lastRunTime
-		if seen[task.GetName()] = true; isLastRun || !task.GetState().IsTerminal() {
-			tasks = append(tasks, task.Task)
-		}
-	}
-	return tasks
 }
 
 func isRunOfJob(task *mesos.Task) bool { return strings.HasPrefix(task.GetName(), "ChronosTask:") }

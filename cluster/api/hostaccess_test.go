@@ -3,11 +3,9 @@ package api
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/encoding/prototext"
 
-	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/exposure"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -46,27 +44,5 @@ func TestPushedImageIsAnInput(t *testing.T) {
 		if got := fmt.Sprint(exposure.InputsOf(parseTask(t, fmt.Sprintf("container {docker {image: %q}}", image)), nil)); got != want {
 			t.Errorf("%s: got %s, want %s", image, got, want)
 		}
-	}
-}
-
-// A job has no task most of the time, so its last run counts. The finished instances of an app don't.
-func TestCurrentTasks(t *testing.T) {
-	now := time.Unix(1_000_000, 0)
-	task := func(id, name, state string, age time.Duration) *view.Task {
-		return &view.Task{Task: parseTask(t, fmt.Sprintf(`task_id {value: %q} name: %q state: TASK_%s statuses {timestamp: %d}`, id, name, state, now.Add(-age).Unix()))}
-	}
-	f := &view.Framework{
-		Completed: []*view.Task{
-			task("expired", "ChronosTask:removed", "FINISHED", 2*lastRunTime), task("earlier", "ChronosTask:dump", "FINISHED", 2*time.Hour),
-			task("last", "ChronosTask:dump", "FINISHED", time.Hour), task("stopped", "db", "KILLED", time.Hour),
-		},
-		Tasks: []*view.Task{task("running", "web", "RUNNING", 2*lastRunTime)},
-	}
-	var ids []string
-	for _, current := range currentTasks(f, now) {
-		ids = append(ids, current.TaskId.GetValue())
-	}
-	if got := fmt.Sprint(ids); got != "[running last]" {
-		t.Errorf("got %s", got)
 	}
 }

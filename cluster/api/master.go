@@ -145,6 +145,7 @@ type Master struct {
 	probes           agentProbes
 	secretSurvey     secretSurvey
 	listingWorkloads sync.Mutex
+	jobDefinitions   jobDefinitions
 	reachable        reachability
 	ports            portTables
 	sender           *notify.Sender

@@ -54,7 +54,7 @@ func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
 	if !enforced {
 		return nil
 	}
-	found = m.exposedHosts(grantees)
+	found = m.exposedHosts(ctx, grantees)
 	report := func(daemon, remedy string) {
 		found = append(found, &trouble.Trouble{
 			Kind: "grants_unenforced", Severity: trouble.Severity_CRITICAL, Next: "troupe access list",

@@ -36,6 +36,24 @@ func TestExposedHostIsReported(t *testing.T) {
 		return errorUnless(strings.Contains(got.stdout, "app /tools/report runs without an image, and the deployers of /tools may have written its secret tools/key") &&
 			strings.Contains(got.stdout, "may have written its volume /tools/data") && !strings.Contains(got.stdout, "/tools/plain"), got)
 	})
+
+	// A job is reported as long as it exists, whether or not it has run.
+	const job = `{"name": "dump", "command": "true", "cpus": 0.1, "mem": 32, "disk": 1, "schedule": "0 0 1 1 *",
+		"environmentVariables": [{"name": "TROUPE_GROUP", "value": "/tools"}, {"name": "KEY", "secret": "tools/key"}]}`
+	if status, text := c.ask(t, "ops", "POST", c.master.address+"/services/chronos/v1/scheduler/iso8601", job); status >= 300 {
+		t.Fatalf("add the job: %d %s", status, text)
+	}
+	for _, step := range []struct {
+		command  string
+		reported bool
+	}{{"run", true}, {"delete", false}} {
+		c.must(t, "ops", "job", step.command, "dump")
+		eventually(t, "the warning about the job follows "+step.command, func() error {
+			got := c.troupe(t, "ops", "trouble", "-o", "json")
+			return errorUnless(strings.Contains(got.stdout, "job dump runs without an image") == step.reported && strings.Contains(got.stdout, "/tools/report"), got)
+		})
+	}
+
 	c.must(t, "ops", "access", "grant", "bob", "deployer", "/shop")
 	c.must(t, "ops", "access", "grant", "ann", "viewer", "/tools")
 	eventually(t, "the warnings end", func() error {
