@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
+	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -32,6 +33,7 @@ func (a *Agent) ownStatus(ctx actors.Context, task, executor string, o outcome) 
 	status := &mesos.TaskStatus{
 		TaskId: taskID(task), State: o.state.Enum(), Message: &o.message, Reason: o.reason.Enum(),
 		Source: mesos.TaskStatus_SOURCE_AGENT.Enum(), AgentId: a.info.GetId(), Uuid: actors.NewUUID(ctx), Timestamp: seconds(ctx),
+		Labels: (&termination.Termination{Cause: termination.CauseOfReason(o.reason)}).Labels(),
 	}
 	if executor != "" {
 		status.ExecutorId = executorID(executor)

@@ -10,6 +10,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/units"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -21,6 +22,8 @@ type exit struct {
 	message    string
 	reasons    []mesos.TaskStatus_Reason
 	limitation *mesos.TaskResourceLimitation
+	// cause is one of package termination; empty if the reason implies it.
+	cause string
 }
 
 // maxConfinedShutdown limits the grace period that a deployer's framework can choose for a shutdown. The master forgets the tasks of a
@@ -143,6 +146,7 @@ func (a *Agent) containerLaunchFailed(ctx actors.Context, msg *local.ContainerLa
 	if e.ending != nil {
 		ended.message = msg.GetMessage() // The agent canceled the launch, for example because of a timeout, and knows the reason.
 	} else {
+		ended.cause = msg.GetCause()
 		e.ending = &outcome{mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
 			"Failed to launch container: " + msg.GetMessage()}
 	}
@@ -157,7 +161,7 @@ func (a *Agent) containerTerminated(ctx actors.Context, msg *local.ContainerTerm
 		a.executorEnded(ctx, e, *e.exited)
 	default:
 		a.executorEnded(ctx, e, exit{
-			status: msg.GetWaitStatus(), message: msg.GetMessage(), reasons: msg.GetReasons(), limitation: msg.GetLimitation()})
+			status: msg.GetWaitStatus(), message: msg.GetMessage(), reasons: msg.GetReasons(), limitation: msg.GetLimitation(), cause: msg.GetCause()})
 	}
 }
 
@@ -183,6 +187,9 @@ func (a *Agent) executorEnded(ctx actors.Context, e *executor, ended exit) {
 			if !t.terminal() {
 				status := a.ownStatus(ctx, t.id(), e.id(), why)
 				status.Limitation = ended.limitation
+				if ended.cause != "" {
+					status.Labels = (&termination.Termination{Cause: ended.cause}).Labels()
+				}
 				a.takeStatus(ctx, e.framework.id(), status, nil, 0)
 			}
 		}

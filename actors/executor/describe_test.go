@@ -97,6 +97,11 @@ func describeStatus(s *mesos.TaskStatus) string {
 	if s.Message != nil {
 		out += fmt.Sprintf(" %q", s.GetMessage())
 	}
+	if s.GetState().IsTerminal() {
+		for _, label := range s.GetLabels().GetLabels() {
+			out += " " + strings.TrimPrefix(label.GetKey(), "troupe.") + "=" + label.GetValue()
+		}
+	}
 	if s.Healthy != nil {
 		out += fmt.Sprintf(" healthy=%t", s.GetHealthy())
 	}

@@ -36,6 +36,8 @@ type Executor struct {
 	used bool
 	// broken is the reason why no tasks can be launched, such as a failed pod; empty otherwise.
 	broken string
+	// brokenCause is its cause of package termination, if a specific one is known.
+	brokenCause string
 
 	// tasks are the active tasks in launch order.
 	tasks []*task

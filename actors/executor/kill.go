@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 const (
@@ -174,10 +176,10 @@ func (e *Executor) podTerminated(ctx actors.Context, msg *local.ContainerTermina
 func (e *Executor) taskTerminated(ctx actors.Context, t *task, end *local.ContainerTerminated) {
 	t.ended = end
 	state := mesos.TaskState_TASK_FAILED
-	o := outcome{limitation: end.GetLimitation()}
+	o := outcome{limitation: end.GetLimitation(), termination: termination.OfWaitStatus(end.GetWaitStatus())}
 	switch status := waitStatus(end.GetWaitStatus()); {
 	case t.overdue:
-		o.reason = mesos.TaskStatus_REASON_MAX_COMPLETION_TIME_REACHED.Enum()
+		o.reason, o.termination.Cause = mesos.TaskStatus_REASON_MAX_COMPLETION_TIME_REACHED.Enum(), termination.TimeLimit
 	case t.kill != nil:
 		state = mesos.TaskState_TASK_KILLED
 	case status.succeeded():
@@ -192,8 +194,9 @@ func (e *Executor) taskTerminated(ctx actors.Context, t *task, end *local.Contai
 		// reason.
 		state, o.reason = mesos.TaskState_TASK_FAILED, end.GetReasons()[0].Enum()
 		if !e.nested() {
-			o.message = end.GetMessage()
+			o.message, o.termination = end.GetMessage(), &termination.Termination{}
 		}
+		o.termination.Cause = cmp.Or(end.GetCause(), termination.CauseOfReason(*o.reason), termination.OtherLimit)
 	}
 	e.taskEnded(ctx, t, state, o)
 }
@@ -216,14 +219,16 @@ func (e *Executor) taskEnded(ctx actors.Context, t *task, state mesos.TaskState,
 	if e.nested() {
 		t.pid = 0 // As in Mesos, the last status of a nested container contains no process ID.
 	}
+	if t.group.unhealthy {
+		o.termination = cmp.Or(o.termination, &termination.Termination{})
+		o.message, o.termination.Cause = o.message+", since its health checks failed", termination.Unhealthy
+		if t.group.failedCheck != "" {
+			o.message += ": " + t.group.failedCheck
+		}
+	}
 	status := e.newStatus(ctx, t, state, o)
 	if t.group.unhealthy {
 		status.Healthy = new(false)
-		why := "its health checks failed"
-		if t.group.failedCheck != "" {
-			why += ": " + t.group.failedCheck
-		}
-		status.Message = new(o.message + ", since " + why)
 	}
 	e.update(ctx, status)
 	e.tasks = slices.DeleteFunc(e.tasks, func(other *task) bool { return other == t })

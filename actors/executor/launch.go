@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // launch starts the task of a command executor. Our agent never sends a second one. If another client does, the
@@ -58,7 +60,7 @@ func (e *Executor) launchTasks(ctx actors.Context, infos []*mesos.TaskInfo) {
 	if e.broken != "" {
 		g.dying = true // The loop below kills them one by one.
 		for _, t := range g.tasks {
-			e.failLaunch(ctx, t, e.broken)
+			e.failLaunch(ctx, t, e.broken, e.brokenCause)
 		}
 		return
 	}
@@ -128,17 +130,17 @@ func (e *Executor) groupLaunched(ctx actors.Context, g *group) {
 
 func (e *Executor) containerLaunchFailed(ctx actors.Context, msg *local.ContainerLaunchFailed) {
 	if e.isPod(msg.GetContainerId()) {
-		e.broken = msg.GetMessage()
+		e.broken, e.brokenCause = msg.GetMessage(), msg.GetCause()
 		e.subscribe(ctx) // The tasks must fail with the reason instead of waiting.
 		return
 	}
 	if t := e.taskIn(msg.GetContainerId()); t != nil {
-		e.failLaunch(ctx, t, msg.GetMessage())
+		e.failLaunch(ctx, t, msg.GetMessage(), msg.GetCause())
 	}
 }
 
 // failLaunch ends a task without a container, and the other tasks of its group.
-func (e *Executor) failLaunch(ctx actors.Context, t *task, why string) {
+func (e *Executor) failLaunch(ctx actors.Context, t *task, why, cause string) {
 	if t.kill != nil {
 		e.taskEnded(ctx, t, mesos.TaskState_TASK_KILLED, outcome{
 			reason:  mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH.Enum(),
@@ -146,8 +148,9 @@ func (e *Executor) failLaunch(ctx actors.Context, t *task, why string) {
 		return
 	}
 	e.taskEnded(ctx, t, mesos.TaskState_TASK_FAILED, outcome{
-		reason:  mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED.Enum(),
-		message: "Failed to launch container: " + why})
+		reason:      mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED.Enum(),
+		message:     "Failed to launch container: " + why,
+		termination: &termination.Termination{Cause: cmp.Or(cause, termination.LaunchFailed)}})
 }
 
 // startCompletion starts the timer for the task's maximum running time; 0 or less means no limit.

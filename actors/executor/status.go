@@ -1,14 +1,13 @@
 package executor
 
 import (
-	"strconv"
-
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/executor/report"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // outcome contains the optional fields of a status.
@@ -16,6 +15,8 @@ type outcome struct {
 	reason     *mesos.TaskStatus_Reason
 	message    string
 	limitation *mesos.TaskResourceLimitation
+	// termination is set for a terminal status with a known cause.
+	termination *termination.Termination
 }
 
 // newStatus creates an update without data from earlier ones. It becomes the last update of the task.
@@ -23,7 +24,7 @@ func (e *Executor) newStatus(ctx actors.Context, t *task, state mesos.TaskState,
 	status := &mesos.TaskStatus{
 		TaskId: t.info.GetTaskId(), State: state.Enum(), Reason: o.reason, Limitation: o.limitation,
 		Source: mesos.TaskStatus_SOURCE_EXECUTOR.Enum(), ExecutorId: e.config.GetExecutor().GetExecutorId(),
-		CheckStatus: emptyCheckStatus(t.info.GetCheck()),
+		CheckStatus: emptyCheckStatus(t.info.GetCheck()), Labels: o.termination.Labels(),
 	}
 	if o.message != "" {
 		status.Message = &o.message
@@ -101,39 +102,11 @@ func (s waitStatus) exited() bool    { return s.known() && s&0x7f == 0 }
 func (s waitStatus) exitCode() int32 { return int32(s >> 8 & 0xff) }
 func (s waitStatus) succeeded() bool { return s.exited() && s.exitCode() == 0 }
 
-// String returns the same text as Mesos (src/common/status_utils.hpp), since frameworks display and parse it.
+// String returns the same text as Mesos.
 func (s waitStatus) String() string {
-	switch {
-	case !s.known():
-		return "terminated with unknown status"
-	case s.exited():
-		return "exited with status " + strconv.Itoa(int(s.exitCode()))
-	case s&0x80 != 0:
-		return "terminated with signal " + signalName(int(s&0x7f)) + " (core dumped)"
+	result := termination.OfWaitStatus(int32(s)).Result()
+	if s.known() && !s.exited() && s&0x80 != 0 {
+		return result + termination.CoreDumped
 	}
-	return "terminated with signal " + signalName(int(s&0x7f))
-}
-
-// signalNames are the names returned by strsignal(3) in glibc.
-var signalNames = map[int]string{
-	1: "Hangup", 2: "Interrupt", 3: "Quit", 4: "Illegal instruction", 5: "Trace/breakpoint trap", 6: "Aborted",
-	7: "Bus error", 8: "Floating point exception", 9: "Killed", 10: "User defined signal 1", 11: "Segmentation fault",
-	12: "User defined signal 2", 13: "Broken pipe", 14: "Alarm clock", 15: "Terminated", 16: "Stack fault",
-	17: "Child exited", 18: "Continued", 19: "Stopped (signal)", 20: "Stopped", 21: "Stopped (tty input)",
-	22: "Stopped (tty output)", 23: "Urgent I/O condition", 24: "CPU time limit exceeded", 25: "File size limit exceeded",
-	26: "Virtual timer expired", 27: "Profiling timer expired", 28: "Window changed", 29: "I/O possible",
-	30: "Power failure", 31: "Bad system call",
-}
-
-// firstRealTime is the value of SIGRTMIN in glibc.
-const firstRealTime = 34
-
-func signalName(signal int) string {
-	if name, ok := signalNames[signal]; ok {
-		return name
-	}
-	if signal >= firstRealTime && signal <= 64 {
-		return "Real-time signal " + strconv.Itoa(signal-firstRealTime)
-	}
-	return "Unknown signal " + strconv.Itoa(signal)
+	return result
 }

@@ -158,8 +158,11 @@ func launchedTasks(op *mesos.Offer_Operation) (tasks []*mesos.TaskInfo, isLaunch
 
 // refuseTask reports a task that was not launched.
 func (m *Master) refuseTask(ctx actors.Context, f *framework, info *mesos.TaskInfo, state mesos.TaskState, reason mesos.TaskStatus_Reason, message string) {
-	status := newStatus(ctx, info.GetTaskId(), info.GetAgentId(), state, reason, message)
-	m.countEnd(ctx, f, state, status)
+	m.sendRefusal(ctx, f, newStatus(ctx, info.GetTaskId(), info.GetAgentId(), state, reason, message))
+}
+
+func (m *Master) sendRefusal(ctx actors.Context, f *framework, status *mesos.TaskStatus) {
+	m.countEnd(ctx, f, status.GetState(), status)
 	m.sendStatus(f, status)
 }
 

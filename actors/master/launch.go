@@ -1,23 +1,28 @@
 package master
 
 import (
+	"errors"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // launch launches the tasks of a LAUNCH independently. An invalid task doesn't affect the others.
 func (acc *acceptance) launch(ctx actors.Context, op *mesos.Offer_Operation) {
-	refuse := func(info *mesos.TaskInfo, reason mesos.TaskStatus_Reason, message string) {
-		acc.m.refuseTask(ctx, acc.framework, info, mesos.TaskState_TASK_ERROR, reason, message)
+	refuse := func(info *mesos.TaskInfo, reason mesos.TaskStatus_Reason, err error) {
+		status := newStatus(ctx, info.GetTaskId(), info.GetAgentId(), mesos.TaskState_TASK_ERROR, reason, err.Error())
+		status.Labels = (&termination.Termination{Cause: termination.CauseOfError(err)}).Labels()
+		acc.m.sendRefusal(ctx, acc.framework, status)
 	}
 	if message := launchError(op, "LAUNCH"); message != "" {
 		for _, info := range op.GetLaunch().GetTaskInfos() {
-			refuse(info, mesos.TaskStatus_REASON_TASK_INVALID, message)
+			refuse(info, mesos.TaskStatus_REASON_TASK_INVALID, errors.New(message))
 		}
 		return
 	}
@@ -28,15 +33,15 @@ func (acc *acceptance) launch(ctx actors.Context, op *mesos.Offer_Operation) {
 			err = acc.validateTask(info)
 		}
 		if err != nil {
-			refuse(info, mesos.TaskStatus_REASON_TASK_INVALID, err.Error())
+			refuse(info, mesos.TaskStatus_REASON_TASK_INVALID, err)
 			continue
 		}
 		if err := acc.admit(info); err != nil {
-			refuse(info, mesos.TaskStatus_REASON_TASK_UNAUTHORIZED, err.Error())
+			refuse(info, mesos.TaskStatus_REASON_TASK_UNAUTHORIZED, err)
 			continue
 		}
 		if err := acc.resolveVolumes(info); err != nil {
-			refuse(info, mesos.TaskStatus_REASON_TASK_INVALID, err.Error())
+			refuse(info, mesos.TaskStatus_REASON_TASK_INVALID, err)
 			continue
 		}
 		acc.launchTask(ctx, info)

@@ -145,7 +145,7 @@ func copyTime(status *mesos.TaskStatus, t *mesos.Task) {
 	}
 }
 
-// copyFailureCause adds the agent's reason and message to the master's report of a failed task. The report can overtake the agent's
+// copyFailureCause adds the agent's reason, labels and message to the master's report of a failed task. The report can overtake the agent's
 // update, and a scheduler must be able to tell a failed program from a rebooted host.
 func copyFailureCause(status *mesos.TaskStatus, t *mesos.Task) {
 	n := len(t.Statuses)
@@ -153,7 +153,7 @@ func copyFailureCause(status *mesos.TaskStatus, t *mesos.Task) {
 		return
 	}
 	last := t.Statuses[n-1]
-	status.Reason = cmp.Or(last.Reason, status.Reason)
+	status.Reason, status.Labels = cmp.Or(last.Reason, status.Reason), last.Labels
 	if last.GetMessage() != "" {
 		status.Message = new(status.GetMessage() + ": " + last.GetMessage())
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/messages/images"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -196,7 +197,8 @@ func validateID(id string) error {
 // it learns the agent's version.
 func (a *agent) validateLevel(info *mesos.TaskInfo) error {
 	if hosttask.Submitter(info.GetLabels()) != "" && version.Level(a.troupeVersion) < version.HostTasks.Level {
-		return refusef("Task refused, because %sits agent has an earlier version of Troupe; upgrade it", hosttask.Unsuitable)
+		return termination.WithCause(termination.UnsuitableHost,
+			refusef("Task refused, because %sits agent has an earlier version of Troupe; upgrade it", hosttask.Unsuitable))
 	}
 	for _, image := range images.In(cmp.Or(info.GetContainer(), info.GetExecutor().GetContainer())) {
 		if version.Level(a.troupeVersion) < version.PushedImages.Level {

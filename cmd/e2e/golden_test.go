@@ -160,6 +160,9 @@ func normal(name string, value any) any {
 	case map[string]any:
 		// Mesos' command executor is a process with a pid of its own; ours is an actor.
 		delete(value, "executor_pid")
+		if state, _ := value["state"].(string); name == "status" && mesos.TaskState(mesos.TaskState_value[state]).IsTerminal() {
+			delete(value, "labels") // Mesos has the cause and the exit status only in the message.
+		}
 		for field, content := range value {
 			value[field] = normal(field, content)
 		}

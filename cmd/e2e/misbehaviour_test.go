@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // Tasks misuse their agent in many ways at the same time. Each ends as expected, with a reason and a helpful message.
@@ -116,6 +117,15 @@ func TestMisbehavingTasks(t *testing.T) {
 		}
 		if last.GetState() != mesos.TaskState_TASK_FAILED || last.GetReason() != want.reason || !strings.Contains(last.GetMessage(), want.message) {
 			t.Errorf("%s: %v\nwant %v: %s", want.name, last, want.reason, want.message)
+		}
+		cause := termination.CauseOfReason(want.reason)
+		if want.image != "" {
+			cause = termination.ImageUnavailable
+		} else if want.name == "no such user" {
+			cause = termination.UnknownUser
+		}
+		if got := termination.Of(&mesos.TaskStatus{Labels: last.Labels}).GetCause(); got != cause {
+			t.Errorf("%s: the labels have the cause %q, want %q", want.name, got, cause)
 		}
 	}
 	s.kill("neighbor")

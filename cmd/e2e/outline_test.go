@@ -34,6 +34,7 @@ var meant = map[string]string{
 	".executor_info.command.arguments": "the same",
 	".agent_info.checkpoint":           "Mesos fills it in from an older message, which has a default",
 	".slaves[].info.checkpoint":        "the same",
+	".statuses[].labels":               "Mesos has the cause and the exit status of a task only in the message",
 	".git_sha":                         "a binary may be built without git",
 	".git_branch":                      "the same",
 }

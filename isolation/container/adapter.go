@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // Runner runs containers. It is implemented by Containerizer, and by package containerizers, which combines several of
@@ -65,7 +66,7 @@ func (a adapter) launch(messenger actors.Messenger, from actors.PID, order *loca
 	id := order.GetContainerId()
 	launched := func(pid uint32, err error) {
 		if err != nil {
-			messenger.Send(from, &local.ContainerLaunchFailed{ContainerId: id, Message: err.Error()})
+			messenger.Send(from, &local.ContainerLaunchFailed{ContainerId: id, Message: err.Error(), Cause: termination.CauseOfError(err)})
 			return
 		}
 		status, _ := a.containerizer.Status(id)

@@ -271,7 +271,7 @@ func (ct *container) report(status int32) {
 	c.mu.Lock()
 	end.Destroyed = ct.destroyed
 	if ct.limitation != nil {
-		end.Message = ct.limitation.Message
+		end.Message, end.Cause = ct.limitation.Message, ct.limitation.Cause
 		end.Reasons = []mesos.TaskStatus_Reason{ct.limitation.Reason}
 		if len(ct.limitation.Resources) > 0 {
 			end.Limitation = &mesos.TaskResourceLimitation{Resources: ct.limitation.Resources}

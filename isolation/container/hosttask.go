@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/messages/hosttask"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // This file contains the agent's part of the rules in package hosttask. The isolator network/cni adds the packet filter.
@@ -38,7 +39,7 @@ func (ct *container) checkRestrictions(account *host.Account) error {
 	}
 	c := ct.containerizer
 	if os.Geteuid() != 0 || !c.has("namespaces/pid") || !c.has("network/cni") || c.options.CloseTaskFiles == nil {
-		return errors.New(hosttask.Unsuitable + "its agent must run as root with --isolation=auto and --private_task_files")
+		return unsuitableHost(errors.New("its agent must run as root with --isolation=auto and --private_task_files"))
 	}
 	if ct.id.GetParent() != nil {
 		return errors.New("a task on the hosts' file system can't be part of a task group")
@@ -51,9 +52,13 @@ func (ct *container) checkRestrictions(account *host.Account) error {
 		err = hosttask.CheckAccount(ct.order.GetUser(), account.UID, groups)
 	}
 	if err != nil {
-		return fmt.Errorf("%s%w", hosttask.Unsuitable, err)
+		return unsuitableHost(err)
 	}
 	return nil
+}
+
+func unsuitableHost(reason error) error {
+	return termination.WithCause(termination.UnsuitableHost, fmt.Errorf("%s%w", hosttask.Unsuitable, reason))
 }
 
 // unseal returns an environment in which the encrypted variables replace their carrier.

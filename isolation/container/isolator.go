@@ -172,6 +172,8 @@ type Limitation struct {
 	Message   string
 	Reason    mesos.TaskStatus_Reason
 	Resources []*mesos.Resource
+	// Cause is a cause of package termination; empty if Reason implies it.
+	Cause string `json:",omitempty"`
 }
 
 // checkRequirements returns an error if the container requires an isolator that the agent doesn't use. Ignoring the

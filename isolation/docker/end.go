@@ -55,7 +55,7 @@ func (ct *dockerContainer) resultOf(state *types.State) *local.ContainerTerminat
 	}
 	select {
 	case why := <-ct.exceeded:
-		end.Message, end.Reasons = why.Message, []mesos.TaskStatus_Reason{why.Reason}
+		end.Message, end.Cause, end.Reasons = why.Message, why.Cause, []mesos.TaskStatus_Reason{why.Reason}
 		end.Limitation = &mesos.TaskResourceLimitation{Resources: why.Resources}
 	default:
 		if state.OOMKilled { // The limit was exceeded while no agent was running.

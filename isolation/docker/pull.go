@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -20,11 +21,21 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/image"
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
+	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/units"
 )
 
-// pull ensures that the engine has the image. It pulls an existing image again only if the task requests it.
+// pull ensures that the engine has the image, and gives a failure its cause.
 func (ct *dockerContainer) pull() error {
+	err := ct.provideImage()
+	if err != nil && strings.Contains(err.Error(), syscall.ENOSPC.Error()) { // The engine's API has no code for a full disk.
+		return termination.WithCause(termination.NoSpaceForImage, err)
+	}
+	return termination.WithCause(termination.ImageUnavailable, err)
+}
+
+// provideImage pulls an existing image again only if the task requests it.
+func (ct *dockerContainer) provideImage() error {
 	if hasPushedImage(ct.order) {
 		return ct.pullPushed()
 	}

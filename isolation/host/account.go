@@ -19,6 +19,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/outputfiles"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // Account is a user to switch to. A nil Account means the agent's own user, so that no switch is necessary.
@@ -37,7 +38,7 @@ func LookUp(name string) (*Account, error) {
 	found, groupIDs, err := findUser(name)
 	if errors.Is(err, errNoEntry) {
 		//lint:ignore ST1005 Mesos words it so, and clients compare it
-		return nil, fmt.Errorf("No such user '%s' on this host", name)
+		return nil, termination.WithCause(termination.UnknownUser, fmt.Errorf("No such user '%s' on this host", name))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("look up user '%s': %w", name, err)

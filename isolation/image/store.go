@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/internal/imageaccess"
 	"github.com/troupe-project/troupe/messages/egress"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // Options contains the settings of a Store.
@@ -173,8 +174,13 @@ func (s *Store) path(elements ...string) string {
 // collection before a pull.
 func (s *Store) getOrPull(ctx context.Context, wanted *mesos.Image, say func(line string)) (found *record, err error) {
 	defer func() {
-		if err == nil {
+		switch {
+		case err == nil:
 			s.advanceTag(ctx, wanted, found)
+		case isFull(err):
+			err = termination.WithCause(termination.NoSpaceForImage, err)
+		default:
+			err = termination.WithCause(termination.ImageUnavailable, err)
 		}
 	}()
 	if wanted.GetType() != mesos.Image_DOCKER {

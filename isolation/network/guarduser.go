@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
 	"github.com/troupe-project/troupe/messages/hosttask"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // A restricted task (package hosttask) uses the host's network, where its peers and its submitter's programs reach it at any port.
@@ -25,7 +26,7 @@ func (g *Guard) addUser(ctx context.Context, launch *container.Launch) error {
 		err = g.Add(ctx, GuardedContainer{Order: launch.Order, uid: launch.Spec.UID})
 	}
 	if err != nil {
-		return fmt.Errorf("%s%w", hosttask.Unsuitable, err)
+		return termination.WithCause(termination.UnsuitableHost, fmt.Errorf("%s%w", hosttask.Unsuitable, err))
 	}
 	return nil
 }

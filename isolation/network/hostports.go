@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // HostPorts decides whether containers get the ports in their routing.PortsLabel. A published port takes precedence over
@@ -46,7 +47,8 @@ func (h HostPorts) Admit(order *local.LaunchContainer) (*local.LaunchContainer, 
 			err = errors.New("it is not in the task's resources, and the agent runs without --named_ports")
 		}
 		if err != nil {
-			return nil, fmt.Errorf("port %s %s: %w; use another port, or for HTTP a domain (--domain)", port, routing.PortRefused, err)
+			return nil, termination.WithCause(termination.PortRefused,
+				fmt.Errorf("port %s %s: %w; use another port, or for HTTP a domain (--domain)", port, routing.PortRefused, err))
 		}
 	}
 	order = proto.CloneOf(order)

@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // recordFile is the name of the file that lists the attachments of a container.
@@ -61,7 +62,8 @@ func (a *attachment) limitPorts(labels *mesos.Labels) error {
 		a.Ports[i].Protected = routing.ListsPort(labels, routing.ProtectedPortsLabel, mapping.HostPort)
 		port, _ := routing.FindHostPort(labels, mapping.HostPort, mapping.Protocol)
 		if a.Ports[i].HostIP = port.Address; port.Address.IsValid() && !areBuiltIn([]attachment{*a}) {
-			return fmt.Errorf("port %d %s: the CNI network '%s' can't limit it to some of the host's addresses", port.Number, routing.PortRefused, a.Network)
+			return termination.WithCause(termination.PortRefused,
+				fmt.Errorf("port %d %s: the CNI network '%s' can't limit it to some of the host's addresses", port.Number, routing.PortRefused, a.Network))
 		}
 	}
 	return nil

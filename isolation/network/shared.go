@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // A container can use the namespaces of an app's instance on the same agent, like `docker run --network=container:NAME`.
@@ -127,5 +128,5 @@ func (all *sharers) release(name string) {
 }
 
 func (s sharer) orphan() {
-	s.orphaned <- &container.Limitation{Message: routing.OwnerEnded, Reason: mesos.TaskStatus_REASON_CONTAINER_LIMITATION}
+	s.orphaned <- &container.Limitation{Message: routing.OwnerEnded, Reason: mesos.TaskStatus_REASON_CONTAINER_LIMITATION, Cause: termination.NetworkOwnerEnded}
 }

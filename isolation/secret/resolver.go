@@ -21,6 +21,7 @@ import (
 
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // Resolver resolves references to secrets. It is called for each launch of a container, from several goroutines at the
@@ -95,7 +96,7 @@ func Fill[M proto.Message](ctx context.Context, from Resolver, message M) (M, er
 		}
 		value, err := resolve(ctx, from, s.GetReference())
 		if err != nil {
-			return fmt.Errorf("the secret '%s': %w", s.GetReference().GetName(), err)
+			return termination.WithCause(termination.SecretUnavailable, fmt.Errorf("the secret '%s': %w", s.GetReference().GetName(), err))
 		}
 		s.Type, s.Reference, s.Value = mesos.Secret_VALUE.Enum(), nil, &mesos.Secret_Value{Data: value}
 		return nil

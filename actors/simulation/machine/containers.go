@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/simulation"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // containers is the simulated containerizer; see messages/local/containers.proto for the protocol.
@@ -79,7 +80,7 @@ func (c *containers) recover(ctx actors.Context, msg *local.RecoverContainers) {
 
 func (c *containers) launch(ctx actors.Context, order *local.LaunchContainer) {
 	if err := c.refuse(order); err != nil {
-		ctx.Reply(&local.ContainerLaunchFailed{ContainerId: order.GetContainerId(), Message: err.Error()})
+		ctx.Reply(&local.ContainerLaunchFailed{ContainerId: order.GetContainerId(), Message: err.Error(), Cause: termination.CauseOfError(err)})
 		return
 	}
 	ct := newContainer(order, ctx.Sender())
@@ -181,10 +182,11 @@ func (c *containers) resolveSecrets(order *local.LaunchContainer) error {
 		}
 		source := secret.Reference.GetName()
 		if err := secrets.CheckScope(source, secrets.GroupOf(order.Labels), secrets.IsConfined(order.Labels)); err != nil {
-			return err
+			return termination.WithCause(termination.SecretUnavailable, err)
 		}
 		if !slices.Contains(c.machine.Secrets, secrets.Name(source)) {
-			return fmt.Errorf("the secret %s doesn't exist; add it to Options.Secrets of the simulated cluster", secrets.Name(source))
+			return termination.WithCause(termination.SecretUnavailable,
+				fmt.Errorf("the secret %s doesn't exist; add it to Options.Secrets of the simulated cluster", secrets.Name(source)))
 		}
 		return nil
 	}
@@ -204,7 +206,7 @@ func (c *containers) resolveSecrets(order *local.LaunchContainer) error {
 // start starts the process. This is the last step in which a launch can fail.
 func (c *containers) start(ct *container) (*program, error) {
 	if image := imageOf(ct.order); strings.HasPrefix(image, schemeMissing) {
-		return nil, fmt.Errorf("failed to pull image '%s': the registry does not have it", image)
+		return nil, termination.WithCause(termination.ImageUnavailable, fmt.Errorf("failed to pull image '%s': the registry does not have it", image))
 	}
 	for _, uri := range ct.order.GetCommand().GetUris() {
 		if strings.HasPrefix(uri.GetValue(), schemeMissing) {
@@ -243,7 +245,7 @@ func (c *containers) start(ct *container) (*program, error) {
 func (c *containers) failLaunch(ctx actors.Context, ct *container, err error) {
 	ctx.Cancel(ct.timer)
 	delete(c.machine.containers, ct.key)
-	ctx.Send(ct.launcher, &local.ContainerLaunchFailed{ContainerId: ct.id, Message: err.Error()})
+	ctx.Send(ct.launcher, &local.ContainerLaunchFailed{ContainerId: ct.id, Message: err.Error(), Cause: termination.CauseOfError(err)})
 }
 
 // supervise waits for the end of a running container.
