@@ -1,12 +1,14 @@
 package framework
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/internal/admission"
 	"github.com/troupe-project/troupe/messages/hosttask"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // HostTaskTimeout is the time after TASK_UNREACHABLE at which a task of OnHosts has stopped, so that it can start elsewhere.
@@ -33,11 +35,15 @@ func OnHosts(task *mesos.TaskInfo, group, principal string, restricted bool) (*m
 
 // UnsuitableHost returns why a task of OnHosts can't start on its host, although it may on others; empty for other updates.
 func UnsuitableHost(status *mesos.TaskStatus) string {
-	_, reason, _ := strings.Cut(status.GetMessage(), hosttask.Unsuitable)
-	return reason
+	if termination.Of(status).GetCause() != termination.UnsuitableHost {
+		return ""
+	}
+	_, reason, _ := strings.Cut(status.GetMessage(), hosttask.Unsuitable) // The introduction only repeats the cause.
+	return cmp.Or(reason, status.GetMessage())
 }
 
 // LostItsAgent reports whether a failed task of OnHosts was killed because its agent didn't run. Its status is then that of SIGPWR.
 func LostItsAgent(status *mesos.TaskStatus) bool {
-	return strings.HasSuffix(strings.ToLower(status.GetMessage()), "signal power failure")
+	const sigpwr = 30
+	return termination.Of(status).GetSignal() == sigpwr
 }

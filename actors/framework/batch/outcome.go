@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // After an outage, updates arrive late, and those of different hosts in any order. The outcome of a running attempt is therefore
@@ -54,7 +55,7 @@ func (a attempt) withdrawTimeout() {
 // blameHost turns the result of a gang's program into an interruption. Tasks can notice a lost peer before or after the master does.
 func (a attempt) blameHost(task *pb.Task) {
 	if item := a.item(); item.Outcome == pb.Outcome_ERROR || item.Outcome == pb.Outcome_SUCCESS {
-		item.Outcome, item.Message = pb.Outcome_INTERRUPTION, "lost with the host "+task.Host
+		item.Outcome, item.Message, item.Termination = pb.Outcome_INTERRUPTION, "lost with the host "+task.Host, nil
 	}
 }
 
@@ -62,7 +63,7 @@ func (a attempt) blameHost(task *pb.Task) {
 func (q *queue) stopTask(a attempt, rank int, status *mesos.TaskStatus) {
 	j, item, state := a.job, a.item(), status.GetState()
 	task, isKilled := item.Tasks[rank], state == mesos.TaskState_TASK_KILLING || state == mesos.TaskState_TASK_KILLED
-	outcome, message := q.explain(a, rank, status)
+	outcome, message, end := q.explain(a, rank, status)
 	// The master's report about a returning agent has the time of the return, not that of the kill.
 	isKilled = isKilled && status.GetReason() != mesos.TaskStatus_REASON_AGENT_REREGISTERED
 	isLost := outcome == pb.Outcome_INTERRUPTION && !isKilled // at an unknown time
@@ -89,7 +90,7 @@ func (q *queue) stopTask(a attempt, rank int, status *mesos.TaskStatus) {
 		a.blameHost(task)
 	}
 	if item.Outcome == pb.Outcome_UNDECIDED {
-		item.ExitStatus = exitStatus(status.GetMessage())
+		item.ExitStatus, item.Termination = uint32(termination.Of(status).GetExitStatus()), end
 	}
 	a.decide(outcome, message)
 }
@@ -121,7 +122,7 @@ func (a attempt) conclude() {
 	// A cancellation stops the steps on all hosts at once, so the script may have exited because of it.
 	isFinal := item.Outcome == pb.Outcome_REQUEUE || item.Outcome == pb.Outcome_CANCELLATION && a.job.idles(len(item.Tasks)-1)
 	if !isFinal && !slices.ContainsFunc(item.Tasks, hasFailed) {
-		item.Outcome, item.Message, item.ExitStatus = pb.Outcome_SUCCESS, "", 0
+		item.Outcome, item.Message, item.ExitStatus, item.Termination = pb.Outcome_SUCCESS, "", 0, nil
 	}
 }
 
@@ -139,33 +140,47 @@ func (a attempt) endTime(now float64) float64 {
 	return now
 }
 
-// explain is like outcomeOf, and also recognizes the faults of hosts. The job avoids an unsuitable host from then on.
-func (q *queue) explain(a attempt, rank int, status *mesos.TaskStatus) (outcome pb.Outcome, message string) {
-	j, task := a.job, a.item().Tasks[rank]
+// explain is like outcomeOf, and also recognizes the faults of hosts. The job avoids an unsuitable host from then on. The
+// termination is the one to record: it omits the signals by which a task reports that its program couldn't start.
+func (q *queue) explain(a attempt, rank int, status *mesos.TaskStatus) (outcome pb.Outcome, message string, _ *termination.Termination) {
+	j, task, end := a.job, a.item().Tasks[rank], termination.Of(status)
 	outcome, message = outcomeOf(status)
-	lacksDirectory := strings.HasSuffix(message, noDirectoryMessage)
-	switch {
+	switch lack := j.lackOf(task.Host, status, end); {
+	case outcome == pb.Outcome_SUCCESS:
+		end = nil
+	case status.GetState() == mesos.TaskState_TASK_KILLING, status.GetState() == mesos.TaskState_TASK_KILLED:
+		end = &termination.Termination{Cause: termination.Stopped}
 	case outcome != pb.Outcome_ERROR:
 	case j.spec().Image == "" && framework.LostItsAgent(status):
-		outcome, message = pb.Outcome_INTERRUPTION, "stopped while the agent of "+task.Host+" didn't run"
-	case j.spec().Image == "" && (lacksDirectory || framework.UnsuitableHost(status) != "" || strings.Contains(message, "No such user")):
-		outcome, message = pb.Outcome_UNSUITABLE_HOST, task.Host+" has no user "+j.spec().User
-		if lacksDirectory {
-			message = task.Host + " has no accessible directory " + j.spec().Directory
-		} else if reason := framework.UnsuitableHost(status); reason != "" {
-			message = task.Host + ": " + reason
-		}
+		outcome, message, end = pb.Outcome_INTERRUPTION, "stopped while the agent of "+task.Host+" didn't run", nil
+	case lack != "":
+		outcome, message, end = pb.Outcome_UNSUITABLE_HOST, lack, &termination.Termination{Cause: termination.UnsuitableHost}
 		if !slices.Contains(j.progress.Avoided, task.AgentId) {
 			j.progress.Avoided = append(j.progress.Avoided, task.AgentId)
 			q.changed(j)
 		}
-	case strings.HasSuffix(message, noOutputMessage):
+	case end.GetSignal() == noOutputSignal:
 		files := slices.Compact([]string{cmp.Or(j.spec().Output, j.spec().Error), cmp.Or(j.spec().Error, j.spec().Output)})
 		message = fmt.Sprintf("can't write to %s on %s; check that its directory exists and is writable", strings.Join(files, " or "), task.Host)
+		end = &termination.Termination{Cause: termination.LaunchFailed}
 	case len(a.item().Tasks) > 1:
 		message = fmt.Sprintf("rank %d: %s", rank, message)
 	}
-	return outcome, message
+	return outcome, message, end
+}
+
+// lackOf returns why a host can't run a job on its file system; empty if a failed task doesn't show that.
+func (j *job) lackOf(host string, status *mesos.TaskStatus, end *termination.Termination) string {
+	switch {
+	case j.spec().Image != "":
+	case end.GetSignal() == noDirectorySignal:
+		return host + " has no accessible directory " + j.spec().Directory
+	case end.GetCause() == termination.UnsuitableHost:
+		return host + ": " + framework.UnsuitableHost(status)
+	case end.GetCause() == termination.UnknownUser:
+		return host + " has no user " + j.spec().User
+	}
+	return ""
 }
 
 // outcomeOf interprets the status of a task that is ending without a request of the queue.
@@ -190,17 +205,10 @@ func outcomeOf(status *mesos.TaskStatus) (outcome pb.Outcome, message string) {
 	case mesos.TaskStatus_REASON_AGENT_RESTARTED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, mesos.TaskStatus_REASON_EXECUTOR_REREGISTRATION_TIMEOUT:
 		return pb.Outcome_INTERRUPTION, message
 	}
-	if strings.Contains(message, "terminated with unknown status") { // Only a program that ends by itself leaves a status.
+	if termination.Of(status).GetCause() == termination.StatusLost { // Only a program that ends by itself leaves a status.
 		return pb.Outcome_INTERRUPTION, "ended without an exit status, as in a reboot of its host"
 	}
 	return pb.Outcome_ERROR, message
 }
 
 const timeoutMessage = "exceeded its time limit"
-
-// exitStatus returns the number in the message of a terminal update, which has no field for it; 0 if there is none.
-func exitStatus(message string) (status uint32) {
-	_, rest, _ := strings.Cut(message, "exited with status ")
-	_, _ = fmt.Sscanf(rest, "%d", &status)
-	return status
-}

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // A program that exits within its time limit gets its own result, once, however late the queue is notified.
@@ -133,6 +134,35 @@ func TestUnsuitableHostWithoutRequeue(t *testing.T) {
 		item := &pb.Item{Outcome: pb.Outcome_UNSUITABLE_HOST, Tasks: []*pb.Task{{AgentId: "first"}, {AgentId: "second"}}}
 		if got := New(testConfig).(*queue).stateAfter(j, item); got != c.want {
 			t.Errorf("%+v: the state is %v", c, got)
+		}
+	}
+}
+
+// The labels of a status decide the outcome, whatever its message says.
+func TestOutcomeFollowsLabels(t *testing.T) {
+	const misleading = "Command terminated with unknown status: No such user, terminated with signal Stack fault"
+	for _, c := range []struct {
+		end  *termination.Termination
+		want pb.Outcome
+	}{
+		{&termination.Termination{Cause: termination.Exited, ExitStatus: new(int32(3))}, pb.Outcome_ERROR},
+		{&termination.Termination{Cause: termination.LaunchFailed}, pb.Outcome_ERROR},
+		{&termination.Termination{Cause: termination.UnknownUser}, pb.Outcome_UNSUITABLE_HOST},
+		{&termination.Termination{Cause: termination.UnsuitableHost}, pb.Outcome_UNSUITABLE_HOST},
+		{&termination.Termination{Cause: termination.Signaled, Signal: noDirectorySignal}, pb.Outcome_UNSUITABLE_HOST},
+		{&termination.Termination{Cause: termination.Signaled, Signal: 30}, pb.Outcome_INTERRUPTION},
+		{&termination.Termination{Cause: termination.StatusLost}, pb.Outcome_INTERRUPTION},
+	} {
+		j, err := newJob(&pb.Submission{Job: withDefaults(&pb.Job{})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		item := &pb.Item{Tasks: []*pb.Task{{AgentId: "first"}}}
+		j.items[0] = item
+		status := &mesos.TaskStatus{State: mesos.TaskState_TASK_FAILED.Enum(), Message: new(misleading), Labels: c.end.Labels()}
+		New(testConfig).(*queue).stopTask(attempt{job: j}, 0, status)
+		if item.Outcome != c.want || int32(item.ExitStatus) != c.end.GetExitStatus() {
+			t.Errorf("%v results in %v", c.end, item)
 		}
 	}
 }

@@ -19,10 +19,10 @@ const (
 	scriptVariable = "TROUPE_BATCH_SCRIPT"
 	// A task whose host lacks its directory ends with SIGSTKFLT, which Linux never sends. Any exit status could be the program's own.
 	exitWithoutDirectory = `exit "1$(kill -16 $$)"`
-	noDirectoryMessage   = "terminated with signal Stack fault"
+	noDirectorySignal    = 16
 	// One that can't open a file for its output ends with a real-time signal, for the same reason.
 	exitWithoutOutput = `exit "1$(kill -53 $$)"`
-	noOutputMessage   = "terminated with signal Real-time signal 19"
+	noOutputSignal    = 53
 	// enterCopy keeps the times of the uploaded files, which tools such as make compare. BusyBox complains about each owner that it
 	// can't keep, so messages are shown only after a failure. In the upload, everybody may write, because the image's user is unknown.
 	enterCopy = `(errors=$(cp -Rp %s "$MESOS_SANDBOX/%s" 2>&1) || { printf '%%s\n' "$errors" >&2; exit 1; }) && cd "$MESOS_SANDBOX/%[2]s" || exit; ` +

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // mesosHealthCheck returns the health check that the task's executor performs; nil if there is none.
@@ -338,7 +339,8 @@ func (m *Marathon) processCheck(s *framework.Session, i *instance, n int32, fail
 			AppId: new(i.app.id()), TaskId: new(i.taskID), InstanceId: new(i.id()), Version: new(i.made.version),
 			Reason: &failure, Host: new(i.agent.host), SlaveId: i.agent.id.Value,
 		})
-		m.noteFailure(s, i, mesos.TaskState_TASK_KILLED, "Task was killed since health check failed. Reason: "+failure)
+		m.noteFailure(s, i, mesos.TaskState_TASK_KILLED, "Task was killed since health check failed. Reason: "+failure,
+			&termination.Termination{Cause: termination.Unhealthy})
 		m.countFailure(s, i)
 		m.kill(s, i)
 		m.markDirty(i.app.id())

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/pattern"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // This file contains the labels with which an app starts and ends like a service of Compose. They are labels, because
@@ -71,7 +72,7 @@ func (m *Marathon) completes(s *framework.Session, i *instance, status *mesos.Ta
 	if i.wasNeverHealthy() {
 		a.record.NeverHealthy = new(true)
 	}
-	m.noteFailure(s, i, status.GetState(), status.GetMessage()) // Clients find the output of the task there.
+	m.noteFailure(s, i, status.GetState(), status.GetMessage(), termination.Of(status)) // Clients find the output of the task there.
 	m.keep(a)
 	return true
 }

@@ -35,6 +35,7 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
 	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -68,7 +69,7 @@ var (
 //	offer HOST RESOURCES [reserved[=volumes|rest]] [to=ROLE] [mounts=(PATH:MB,…)] [attributes=…] [region=…] [zone=…] [hostname=…]
 //	                      offers the resources of an agent, including earlier reservations. With more, it is sent
 //	                      together with the next one.
-//	update N STATE [healthy|unhealthy] [address=…] [reason=…]
+//	update N STATE [healthy|unhealthy] [address=…] [reason=…] [cause=…]
 //	                      status of the Nth launched task, and its address if it has its own network. The input is its message.
 //	probed N [FAILURE]    result of a health check of the Nth task
 //	readiness N [FAILURE] result of a readiness check of the Nth task
@@ -522,6 +523,9 @@ func (w *world) update(d *datadriven.TestData) {
 	}
 	if image := imageArgument(w.t, d); len(image) > 0 {
 		status.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(local.ImageLabel), Value: &image[0]}}}
+	}
+	if cause := argument(w.t, d, "cause"); cause != "" {
+		status.Labels = (&termination.Termination{Cause: cause}).Labels()
 	}
 	if reason := argument(w.t, d, "reason"); reason != "" {
 		status.Reason = mesos.TaskStatus_Reason(mesos.TaskStatus_Reason_value["REASON_"+reason]).Enum()

@@ -3,7 +3,6 @@ package marathon
 import (
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
@@ -11,6 +10,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // A named port is a fixed hostPort outside the resources of an agent; see routing.PortsAttribute. Marathon knows which
@@ -87,7 +87,7 @@ func (m *Marathon) usesPorts(host string, named []int32) bool {
 
 // noteRefusal records it if a task has failed because its agent has refused a port, and reports whether that is so.
 func (a *app) noteRefusal(s *framework.Session, i *instance, status *mesos.TaskStatus) bool {
-	if i.started != 0 || !strings.Contains(status.GetMessage(), routing.PortRefused) {
+	if i.started != 0 || termination.Of(status).GetCause() != termination.PortRefused {
 		return false
 	}
 	a.refusals = slices.DeleteFunc(a.refusals, func(r portRefusal) bool { return !s.Now().Before(r.until) })

@@ -7,6 +7,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // An app can use the network namespace of another one, its owner. The agent kills such a sharer when the owner's instance ends.
@@ -57,5 +58,5 @@ func (m *Marathon) notifySharers(owner *app) {
 // lostNetwork reports whether an instance has ended, or couldn't start, because that of its owner has ended.
 func (m *Marathon) lostNetwork(i *instance, status *mesos.TaskStatus) bool {
 	owner := m.networkOwner(i.app.at(i.made.version))
-	return owner != nil && (strings.Contains(status.GetMessage(), routing.OwnerEnded) || i.started == 0 && !owner.hasNetwork())
+	return owner != nil && (termination.Of(status).GetCause() == termination.NetworkOwnerEnded || i.started == 0 && !owner.hasNetwork())
 }

@@ -14,6 +14,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -171,6 +172,7 @@ func (m *Marathon) followContainer(s *framework.Session, i *instance, status *me
 	if state := status.GetState().String(); containers[at].GetState() != state {
 		containers[at] = &pb.ContainerRecord{
 			Name: containers[at].Name, TaskId: containers[at].TaskId, State: &state, Since: new(timestamp(s)), Message: status.Message,
+			Termination: termination.Of(status),
 		}
 		if done {
 			m.endCheck(i, at)
@@ -185,7 +187,7 @@ func (m *Marathon) followContainer(s *framework.Session, i *instance, status *me
 	whole := proto.CloneOf(status)
 	whole.Healthy, whole.TaskId = nil, &mesos.TaskID{Value: new(i.taskID)}
 	which := decisive(containers)
-	whole.State, whole.Message = stateOf(which).Enum(), which.Message
+	whole.State, whole.Message, whole.Labels = stateOf(which).Enum(), which.Message, which.Termination.Labels()
 	m.follow(s, i, whole)
 }
 

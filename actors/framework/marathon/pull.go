@@ -2,7 +2,6 @@ package marathon
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
@@ -10,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // With Config.PullBeforeUpdate, a deployment stops no running instance until the new images are on the agents that will
@@ -50,9 +50,6 @@ const (
 	pullDone
 	pullSkipped // The agent has made no suitable offer, or has no room for the new version.
 )
-
-// noSpace is in the message of a launch that has failed on a full disk.
-const noSpace = "no space left on device"
 
 // pullOfferTimeout is how long a pull waits for an offer. A full or deactivated agent must not prevent an update.
 const pullOfferTimeout = 10 * time.Second
@@ -234,15 +231,15 @@ func (m *Marathon) followPull(s *framework.Session, status *mesos.TaskStatus) (h
 	}
 	p.task = nil
 	m.markDirty(p.app.id())
-	switch {
-	case p.agent != nil && isImageError(p.definition, status.GetMessage()) && (p.tooSmall || strings.Contains(status.GetMessage(), noSpace)) &&
+	switch end := termination.Of(status); {
+	case p.agent != nil && isImageError(p.definition, end) && (p.tooSmall || end.GetCause() == termination.NoSpaceForImage) &&
 		!stateful(p.app.current()) && p.app.coverage == nil:
 		s.Log().Warn().Str("app", p.app.id()).Str("host", p.agent.host).Msg("failed to pull an image on an agent without room for the new version; continuing on other agents")
 		p.enter(s, pullSkipped, 0)
 		p.app.pulls.full[task.agent.id.GetValue()] = true
 		return true
-	case isImageError(p.definition, status.GetMessage()):
-		m.noteFailure(s, task, state, status.GetMessage())
+	case isImageError(p.definition, end):
+		m.noteFailure(s, task, state, status.GetMessage(), end)
 		m.countFailure(s, task)
 	case status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS:
 	case state == mesos.TaskState_TASK_FINISHED, state == mesos.TaskState_TASK_FAILED, state == mesos.TaskState_TASK_ERROR:
@@ -256,11 +253,10 @@ func (m *Marathon) followPull(s *framework.Session, status *mesos.TaskStatus) (h
 	return true
 }
 
-// isImageError reports whether the message of a task's status says that its image, or the secret with the credentials for
-// the registry, is not available. Released agents have no separate reason for that.
-func isImageError(definition *pb.App, message string) bool {
-	return strings.Contains(message, "image '"+imageOf(definition)+"'") || strings.Contains(message, "image '"+imageOf(definition)+"@") ||
-		definition.Container.Docker.PullConfig != nil && strings.Contains(message, "secret")
+// isImageError reports whether a task has failed because its image, or the secret with the credentials for the registry, is not
+// available.
+func isImageError(definition *pb.App, end *termination.Termination) bool {
+	return end.LacksImage() || definition.Container.Docker.PullConfig != nil && end.GetCause() == termination.SecretUnavailable
 }
 
 // stopPulls ends the unfinished pulls of an app.
@@ -289,7 +285,7 @@ type pullFailures struct {
 // notePullFailure counts the end of a current instance if its image was not available.
 func (a *app) notePullFailure(i *instance, status *mesos.TaskStatus) {
 	current := a.current()
-	if i.started != 0 || current.GetContainer().GetDocker() == nil || !isImageError(current, status.GetMessage()) {
+	if i.started != 0 || current.GetContainer().GetDocker() == nil || !isImageError(current, termination.Of(status)) {
 		return
 	}
 	if a.pullFailures.configuration != configurationOf(current) || a.pullFailures.agents == nil {

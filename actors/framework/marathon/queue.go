@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // backoff is the state of an app that waits for the end of a delay, usually after failed tasks.
@@ -37,11 +38,11 @@ func (b *backoff) failedRecently(s *framework.Session) bool {
 }
 
 // noteFailure records the last failed task of an app for clients.
-func (m *Marathon) noteFailure(s *framework.Session, i *instance, state mesos.TaskState, message string) {
+func (m *Marathon) noteFailure(s *framework.Session, i *instance, state mesos.TaskState, message string, end *termination.Termination) {
 	a, task := i.app, i.task()
 	a.record.LastFailure = &pb.TaskFailure{
 		AppId: task.AppId, Host: task.Host, Message: &message, State: new(state.String()), TaskId: task.Id,
-		Timestamp: new(timestamp(s)), Version: task.Version, SlaveId: task.SlaveId,
+		Timestamp: new(timestamp(s)), Version: task.Version, SlaveId: task.SlaveId, Termination: end,
 	}
 	if containers := i.record.GetContainers(); len(containers) > 0 {
 		a.record.LastFailure.StartedAt, a.record.LastFailure.ContainerId = cmp.Or(task.StartedAt, task.StagedAt), decisive(containers).TaskId
@@ -59,7 +60,7 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 		m.pauseQueue(s, a, nextDelay(a.current(), 0)) // The end of the owner may not be known yet.
 		return
 	}
-	m.noteFailure(s, i, status.GetState(), message)
+	m.noteFailure(s, i, status.GetState(), message, termination.Of(status))
 	definition := a.current()
 	if status.GetState() == mesos.TaskState_TASK_KILLED && status.Healthy != nil && !status.GetHealthy() {
 		m.countFailure(s, i) // The executor killed the task because it was unhealthy.
@@ -83,7 +84,7 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 	case succeeded:
 		m.troubles.failed(s, i)
 		m.waiveMinRunningTime(a)
-	case status.GetReason() == mesos.TaskStatus_REASON_EXECUTOR_TERMINATED && m.wasLost(i, status): // Its host was stopped.
+	case m.lostItsHost(i, status):
 	default:
 		m.countFailure(s, i)
 	}
@@ -93,6 +94,12 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 	case !a.queue.paused:
 		a.queue.until = s.Now() // for failedRecently
 	}
+}
+
+// lostItsHost reports whether a task has ended because its host was stopped, lost or removed. That is not a failure of the app.
+func (m *Marathon) lostItsHost(i *instance, status *mesos.TaskStatus) bool {
+	isUnexplained := status.GetState() == mesos.TaskState_TASK_FAILED && status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION
+	return status.GetState() == mesos.TaskState_TASK_GONE_BY_OPERATOR || m.wasLost(i, status) && !isUnexplained
 }
 
 // wasNotLaunched reports whether a task doesn't exist because its launch was lost, for example in a failover of the

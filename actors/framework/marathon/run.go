@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // A run is a single task with the settings of an app: its release step, or a one-off command. It isn't an instance, and
@@ -228,6 +229,9 @@ func (m *Marathon) followRun(s *framework.Session, status *mesos.TaskStatus) (ha
 	case state == mesos.TaskState_TASK_FAILED && r.hasRetries():
 		m.retryRelease(s, r, message)
 	case state.IsTerminal():
+		if !r.hasResult() {
+			of.Termination = termination.Of(status)
+		}
 		m.setResult(s, r, state == mesos.TaskState_TASK_FINISHED, message)
 		m.closeRun(s, r)
 	case r.hasResult(): // Its agent has returned.

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
@@ -208,10 +209,12 @@ func (f *failures) trouble(s *framework.Session, a *app) *trouble.Trouble {
 	if f.count < 2 || last == nil {
 		return nil
 	}
+	end := termination.Stored(last.Termination, last.GetMessage())
 	one := &trouble.Trouble{
 		Kind: "app_failing", Severity: trouble.Severity_CRITICAL, Since: inSeconds(f.first), Next: "troupe why " + a.id(),
-		Text: fmt.Sprintf("app %s fails repeatedly, last on %s: %s", a.id(), last.GetHost(), cmp.Or(last.GetMessage(), last.GetState())),
+		Text: fmt.Sprintf("app %s fails repeatedly, last on %s", a.id(), last.GetHost()), Reason: end.GetCause(),
 	}
+	one.Quote(cmp.Or(last.GetMessage(), last.GetState()), end.Summary(last.GetMessage()))
 	if slices.ContainsFunc(a.instances, func(i *instance) bool {
 		return i.serves() && (i.started.time().Before(f.first) || i.started.time().Before(f.last) && i.ranFor(s, wellAgain))
 	}) {

@@ -25,7 +25,7 @@ export const marathon = {
 export const isCurrent = ({versionInfo, version}, of) => [version, versionInfo?.lastConfigChangeAt].includes(of.version);
 
 /** Whether the last failure is that of an instance that was killed on request, for example because its agent is drained. @param {App} app */
-export const wasKilled = ({lastTaskFailure: last}) => last?.state === 'TASK_KILLED' && !/health check/i.test(last.message);
+export const wasKilled = ({lastTaskFailure: last}) => last?.state === 'TASK_KILLED' && last.termination?.cause !== 'unhealthy';
 
 /** Whether an instance of the current configuration has failed. @param {App} app */
 export const hasFailed = (app) => !!app.lastTaskFailure && isCurrent(app, app.lastTaskFailure) && !wasKilled(app);

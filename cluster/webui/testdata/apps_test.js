@@ -21,7 +21,7 @@ assert.deepEqual(stateOf({...app, lastTaskFailure: failed(3)}), ['running', 'goo
 assert.deepEqual(stateOf({...app, lastTaskFailure: failed(0)}), ['failing', 'bad']);
 const drained = {...failed(0), state: 'TASK_KILLED', message: 'Command terminated with signal Terminated'};
 assert.deepEqual(stateOf({...app, lastTaskFailure: drained}), ['running', 'good']); // Another instance replaces it.
-assert.deepEqual(stateOf({...app, lastTaskFailure: {...drained, message: 'Task was killed since health check failed.'}}), ['failing', 'bad']);
+assert.deepEqual(stateOf({...app, lastTaskFailure: {...drained, termination: {cause: 'unhealthy'}}}), ['failing', 'bad']);
 assert.deepEqual(stateOf({...app, tasksRunning: 1}), ['waiting', 'warn']);
 assert.deepEqual(stateOf({...app, tasksRunning: 0}), ['down', 'bad']);
 assert.deepEqual(stateOf({...deploying, tasksRunning: 0}), ['deploying', 'warn']);

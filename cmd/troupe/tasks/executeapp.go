@@ -24,7 +24,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // With --app, `troupe execute` is not a framework. Marathon runs the command with the settings of the app.
@@ -47,7 +47,10 @@ var notWithApp = strings.Fields(`name resources shell instances exit_status task
 type appRun struct {
 	ID, AppID, State, Message, TaskID string
 	Active                            bool
+	Termination                       *builtin.Termination
 }
+
+func (r appRun) end() *termination.Termination { return r.Termination.Or(r.Message) }
 
 func (r appRun) hasResult() bool { return r.State == "succeeded" || r.State == "failed" }
 
@@ -117,7 +120,7 @@ func (f *executeFlags) runWithApp(command *cobra.Command, args []string) error {
 	if c.run.State == "succeeded" {
 		return nil
 	}
-	if status, ran := ExitStatusOf(&mesos.TaskStatus{Message: &c.run.Message}); ran && status != 0 {
+	if status, ran := c.run.end().ShellStatus(); ran && status != 0 {
 		return cli.ExitStatus(status)
 	}
 	return fmt.Errorf("the command failed: %s", cli.Printable(c.run.Message))

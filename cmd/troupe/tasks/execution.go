@@ -24,6 +24,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -327,18 +328,7 @@ func (e *Execution) Ended(_ *framework.Session, reason string) {
 // ExitStatusOf returns the exit status of a command from its task's last status, or 128 plus the number of the signal
 // as in shells. ok is false if the command did not run.
 func ExitStatusOf(status *mesos.TaskStatus) (code int, ok bool) {
-	what, how, _ := strings.Cut(status.GetMessage(), " ")
-	if what != "Command" && what != "Container" {
-		return 0, false
-	}
-	if _, err := fmt.Sscanf(how, "exited with status %d", &code); err == nil {
-		return code, true
-	}
-	name, found := strings.CutPrefix(how, "terminated with signal ")
-	if signal, known := linuxSignal(strings.TrimSpace(name)); found && known {
-		return 128 + signal, true
-	}
-	return 0, false
+	return termination.Of(status).ShellStatus()
 }
 
 // terminalSession connects the local terminal to a task started by this program. The output is read from the task's

@@ -3,14 +3,16 @@ package tasks
 import (
 	"syscall"
 	"testing"
+
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 func TestSignalsAreThoseOfLinux(t *testing.T) {
 	const coreDumped = 0x80
 	for number := 1; number <= 64; number++ {
 		description := syscall.Signal(number).String()
-		if got, known := linuxSignal(description); !known || got != number {
-			t.Errorf("%q is signal %d (%v), want %d", description, got, known, number)
+		if got, known := ExitStatusOf(&mesos.TaskStatus{Message: new("Command terminated with signal " + description)}); !known || got != 128+number {
+			t.Errorf("%q results in status %d (%v), want %d", description, got, known, 128+number)
 		}
 		if got := shellStatus(int32(number | coreDumped)); got != 128+number {
 			t.Errorf("signal %d results in status %d", number, got)

@@ -357,10 +357,13 @@ type appFields struct {
 	Release         *struct{ Cmd, Args any }
 	Secrets         map[string]struct{ Source string }
 	Labels          map[string]string
-	LastTaskFailure struct{ Host, Message, State, TaskID, Timestamp, Version string }
-	Rollout         progress // on request
-	UnusedVolumes   []string // on request
-	Tasks           []struct {
+	LastTaskFailure struct {
+		Host, Message, State, TaskID, Timestamp, Version string
+		Termination                                      *builtin.Termination
+	}
+	Rollout       progress // on request
+	UnusedVolumes []string // on request
+	Tasks         []struct {
 		ID, State, Host, SlaveID, Version string
 		Ports                             []int
 		Canary, Leaving                   bool

@@ -37,7 +37,7 @@ func TestWhyNamesTheOutputOfAFailedCheck(t *testing.T) {
 		{withCheck(false, time.Hour), shownApp.explainCheck, true},
 		{withCheck(true, time.Hour), shownApp.explainEarlierCheck, true},
 		{withCheck(true, time.Second), shownApp.explainEarlierCheck, false},
-		{`{"lastTaskFailure": {"taskId": "t1", "state": "TASK_KILLED", "message": "Killed, since its health checks failed"}}`, shownApp.explainFailure, true},
+		{`{"lastTaskFailure": {"taskId": "t1", "state": "TASK_KILLED", "termination": {"cause": "unhealthy"}}}`, shownApp.explainFailure, true},
 	} {
 		var app shownApp
 		if err := json.Unmarshal([]byte(test.app), &app); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/outputfiles"
-	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -246,14 +246,16 @@ func (a shownApp) explainFailure(e *explain.Explanation) {
 		if len(a.Tasks) > 0 && len(a.Tasks) >= a.Instances {
 			logs += " --previous"
 		}
-		if strings.Contains(failure.Message, ", since its health checks failed") {
+		if a.lastEnd().GetCause() == termination.Unhealthy {
 			logs += ". " + checkAdvice(failure.TaskID)
 		}
 		advice := "Show its output: " + logs
 		switch back := "restore an earlier version: troupe app rollback " + a.ID; { // A container that hasn't started has no output.
-		case strings.Contains(failure.Message, "failed to pull image"):
+		case a.lastEnd().GetCause() == termination.NoSpaceForImage:
+			advice = "Free space on the disk of the host, or " + back
+		case a.lastEnd().LacksImage():
 			advice = "Check the name of the image, and that the host can reach the registry and has its credentials. Or " + back
-		case strings.HasPrefix(failure.Message, "Failed to launch container"):
+		case a.lastEnd().NeverStarted():
 			advice = "Correct the setting that the message names, or " + back
 		}
 		e.Because("failed", fmt.Sprintf("the last finished instance, on %s, ended as %s: %s", failure.Host, failure.State, text.FirstLine(failure.Message)),
@@ -262,7 +264,11 @@ func (a shownApp) explainFailure(e *explain.Explanation) {
 }
 
 func (a shownApp) wasRefusedPort() bool {
-	return strings.Contains(a.LastTaskFailure.Message, routing.PortRefused)
+	return a.lastEnd().GetCause() == termination.PortRefused
+}
+
+func (a shownApp) lastEnd() *termination.Termination {
+	return a.LastTaskFailure.Termination.Or(a.LastTaskFailure.Message)
 }
 
 // explain adds the reasons why instances were not launched yet.

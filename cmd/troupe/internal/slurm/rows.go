@@ -10,9 +10,8 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
-	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 	pb "github.com/troupe-project/troupe/messages/batch"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // row is what Slurm calls a job: an item, or the items of an array that have never started.
@@ -106,7 +105,7 @@ func (r row) state() string {
 		return "CANCELLED"
 	case outcome == pb.Outcome_TIMEOUT, outcome == pb.Outcome_OUT_OF_MEMORY:
 		return outcome.String()
-	case outcome == pb.Outcome_INTERRUPTION && r.item.Message == pb.StoppedMessage:
+	case outcome == pb.Outcome_INTERRUPTION && r.termination().GetCause() == termination.Stopped:
 		return "PREEMPTED"
 	case outcome == pb.Outcome_INTERRUPTION:
 		return "NODE_FAIL"
@@ -163,16 +162,19 @@ func (r row) end(unknown string) string {
 	return timeText(r.item.Ended, unknown)
 }
 
+func (r row) termination() *termination.Termination {
+	return termination.Stored(r.item.Termination, r.item.Message)
+}
+
 // exitCode returns the exit status and the signal.
 func (r row) exitCode() string {
-	status, _ := tasks.ExitStatusOf(&mesos.TaskStatus{Message: new(strings.TrimPrefix(r.item.Message, "rank 0: "))})
-	switch {
+	switch signal := r.termination().GetSignal(); {
 	case r.state() == "OUT_OF_MEMORY":
 		return "0:125"
 	case r.state() != "FAILED":
 		return "0:0"
-	case r.item.ExitStatus == 0 && status > 128:
-		return fmt.Sprint("0:", status-128)
+	case signal != 0:
+		return fmt.Sprint("0:", signal)
 	}
 	return fmt.Sprint(max(r.item.ExitStatus, 1), ":0")
 }
