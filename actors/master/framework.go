@@ -17,7 +17,8 @@ import (
 
 // framework is a framework that is subscribed or expected to return.
 type framework struct {
-	volumes *volumeUse // nil until it publishes them
+	volumes     *volumeUse // nil until it publishes them
+	volumeWaits volumeWaits
 
 	id          string
 	frameworkID *mesos.FrameworkID

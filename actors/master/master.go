@@ -231,6 +231,8 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.recoveredAgentsDue(ctx)
 	case *local.AgentRemovalDue:
 		m.removalDue(ctx)
+	case *local.AwaitedVolumesDue:
+		m.awaitedVolumesDue(ctx, msg)
 	case *local.FrameworkFailoverDue:
 		m.failoverDue(ctx, msg)
 	case *local.OfferExpiryDue:

@@ -76,7 +76,7 @@ func (m *Master) changedFramework(f *framework) {
 		RegisteredTime: seconds(f.registeredTime), ReregisteredTime: seconds(f.reregisteredTime),
 		UnregisteredTime: seconds(f.unregisteredTime),
 		SuppressedRoles:  f.suppressed, OfferConstraints: f.constraints,
-		Troubles: f.troubles, Reports: f.reports, Libprocess: f.recovered && f.libprocess,
+		Troubles: f.troubles, Reports: f.reports, Libprocess: f.recovered && f.libprocess, AwaitedVolumes: f.volumeWaits.awaited,
 	}
 	if f.streamID == "" {
 		changed.Pid = f.pid.String()

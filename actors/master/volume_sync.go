@@ -45,7 +45,11 @@ func (w *volumeWatch) revision(request *wire.SyncVolumes) uint64 {
 // syncVolumes handles the request of a framework.
 func (m *Master) syncVolumes(ctx actors.Context, from caller, msg *wire.SyncVolumes) {
 	if err := m.publishVolumes(from, msg); err != "" {
-		ctx.Reply(&wire.VolumesSynced{Sequence: msg.GetSequence(), Error: err})
+		refusal := &wire.VolumesSynced{Sequence: msg.GetSequence(), Error: err}
+		if f := m.frameworks.Get(msg.GetFrameworkId()); authenticate(f, from) == accepted && err != replacedRequest {
+			m.noteVolumeWait(ctx, f, msg, refusal)
+		}
+		ctx.Reply(refusal)
 		return
 	}
 	if former := m.volumes.held.Get(msg.FrameworkId); former != nil { // This ends its HTTP request.
@@ -147,5 +151,6 @@ func (m *Master) respondAboutVolumes(ctx actors.Context, request *volumeRequest)
 	} else if len(request.msg.Claims) > 0 {
 		synced.Locations = m.locateVolumes(absoluteClaims(f, request.msg))
 	}
+	m.noteVolumeWait(ctx, f, request.msg, synced)
 	ctx.Send(request.replyTo, synced)
 }

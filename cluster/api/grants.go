@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"net"
@@ -192,4 +193,12 @@ func (m *Master) OtherLeader() string {
 		return ""
 	}
 	return net.JoinHostPort(leader.GetHostname(), strconv.Itoa(int(leader.GetPort())))
+}
+
+// grantees returns all users and tokens with grants, unless the registry is slow to provide them.
+func (m *Master) grantees() (all []*local.Grantee, known bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	all, _, err := m.config.Grants.List(ctx)
+	return all, err == nil
 }

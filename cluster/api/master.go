@@ -218,7 +218,8 @@ func (m *Master) prepare() {
 			Services: m.config.Services,
 		},
 	}
-	why := &explain.Handler{View: m.view, Messenger: m.config.Messenger, Allocator: m.config.Allocator, MaxExecutors: m.config.MaxExecutors, Ready: m.ready, JoinedAt: m.config.JoinedAt}
+	why := &explain.Handler{View: m.view, Messenger: m.config.Messenger, Allocator: m.config.Allocator, MaxExecutors: m.config.MaxExecutors, Ready: m.ready, JoinedAt: m.config.JoinedAt,
+		Grantees: m.grantees}
 	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: m.config.Silent, IsRevoked: m.config.IsRevoked, Quorum: m.config.Quorum != nil}
 }
 

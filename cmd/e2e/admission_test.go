@@ -146,6 +146,7 @@ func (c *shared) testAdmission(t *testing.T) {
 	}
 
 	c.checkVolumeLocator(t, dev)
+	c.checkRevokedToken(t)
 
 	// The framework of a subgroup shares the quota of its top-level group.
 	c.must(t, "ops", "quota", "set", "shop", "--limit=cpus:0.2")
@@ -233,6 +234,12 @@ func (c *shared) checkVolumeLocator(t *testing.T, deployer string) {
 			if !strings.Contains(result[1], want) {
 				t.Errorf("%s: got %q, want %q", volume, result[1], want)
 			}
+			if want != "found" {
+				eventually(t, "the master names the volume as the reason", func() error {
+					got := c.troupe(t, deployer, "why", result[0])
+					return errorUnless(strings.Contains(got.stdout, want) && !strings.Contains(got.stdout, "declined"), got)
+				})
+			}
 			for _, try := range []struct {
 				name   string
 				status int
@@ -246,5 +253,33 @@ func (c *shared) checkVolumeLocator(t *testing.T, deployer string) {
 		case <-time.After(time.Minute):
 			t.Fatalf("%s: no result", volume)
 		}
+	}
+}
+
+// checkRevokedToken revokes the token of a framework, whose process keeps running.
+func (c *shared) checkRevokedToken(t *testing.T) {
+	token, ids := c.token(t, "ops", "brief", "--deployer=/blog"), make(chan string, 1)
+	scheduler := &locating{volume: "none", report: func(id, _ string) {
+		select {
+		case ids <- id:
+		default:
+		}
+	}}
+	go driver.Run(t.Context(), driver.Options{
+		Info: &mesos.FrameworkInfo{Name: new("revoked"), FailoverTimeout: new(3600.0)}, Log: zerolog.Nop(),
+		HTTP: &client.Config{Masters: []string{c.master.address}, Principal: token, Secret: c.secrets[token]},
+	}, scheduler)
+	select {
+	case id := <-ids:
+		c.must(t, "ops", "token", "revoke", "brief")
+		eventually(t, "the master names the token as the reason", func() error {
+			got := c.troupe(t, "ops", "why", id)
+			return errorUnless(strings.Contains(got.stdout, "its token brief was revoked") && !strings.Contains(got.stdout, "its process"), got)
+		})
+		if status, text := c.ask(t, "ops", "POST", c.master.address+"/teardown", "frameworkId="+id); status != ok {
+			t.Errorf("teardown: %d %s", status, text)
+		}
+	case <-time.After(patience):
+		t.Fatal("the framework hasn't subscribed")
 	}
 }

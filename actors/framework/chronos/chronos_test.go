@@ -50,13 +50,14 @@ var (
 // TestScripts runs testdata/*.txt. The script controls a master, a store and clients:
 //
 //	new [restart] [notices]  starts the scheduler; restart keeps the stored state, notices enables notifications,
-//	                      patient sets MinUnreachableTime
+//	                      patient sets MinUnreachableTime, fields prints the fields of problems
 //	left                  jobs stored by the original Chronos, in the format of job; the next start imports them
 //	job                   creates or changes jobs, one JSON object per line
 //	plan                  prints the effect of such changes without making them
 //	run|success|kill|delete NAME [ARGUMENTS]   client requests for a job
 //	offer HOST RESOURCES [attributes=…] [role=…]  offers the resources of an agent
-//	update N STATE [agent] [reason=…]  status of the Nth launched task, from the master or, with `agent`, from an agent
+//	update N STATE [agent] [reason=…]  status of the Nth launched task, from the master or, with `agent`, from an agent;
+//	                      the input is its message
 //	found ID STATE        the master reports a task that was not launched here
 //	stored NAME           turns the stored record of a job into one of version 0.1.0
 //	located               sets the master's response about named volumes
@@ -111,6 +112,7 @@ type world struct {
 	slow     bool
 	troubled bool // problems were reported to operators
 	notices  bool
+	fields   bool // problems are printed with their fields
 	patient  bool // with MinUnreachableTime
 	held     []*local.StoreEntries
 	left     []*pb.Job // by the original Chronos
@@ -128,7 +130,7 @@ func (w *world) run(d *datadriven.TestData) {
 	}
 	switch d.Cmd {
 	case "new":
-		w.notices, w.patient = d.HasArg("notices"), d.HasArg("patient")
+		w.notices, w.patient, w.fields = d.HasArg("notices"), d.HasArg("patient"), d.HasArg("fields")
 		w.start(d.HasArg("restart"))
 	case "job", "plan", "left":
 		plan := &pb.PlanJobs{}
@@ -203,6 +205,9 @@ func (w *world) run(d *datadriven.TestData) {
 		}
 		status := &mesos.TaskStatus{
 			TaskId: w.tasks[n-1].TaskId, AgentId: w.tasks[n-1].AgentId, State: mesos.TaskState(mesos.TaskState_value["TASK_"+argument(1)]).Enum(),
+		}
+		if d.Input != "" {
+			status.Message = new(d.Input)
 		}
 		if d.HasArg("agent") {
 			status.Uuid = []byte(fmt.Sprintf("%s of %d at %d", argument(1), n, w.rt.Now().UnixNano()))
@@ -392,6 +397,9 @@ func (w *world) report(troubles []*trouble.Trouble) {
 	w.troubled = len(troubles) > 0
 	for _, one := range troubles {
 		fmt.Fprintf(&w.out, "%s since %s: %s; next: %s\n", strings.ToLower(one.Severity.String()), w.clock(time.UnixMilli(int64(one.Since*1e3))), one.Text, one.Next)
+		if w.fields {
+			fmt.Fprintf(&w.out, "  %s\n", codec.Describe(&trouble.Trouble{Hosts: one.Hosts, Volume: one.Volume, Reason: one.Reason, Output: one.Output, Summary: one.Summary}))
+		}
 	}
 }
 

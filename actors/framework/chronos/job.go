@@ -15,14 +15,16 @@ import (
 // job is a job and its state that isn't stored.
 type job struct {
 	record *pb.JobRecord
-	wake   int64  // next check
-	unused string // why the last offers were not suitable
-	queued int64  // start of the wait for an offer, in milliseconds since 1970
+	wake   int64 // next check
+	queued int64 // start of the wait for an offer, in milliseconds since 1970
 	// unheard contains runs that the master hasn't reported since it was asked about them, or since a restart: task IDs
 	// and the time. It also contains those that have been unreachable for less than MinUnreachableTime.
 	unheard map[string]int64
 
 	measurement measurement `image:"-"`
+	obstacle    obstacle
+	// matching contains offered hosts that meet the constraints of a waiting job, at most one more than maxHosts.
+	matching []string
 	// unsuitable contains IDs of agents; see noteUnsuitable.
 	unsuitable ordered.Map[string, bool]
 }
@@ -101,7 +103,7 @@ func (c *Chronos) review(s *framework.Session, j *job) {
 	wish, _ := j.pendingRun(now)
 	if wish == nil {
 		c.waiting.Delete(j.name())
-		j.unused = ""
+		j.obstacle, j.matching = obstacle{}, nil
 	} else if !c.waiting.Has(j.name()) {
 		c.waiting.Set(j.name(), true)
 		j.queued, c.more = now, true

@@ -10,7 +10,7 @@ import (
 
 // A run on the network "troupe" is only a client: it reaches apps by name, and has no name itself.
 
-const noRouter = "no router or free address on the network " + routing.Name
+const noRouterText = "no router or free address on the network " + routing.Name
 
 // networkGroups returns the groups of a job on the network "troupe"; nil if it is not on that network.
 func networkGroups(job *pb.Job) []string {

@@ -1,7 +1,6 @@
 package chronos
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -59,7 +58,7 @@ func (c *Chronos) place(s *framework.Session, j *job, rooms []*room) {
 	if rooms = c.roomsInRole(j.record.Job, rooms); len(rooms) == 0 {
 		return
 	}
-	if rooms = c.roomsWithVolumes(j, rooms); len(rooms) == 0 {
+	if rooms = c.roomsWithVolumes(s, j, rooms); len(rooms) == 0 {
 		return
 	}
 	job := j.record.Job
@@ -72,18 +71,16 @@ func (c *Chronos) place(s *framework.Session, j *job, rooms []*room) {
 			return
 		}
 		i := slices.IndexFunc(rooms, func(room *room) bool {
-			j.unused = unsuited(room, need, constraints)
-			if joins && !c.network.Accepts(room.offer.GetAgentId().GetValue()) {
-				j.unused = cmp.Or(c.network.Refusal(), noRouter)
+			found := c.obstacleIn(room, job, need, constraints, joins)
+			if found.seen = s.Now().UnixMilli(); found.kind != "" {
+				c.noteObstacle(j, found)
 			}
-			if c.isOutdated(job, room.offer.GetAgentId().GetValue()) {
-				j.unused = "the agent must be upgraded"
-			}
-			return j.unused == ""
+			return found.kind == ""
 		})
 		if i < 0 {
 			return
 		}
+		j.obstacle = obstacle{}
 		taken, _ := rooms[i].left.Find(resources.New(scalar("cpus", job.Cpus), scalar("mem", job.Mem), scalar("disk", job.Disk)))
 		rooms[i].left = rooms[i].left.Subtract(taken)
 		run := c.launch(s, j, wish, scheduled, rooms[i].offer)
@@ -93,27 +90,6 @@ func (c *Chronos) place(s *framework.Session, j *job, rooms []*room) {
 
 // amounts are the resources that a job needs. They are precomputed since thousands of jobs may wait.
 type amounts struct{ cpus, mem, disk resources.Milli }
-
-const (
-	noCPUs = "not enough cpus"
-	noMem  = "not enough mem"
-	noDisk = "not enough disk"
-)
-
-// unsuited returns why a job can't run on the rest of an offer; empty if it can.
-func unsuited(room *room, need amounts, constraints []constraint) string {
-	switch {
-	case slices.ContainsFunc(constraints, func(c constraint) bool { return !c.allows(room.offer) }):
-		return "constraints not met"
-	case need.cpus > room.left.CPUs():
-		return noCPUs
-	case need.mem > room.left.Mem():
-		return noMem
-	case need.disk > room.left.Disk():
-		return noDisk
-	}
-	return ""
-}
 
 // launch records a new run and updates the schedule.
 func (c *Chronos) launch(s *framework.Session, j *job, wish *pb.Wish, scheduled bool, offer *mesos.Offer) *pb.Run {

@@ -9,14 +9,12 @@ import (
 
 // noteUnsuitable remembers the offered agents on which a waiting job couldn't run even with more free resources.
 func (c *Chronos) noteUnsuitable(j *job, rooms []*room) {
-	job, volumeAgent := j.record.Job, ""
-	if hasNamedVolumes(job) {
-		volumeAgent, _ = c.volumeAgent(j.record)
-	}
+	job := j.record.Job
+	location, _ := c.volumeLocation(j.record)
 	constraints, joins := constraintsOf(job), networkGroups(job) != nil
 	for _, room := range rooms {
 		agent := room.offer.GetAgentId().GetValue()
-		if unsuited(room, amounts{}, constraints) != "" || hasNamedVolumes(job) && agent != volumeAgent || c.isOutdated(job, agent) || joins && !c.network.Accepts(agent) {
+		if c.obstacleIn(room, job, amounts{}, constraints, joins).kind != "" || hasNamedVolumes(job) && agent != location.GetAgentId() {
 			j.unsuitable.Set(agent, true)
 		} else {
 			j.unsuitable.Delete(agent)

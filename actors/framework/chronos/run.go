@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // Update handles a status update of a run.
@@ -31,7 +32,7 @@ func (c *Chronos) Update(s *framework.Session, status *mesos.TaskStatus) {
 	run := j.record.Runs[slices.IndexFunc(j.record.Runs, func(run *pb.Run) bool { return run.TaskId == id })]
 	delete(j.unheard, id)
 	begun := run.State != mesos.TaskState_TASK_STAGING.String()
-	run.State, run.Message = state.String(), status.GetMessage()
+	run.State, run.Message, run.Termination = state.String(), status.GetMessage(), termination.Of(status)
 	switch {
 	case state == mesos.TaskState_TASK_UNREACHABLE, state == mesos.TaskState_TASK_UNKNOWN:
 		if run.Unreachable == 0 {

@@ -32,7 +32,7 @@ func (c *Chronos) findJobs(s *framework.Session, msg *pb.FindJobs) {
 func (c *Chronos) status(j *job) *pb.JobStatus {
 	r := j.record
 	status := proto.CloneOf(&pb.JobStatus{
-		Queued: c.waiting.Has(j.name()), Unused: j.unused, Missed: r.Missed,
+		Queued: c.waiting.Has(j.name()), Unused: j.unused(), Obstacle: j.obstacle.kind, Hosts: j.hosts(), Missed: r.Missed,
 		Schedule: r.Job.Schedule, Left: r.Left, Runs: r.Runs, Past: r.Past,
 	})
 	status.Job = j.shown()

@@ -3,6 +3,7 @@ package chronos
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
@@ -124,7 +126,12 @@ func (j *job) failing(disableAfter int32) *trouble.Trouble {
 	for i := len(j.record.Past) - 1; i >= 0 && j.record.Past[i].State != mesos.TaskState_TASK_FINISHED.String(); i-- {
 		run := j.record.Past[i]
 		if one.Since == 0 {
-			one.Text += fmt.Sprintf(", last on %s: %s", run.Host, cmp.Or(run.Message, run.State))
+			end := termination.Stored(run.Termination, run.Message)
+			one.Text, one.Reason = one.Text+", last on "+run.Host, end.GetCause()
+			one.Quote(cmp.Or(run.Message, run.State), end.Summary(run.Message))
+			if run.Unreachable != 0 && run.State == mesos.TaskState_TASK_LOST.String() {
+				one.Hosts, one.Reason = []string{run.Host}, "agent_unreachable"
+			}
 		}
 		one.Since = float64(run.Ended) / 1e3
 	}
@@ -133,9 +140,6 @@ func (j *job) failing(disableAfter int32) *trouble.Trouble {
 	}
 	return one
 }
-
-// lacking contains the resource that is missing for each reason in job.unused.
-var lacking = map[string]string{noCPUs: "cpus", noMem: "mem", noDisk: "disk"}
 
 // waits reports a job that has been due for some time and has not received a suitable offer.
 func (c *Chronos) waits(j *job, now time.Time) *trouble.Trouble {
@@ -147,11 +151,17 @@ func (c *Chronos) waits(j *job, now time.Time) *trouble.Trouble {
 		c.changed = true // Check again, since the job may be reported later.
 		return nil
 	}
+	o := j.obstacle
 	one := &trouble.Trouble{
-		Kind: "job_waits", Severity: trouble.Severity_WARNING, Since: float64(wish.Due) / 1e3, Lacks: lacking[j.unused],
-		Text: "job " + j.name() + " is due but waiting: " + j.unused, Next: "troupe job list",
+		Kind: "job_waits", Severity: trouble.Severity_WARNING, Since: float64(wish.Due) / 1e3, Lacks: o.lacks(),
+		Text: "job " + j.name() + " is due but waiting: " + j.unused(), Next: "troupe job list",
+		Volume: o.volume, Hosts: slices.Concat(o.awaited, j.hosts()),
 	}
-	if j.unused == "" {
+	one.Reason = strings.Join(slices.Concat([]string{o.kind}, strings.Fields(o.volume), j.hosts()), " ")
+	if len(j.hosts()) > 0 { // Only the master knows whether these hosts are too small, full or drained.
+		one.Next = "troupe why " + text.ShellLine(j.name())
+	}
+	if o.kind == "" {
 		one.Kind, one.Text = "no_offers", "job "+j.name()+" is due but has received no offers"
 	}
 	return one

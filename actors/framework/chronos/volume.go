@@ -126,52 +126,55 @@ func (c *Chronos) volumesSynced(s *framework.Session, synced *wire.VolumesSynced
 		}
 		c.changed = true
 		c.volumes.link.WatchAfter(s, locateInterval)
-		if _, problem := c.volumeAgent(j.record); problem != "" {
-			j.unused = problem
+		if location, problem := c.volumeLocation(j.record); location == nil {
+			j.obstacle = problem
 		} else {
 			c.more = true // Its agent may have been declined while the volumes were unknown.
 		}
 	}
 }
 
-// volumeAgent returns the agent that has the named volumes of a job according to the last response, or why there is none.
-func (c *Chronos) volumeAgent(record *pb.JobRecord) (agent, problem string) {
+// volumeLocation returns the place of a job's named volumes according to the last response, or why there is none.
+func (c *Chronos) volumeLocation(record *pb.JobRecord) (location *wire.VolumeLocation, _ obstacle) {
 	for _, volume := range record.Job.GetContainer().GetVolumes() {
 		if volume.Persistent == nil {
 			continue
 		}
 		name := volumeName(record.Job, volume)
+		problem := obstacle{kind: noVolume, volume: name}
 		switch found := c.volumes.locations[name]; {
 		case isUnauthorized(record, volume):
-			return "", "volume " + name + " belongs to another group, so a deployer of " + appid.Parent(name) + " must apply the job again"
+			problem.detail = "volume " + name + " belongs to another group, so a deployer of " + appid.Parent(name) + " must apply the job again"
 		case c.volumes.failure != "":
-			return "", "can't ask the master for the host of volume " + name + ": " + c.volumes.failure
+			problem.detail = "can't ask the master for the host of volume " + name + ": " + c.volumes.failure
 		case found == nil || !c.volumes.link.Answered(c.volumes.needed):
-			return "", "the master hasn't reported the host of volume " + name + " yet"
+			problem.detail = "the master hasn't reported the host of volume " + name + " yet"
 		case found.Problem != "":
-			return "", found.Problem
-		case agent != "" && found.AgentId != agent:
-			return "", "its volumes are on different hosts"
+			problem.detail, problem.awaited = found.Problem, found.AwaitedHosts
+		case location != nil && found.AgentId != location.AgentId:
+			problem.detail, problem.volume = "its volumes are on different hosts", ""
 		default:
-			agent = found.AgentId
+			location = found
+			continue
 		}
+		return nil, problem
 	}
-	return agent, ""
+	return location, obstacle{}
 }
 
 // roomsWithVolumes returns the offers on which a job finds its named volumes. If there are none, it records why.
-func (c *Chronos) roomsWithVolumes(j *job, rooms []*room) []*room {
+func (c *Chronos) roomsWithVolumes(s *framework.Session, j *job, rooms []*room) []*room {
 	if !hasNamedVolumes(j.record.Job) {
 		return rooms
 	}
-	agent, problem := c.volumeAgent(j.record)
-	if problem != "" {
-		j.unused = problem
+	location, problem := c.volumeLocation(j.record)
+	if location == nil {
+		j.obstacle = problem
 		return nil
 	}
-	rooms = slices.DeleteFunc(slices.Clone(rooms), func(r *room) bool { return r.offer.GetAgentId().GetValue() != agent })
-	if len(rooms) == 0 && lacking[j.unused] == "" {
-		j.unused = "the host with its volumes is not offered; it may be drained, deactivated or full"
+	rooms = slices.DeleteFunc(slices.Clone(rooms), func(r *room) bool { return r.offer.GetAgentId().GetValue() != location.AgentId })
+	if len(rooms) == 0 {
+		c.noteObstacle(j, obstacle{kind: hostNotOffered, host: location.Host, seen: s.Now().UnixMilli()})
 	}
 	return rooms
 }

@@ -22,11 +22,11 @@ type Knowledge struct {
 func (k Knowledge) Locate() *wire.VolumeLocation {
 	c, problem := k.choose()
 	if problem != "" {
-		return &wire.VolumeLocation{Name: k.Name, Problem: problem}
+		return &wire.VolumeLocation{Name: k.Name, Problem: problem, AwaitedHosts: k.Wanted.GetAwaitedHosts()}
 	}
 	r := c.GetFound().GetRecord()
 	return &wire.VolumeLocation{
-		Name: k.Name, AgentId: c.AgentId, Id: ID(c), Size: k.Wanted.GetSize(), Filled: r.GetUsed(),
+		Name: k.Name, AgentId: c.AgentId, Host: c.Host, Id: ID(c), Size: k.Wanted.GetSize(), Filled: r.GetUsed(),
 		Counter: r.GetCounter(), Period: LastPeriod(r), Decision: r.GetDecision(),
 	}
 }

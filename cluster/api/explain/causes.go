@@ -15,6 +15,9 @@ type cause struct{ word, advice string }
 var causes = []cause{
 	{"ended", "A removed framework must subscribe again without its previous id."},
 	{"framework_ended", "Fix the cause, then start the framework again."},
+	{"token", "Start it with a valid token. To create one, run troupe token create."},
+	{"volume", "troupe volume list shows the hosts and problems of volumes."},
+	{"too_small", "Request less, or change the constraints or volumes that keep it on this host."},
 	{"inactive", "Check that its process is running and can reach this master. It gets offers again when it subscribes."},
 	{"no_roles", "Subscribe it with a role."},
 	{"whitelist", "Add the host to the file in the master's --whitelist."},

@@ -17,7 +17,11 @@ const maxHolders = 3
 type demand struct {
 	role string
 	need resources.Quantities
+	// hosts contains those to which the task is limited; empty: it can run on all.
+	hosts []string
 }
+
+func (d demand) allows(host string) bool { return len(d.hosts) == 0 || slices.Contains(d.hosts, host) }
 
 // explainDemand explains who has the resources that a task needs. It finds no holders if every agent is too small.
 func (s *snapshot) explainDemand(d demand) *Explanation {
@@ -25,13 +29,16 @@ func (s *snapshot) explainDemand(d demand) *Explanation {
 	var large []*view.Agent
 	free := 0
 	for _, a := range s.agents {
-		if condition(a) == nil && a.Total.ContainsQuantities(d.need) {
+		if condition(a) == nil && d.allows(hostOf(a)) && a.Total.ContainsQuantities(d.need) {
 			if large = append(large, a); d.freeOn(a).ContainsQuantities(d.need) {
 				free++
 			}
 		}
 	}
 	e.Summary = fmt.Sprintf("Active agents that are large enough: %d; with enough free resources: %d.", len(large), free)
+	if len(large) == 0 {
+		e.Reasons = s.smallHosts(d)
+	}
 	room := s.room(s.view.Roles(s.who))
 	for _, q := range d.need {
 		if limit := d.exceededLimit(room, q); limit != nil {
@@ -48,6 +55,19 @@ func (s *snapshot) explainDemand(d demand) *Explanation {
 	return e
 }
 
+// smallHosts returns a reason for each host of a limited demand that would be too small even without other tasks.
+func (s *snapshot) smallHosts(d demand) (reasons []*Reason) {
+	for _, a := range s.agents {
+		for _, q := range d.need {
+			if total := a.Total.Scalar(q.Name); total < q.Amount && slices.Contains(d.hosts, hostOf(a)) {
+				reason := because("too_small", "it needs %s:%v, and its host %s has only %v in total", q.Name, q.Amount.Float(), s.agentName(a.ID()), total.Float())
+				reason.Agent, reason.Agents, reasons = a.ID(), 1, append(reasons, reason)
+			}
+		}
+	}
+	return reasons
+}
+
 // maxInactive limits the inactive agents in an explanation.
 const maxInactive = 100
 
@@ -55,7 +75,7 @@ const maxInactive = 100
 // value is the host name.
 func (s *snapshot) withheldAgents(d demand) (reasons []*Reason) {
 	add := func(id, host, state, advice string) {
-		if len(reasons) < maxInactive && s.view.IsDeactivated(id) {
+		if len(reasons) < maxInactive && d.allows(host) && s.view.IsDeactivated(id) {
 			reason := because("deactivated", "agent %s %s", Value{Text: host, Name: host}, state)
 			reason.Agent, reason.Agents, reason.Advice = id, 1, advice
 			reasons = append(reasons, reason)

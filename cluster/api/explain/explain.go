@@ -15,6 +15,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
@@ -40,6 +41,8 @@ type Handler struct {
 	Ready func(w http.ResponseWriter, r *http.Request) bool
 	// JoinedAt returns the name of the host that has joined with an IP address, or an empty string. Nil: none has.
 	JoinedAt func(ip string) string
+	// Grantees returns the users and tokens that have grants, if they are known. Nil: they never are.
+	Grantees func() (all []*local.Grantee, known bool)
 }
 
 // Answer is the endpoint's response. It contains several explanations if several objects have the requested name.
@@ -121,7 +124,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s := h.snapshot(access.Rights(r))
 	explanations, err := h.explain(ctx, s, query)
 	if !need.IsEmpty() {
-		explanations = append(explanations, s.explainDemand(demand{cmp.Or(query.Get("role"), resources.AnyRole), need}))
+		explanations = append(explanations, s.explainDemand(demand{cmp.Or(query.Get("role"), resources.AnyRole), need, query["host"]}))
 	}
 	switch {
 	case err != nil:
@@ -210,6 +213,7 @@ type snapshot struct {
 	failedStart           func(host string, lost time.Time) string
 	isRevoked             func(hostname string) bool
 	joinedAt              func(ip string) string
+	grantees              func() ([]*local.Grantee, bool)
 	expectedAbsences      []*trouble.Trouble  // of deactivated agents; filled by explainAbsence
 	hostNames             map[string][]string // filled by the first call of namesOf
 	quorum                bool                // the masters have a built-in one
@@ -220,6 +224,9 @@ type snapshot struct {
 func (h *Handler) snapshot(who rights.Set) *snapshot {
 	s := &snapshot{who: who, view: h.View, agents: h.View.Agents(who), recovering: h.View.RecoveringAgents(who), machines: h.View.Machines(who),
 		self: h.View.Self(), lost: h.View.LostAgents(), joinedAt: h.JoinedAt}
+	if h.Grantees != nil {
+		s.grantees = sync.OnceValues(h.Grantees)
+	}
 	s.registered, s.completed = h.View.Frameworks(who)
 	return s
 }

@@ -70,9 +70,13 @@ func (h *Handler) framework(ctx context.Context, s *snapshot, f *view.Framework)
 	if len(f.Fact.Framework.SubscribedRoles()) == 0 {
 		e.Reasons = append(e.Reasons, because("no_roles", "the framework has not subscribed to any role"))
 	}
+	needs, explained := s.needs(f, s.view.Now())
+	e.Reasons = append(e.Reasons, needs...)
 	wants := false // whether the framework wants offers
 	for _, group := range groupsOf(answer.GetRefusals()) {
 		switch group.cause {
+		case explained:
+			continue
 		case "nothing_free":
 			e.Reasons = append(e.Reasons, s.busy(f, group)...)
 		case "agent_inactive":

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path"
@@ -13,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
@@ -56,7 +58,7 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		if info := f.Fact.Framework; s.hasNamesake(f) {
 			gone.Text += ", and " + replacedAdvice(f)
 			gone.Next = "troupe restore --help"
-		} else if cause != "" {
+		} else if cause := cmp.Or(cause, s.lackedToken(f, now)); cause != "" {
 			gone.Text += " (" + cause + ")"
 		} else if slices.Contains(packagedFrameworks, info.GetName()) && info.GetHostname() != "" {
 			gone.Hosts, gone.Unit = []string{info.GetHostname()}, units.Of(info.GetName())
@@ -242,11 +244,11 @@ func failingTasks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		}
 		for _, name := range names {
 			if failed := byName[name]; len(failed.times) >= manyFailures && !failed.recovered(f, now) {
-				found = append(found, newAffected([]*view.Task{failed.last}, f).addAffectedTasks(&trouble.Trouble{
+				found = append(found, newAffected([]*view.Task{failed.last}, f).addAffectedTasks(s.quoteObstacle(failed.last, &trouble.Trouble{
 					Kind: "task_failing", Key: nameOfFramework(f) + ": " + name + ": ", Group: secrets.FrameworkGroup(f.Fact.Framework),
 					Since: slices.Min(failed.times), Next: command("cat", failed.last.GetTaskId().GetValue(), "stderr"),
-					Text: fmt.Sprintf("task %s of %s has failed %d times: %s", name, nameOfFramework(f), len(failed.times), s.obstacle(failed.last).Text),
-				}))
+					Text: fmt.Sprintf("task %s of %s has failed %d times", name, nameOfFramework(f), len(failed.times)),
+				})))
 			}
 		}
 	}
@@ -285,11 +287,20 @@ func (s *snapshot) allTasksFail(f *view.Framework, now time.Time) *trouble.Troub
 			return nil
 		}
 	}
-	return newAffected(failed, f).addAffectedTasks(&trouble.Trouble{
+	one := &trouble.Trouble{
 		Kind: "tasks_failing", Key: nameOfFramework(f) + ": ", Group: secrets.FrameworkGroup(f.Fact.Framework),
 		Since: failed[len(failed)-1].Failure().GetTimestamp(), Next: command("cat", last.GetTaskId().GetValue(), "stderr"),
-		Text: fmt.Sprintf("all tasks of %s fail, %d so far; the last one: %s", nameOfFramework(f), len(failed), s.obstacle(last).Text),
-	})
+		Text: fmt.Sprintf("all tasks of %s fail, %d so far", nameOfFramework(f), len(failed)),
+	}
+	one.Summary, one.Text = one.Text+termination.Of(currentStatus(last)).Summary(""), one.Text+"; the last one"
+	return newAffected(failed, f).addAffectedTasks(s.quoteObstacle(last, one))
+}
+
+// quoteObstacle appends to a trouble why a task isn't running, which includes the message of its status.
+func (s *snapshot) quoteObstacle(task *view.Task, one *trouble.Trouble) *trouble.Trouble {
+	obstacle, end := s.obstacle(task), termination.Of(currentStatus(task))
+	one.Reason = cmp.Or(end.GetCause(), obstacle.Cause)
+	return one.Quote(obstacle.Text, end.Summary(""))
 }
 
 // runningSince returns when a task started to run, or the zero time if it isn't running.
@@ -341,10 +352,10 @@ func slowTasks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 			continue
 		}
 		first := slow[0]
-		found = append(found, newAffected(slow, f).addAffectedTasks(&trouble.Trouble{
+		found = append(found, newAffected(slow, f).addAffectedTasks(s.quoteObstacle(first, &trouble.Trouble{
 			Kind: "task_slow", Key: nameOfFramework(f) + ": ", Severity: trouble.Severity_NOTICE, Since: inSeconds(since), Next: command("why", first.GetTaskId().GetValue()),
-			Text: fmt.Sprintf("task %s of %s isn't running yet: %s", first.GetName(), nameOfFramework(f), s.obstacle(first).Text),
-		}))
+			Text: fmt.Sprintf("task %s of %s isn't running yet", first.GetName(), nameOfFramework(f)),
+		})))
 	}
 	return found
 }

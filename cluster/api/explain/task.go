@@ -93,14 +93,20 @@ func (s *snapshot) obstacles(tasks []*view.Task) (reasons []*Reason) {
 	return reasons
 }
 
-// obstacle returns the reason why a task isn't running or has failed, or nil.
-func (s *snapshot) obstacle(task *view.Task) *Reason {
+// currentStatus returns the last status with the state of a task; an empty one if there is none.
+func currentStatus(task *view.Task) *mesos.TaskStatus {
 	status := &mesos.TaskStatus{}
 	for _, earlier := range task.Statuses {
 		if earlier.GetState() == task.GetState() { // ignore other updates that arrive after termination
 			status = earlier
 		}
 	}
+	return status
+}
+
+// obstacle returns the reason why a task isn't running or has failed, or nil.
+func (s *snapshot) obstacle(task *view.Task) *Reason {
+	status := currentStatus(task)
 	why, known := ends[status.GetReason()]
 	if status.Reason == nil || !known || !task.GetState().IsTerminal() {
 		why = states[task.GetState()]

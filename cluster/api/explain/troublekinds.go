@@ -34,6 +34,7 @@ var finders = []func(s *snapshot, now time.Time) []*trouble.Trouble{
 	reportedByAgents,
 	missingFrameworks,
 	crashingFrameworks,
+	waitingFrameworks,
 	tasksOutsideQuota,
 	reportedByFrameworks,
 	failingTasks,

@@ -195,6 +195,9 @@ func (t *Troubles) explainWaiting(ctx context.Context, s *snapshot, all []*troub
 		if f == nil || one.Kind != kindNoOffers && one.Kind != kindWaits && one.Lacks == "" {
 			continue
 		}
+		if one.Kind == "job_waits" && len(one.Hosts) > 0 { // What other hosts have doesn't help it.
+			continue
+		}
 		need := [3]string{one.Observer, one.Kind, one.Lacks}
 		if _, isKnown := known[need]; !isKnown {
 			known[need] = t.shortageOf(ctx, s, room(), f, one)

@@ -62,6 +62,7 @@ var table = []Kind{
 	{"service_failing", notice, warning, Services, Separate, usual, "systemd keeps restarting a service of Troupe on the host of an agent."},
 	{"framework_cut_off", critical, critical, Services, Separate, usual, "A scheduler with libmesos can't follow a failover of the built-in quorum."},
 	{"framework_restarts", warning, warning, Services, Separate, 10 * time.Minute, "Marathon, Chronos or the batch queue has lost its connection five times within ten minutes."},
+	{"framework_waits", warning, warning, Services, Separate, usual, "A framework gets no host for the named volumes of its tasks."},
 	{"group_framework", notice, warning, Services, Separate, usual, "A deployer's framework reports a problem."},
 	{"no_standby", warning, warning, Services, Separate, usual, "The masters survive the loss of a host, but Marathon, Chronos or the batch queue doesn't."},
 	{"restless_leaders", warning, warning, Services, Cluster, 10 * time.Minute, "Five masters have begun to lead within ten minutes."},

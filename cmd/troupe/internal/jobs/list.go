@@ -158,7 +158,10 @@ func (c Chronos) Explain(ctx context.Context, name string) (*explain.Explanation
 	}
 	e := explainJob(job)
 	if leader, _ := c.configured.Cluster.Leader(ctx); leader != nil {
-		preflight.ExplainShortage(ctx, *leader, e, preflight.Demand{Role: job.Role, CPUs: job.Job.Cpus, Mem: job.Job.Mem, Disk: job.Job.Disk}, func(string) bool { return true })
+		allows := func(host string) bool {
+			return len(job.Hosts) == 0 && job.Obstacle != "volume" || slices.Contains(job.Hosts, host)
+		}
+		preflight.ExplainShortage(ctx, *leader, e, preflight.Demand{Role: job.Role, CPUs: job.Job.Cpus, Mem: job.Job.Mem, Disk: job.Job.Disk}, allows, job.Hosts...)
 	}
 	return e, nil
 }
@@ -168,10 +171,8 @@ func explainJob(status *pb.JobStatus) *explain.Explanation {
 	e := &explain.Explanation{About: "job", ID: job.Name, Name: job.Name, Summary: nextRun(status), Reasons: []*explain.Reason{}}
 	named := text.ShellLine(job.Name)
 	switch {
-	case status.Queued && strings.Contains(status.Unused, "volume"):
-		e.Because("no_room", "it is due, and waits for its volumes: "+status.Unused, "troupe volume list shows their hosts and problems.")
 	case status.Queued && status.Unused != "":
-		e.Because("no_room", "it is due, and waits for resources: "+status.Unused, explain.AddRoom)
+		explainObstacle(status, e)
 	case status.Queued:
 		e.Because("no_offers", "it is due and waits for an offer", "Run troupe why chronos, or use the name under which it is registered.")
 	case job.Disabled:
@@ -186,6 +187,26 @@ func explainJob(status *pb.JobStatus) *explain.Explanation {
 			"Show its output: troupe job logs "+named).Task = run.TaskId
 	}
 	return e
+}
+
+// explainObstacle adds why a job can't use its offers. Earlier versions of Chronos report only the text, and get no advice.
+func explainObstacle(status *pb.JobStatus, e *explain.Explanation) {
+	subject, advice := "", ""
+	switch status.Obstacle {
+	case "volume":
+		subject, advice = " for its volumes", "troupe volume list shows their hosts and problems."
+	case "cpus", "mem", "disk":
+		if subject, advice = " for resources", explain.AddRoom; len(status.Hosts) > 0 {
+			advice = "" // Other agents wouldn't help. The master knows whether its hosts are too small or full.
+		}
+	case "constraints":
+		advice = "Compare its constraints with the attributes of the agents."
+	case "host_not_offered":
+		advice = "troupe agents shows the state of each host."
+	case "outdated_agent":
+		advice = "troupe agents shows the version of each host."
+	}
+	e.Because("no_room", "it is due, and waits"+subject+": "+status.Unused, advice)
 }
 
 func nextRun(status *pb.JobStatus) string {

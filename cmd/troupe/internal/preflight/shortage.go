@@ -26,19 +26,19 @@ func (d Demand) Within(free Demand) bool {
 const maxInactive = 3
 
 // ExplainShortage adds to the explanation of a waiting app or job which quota, other users or drained hosts keep its resources
-// from it. Its framework sees only offers, and can't know that. allows reports whether it may run on a host. Earlier masters
-// add nothing.
-func ExplainShortage(ctx context.Context, leader cli.Endpoint, e *explain.Explanation, d Demand, allows func(host string) bool) {
+// from it. Its framework sees only offers, and can't know that. allows reports whether it may run on a host, and hosts
+// contains those to which it is known to be limited. Earlier masters add nothing.
+func ExplainShortage(ctx context.Context, leader cli.Endpoint, e *explain.Explanation, d Demand, allows func(host string) bool, hosts ...string) {
 	isShortage := func(r *explain.Reason) bool { return r.Advice == explain.AddRoom || r.Cause == "no_offers" }
 	lacksHost := func(r *explain.Reason) bool {
 		return slices.Contains([]string{"UnfulfilledConstraint", "NoCorrespondingReservationFound", "InsufficientPorts", "volume", "no_room"}, r.Cause)
 	}
-	isShort := slices.ContainsFunc(e.Reasons, isShortage)
+	isShort := slices.ContainsFunc(e.Reasons, isShortage) || len(hosts) > 0
 	if !isShort && !slices.ContainsFunc(e.Reasons, lacksHost) {
 		return
 	}
 	var answer explain.Answer
-	query := url.Values{"role": {d.Role}, "resources": {fmt.Sprintf("cpus:%f;mem:%f;disk:%f", d.CPUs, d.Mem, d.Disk)}}
+	query := url.Values{"role": {d.Role}, "host": hosts, "resources": {fmt.Sprintf("cpus:%f;mem:%f;disk:%f", d.CPUs, d.Mem, d.Disk)}}
 	if leader.Get(ctx, "/explain?"+query.Encode(), &answer) != nil || len(answer.Explanations) == 0 {
 		return
 	}

@@ -201,7 +201,7 @@ func (l *Ledger) dispute(g *Entry) string {
 			g.Name, g.Host, l.fullerCopy(g).Host, restoreAdvice(g), l.alternatives(g))
 	case l.awaiting && !l.confirmed[g.Name]:
 		return fmt.Sprintf("volume %s is used when these hosts have registered, or %.0f seconds after Marathon's start, because one may have a later generation: %s",
-			g.Name, volumes.ReturnTimeout.Seconds(), strings.Join(l.absent()[:min(len(l.absent()), mostListed)], ", "))
+			g.Name, volumes.ReturnTimeout.Seconds(), strings.Join(l.AwaitedHosts(g), ", "))
 	}
 	return ""
 }

@@ -1,0 +1,78 @@
+package explain
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// This file finds what a framework lacks other than offers. The allocator sees only the effects: a framework without its volumes
+// declines all offers, and one without its token is disconnected.
+
+// lackedToken returns why the token of a disconnected framework no longer lets it subscribe; empty if it does, or if that is unknown.
+func (s *snapshot) lackedToken(f *view.Framework, now time.Time) string {
+	info := f.Fact.Framework
+	if f.Fact.Connected || !access.IsToken(info.GetPrincipal()) || s.grantees == nil {
+		return ""
+	}
+	grantees, known := s.grantees()
+	at := slices.IndexFunc(grantees, func(one *local.Grantee) bool { return one.Principal == info.GetPrincipal() })
+	_, name, _ := strings.Cut(info.GetPrincipal(), ":")
+	if !known {
+		return ""
+	} else if at < 0 {
+		return "its token " + name + " was revoked"
+	}
+	levels := map[string]rights.Level{}
+	for _, grant := range grantees[at].Grants {
+		levels[grant.Group], _ = rights.ParseLevel(grant.Level)
+	}
+	token, group, subscribed := grantees[at].Token, secrets.FrameworkGroup(info), max(f.Fact.RegisteredTime, f.Fact.ReregisteredTime)
+	switch {
+	case token.GetExpires() != 0 && now.Unix() >= token.GetExpires():
+		return "its token " + name + " expired at " + moment(float64(token.GetExpires()))
+	case secrets.IsConfined(info.Labels) && rights.Levels(levels).Level(group) < rights.Deployer:
+		return "its token " + name + " is no longer a deployer of " + group
+	case subscribed != 0 && float64(token.GetCreated()) > subscribed:
+		return "its token " + name + " was replaced after its last subscription"
+	}
+	return ""
+}
+
+// needs returns the reasons for what a framework lacks, and the cause of the allocator's refusals that they explain.
+func (s *snapshot) needs(f *view.Framework, now time.Time) (reasons []*Reason, explained string) {
+	if token := s.lackedToken(f, now); token != "" {
+		return []*Reason{because("token", "%s", token)}, "inactive"
+	}
+	if !f.Fact.Connected || len(f.Fact.AwaitedVolumes) == 0 {
+		return nil, ""
+	}
+	for _, awaited := range f.Fact.AwaitedVolumes {
+		reasons = append(reasons, because("volume", "it waits for its volumes: %s", awaited.Problem))
+	}
+	return reasons, "filter"
+}
+
+// waitingFrameworks returns the frameworks that have asked for the host of a volume for longer than a task needs to start.
+func waitingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
+	for _, f := range s.registered {
+		if !f.Fact.Connected || len(f.Fact.AwaitedVolumes) == 0 {
+			continue
+		}
+		if awaited, name := f.Fact.AwaitedVolumes[0], nameOfFramework(f); now.Sub(atSeconds(awaited.Since)) >= usualStart {
+			found = append(found, &trouble.Trouble{
+				Kind: "framework_waits", Key: name + ": ", Observer: observerOf(f), Severity: trouble.Severity_WARNING, Since: awaited.Since, Next: command("why", f.ID()),
+				Group: secrets.FrameworkGroup(f.Fact.Framework), Volume: awaited.Name, Reason: "volume " + awaited.Name,
+				Text: "framework " + name + " is waiting: " + awaited.Problem,
+			})
+		}
+	}
+	return found
+}
