@@ -24,7 +24,7 @@ export const marathon = {
 /** Whether an instance or a failure belongs to the current configuration. @param {App} app @param {{version: string}} of */
 export const isCurrent = ({versionInfo, version}, of) => [version, versionInfo?.lastConfigChangeAt].includes(of.version);
 
-/** Whether the last failure is that of an instance that was killed on request, for example because its agent is drained. @param {App} app */
+/** Whether the last failed instance was killed on request, as in a drain. @param {App} app */
 export const wasKilled = ({lastTaskFailure: last}) => last?.state === 'TASK_KILLED' && last.termination?.cause !== 'unhealthy';
 
 /** Whether an instance of the current configuration has failed. @param {App} app */
