@@ -84,7 +84,7 @@ tasks:
     cmds:
       # CGO_ENABLED is not in env, because an exported variable, as in the README, would override it. The tags select the
       # same code as without cgo.
-      - CGO_ENABLED=1 go test -race {{.TOOLS}} -tags=netgo,osusergo -vet=off -p {{.PACKAGES}} -timeout 20m {{.CLI_ARGS}}
+      - CGO_ENABLED=1 go test -race {{.TOOLS}} -tags=netgo,osusergo -vet=off -p {{.PACKAGES}} -timeout 20m -skip '{{.SLOW}}' {{.CLI_ARGS}}
         $(go list ./... | grep -Ev '{{.WITHOUT_RACES}}')
 
   rewrite:
@@ -106,6 +106,7 @@ tasks:
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --chronos --hours=0.25 --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=4 --frameworks=0 --marathon --network --hours=0.1 --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --volumes --pause=1mins --calm=20mins {{.CLI_ARGS}}
+      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --alerts --hours=1 --pause=1mins --calm=20mins {{.CLI_ARGS}}
 
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)
@@ -150,7 +151,7 @@ tasks:
     internal: true
     cmds:
       - task: simulate
-        vars: {SEEDS: 250} # for each of five kinds of cluster, so 1,250 new seeds in all
+        vars: {SEEDS: 250} # for each of six kinds of cluster, so 1,500 new seeds in all
       - go run ./cmd/troupe simulate --seeds=250 --agents=5 --frameworks=0 --volumes --snapshots --pause=1mins --calm=20mins
       - '{{.LONG_TEST}} ./actors/framework/batch -run TestPromises -seeds 1000 -first_seed $(date +%s)'
       - '{{.LONG_TEST}} ./cmd/package -run TestRelease -release'

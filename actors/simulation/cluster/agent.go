@@ -45,10 +45,13 @@ type agentHost struct {
 func (c *Cluster) addAgent(i int) *agentHost {
 	h := &agentHost{machine: machine.New(workDir, c.World.Now), hostname: fmt.Sprintf("agent-%d", i)}
 	h.machine.Secrets, h.machine.HasRouter = c.Options.Secrets, c.Options.Network
-	if c.jobs != nil {
+	if c.jobs != nil || c.alerts != nil {
 		h.machine.Pace.Forget = time.Minute // Chronos runs a job again if its result was forgotten.
 	}
 	kinds := h.machine.Kinds()
+	if c.alerts != nil {
+		c.alerts.addDefects(h, kinds)
+	}
 	maps.Copy(kinds, coordination.ObeyingKinds(func(epoch uint64) { h.Obey(epoch) }))
 	executor.Register(func(kind actors.Kind, spec actors.Spec) { kinds[kind] = spec })
 	kinds[agentKind] = actors.SpecOf(actors.EndProcess, agent.New)

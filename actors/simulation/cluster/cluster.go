@@ -31,6 +31,7 @@ type Cluster struct {
 	apps         *apps.Client    // nil without Marathon
 	jobs         *jobs.Client    // nil without Chronos
 	volumes      *volumeWorkload // nil without Options.Volumes
+	alerts       *alertWorkload  // nil without Options.Alerts
 }
 
 // New returns a cluster in which nothing has happened yet. It returns the same errors as Options.Validate, except for
@@ -63,6 +64,9 @@ func New(options Options) (*Cluster, error) {
 	c.decideRoles(c.World.Dice("roles"))
 	c.cloned = options.Quorum && options.Faults.Has(Outage) && c.World.Dice("image").Intn(4) == 0
 	c.storm = newStorm(c)
+	if options.Alerts != nil {
+		c.alerts = newAlertWorkload(c)
+	}
 	c.service = c.World.AddNode("10.0.0.1:2181", c.coordination.Kinds())
 	c.service.Boot(func(n *simulation.Node) { n.Spawn(coordination.Name, coordination.Kind, nil) })
 	for i := range options.Masters {
@@ -85,6 +89,9 @@ func New(options Options) (*Cluster, error) {
 	}
 	if options.Volumes {
 		c.volumes = c.addVolumeWorkload()
+	}
+	if c.alerts != nil {
+		c.alerts.start()
 	}
 	if options.Faults.Has(Operators) {
 		c.operators = c.addOperators()

@@ -22,5 +22,6 @@
 //	storm.go      time, target and duration of faults
 //	faults_*.go   the effects of each fault
 //	operators.go  calls of operators
+//	alert*.go     incidents, the alerter and its checks
 //	run.go        the phases of a run
 package cluster

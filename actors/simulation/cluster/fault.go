@@ -82,12 +82,20 @@ func (f Fault) String() string { return faultKinds[f].name }
 func (f Fault) impossible(o Options) string {
 	switch f {
 	case Duplicate, Reorder, FrameworkFailover:
-		if o.Frameworks == 0 && !o.Marathon && !o.Chronos && !o.Volumes {
+		if o.Frameworks == 0 && !o.Marathon && !o.Chronos && !o.Volumes && o.Alerts == nil {
 			return "they require a framework"
 		}
 	case Crash, TornDisk, Executor:
 		if o.Agents == 0 {
 			return "they require an agent"
+		}
+	case Operators:
+		if o.Alerts != nil {
+			return "the checks of alerts don't know planned work"
+		}
+	case Outage:
+		if o.Alerts != nil && o.Quorum {
+			return "a restored backup lacks the latest alerts"
 		}
 	}
 	return ""

@@ -28,6 +28,9 @@ func (c *Cluster) addMaster(i int) *simulation.Node {
 	kinds[coordination.AllocatorKind] = actors.SpecOf(actors.Restart, allocator.New)
 	kinds[coordination.MasterKind] = actors.SpecOf(actors.EndProcess, master.New)
 	kinds[keeperKind] = keeperSpec(func() *simulation.Node { return n }, contenderName)
+	if c.alerts != nil {
+		c.alerts.addAlerter(kinds, func() *simulation.Node { return n })
+	}
 	var member *quorumMember
 	if c.Options.Quorum {
 		member = c.addMember(kinds)
@@ -58,6 +61,7 @@ func (c *Cluster) contenderConfig(n *simulation.Node) *pb.ContenderConfig {
 	config := &pb.ContenderConfig{
 		CoordinationPid:     c.servicePID(n),
 		SessionTimeoutNanos: int64(coordination.DefaultSessionTimeout),
+		Alerts:              c.alerts != nil,
 		Registrar: &local.RegistrarConfig{
 			FetchTimeoutNanos: int64(fetchPatience), StoreTimeoutNanos: int64(storePatience),
 		},

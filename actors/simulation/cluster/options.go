@@ -31,6 +31,9 @@ type Options struct {
 	Volumes bool
 	// Snapshots makes the operator of Volumes also take snapshots, and restore them while the apps run.
 	Snapshots bool
+	// Alerts adds the alerter, and Marathon and Chronos with problems that begin and end at random. It returns the lister for a
+	// new term of a master with this clock. The cluster has its own checks, and no other frameworks.
+	Alerts func(now func() time.Time) ProblemLister
 	// Secrets contains the names of the secrets that exist, such as lab/token. A task fails if it uses another one.
 	Secrets []string
 	// Storm is the duration of the phase with faults. Calm is the time to converge afterwards.
@@ -91,6 +94,8 @@ func (o Options) validateSizes() error {
 		return errors.New("jobs on Chronos require at least one agent")
 	case o.Volumes && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Frameworks > 0):
 		return errors.New("the operator of volumes requires at least one agent, and no other frameworks")
+	case o.Alerts != nil && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Frameworks > 0):
+		return errors.New("the checks of alerts require at least one agent, and no other frameworks")
 	case o.Snapshots && !o.Volumes:
 		return errors.New("snapshots require the operator of volumes")
 	case o.Frameworks > 0 && o.Agents == 0:

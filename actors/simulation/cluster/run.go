@@ -75,6 +75,9 @@ func (c *Cluster) Run(ctx context.Context, tell func(Progress)) error {
 	if c.volumes != nil {
 		return c.volumes.finish()
 	}
+	if c.alerts != nil {
+		return c.alerts.finish(ctx)
+	}
 	return c.satisfied()
 }
 

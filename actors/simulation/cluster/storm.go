@@ -44,6 +44,15 @@ func (s *storm) troubled() bool {
 	return len(s.active) > 0 || !s.over && !s.struck.IsZero() && s.cluster.World.Now().Sub(s.struck) < momentary
 }
 
+// disturbs reports whether a fault other than a stopped node is active. Each of those faults holds one node.
+func (s *storm) disturbs() bool {
+	holds := 0
+	for _, n := range s.down { // any order: this is a sum
+		holds += n
+	}
+	return len(s.active) > holds
+}
+
 // next schedules the next fault. The pauses are distributed exponentially.
 func (s *storm) next() {
 	if len(s.sorts) == 0 {

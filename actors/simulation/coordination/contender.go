@@ -7,6 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/alerter"
+	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/simulation"
 )
@@ -20,6 +22,8 @@ const (
 	RegistrarKind actors.Kind = "registrar"
 	AllocatorKind actors.Kind = "allocator"
 	MasterKind    actors.Kind = "master"
+	// SenderKind is only needed with ContenderConfig.alerts, like the alerter. It is the master's view and the alerter's adapter.
+	SenderKind actors.Kind = "alert-sender"
 
 	MasterName = "master"
 )
@@ -135,6 +139,10 @@ func (c *contender) lead(ctx actors.Context) {
 	allocator := c.spawn(ctx, "allocator", AllocatorKind, allocatorConfig)
 	masterConfig := proto.CloneOf(c.config.GetMaster())
 	masterConfig.RegistrarPid, masterConfig.AllocatorPid = registrar.Text(), allocator.Text()
+	if c.config.GetAlerts() {
+		masterConfig.ViewPid = c.spawn(ctx, string(SenderKind), SenderKind, nil).Text()
+		c.spawn(ctx, alerter.Kind, alerter.Kind, &alerts.AlerterConfig{RegistrarPid: registrar.Text(), SenderPid: masterConfig.ViewPid})
+	}
 	c.spawn(ctx, MasterName, MasterKind, masterConfig)
 }
 

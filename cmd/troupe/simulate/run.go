@@ -101,7 +101,7 @@ func (f *simulateFlags) record(ctx context.Context, options cluster.Options, tal
 
 // runCluster simulates one cluster with all checkers. If out is not nil, it receives a recording.
 func runCluster(ctx context.Context, options cluster.Options, out io.Writer, tally *tally) (err error) {
-	if !options.Volumes { // It has its own.
+	if !options.Volumes && options.Alerts == nil { // These have their own.
 		options.Recorders = []actors.Recorder{checks.New()}
 	}
 	if out != nil {
@@ -175,6 +175,9 @@ func (f *simulateFlags) command(o cluster.Options) string {
 	}
 	if o.Snapshots {
 		line += " --snapshots"
+	}
+	if o.Alerts != nil {
+		line += " --alerts"
 	}
 	if *f.twice {
 		line += " --twice"

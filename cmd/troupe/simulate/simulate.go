@@ -32,6 +32,7 @@ type simulateFlags struct {
 	twice, encode               *bool
 	quorum, marathon, chronos   *bool
 	network, volumes, snapshots *bool
+	alerts                      *bool
 }
 
 func NewCommand() *cobra.Command {
@@ -57,6 +58,7 @@ status 1, the reason, and a recording of the run (see "troupe trace").`,
 		network:    set.Bool("network", false, "put the apps of --marathon on the network troupe, and check the routers"),
 		volumes:    set.Bool("volumes", false, "check named volumes with a random operator and faults of disks; requires --frameworks=0"),
 		snapshots:  set.Bool("snapshots", false, "let the operator of --volumes also restore snapshots while the apps run"),
+		alerts:     set.Bool("alerts", false, "check notifications about problems that begin and end at random; requires --frameworks=0"),
 		hours:      set.Float64("hours", 0.5, "duration of fault injection, in hours of virtual time"),
 		calm:       set.Duration("calm", cluster.DefaultCalm, "time after the last fault within which the cluster must recover"),
 		pause:      set.Duration("pause", cluster.DefaultPause, "average time between faults"),
@@ -84,6 +86,9 @@ func (f *simulateFlags) options() (cluster.Options, error) {
 		Masters: int(*f.masters), Agents: int(*f.agents), Frameworks: int(*f.frameworks),
 		Storm: time.Duration(*f.hours * float64(time.Hour)), Calm: *f.calm, Pause: *f.pause, Encode: *f.encode,
 		Quorum: *f.quorum, Marathon: *f.marathon, Chronos: *f.chronos, Network: *f.network, Volumes: *f.volumes, Snapshots: *f.snapshots,
+	}
+	if *f.alerts {
+		options.Alerts = newProblemLister
 	}
 	if hours := *f.hours; math.IsNaN(hours) || math.Abs(hours) > math.MaxInt64/float64(time.Hour) {
 		return options, fmt.Errorf("flag --hours=%g: value is too large", hours)

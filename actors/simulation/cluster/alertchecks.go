@@ -1,0 +1,167 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/simulation"
+	"github.com/troupe-project/troupe/actors/simulation/coordination"
+	"github.com/troupe-project/troupe/messages/alerts"
+	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// The checks of alerts compare the messages that receivers get with the subjects. CONTRIBUTING.md lists them.
+
+const (
+	// announceTime is how long a master can observe a problem before its alert must be firing. The time begins again with
+	// each term, when an observer connects, and when the alert of its cause ends. It stands still during faults other than stopped nodes.
+	announceTime = 5 * time.Minute
+	// recurrenceTime is the longest time for which the alerter waits whether a problem returns.
+	recurrenceTime = time.Hour
+)
+
+type alertChecks struct {
+	receivers []*receiver
+	// senders contains the last term of each master.
+	senders map[*simulation.Node]*sender
+	// registered contains the names of the agents and frameworks that have ever been connected.
+	registered map[string]bool
+}
+
+// receiver is the server behind a webhook.
+type receiver struct {
+	name, group string
+	exists      bool
+	// firing contains the time at which each open alert was first received, by key.
+	firing map[string]time.Time
+	// covered contains the last time at which the cause of a subject's problem had an alert.
+	covered map[*subject]time.Time
+}
+
+func newReceiver(name, group string) *receiver {
+	return &receiver{name: name, group: group, firing: map[string]time.Time{}, covered: map[*subject]time.Time{}}
+}
+
+func newAlertChecks() alertChecks {
+	return alertChecks{
+		receivers: []*receiver{newReceiver("admins", "/"), newReceiver("team", appGroup)},
+		senders:   map[*simulation.Node]*sender{}, registered: map[string]bool{},
+	}
+}
+
+func (w *alertWorkload) fail(check, format string, args ...any) {
+	w.cluster.World.Fail(fmt.Errorf(check+": "+format, args...))
+}
+
+// failingDeliveries is the share of messages that fail during the storm. Half of them have arrived.
+const failingDeliveries = 0.1
+
+// receive delivers a message, and returns the error of the delivery.
+func (w *alertWorkload) receive(message *alerts.SendMessage) (failure string) {
+	if text := codec.AppendJSON(nil, message); strings.Contains(string(text), marker) {
+		w.fail("output", "a message contains the output of a task or check, %q: %s", marker, text)
+	}
+	if !w.cluster.storm.over && w.dice.Float64() < failingDeliveries {
+		if failure = "no response"; w.dice.Intn(2) == 0 {
+			return failure
+		}
+	}
+	r := w.receivers[slices.IndexFunc(w.receivers, func(r *receiver) bool { return r.name == message.Receiver.Name })]
+	for _, p := range message.Problems {
+		key := p.Trouble.Key
+		if p.Ended != 0 {
+			w.checkResolved(r, key)
+			delete(r.firing, key)
+		} else if r.firing[key].IsZero() {
+			r.firing[key] = w.cluster.World.Now()
+		}
+	}
+	return failure
+}
+
+// checkResolved fails if a subject has been broken ever since its alert was received.
+func (w *alertWorkload) checkResolved(r *receiver, key string) {
+	for _, s := range w.subjects {
+		if s.key == key && !s.brokenSince.IsZero() && s.brokenSince.Before(r.firing[key]) && s.isBroken() {
+			w.fail("resolved", "%s is told that %q is resolved, but the problem has lasted since %s", r.name, key, s.brokenSince.Format(time.TimeOnly))
+		}
+	}
+}
+
+// checkAnnounced follows the subjects, and fails if a problem has been observable for announceTime without an alert.
+func (w *alertWorkload) checkAnnounced() {
+	now, term := w.cluster.World.Now(), w.term()
+	for _, s := range w.subjects {
+		if !s.isBroken() {
+			s.brokenSince, s.observable = time.Time{}, 0
+			continue
+		}
+		if s.brokenSince.IsZero() {
+			s.brokenSince = now
+		}
+		if !term.hasObserved(s, now.Add(-watchInterval)) {
+			s.observable = 0
+		} else if !w.cluster.storm.disturbs() {
+			s.observable += watchInterval
+		}
+		for _, r := range w.receivers {
+			if s.observable == 0 || !r.exists || !alerts.Within(s.group, r.group) || !r.firing[s.key].IsZero() {
+				continue
+			}
+			if r.knowsCause(s.key, term.listed) {
+				r.covered[s] = now
+			} else if min(s.observable, now.Sub(r.covered[s])) >= s.grace+announceTime {
+				w.fail("announced", "%s has no alert for %q, although the problem has lasted since %s; the master lists %s",
+					r.name, s.key, s.brokenSince.Format(time.TimeOnly), codec.AppendJSON(nil, &trouble.Troubles{Troubles: term.listed}))
+			}
+		}
+	}
+}
+
+// term returns the sender of the leading master; nil if there is none.
+func (w *alertWorkload) term() *sender {
+	if n := w.cluster.Leader(); n != nil && n.Running() && !n.Frozen() && n.Actor(string(coordination.SenderKind)) != nil {
+		return w.senders[n]
+	}
+	return nil
+}
+
+// hasObserved reports whether the term and the connections of a subject's observers have lasted since a time. s can be nil.
+func (s *sender) hasObserved(subject *subject, since time.Time) bool {
+	if s == nil {
+		return false
+	}
+	if subject.observers != nil {
+		for _, name := range subject.observers() {
+			if connected := s.connected[name]; name != "" && (connected.IsZero() || connected.After(since)) {
+				return false
+			}
+		}
+	}
+	return !s.began.After(since)
+}
+
+// knowsCause reports whether an alert is firing for the cause of a problem.
+func (r *receiver) knowsCause(key string, listed []*trouble.Trouble) bool {
+	return slices.ContainsFunc(listed, func(t *trouble.Trouble) bool { return t.Key == key && !r.firing[t.Cause].IsZero() })
+}
+
+// finish is called after the calm. It waits for alerts of problems that have returned, and fails if any remains.
+func (w *alertWorkload) finish(ctx context.Context) error {
+	for _, r := range w.receivers {
+		for len(r.firing) > 0 && w.cluster.World.Elapsed() < w.cluster.Options.Storm+w.cluster.Options.Calm+recurrenceTime {
+			if err := w.cluster.pass(ctx, time.Minute, nil); err != nil {
+				return err
+			}
+		}
+		if len(r.firing) > 0 {
+			return fmt.Errorf("ended: %v after the last fault, %s still has the alerts %q", w.cluster.Options.Calm+recurrenceTime, r.name, slices.Sorted(maps.Keys(r.firing)))
+		}
+	}
+	return nil
+}

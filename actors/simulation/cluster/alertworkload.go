@@ -1,0 +1,282 @@
+package cluster
+
+import (
+	"net/http"
+	"time"
+
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/chronos"
+	"github.com/troupe-project/troupe/actors/framework/marathon"
+	"github.com/troupe-project/troupe/actors/simulation"
+	chronospb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/local"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	simulationpb "github.com/troupe-project/troupe/messages/simulation"
+)
+
+// With Options.Alerts, apps, jobs, agents and frameworks have incidents that begin and end at random. This file contains the
+// incidents, alerthosts.go their effects on hosts, alerter.go the actors of a master's term, and alertchecks.go the checks.
+
+// subject is something that can have a problem.
+type subject struct {
+	// key is the key of its problem, which webhooks get as a label.
+	key string
+	// group is the group of an app; otherwise empty.
+	group string
+	// isBroken reports whether the problem certainly exists. It uses only the simulated hosts and acknowledged requests.
+	isBroken func() bool
+	// observers returns the agents and frameworks without which a master can't know of the problem. Nil: it needs none.
+	observers func() []string
+	// begin starts an incident; nil if the subject has none of its own.
+	begin func()
+	// grace is how long after the last launch its problem is only a notice.
+	grace time.Duration
+	// until is the end of its last incident.
+	until time.Time
+
+	// brokenSince is zero unless isBroken. observable is the part of that time that counts toward announceTime.
+	brokenSince time.Time
+	observable  time.Duration
+}
+
+// alertWorkload is the state that survives the nodes.
+type alertWorkload struct {
+	cluster  *Cluster
+	dice     *actors.Dice
+	subjects []*subject
+	programs []*program
+	monitors []*monitor
+	// processes contains all launches of programs, by the ID of the task and by the ID of the container.
+	processes map[string]*process
+	marathon  *frameworkHost
+	alertChecks
+}
+
+const appGroup = "/shop"
+
+// stallTime is how long the deployment of a usable app can make no progress before this is a problem.
+const stallTime = 5 * time.Minute
+
+func newAlertWorkload(c *Cluster) *alertWorkload {
+	return &alertWorkload{cluster: c, dice: c.World.Dice("alerts"), processes: map[string]*process{}, marathon: &frameworkHost{}, alertChecks: newAlertChecks()}
+}
+
+// start adds Marathon, Chronos and the subjects to a cluster that has its masters and agents.
+func (w *alertWorkload) start() {
+	c := w.cluster
+	web := w.addApp("web", exits, nil)
+	web.begin = nil
+	apps := []*definition{
+		web.definition,
+		w.addApp("crashing", exits, nil).definition,
+		w.addApp("replaced", failsChecks, checked(3)).definition,
+		w.addApp("unhealthy", failsChecks, checked(0)).definition,
+		w.addApp("flapping", flaps, checked(0)).definition,
+		w.addUnfitApp("large", 0, func(a *pb.App) { a.Cpus = new(2.0 * cpusOfAgent) }),
+		w.addUnfitApp("spread", stallTime, func(a *pb.App) {
+			a.Instances = new(int32(len(c.agents) + 1))
+			a.Constraints = []*structpb.ListValue{{Values: []*structpb.Value{structpb.NewStringValue("hostname"), structpb.NewStringValue("UNIQUE")}}}
+		}),
+	}
+	jobs := []*definition{w.addJob("backup"), w.addUnfitJob("report")}
+	w.addService(w.marathon, marathonRole, marathon.New(marathon.Config{Role: marathonRole}), marathon.Spec(), apps, func() {
+		if w.dice.Intn(3) > 0 { // The app dies while nothing replaces its tasks.
+			c.World.After(c.storm.between(time.Second, 2*time.Minute), func() { w.beginIncident(web.subject) })
+		}
+	})
+	w.addService(&frameworkHost{}, "*", chronos.New(chronos.Config{}), chronos.Spec(), jobs, func() {})
+	for _, h := range c.agents {
+		w.addHost(h)
+	}
+	w.nextIncident()
+	w.watch()
+}
+
+// add adds a subject whose incidents have no other effect than its field until.
+func (w *alertWorkload) add(key string) *subject {
+	s := &subject{key: key}
+	s.begin = func() { w.beginIncident(s) }
+	w.subjects = append(w.subjects, s)
+	return s
+}
+
+// The limits of the duration of an incident.
+const (
+	shortestIncident = time.Minute
+	longestIncident  = 25 * time.Minute
+)
+
+func (w *alertWorkload) beginIncident(s *subject) {
+	s.until = w.cluster.World.Now().Add(w.cluster.storm.between(shortestIncident, longestIncident))
+}
+
+func (w *alertWorkload) hasIncident(s *subject) bool {
+	return !w.cluster.storm.over && w.cluster.World.Now().Before(s.until)
+}
+
+func (w *alertWorkload) nextIncident() {
+	w.cluster.World.After(w.cluster.storm.between(30*time.Second, 4*time.Minute), func() {
+		if w.cluster.storm.over {
+			return
+		}
+		if s := w.subjects[w.dice.Intn(len(w.subjects))]; s.begin != nil && !w.hasIncident(s) {
+			s.begin()
+		}
+		w.nextIncident()
+	})
+}
+
+// watchInterval is the time between two comparisons of the subjects with the alerts.
+const watchInterval = time.Second
+
+func (w *alertWorkload) watch() {
+	w.affectHosts()
+	w.checkAnnounced()
+	w.cluster.World.After(watchInterval, w.watch)
+}
+
+// addNode adds the subject for the absence of an agent or framework, which masters know by this name.
+func (w *alertWorkload) addNode(key, name string, n *simulation.Node, stop func()) {
+	s, storm := w.add(key), w.cluster.storm
+	s.isBroken = func() bool { return w.registered[name] && (!n.Running() || n.Frozen()) }
+	s.begin = func() {
+		storm.hold(n)
+		stop()
+		storm.during(shortestIncident, longestIncident, func() { storm.release(n) })
+	}
+}
+
+func (w *alertWorkload) addService(h *frameworkHost, role string, scheduler framework.Configured, spec actors.Spec, all []*definition, stopped func()) {
+	const clientKind actors.Kind = "client"
+	kinds := map[actors.Kind]actors.Spec{
+		scheduler.Kind(): spec,
+		clientKind:       {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &definer{all: all} }},
+	}
+	w.cluster.addService(h, kinds, role, scheduler, func(n *simulation.Node) { n.Spawn(string(clientKind), clientKind, nil) })
+	name := string(scheduler.Kind())
+	w.addNode(name+": framework_gone", name, h.Node, func() {
+		h.Crash()
+		stopped()
+	})
+}
+
+// checked adds a health check that replaces a task after this number of failures; 0: never.
+func checked(failures int32) func(*pb.App) {
+	return func(a *pb.App) {
+		a.PortDefinitions = []*pb.PortDefinition{{}}
+		a.HealthChecks = []*pb.HealthCheck{{
+			Protocol: new("MESOS_HTTP"), IntervalSeconds: new(10.0), TimeoutSeconds: new(5.0), GracePeriodSeconds: new(30.0), MaxConsecutiveFailures: &failures,
+		}}
+	}
+}
+
+func (w *alertWorkload) defineApp(name string, change func(*pb.App)) (*subject, *definition) {
+	id := appGroup + "/" + name
+	s := w.add("marathon: app " + id)
+	s.group = appGroup
+	return s, &definition{request: func(exists bool) actors.Message {
+		app := &pb.App{Id: &id, Cmd: new("sleep infinity"), Instances: new(int32(1)), Cpus: new(0.5), Mem: new(32.0)}
+		if !exists {
+			return deleteApp(app)
+		}
+		if change != nil {
+			change(app)
+		}
+		return &pb.ChangeApps{Force: true, Changes: []*pb.AppChange{{Whole: true, App: app}}}
+	}}
+}
+
+// addApp adds an app with one instance, which has a defect during incidents.
+func (w *alertWorkload) addApp(name string, defect defect, change func(*pb.App)) *program {
+	s, d := w.defineApp(name, change)
+	p := w.addProgram(name, s, d, defect)
+	s.isBroken = func() bool {
+		return d.exists() && (!p.runs || w.hasIncident(s) && (defect == failsChecks || p.flapped >= manyFlaps))
+	}
+	s.observers = func() []string {
+		// Without Marathon, a master only knows that an app should run from its tasks, and from Marathon's last report.
+		if !p.runs && !w.marathon.Running() && (p.ranUnattended || w.term().wasTold(s)) {
+			return []string{p.host}
+		}
+		return []string{string(marathon.Kind), p.host}
+	}
+	return p
+}
+
+// addUnfitApp adds an app that only exists during incidents, and for which the cluster has no room.
+func (w *alertWorkload) addUnfitApp(name string, grace time.Duration, change func(*pb.App)) *definition {
+	s, d := w.defineApp(name, change)
+	s.grace = grace
+	w.addProgram(name, s, d, noDefect)
+	return w.unfit(s, d, marathon.Kind)
+}
+
+func (w *alertWorkload) unfit(s *subject, d *definition, observer actors.Kind) *definition {
+	d.isWanted, s.isBroken = func() bool { return w.hasIncident(s) }, d.exists
+	s.observers = func() []string { return []string{string(observer)} }
+	return d
+}
+
+func (w *alertWorkload) defineJob(name string, cpus float64) (*subject, *definition) {
+	return w.add("chronos: job " + name), &definition{request: func(exists bool) actors.Message {
+		if !exists {
+			return &chronospb.DeleteJob{Name: name}
+		}
+		return &chronospb.PutJob{Job: &chronospb.Job{Name: name, Command: "sleep 5", Cpus: cpus, Mem: 32, Disk: 1, Schedule: "R//PT1M", Retries: new(int32(0))}}
+	}}
+}
+
+// addJob adds a job whose runs fail during incidents. It is broken until a run starts that can succeed.
+func (w *alertWorkload) addJob(name string) *definition {
+	s, d := w.defineJob(name, 0.1)
+	p := w.addProgram(name, s, d, exits)
+	s.isBroken = func() bool { return p.lastFails }
+	s.observers = func() []string { return []string{string(chronos.Kind), p.host} }
+	return d
+}
+
+func (w *alertWorkload) addUnfitJob(name string) *definition {
+	s, d := w.defineJob(name, 2*cpusOfAgent)
+	return w.unfit(s, d, chronos.Kind)
+}
+
+// definition is an app or job.
+type definition struct {
+	// request returns the request that creates or deletes it.
+	request  func(exists bool) actors.Message
+	isWanted func() bool
+	// created is the argument of the last request, and inDoubt means that this request wasn't acknowledged.
+	created, inDoubt bool
+}
+
+// exists reports whether the definition is certainly stored.
+func (d *definition) exists() bool { return d.created && !d.inDoubt }
+
+// definer creates and deletes definitions in one life of Marathon or Chronos, one at a time.
+type definer struct {
+	all     []*definition
+	pending *definition
+}
+
+// Receive implements actors.Actor.
+func (c *definer) Receive(ctx actors.Context, msg actors.Message) {
+	switch msg := msg.(type) {
+	case *local.Started:
+	case *simulationpb.WorkloadDue:
+		for _, d := range c.all {
+			if wanted := d.isWanted(); d.inDoubt || d.created != wanted {
+				c.pending, d.created, d.inDoubt = d, wanted, true
+				ctx.Send(schedulerOf(ctx), d.request(wanted))
+				return
+			}
+		}
+	case interface{ GetStatus() int32 }: // a refusal
+		c.pending.inDoubt = c.pending.created || msg.GetStatus() != http.StatusNotFound
+	default:
+		c.pending.inDoubt = false
+	}
+	ctx.After(2*time.Second, &simulationpb.WorkloadDue{})
+}
