@@ -20,6 +20,9 @@ type healthCheck struct {
 	// initializing: there is no result yet.
 	initializing bool
 	failures     uint32
+	// confirmed: this run of the executor has reported a success. The stored status doesn't show what the framework has
+	// received, because an agent with a full disk forwards updates that it can't store.
+	confirmed bool
 	// explained: the reason of a failure has been reported, although it doesn't count yet.
 	explained bool
 }
@@ -63,10 +66,10 @@ func failureOf(completed *local.CheckCompleted) string {
 
 // success reports the first success, and the first one after failures.
 func (h *healthCheck) success(ctx actors.Context, e *Executor, t *task) {
-	if h.initializing || h.failures > 0 {
+	if !h.confirmed || h.failures > 0 {
 		h.report(ctx, e, t, new(true), "")
 	}
-	h.initializing, h.failures = false, 0
+	h.initializing, h.confirmed, h.failures = false, true, 0
 }
 
 // failure reports each failure after the grace period.
