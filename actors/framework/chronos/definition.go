@@ -61,7 +61,7 @@ func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
 	}
 	if before != nil {
 		c.unlink(before)
-		before.record = r
+		before.record, before.lastWait = r, nil
 	} else {
 		before = newJob(r)
 		c.jobs[job.Name] = before

@@ -23,6 +23,8 @@ type job struct {
 
 	measurement measurement `image:"-"`
 	obstacle    obstacle
+	// lastWait is the last report that it waits, until it is launched or changed.
+	lastWait *reportedWait
 	// matching contains offered hosts that meet the constraints of a waiting job, at most one more than maxHosts.
 	matching []string
 	// unsuitable contains IDs of agents; see noteUnsuitable.

@@ -110,7 +110,7 @@ func (c *Chronos) launch(s *framework.Session, j *job, wish *pb.Wish, scheduled 
 		r.Wishes = slices.DeleteFunc(r.Wishes, func(other *pb.Wish) bool { return other == wish })
 	}
 	r.Successes = nil
-	r.Runs = append(r.Runs, run)
+	r.Runs, j.lastWait = append(r.Runs, run), nil
 	c.runs[run.TaskId] = j
 	c.count("runs.launched.counter")
 	c.counts["runs.delay.counter.seconds"] += int64(now.Sub(time.UnixMilli(wish.Due)) / time.Second)

@@ -31,8 +31,8 @@ func (c *Chronos) findTroubles(s *framework.Session) (found []*trouble.Trouble) 
 	for _, name := range sortedKeys(c.jobs) {
 		j := c.jobs[name]
 		one := cmp.Or(c.quotaTrouble(j.record.Job), j.failing(c.config.DisableAfter))
-		if one == nil && !c.learning && c.waiting.Has(name) {
-			one = c.waits(j, now)
+		if one == nil && !c.learning {
+			one = c.lastingWait(j, now)
 		}
 		if one == nil {
 			one = c.overdue(j, now)
@@ -139,6 +139,28 @@ func (j *job) failing(disableAfter int32) *trouble.Trouble {
 		one.Text += "; it is now disabled"
 	}
 	return one
+}
+
+// reportedWait is the problem of a waiting job, and when it was last found, in milliseconds since 1970.
+type reportedWait struct {
+	problem *trouble.Trouble
+	at      int64
+}
+
+// lastingWait is like waits, but repeats the last report while the clock is set back. The job is then no longer due,
+// although nothing shows that it can run.
+func (c *Chronos) lastingWait(j *job, now time.Time) *trouble.Trouble {
+	if c.waiting.Has(j.name()) {
+		if one := c.waits(j, now); one != nil {
+			j.lastWait = &reportedWait{proto.CloneOf(one), now.UnixMilli()}
+			return one
+		}
+	}
+	if j.lastWait == nil || now.UnixMilli() >= j.lastWait.at {
+		return nil
+	}
+	c.changed = true
+	return proto.CloneOf(j.lastWait.problem)
 }
 
 // waits reports a job that has been due for some time and has not received a suitable offer.
