@@ -47,7 +47,7 @@ func TestChangesKeepOneWriter(t *testing.T) {
 
 	plan := filepath.Join(t.TempDir(), "rename.plan")
 	c.succeeds("- app /shop/db +is removed first", "plan", "--prune", "--save="+plan, group("data", "pg"))
-	// Ctrl-C doesn't stop a rename halfway.
+	// The rename doesn't need the command any more.
 	renaming := exec.Command(binary, "apply", "--master="+c.master.address, plan)
 	printed, err := renaming.StdoutPipe()
 	if err != nil {
@@ -60,11 +60,11 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	var output string
 	for lines := bufio.NewScanner(printed); lines.Scan(); {
 		if output += lines.Text() + "\n"; strings.Contains(lines.Text(), "stopping before its successor") {
-			renaming.Process.Signal(os.Interrupt)
+			renaming.Process.Kill()
 		}
 	}
-	if err := renaming.Wait(); err != nil || !strings.Contains(output, "completing the rename") {
-		t.Fatalf("interrupted rename: got %v: %s", err, output)
+	if err := renaming.Wait(); err == nil {
+		t.Fatalf("killed rename: got %v: %s", err, output)
 	}
 	c.await("^start /shop/db\nstop\nstart /shop/pg\n$", "exec", "shop/pg", "--", "cat", "files/log")
 

@@ -1257,7 +1257,10 @@ type AppChange struct {
 	// The update gets a step of its own, so that the following apps stay as they are if it fails.
 	OwnStep bool `protobuf:"varint,8,opt,name=own_step,json=ownStep" json:"own_step,omitempty"`
 	// Tells apart the files from which the definitions of one request come.
-	File          string `protobuf:"bytes,9,opt,name=file" json:"file,omitempty"`
+	File string `protobuf:"bytes,9,opt,name=file" json:"file,omitempty"`
+	// For DELETE: the apps of this request that take over the volumes, ports or domains of this one. It returns if their
+	// deployment is aborted before any of them has started.
+	Successors    []string `protobuf:"bytes,10,rep,name=successors" json:"successors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1353,6 +1356,13 @@ func (x *AppChange) GetFile() string {
 		return x.File
 	}
 	return ""
+}
+
+func (x *AppChange) GetSuccessors() []string {
+	if x != nil {
+		return x.Successors
+	}
+	return nil
 }
 
 // The definitions before and after each change.
@@ -3317,7 +3327,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x16\n" +
 	"\x06images\x18\a \x03(\tR\x06images\x12\x1f\n" +
 	"\vkeep_images\x18\b \x01(\bR\n" +
-	"keepImages\"\xf7\x02\n" +
+	"keepImages\"\x97\x03\n" +
 	"\tAppChange\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12\x16\n" +
 	"\x06fields\x18\x02 \x03(\tR\x06fields\x12\x14\n" +
@@ -3327,7 +3337,11 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x0fforce_instances\x18\x06 \x01(\bR\x0eforceInstances\x12)\n" +
 	"\x10accepted_writers\x18\a \x03(\tR\x0facceptedWriters\x12\x19\n" +
 	"\bown_step\x18\b \x01(\bR\aownStep\x12\x12\n" +
-	"\x04file\x18\t \x01(\tR\x04file\"@\n" +
+	"\x04file\x18\t \x01(\tR\x04file\x12\x1e\n" +
+	"\n" +
+	"successors\x18\n" +
+	" \x03(\tR\n" +
+	"successors\"@\n" +
 	"\x04Kind\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +

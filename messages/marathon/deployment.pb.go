@@ -247,8 +247,10 @@ type DeploymentRecord struct {
 	MinRunningTimes map[string]*durationpb.Duration `protobuf:"bytes,3,rep,name=min_running_times,json=minRunningTimes" json:"min_running_times,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Time since which all canaries of the current step are ready; empty if they aren't.
 	CanariesReadyAt *string `protobuf:"bytes,4,opt,name=canaries_ready_at,json=canariesReadyAt" json:"canaries_ready_at,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// See AppChange.successors.
+	Replacements  []*Replacement `protobuf:"bytes,5,rep,name=replacements" json:"replacements,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeploymentRecord) Reset() {
@@ -309,6 +311,65 @@ func (x *DeploymentRecord) GetCanariesReadyAt() string {
 	return ""
 }
 
+func (x *DeploymentRecord) GetReplacements() []*Replacement {
+	if x != nil {
+		return x.Replacements
+	}
+	return nil
+}
+
+type Replacement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Former        *string                `protobuf:"bytes,1,opt,name=former" json:"former,omitempty"`
+	Successors    []string               `protobuf:"bytes,2,rep,name=successors" json:"successors,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Replacement) Reset() {
+	*x = Replacement{}
+	mi := &file_marathon_deployment_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Replacement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Replacement) ProtoMessage() {}
+
+func (x *Replacement) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_deployment_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Replacement.ProtoReflect.Descriptor instead.
+func (*Replacement) Descriptor() ([]byte, []int) {
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Replacement) GetFormer() string {
+	if x != nil && x.Former != nil {
+		return *x.Former
+	}
+	return ""
+}
+
+func (x *Replacement) GetSuccessors() []string {
+	if x != nil {
+		return x.Successors
+	}
+	return nil
+}
+
 // The reason why a deployment has ended before it updated an app, which then got its previous definition back.
 type Abort struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -325,7 +386,7 @@ type Abort struct {
 
 func (x *Abort) Reset() {
 	*x = Abort{}
-	mi := &file_marathon_deployment_proto_msgTypes[4]
+	mi := &file_marathon_deployment_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -337,7 +398,7 @@ func (x *Abort) String() string {
 func (*Abort) ProtoMessage() {}
 
 func (x *Abort) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[4]
+	mi := &file_marathon_deployment_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -350,7 +411,7 @@ func (x *Abort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Abort.ProtoReflect.Descriptor instead.
 func (*Abort) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{4}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Abort) GetDeploymentId() string {
@@ -401,7 +462,7 @@ type Rebalancing struct {
 
 func (x *Rebalancing) Reset() {
 	*x = Rebalancing{}
-	mi := &file_marathon_deployment_proto_msgTypes[5]
+	mi := &file_marathon_deployment_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -413,7 +474,7 @@ func (x *Rebalancing) String() string {
 func (*Rebalancing) ProtoMessage() {}
 
 func (x *Rebalancing) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[5]
+	mi := &file_marathon_deployment_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -426,7 +487,7 @@ func (x *Rebalancing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rebalancing.ProtoReflect.Descriptor instead.
 func (*Rebalancing) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{5}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Rebalancing) GetMoves() int32 {
@@ -486,7 +547,7 @@ type AppRecord struct {
 
 func (x *AppRecord) Reset() {
 	*x = AppRecord{}
-	mi := &file_marathon_deployment_proto_msgTypes[6]
+	mi := &file_marathon_deployment_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -498,7 +559,7 @@ func (x *AppRecord) String() string {
 func (*AppRecord) ProtoMessage() {}
 
 func (x *AppRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[6]
+	mi := &file_marathon_deployment_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -511,7 +572,7 @@ func (x *AppRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppRecord.ProtoReflect.Descriptor instead.
 func (*AppRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{6}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AppRecord) GetId() string {
@@ -655,7 +716,7 @@ type ImageRecord struct {
 
 func (x *ImageRecord) Reset() {
 	*x = ImageRecord{}
-	mi := &file_marathon_deployment_proto_msgTypes[7]
+	mi := &file_marathon_deployment_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +728,7 @@ func (x *ImageRecord) String() string {
 func (*ImageRecord) ProtoMessage() {}
 
 func (x *ImageRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[7]
+	mi := &file_marathon_deployment_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +741,7 @@ func (x *ImageRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageRecord.ProtoReflect.Descriptor instead.
 func (*ImageRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{7}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ImageRecord) GetConfiguration() string {
@@ -733,17 +794,23 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x10\n" +
 	"\x03app\x18\x02 \x01(\tR\x03app\x12]\n" +
 	"\x17readiness_check_results\x18\x03 \x03(\v2%.troupe.marathon.ReadinessCheckResultR\x15readinessCheckResults\x12\x10\n" +
-	"\x03pod\x18\x04 \x01(\tR\x03pod\"\xec\x02\n" +
+	"\x03pod\x18\x04 \x01(\tR\x03pod\"\xae\x03\n" +
 	"\x10DeploymentRecord\x12;\n" +
 	"\n" +
 	"deployment\x18\x01 \x01(\v2\x1b.troupe.marathon.DeploymentR\n" +
 	"deployment\x12,\n" +
 	"\x06before\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\x06before\x12b\n" +
 	"\x11min_running_times\x18\x03 \x03(\v26.troupe.marathon.DeploymentRecord.MinRunningTimesEntryR\x0fminRunningTimes\x12*\n" +
-	"\x11canaries_ready_at\x18\x04 \x01(\tR\x0fcanariesReadyAt\x1a]\n" +
+	"\x11canaries_ready_at\x18\x04 \x01(\tR\x0fcanariesReadyAt\x12@\n" +
+	"\freplacements\x18\x05 \x03(\v2\x1c.troupe.marathon.ReplacementR\freplacements\x1a]\n" +
 	"\x14MinRunningTimesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"\x92\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"E\n" +
+	"\vReplacement\x12\x16\n" +
+	"\x06former\x18\x01 \x01(\tR\x06former\x12\x1e\n" +
+	"\n" +
+	"successors\x18\x02 \x03(\tR\n" +
+	"successors\"\x92\x01\n" +
 	"\x05Abort\x12#\n" +
 	"\rdeployment_id\x18\x01 \x01(\tR\fdeploymentId\x12\x15\n" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\x12\x16\n" +
@@ -793,47 +860,49 @@ func file_marathon_deployment_proto_rawDescGZIP() []byte {
 	return file_marathon_deployment_proto_rawDescData
 }
 
-var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_marathon_deployment_proto_goTypes = []any{
 	(*Deployment)(nil),           // 0: troupe.marathon.Deployment
 	(*Step)(nil),                 // 1: troupe.marathon.Step
 	(*Action)(nil),               // 2: troupe.marathon.Action
 	(*DeploymentRecord)(nil),     // 3: troupe.marathon.DeploymentRecord
-	(*Abort)(nil),                // 4: troupe.marathon.Abort
-	(*Rebalancing)(nil),          // 5: troupe.marathon.Rebalancing
-	(*AppRecord)(nil),            // 6: troupe.marathon.AppRecord
-	(*ImageRecord)(nil),          // 7: troupe.marathon.ImageRecord
-	nil,                          // 8: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
-	nil,                          // 9: troupe.marathon.AppRecord.AuthorsEntry
-	(*ReadinessCheckResult)(nil), // 10: troupe.marathon.ReadinessCheckResult
-	(*App)(nil),                  // 11: troupe.marathon.App
-	(*Leaving)(nil),              // 12: troupe.marathon.Leaving
-	(*TaskFailure)(nil),          // 13: troupe.marathon.TaskFailure
-	(*Preemption)(nil),           // 14: troupe.marathon.Preemption
-	(*durationpb.Duration)(nil),  // 15: google.protobuf.Duration
+	(*Replacement)(nil),          // 4: troupe.marathon.Replacement
+	(*Abort)(nil),                // 5: troupe.marathon.Abort
+	(*Rebalancing)(nil),          // 6: troupe.marathon.Rebalancing
+	(*AppRecord)(nil),            // 7: troupe.marathon.AppRecord
+	(*ImageRecord)(nil),          // 8: troupe.marathon.ImageRecord
+	nil,                          // 9: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	nil,                          // 10: troupe.marathon.AppRecord.AuthorsEntry
+	(*ReadinessCheckResult)(nil), // 11: troupe.marathon.ReadinessCheckResult
+	(*App)(nil),                  // 12: troupe.marathon.App
+	(*Leaving)(nil),              // 13: troupe.marathon.Leaving
+	(*TaskFailure)(nil),          // 14: troupe.marathon.TaskFailure
+	(*Preemption)(nil),           // 15: troupe.marathon.Preemption
+	(*durationpb.Duration)(nil),  // 16: google.protobuf.Duration
 }
 var file_marathon_deployment_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.Deployment.steps:type_name -> troupe.marathon.Step
 	2,  // 1: troupe.marathon.Deployment.current_actions:type_name -> troupe.marathon.Action
 	2,  // 2: troupe.marathon.Step.actions:type_name -> troupe.marathon.Action
-	10, // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
+	11, // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
 	0,  // 4: troupe.marathon.DeploymentRecord.deployment:type_name -> troupe.marathon.Deployment
-	11, // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
-	8,  // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
-	12, // 7: troupe.marathon.Rebalancing.mark:type_name -> troupe.marathon.Leaving
-	11, // 8: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
-	9,  // 9: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
-	13, // 10: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
-	14, // 11: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
-	4,  // 12: troupe.marathon.AppRecord.abort:type_name -> troupe.marathon.Abort
-	5,  // 13: troupe.marathon.AppRecord.rebalancing:type_name -> troupe.marathon.Rebalancing
-	7,  // 14: troupe.marathon.AppRecord.images:type_name -> troupe.marathon.ImageRecord
-	15, // 15: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	12, // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
+	9,  // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	4,  // 7: troupe.marathon.DeploymentRecord.replacements:type_name -> troupe.marathon.Replacement
+	13, // 8: troupe.marathon.Rebalancing.mark:type_name -> troupe.marathon.Leaving
+	12, // 9: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
+	10, // 10: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
+	14, // 11: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
+	15, // 12: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
+	5,  // 13: troupe.marathon.AppRecord.abort:type_name -> troupe.marathon.Abort
+	6,  // 14: troupe.marathon.AppRecord.rebalancing:type_name -> troupe.marathon.Rebalancing
+	8,  // 15: troupe.marathon.AppRecord.images:type_name -> troupe.marathon.ImageRecord
+	16, // 16: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_marathon_deployment_proto_init() }
@@ -850,7 +919,7 @@ func file_marathon_deployment_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_deployment_proto_rawDesc), len(file_marathon_deployment_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -161,11 +161,15 @@ func (m *Marathon) markUntried(d *pb.Deployment) {
 func (m *Marathon) abort(s *framework.Session, d *deployment, failure *pb.Abort) {
 	s.Log().Warn().Str("deployment", d.id()).Str("reason", failure.GetReason()).Msg("deployment aborted")
 	m.count("deployments.aborted.counter")
-	if slices.ContainsFunc(affected(d.record), m.undoWouldLiftRestrictions) || slices.ContainsFunc(affected(d.record), m.undoWouldOpenDomains) {
+	former, liftsRestriction := m.returningApps(d)
+	if liftsRestriction || slices.ContainsFunc(affected(d.record), m.undoWouldLiftRestrictions) || slices.ContainsFunc(affected(d.record), m.undoWouldOpenDomains) {
 		m.halt(s, d, failure)
 		return
 	}
 	m.dismiss(s, d, failure, nil)
+	for _, app := range former {
+		m.recreate(s, app)
+	}
 }
 
 // halt stops a failed deployment without undoing it. A deployer can make any release or canary fail, so a failure must not

@@ -219,13 +219,14 @@ func (m *Marathon) authorizeDismissal(ended []*deployment, next []change) *pb.Re
 // group couldn't replace it with the running one.
 func (m *Marathon) undoWouldLiftRestrictions(id string) bool {
 	a := m.apps.Get(id)
-	latest := a.definition()
-	if !latest.GetConfined() || !m.isUntried(latest) || a.current() == nil {
-		return false
-	}
-	deployer := rights.Levels(map[string]rights.Level{appid.Parent(id): rights.Deployer})
+	return m.isUntried(a.definition()) && a.current() != nil && liftsRestrictions(a.definition(), a.current())
+}
+
+// liftsRestrictions reports whether a return from a confined definition to an earlier one needs more than the level deployer.
+func liftsRestrictions(latest, earlier *pb.App) bool {
+	deployer := rights.Levels(map[string]rights.Level{appid.Parent(earlier.GetId()): rights.Deployer})
 	forbidden := func(v admission.Violation) bool { return v.Forbidden }
-	return !a.current().GetConfined() || slices.ContainsFunc(violations(a.current(), latest, deployer), forbidden)
+	return latest.GetConfined() && (!earlier.GetConfined() || slices.ContainsFunc(violations(earlier, latest, deployer), forbidden))
 }
 
 // authorizeRegrouping checks the records of groups that a request changes. An enforced role subjects a group to its

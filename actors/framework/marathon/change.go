@@ -316,6 +316,7 @@ func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.Gr
 	m.checkWriters(p, changes)
 	m.checkDomains(p, changes)
 	p.at = ""
+	checkSuccessors(p, changes)
 	m.checkDependencies(p, changes, groups)
 	return p.refusal()
 }

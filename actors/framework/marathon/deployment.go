@@ -124,7 +124,7 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 		m.keep(a)
 		m.markDirty(c.id) // It may get back a port; see portTaker.
 	}
-	record := &pb.DeploymentRecord{Deployment: d, MinRunningTimes: minimums}
+	record := &pb.DeploymentRecord{Deployment: d, MinRunningTimes: minimums, Replacements: replacementsOf(changes)}
 	m.changeRunningVersions(s, d, changes)
 	d.Version = new(m.version(s))
 	for n, c := range all {

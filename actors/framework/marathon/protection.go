@@ -53,9 +53,14 @@ func isProtected(definition *pb.App) bool {
 
 // undoWouldOpenDomains reports whether an untried version has added a protection, which already applies to the running one.
 func (m *Marathon) undoWouldOpenDomains(id string) bool {
-	latest, running := m.apps.Get(id).definition(), m.running(id)
+	latest := m.apps.Get(id).definition()
+	return m.isUntried(latest) && opensDomains(latest, m.running(id))
+}
+
+// opensDomains reports whether the domains of the running definition lack a protection of the latest one.
+func opensDomains(latest, running *pb.App) bool {
 	adds := func(label string) bool { return latest.GetLabels()[label] != "" && running.GetLabels()[label] == "" }
-	return m.isUntried(latest) && slices.ContainsFunc(ingress.DomainsOf(running), func(d ingress.Domain) bool {
+	return slices.ContainsFunc(ingress.DomainsOf(running), func(d ingress.Domain) bool {
 		return adds(pb.PasswordLabel) || adds(pb.AllowLabel) || protectionOf(latest, d, true).unmet != "" && protectionOf(running, d, true).unmet == ""
 	})
 }

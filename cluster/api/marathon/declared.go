@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -98,6 +99,33 @@ func (g *Gateway) apply(w http.ResponseWriter, r *http.Request, _ []string) {
 	changes, ok := g.readDeclared(w, r)
 	if !ok {
 		return
+	}
+	if changed, ok := g.deploy(w, r, false, changes...); ok {
+		sendDeployment(w, http.StatusOK, changed)
+	}
+}
+
+// replaceApps is like apply, but first removes the apps in the parameters remove=FORMER:SUCCESSOR, in the same deployment.
+func (g *Gateway) replaceApps(w http.ResponseWriter, r *http.Request) {
+	changes, ok := g.readDeclared(w, r)
+	if !ok {
+		return
+	}
+	successors := map[string][]string{}
+	for _, pair := range r.URL.Query()["remove"] {
+		former, successor, found := strings.Cut(pair, ":")
+		if !found {
+			sendError(w, http.StatusBadRequest, "Expected two IDs in the parameter remove, such as /shop/db:/shop/postgres")
+			return
+		}
+		successors[appid.Absolute(former)] = append(successors[appid.Absolute(former)], appid.Absolute(successor))
+	}
+	removed := slices.Sorted(maps.Keys(successors))
+	for _, change := range changes {
+		change.AcceptedWriters = slices.Concat(change.AcceptedWriters, removed)
+	}
+	for _, id := range removed {
+		changes = append(changes, &pb.AppChange{App: &pb.App{Id: &id}, Kind: pb.AppChange_DELETE, Successors: successors[id]})
 	}
 	if changed, ok := g.deploy(w, r, false, changes...); ok {
 		sendDeployment(w, http.StatusOK, changed)

@@ -47,26 +47,14 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err := p.applyData(ctx, out, of(storedSecret, filledVolume)); err != nil {
 		return err
 	}
-	renaming, release := ctx, func() {}
-	if ctx.Err() == nil && slices.ContainsFunc(changes, func(c change) bool { return c.first }) {
-		out = &lockedWriter{to: out}
-		renaming, release = outlastInterrupt(ctx, out)
-	}
-	removed, err := p.removePredecessors(renaming, out, changes)
+	removed, err := p.linkPredecessors(ctx, changes)
 	if err != nil {
-		defer release()
-		return errors.Join(err, notDone(of(app, pod, job)...), p.recoverPredecessors(renaming, out, removed))
+		return errors.Join(err, notDone(of(app, pod, job)...))
 	}
-	paused, undeployed, err := p.applyServices(out, of(app, pod), of(storedSecret), func(connected []change) context.Context {
-		if slices.ContainsFunc(connected, removed.hasSuccessor) {
-			return renaming
-		}
-		return ctx
-	})
+	paused, undeployed, err := p.applyServices(ctx, out, of(app, pod), of(storedSecret))
 	if err != nil {
-		err = errors.Join(err, p.recoverPredecessors(renaming, out, removed))
+		err = errors.Join(err, p.restorePredecessors(ctx, out, removed))
 	}
-	release()
 	all := []error{err, p.applyGroups(ctx, out, of(group), "dependencies")}
 	for _, c := range of(job) {
 		if ctx.Err() != nil {
@@ -186,8 +174,7 @@ func (p planner) applyGroups(ctx context.Context, out io.Writer, changes []chang
 // applyServices starts one deployment for each group of apps and pods that depend on each other, so that one whose
 // instances fail doesn't block the others. paused reports whether one of them waits for the promotion of canaries.
 // undeployed are the changes of the groups that have failed. stored are the secrets that have just been set.
-// contextOf returns the context for a group.
-func (p planner) applyServices(out io.Writer, changes, stored []change, contextOf func([]change) context.Context) (paused bool, undeployed []change, err error) {
+func (p planner) applyServices(ctx context.Context, out io.Writer, changes, stored []change) (paused bool, undeployed []change, err error) {
 	var all []error
 	var unpromoted []change
 	var printing sync.Mutex
@@ -195,13 +182,16 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 	finish := func(connected []change, begun *apps.Change, err error) {
 		var failed map[string]string
 		if err == nil && !p.marathon.IsDetached() {
-			failed, err = p.failedSteps(contextOf(connected), connected, begun)
+			failed, err = p.failedSteps(ctx, connected, begun)
 		}
 		printing.Lock()
 		defer printing.Unlock()
 		if err != nil {
 			all, undeployed = append(all, err), append(undeployed, connected...)
 			return
+		}
+		for _, id := range sortedKeys(successorsIn(connected)) {
+			fmt.Fprintf(out, "app %s: %s\n", id, done[remove])
 		}
 		for _, id := range sortedKeys(failed) {
 			fmt.Fprintf(out, "app %s: failed, but no service requires it: %s. Show its output: troupe app logs %[1]s\n", id, failed[id])
@@ -255,7 +245,6 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 			waiting.Wait()
 			failedOthers = slices.Clone(undeployed)
 		}
-		ctx := contextOf(connected)
 		if ctx.Err() != nil {
 			finish(connected, nil, notDone(connected...))
 			continue
@@ -268,11 +257,7 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 			finish(connected, nil, withStoredSecrets(err, connected, stored))
 			continue
 		}
-		var writers, images []string
-		for _, c := range connected {
-			writers, images = append(writers, c.writers...), append(images, c.images...)
-		}
-		begun, err := p.marathon.WithImages(distinct(images)).Begin(ctx, out, toApply(connected), p.force, distinct(writers))
+		begun, err := p.begin(ctx, out, connected)
 		for _, c := range connected {
 			if err == nil && c.definition.usesAny(stored) {
 				begun.Retry(ctx, c.ID)
@@ -306,7 +291,7 @@ func toApply(changes []change) []apps.Definition {
 	return all
 }
 
-// connect groups changes of apps that depend on each other, or share a release step, a volume, a new secret, or a moved port or the new
+// connect groups changes of apps that depend on each other, or share a release step, a volume, a predecessor, a new secret, or a moved port or the new
 // image of a Compose project, directly or through others.
 func connect(changes []change) [][]change {
 	leader := make([]int, len(changes)) // index of another change in the same group, or of itself
@@ -340,7 +325,7 @@ func connect(changes []change) [][]change {
 	// Marathon chooses the host of a new volume for all apps that it knows, and lets an app wait for one that leaves a volume.
 	users := map[string]int{}
 	for i, c := range changes {
-		names := slices.Concat(c.left, c.secrets, c.steps)
+		names := slices.Concat(c.left, c.secrets, c.steps, c.replaces)
 		if c.definition.fromCompose { // If a release step fails, none of them gets the image.
 			names = append(names, c.newImages...)
 			for _, port := range c.ports {

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/messages/calls"
 )
 
 // After Ctrl-C, apply reports which change continues, and which ones were not made.
@@ -50,7 +51,7 @@ func TestInterruptedApply(t *testing.T) {
 	}
 }
 
-// A second interrupt ends a rename, which says beforehand and afterwards that this can leave neither app.
+// With a Marathon of version 0.2.0, a second interrupt ends a rename, which says beforehand and afterwards that this can leave neither app.
 func TestInterruptedRename(t *testing.T) {
 	self, err := os.FindProcess(os.Getpid())
 	if err != nil {
@@ -62,6 +63,11 @@ func TestInterruptedRename(t *testing.T) {
 	ctx, interrupt := context.WithCancelCause(t.Context())
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
+		case r.URL.Path == "/v2/moves/replace":
+			w.Header().Set(calls.CodeHeader, calls.CodeUnknownPath)
+			http.Error(w, `{"message": "unknown path"}`, http.StatusNotFound)
+		case r.URL.Path == "/v2/apps/db":
+			http.Error(w, `{"message": "App '/db' does not exist"}`, http.StatusNotFound)
 		case r.Method == http.MethodDelete:
 			io.WriteString(w, `{"deploymentId": "d"}`)
 		case r.URL.Path == "/v2/deployments":
@@ -73,7 +79,7 @@ func TestInterruptedRename(t *testing.T) {
 		case r.URL.Path == "/v2/pods":
 			io.WriteString(w, `[]`)
 		default:
-			io.WriteString(w, `{"id": "/", "apps": [{"id": "/pg"}]}`)
+			io.WriteString(w, `{"id": "/", "apps": [{"id": "/pg", "container": {"volumes": [{"persistent": {"name": "data"}}]}}]}`)
 		}
 	}))
 	defer service.Close()
@@ -83,9 +89,9 @@ func TestInterruptedRename(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	err = p.apply(ctx, &out, []change{{Kind: app, ID: "/db", Action: create}, {Kind: app, ID: "/pg", Action: remove, first: true}})
-	const want = "app /pg: interrupted during its removal: interrupted\napp /db: not created\n" +
-		"the replacement of app /pg is incomplete, and possibly no app runs on its data; the data is kept: repeat this command"
+	successor := definition{fields: object{"container": object{"volumes": []any{object{"persistent": object{"name": "data"}}}}}}
+	err = p.apply(ctx, &out, []change{{Kind: app, ID: "/db", Action: create, definition: successor}, {Kind: app, ID: "/pg", Action: remove, first: true}})
+	const want = "app /pg: interrupted during its removal, so possibly no app runs on its data; the data is kept: repeat this command: interrupted"
 	if err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}

@@ -14,7 +14,7 @@ import (
 // signalEcho is the time in which further signals count as the first one. Programs such as timeout send each signal twice.
 const signalEcho = 300 * time.Millisecond
 
-// outlastInterrupt returns a context for the steps of a rename, which must not stop halfway. It ends at the first signal
+// outlastInterrupt returns a context for the steps of a rename with an earlier Marathon, which must not stop halfway. It ends at the first signal
 // after ctx has ended. release restores the usual handling of signals.
 func outlastInterrupt(ctx context.Context, out io.Writer) (renaming context.Context, release func()) {
 	renaming, cancel := context.WithCancelCause(context.WithoutCancel(ctx))

@@ -46,6 +46,8 @@ type change struct {
 
 	// first means that an app is removed before the other changes, because another app takes over its volume, port or domain.
 	first bool
+	// replaces are the apps that are removed first for this one.
+	replaces []string
 	// writers are the other apps in the files that write to the volumes that this app gets.
 	writers []string
 	// images are those that the registry has for the tags of this app, as NAME@DIGEST. newImages are those that it doesn't run yet.

@@ -7,74 +7,97 @@ import (
 	"io"
 	"slices"
 
+	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// This file removes the apps whose data, ports or domains other apps take over, and creates them again if that fails.
+// This file deals with the apps whose data, ports or domains other apps take over. Marathon removes them in the deployment of
+// their successors.
 
-// removedApps are the predecessors whose removal a command has requested.
+// removedApps are the predecessors that a plan removes.
 type removedApps struct {
 	ids []string
 	// before contains all definitions before the removal, by ID.
 	before map[string]object
 }
 
-// hasSuccessor reports whether a change takes over the data, a port or a domain of one of the apps.
-func (r removedApps) hasSuccessor(c change) bool {
-	return slices.ContainsFunc(r.ids, func(id string) bool {
-		after := map[string]object{c.ID: c.definition.fields}
-		return len(writersNextTo(id, r.before[id], after)) > 0 || losesAddress(id, r.before, after)
-	})
-}
-
-func (p planner) removePredecessors(ctx context.Context, out io.Writer, changes []change) (removed removedApps, err error) {
-	for _, c := range changes {
-		if !c.first {
+// linkPredecessors gives each change the existing apps that it replaces.
+func (p planner) linkPredecessors(ctx context.Context, changes []change) (removed removedApps, err error) {
+	if !slices.ContainsFunc(changes, func(c change) bool { return c.first }) {
+		return removed, nil
+	}
+	existing, err := p.marathon.Existing(ctx)
+	if err != nil {
+		return removed, err
+	}
+	removed.before = existing.ByID()
+	for i := range changes {
+		former, isReplaced := &changes[i], false
+		if !former.first || removed.before[former.ID] == nil {
 			continue
 		}
-		if ctx.Err() != nil {
-			return removed, notDone(c)
-		}
-		if removed.before == nil {
-			existing, err := p.marathon.Existing(ctx)
-			if err != nil {
-				return removed, err
+		for j, c := range changes {
+			after := map[string]object{c.ID: c.definition.fields}
+			if c.Kind == app && c.isOne() && c.Action != remove &&
+				(len(writersNextTo(former.ID, removed.before[former.ID], after)) > 0 || losesAddress(former.ID, removed.before, after)) {
+				changes[j].replaces, isReplaced = append(c.replaces, former.ID), true
 			}
-			removed.before = existing.ByID()
 		}
-		if removed.before[c.ID] != nil { // Marathon may accept the request even if its answer doesn't arrive.
-			removed.ids = append(removed.ids, c.ID)
-		}
-		// A process that is killed can't say this afterwards.
-		fmt.Fprintf(out, "%s: stopping before its successor starts; if this command is killed, repeat it, or neither app may run\n", c.title())
-		if err := p.remove(ctx, out, c); err != nil {
-			if ctx.Err() != nil { // The advice to cancel the deployment doesn't apply to a deleted app.
-				err = fmt.Errorf("%s: interrupted during its removal: %w", c.title(), context.Cause(ctx))
-			}
-			return removed, err
+		if former.first = isReplaced; isReplaced { // Otherwise it is removed last, like any other app.
+			removed.ids = append(removed.ids, former.ID)
 		}
 	}
 	return removed, nil
 }
 
-// recoverPredecessors restores the removed apps after a failure. If it can't, the error says that their data may have no app.
-func (p planner) recoverPredecessors(ctx context.Context, out io.Writer, removed removedApps) (err error) {
-	if ctx.Err() == nil {
-		if err = p.restorePredecessors(ctx, out, removed); err == nil {
-			return nil
+// successorsIn returns the apps that replace each predecessor.
+func successorsIn(changes []change) map[string][]string {
+	successors := map[string][]string{}
+	for _, c := range changes {
+		for _, former := range c.replaces {
+			successors[former] = append(successors[former], c.ID)
 		}
 	}
-	for _, id := range removed.ids {
-		err = errors.Join(err, fmt.Errorf("the replacement of app %s is incomplete, and possibly no app runs on its data; "+
-			"the data is kept: repeat this command", id))
-	}
-	return err
+	return successors
 }
 
-// restorePredecessors creates the removed apps again whose successors were refused, aborted or rolled back.
+// begin starts the deployment of connected changes.
+func (p planner) begin(ctx context.Context, out io.Writer, connected []change) (*apps.Change, error) {
+	var writers, images []string
+	for _, c := range connected {
+		writers, images = append(writers, c.writers...), append(images, c.images...)
+	}
+	marathon, successors := p.marathon.WithImages(distinct(images)), successorsIn(connected)
+	begun, err := marathon.Replacing(successors).Begin(ctx, out, toApply(connected), p.force, distinct(writers))
+	if len(successors) == 0 || rest.CodeOf(err) != calls.CodeUnknownPath {
+		for _, id := range sortedKeys(successors) {
+			if err == nil {
+				fmt.Fprintf(out, "app %s: stopping before its successor starts\n", id)
+			}
+		}
+		return begun, err
+	}
+	// An earlier Marathon needs one request for each step.
+	ctx, release := outlastInterrupt(ctx, out)
+	defer release()
+	for _, id := range sortedKeys(successors) {
+		fmt.Fprintf(out, "app %s: stopping before its successor starts; if this command is killed, repeat it, or neither app may run\n", id)
+		if err := p.marathon.Remove(ctx, id, false); err != nil && ctx.Err() != nil { // The advice to cancel the deployment doesn't apply to a deleted app.
+			return nil, fmt.Errorf("app %s: interrupted during its removal, so possibly no app runs on its data; the data is kept: repeat this command: %w", id, context.Cause(ctx))
+		} else if err != nil && !cli.IsNotFound(err) {
+			return nil, fmt.Errorf("app %s: %w", id, err)
+		}
+	}
+	return marathon.Begin(ctx, out, toApply(connected), p.force, distinct(writers))
+}
+
+// restorePredecessors creates the removed apps again whose successors were rolled back. With an earlier Marathon, this is also
+// necessary if they were refused or aborted.
 func (p planner) restorePredecessors(ctx context.Context, out io.Writer, removed removedApps) error {
-	if len(removed.ids) == 0 {
+	if len(removed.ids) == 0 || ctx.Err() != nil {
 		return nil
 	}
 	existing, err := p.marathon.Existing(ctx)
@@ -83,7 +106,7 @@ func (p planner) restorePredecessors(ctx context.Context, out io.Writer, removed
 	}
 	var all []error
 	for _, id := range removed.ids {
-		if existing.ByID()[id] != nil { // Its removal was refused.
+		if existing.ByID()[id] != nil { // Its removal was refused, or Marathon has restored it.
 			continue
 		}
 		if losesAddress(id, removed.before, existing.ByID()) {

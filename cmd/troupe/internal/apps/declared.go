@@ -25,6 +25,8 @@ type Declared struct {
 	rollouts
 	images []string // see WithImages
 	files  []string // see FromFiles
+	// successors are the apps that replace each removed one; see Replacing.
+	successors map[string][]string
 }
 
 // DefineDeclared defines the flags for the connection to Marathon. Its credentials are in a variable, because
@@ -51,6 +53,13 @@ func (d Declared) FromFiles(paths []string) Declared {
 		numbers[path] = cmp.Or(numbers[path], strconv.Itoa(len(numbers)))
 		d.files = append(d.files, numbers[path])
 	}
+	return d
+}
+
+// Replacing returns a Declared whose Begin first removes apps, in the same deployment. The map has the successors of each.
+// A Marathon of version 0.2.0 refuses this with calls.CodeUnknownPath.
+func (d Declared) Replacing(successors map[string][]string) Declared {
+	d.successors = successors
 	return d
 }
 
@@ -150,6 +159,12 @@ func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force 
 
 func (d Declared) path(path string, force bool, writers []string) string {
 	query := url.Values{"writer": writers, "image": d.images}
+	for _, former := range slices.Sorted(maps.Keys(d.successors)) {
+		for _, successor := range d.successors[former] {
+			path = "/v2/moves/replace"
+			query.Add("remove", former+":"+successor)
+		}
+	}
 	if d.files != nil {
 		query.Set("files", strings.Join(d.files, "."))
 	}
@@ -176,11 +191,12 @@ type Change struct {
 	begun    begunDeployment
 	rollouts []*rollout
 	secrets  changedSecrets
+	removed  []string // the apps that it replaces
 }
 
 // Begin changes apps and pods in one deployment. force and writers have the same meaning as for Plan.
 func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Definition, force bool, writers []string) (*Change, error) {
-	change, bodies := &Change{}, []map[string]any{}
+	change, bodies := &Change{removed: slices.Collect(maps.Keys(d.successors))}, []map[string]any{}
 	for _, one := range definitions {
 		body := plain([]map[string]any{one.Fields})[0]
 		if one.VersionInfo != nil {
@@ -225,11 +241,14 @@ func (c *Change) Retry(ctx context.Context, id string) {
 	}
 }
 
-// fixes reports whether each deployment in the way waits for failing instances of an app or pod in this change.
-// Marathon continues their other changes in the deployment that replaces them.
+// fixes reports whether each deployment in the way waits for failing instances of an app or pod in this change, or only affects
+// apps that it removes. Marathon continues their other changes in the deployment that replaces them.
 func (c *Change) fixes(locked *lockedError) bool {
 	for _, id := range locked.ids {
-		if !slices.ContainsFunc(c.rollouts, func(r *rollout) bool { return r.before.failsIn(id) }) {
+		isObsolete := slices.ContainsFunc(locked.deployments, func(d builtin.Deployment) bool {
+			return d.ID == id && len(d.AffectedPods) == 0 && len(d.AffectedApps) == 1 && slices.Contains(c.removed, d.AffectedApps[0])
+		})
+		if !isObsolete && !slices.ContainsFunc(c.rollouts, func(r *rollout) bool { return r.before.failsIn(id) }) {
 			return false
 		}
 	}

@@ -1,0 +1,63 @@
+package marathon
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// A rename is one deployment that deletes the former app and creates its successors, so it doesn't depend on its client.
+//
+//   - No successor starts before all instances of the former app have ended, because plan puts deletions first.
+//   - If a gate fails and all successors are undone, the former app returns. If that would lift a restriction, the deployment halts.
+//   - Canceling the deployment restores the former app like any other.
+
+// replacementsOf returns the replacements that a request asks for.
+func replacementsOf(changes []change) (all []*pb.Replacement) {
+	for _, c := range changes {
+		if c.after == nil && len(c.asked.GetSuccessors()) > 0 {
+			all = append(all, &pb.Replacement{Former: new(c.id), Successors: slices.Clone(c.asked.Successors)})
+		}
+	}
+	return all
+}
+
+// checkSuccessors rejects a replacement by an app that the request doesn't define.
+func checkSuccessors(p *problems, changes []change) {
+	for _, r := range replacementsOf(changes) {
+		for _, id := range r.Successors {
+			if !slices.ContainsFunc(changes, func(c change) bool { return c.id == id && c.after != nil }) {
+				p.add("/id", "%s can't replace %s, because the request doesn't define it", id, r.GetFormer())
+			}
+		}
+	}
+}
+
+// returningApps returns the former apps of a deployment whose successors are all untried, and whether one of them lacks a
+// restriction of a successor.
+func (m *Marathon) returningApps(d *deployment) (former []*pb.App, liftsRestriction bool) {
+	for _, r := range d.record.Replacements {
+		at := slices.IndexFunc(d.record.Before, func(before *pb.App) bool { return before.GetId() == r.GetFormer() && before.Version != nil })
+		if at < 0 || slices.ContainsFunc(r.Successors, func(id string) bool { return !m.isUntried(m.apps.Get(id).definition()) }) {
+			continue
+		}
+		before := d.record.Before[at]
+		former = append(former, before)
+		for _, id := range r.Successors {
+			successor := m.apps.Get(id).definition()
+			liftsRestriction = liftsRestriction || liftsRestrictions(successor, before) || opensDomains(successor, before)
+		}
+	}
+	return former, liftsRestriction
+}
+
+// recreate makes a deleted app run again with its last definition.
+func (m *Marathon) recreate(s *framework.Session, former *pb.App) {
+	c := m.restoringImages(change{id: former.GetId(), after: proto.CloneOf(former)})
+	m.apply(s, c, m.version(s))
+	m.requireVolumes(s, c.after)
+	m.makeCurrent(s, m.apps.Get(c.id))
+}
