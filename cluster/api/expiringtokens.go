@@ -44,7 +44,7 @@ func tokenTroubles(grantee *local.Grantee, now time.Time) (found []*trouble.Trou
 	state = fmt.Sprintf(state, expires.UTC().Format("2006-01-02 15:04 MST"))
 	for _, grant := range grantee.Grants {
 		found = append(found, &trouble.Trouble{
-			Kind: "token_expiring", Severity: trouble.Severity_WARNING, Since: float64(max(since.Unix(), token.Created)),
+			Kind: "token_expiring", Since: float64(max(since.Unix(), token.Created)),
 			Key: "token " + name + " " + grant.Group + ": ", Group: grant.Group, Affected: []string{"token " + name}, AffectedCount: 1, Next: "troupe token list",
 			Text: fmt.Sprintf("the token %s for %s %s; give its clients a new token, then run `troupe token revoke %[1]s`", name, grant.Group, state),
 		})

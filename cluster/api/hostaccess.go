@@ -46,7 +46,7 @@ func (m *Master) exposedHosts(ctx context.Context, grantees []*local.Grantee) (f
 			}
 			reported[w.Name] = true
 			found = append(found, &trouble.Trouble{
-				Kind: "host_exposed", Severity: trouble.Severity_WARNING, Affected: []string{w.Name}, AffectedCount: 1, Next: "troupe access list " + input.Group(),
+				Kind: "host_exposed", Affected: []string{w.Name}, AffectedCount: 1, Next: "troupe access list " + input.Group(),
 				Text: fmt.Sprintf("%s %s, and the deployers of %s may have written its %s, so they may gain access to the host; "+
 					"confine it, or let it use nothing of that group", w.Name, w.Access, input.Group(), input),
 			})

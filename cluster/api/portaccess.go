@@ -114,7 +114,7 @@ func (m *Master) firewallTroubles() (found []*trouble.Trouble) {
 			ports += fmt.Sprintf(" and %d more", more)
 		}
 		found = append(found, &trouble.Trouble{
-			Kind: "firewall_bypassed", Severity: trouble.Severity_NOTICE, Affected: []string{"agent " + hostname}, AffectedCount: 1,
+			Kind: "firewall_bypassed", Affected: []string{"agent " + hostname}, AffectedCount: 1,
 			Text: fmt.Sprintf("published ports bypass the firewall of host %s, so anyone can reach them: %s; "+
 				"to admit only the cluster's hosts, set private: true in their portMappings", hostname, ports),
 		})

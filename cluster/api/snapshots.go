@@ -326,7 +326,7 @@ func (m *Master) snapshotTroubles() []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "snapshots_missing", Severity: trouble.Severity_NOTICE, Next: "troupe snapshot setup --help",
+		Kind: "snapshots_missing", Next: "troupe snapshot setup --help",
 		Text: "no snapshots of the named volumes are taken, so the loss of a disk loses their data",
 	}}
 }

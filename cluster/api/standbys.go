@@ -55,7 +55,7 @@ func withoutStandby(services []service, known []trouble.Missing, masters []strin
 			}
 		}
 		host, name := text.FirstLine(at.Hostname()), text.FirstLine(one.Name)
-		alone := &trouble.Trouble{Kind: "no_standby", Severity: trouble.Severity_WARNING, Since: one.registered}
+		alone := &trouble.Trouble{Kind: "no_standby", Since: one.registered}
 		switch instances {
 		case 0:
 			alone.Text = name + " stores its state only on " + host + ", and doesn't survive the loss of that host; move it to the masters"

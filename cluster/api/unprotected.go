@@ -57,7 +57,7 @@ func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
 	found = m.exposedHosts(ctx, grantees)
 	report := func(daemon, remedy string) {
 		found = append(found, &trouble.Trouble{
-			Kind: "grants_unenforced", Severity: trouble.Severity_CRITICAL, Next: "troupe access list",
+			Kind: "grants_unenforced", Next: "troupe access list",
 			Text: fmt.Sprintf("%s doesn't enforce grants, so users can bypass them; run `sudo troupe invite`, or %s", text.FirstLine(daemon), remedy),
 		})
 	}

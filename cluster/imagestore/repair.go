@@ -191,7 +191,7 @@ func (s *Store) Troubles(ctx context.Context) (found []*trouble.Trouble) {
 		return found
 	}
 	return append(found, &trouble.Trouble{
-		Kind: "images_incomplete", Severity: trouble.Severity_CRITICAL, Next: "troupe image list", Affected: lost[:min(len(lost), maxAffected)], AffectedCount: uint32(len(lost)),
+		Kind: "images_incomplete", Next: "troupe image list", Affected: lost[:min(len(lost), maxAffected)], AffectedCount: uint32(len(lost)),
 		Text: "agents can't pull some images, because no reachable master has all their files; start the missing masters, or push the images again",
 	})
 }

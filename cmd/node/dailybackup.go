@@ -107,7 +107,7 @@ func (d *dailyBackups) find(context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "daily_backup_failed", Severity: trouble.Severity_WARNING, Next: text.ShellLine("df", "-h", d.directory) + trouble.OnThatHost,
+		Kind: "daily_backup_failed", Next: text.ShellLine("df", "-h", d.directory) + trouble.OnThatHost,
 		Text: fmt.Sprintf("the master can't write its daily backup: %v", *err),
 	}}
 }

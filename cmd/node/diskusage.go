@@ -84,7 +84,7 @@ func fillingDisks(largestVolumes func(device uint64) string, directories ...stri
 			}
 			if unix.Access(directory, unix.W_OK) == unix.EROFS {
 				found = append(found, &trouble.Trouble{
-					Kind: "disk_read_only", Severity: trouble.Severity_CRITICAL, Next: text.ShellLine("findmnt", "--target", directory) + trouble.OnThatHost,
+					Kind: "disk_read_only", Next: text.ShellLine("findmnt", "--target", directory) + trouble.OnThatHost,
 					Text: "the disk of " + directory + " is read-only, possibly after errors",
 				})
 				continue

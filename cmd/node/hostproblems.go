@@ -30,7 +30,7 @@ func fullTemporary(directory string) finder {
 		}
 		short, command := trouble.OnHost(trouble.DiskProblem(err, directory))
 		return []*trouble.Trouble{{
-			Kind: "tmp_full", Severity: trouble.Severity_WARNING, Next: command, Text: "programs that need temporary files fail: " + short,
+			Kind: "tmp_full", Next: command, Text: "programs that need temporary files fail: " + short,
 		}}
 	}
 }
@@ -59,7 +59,7 @@ func deadProxy(ctx context.Context) []*trouble.Trouble {
 			continue
 		}
 		return []*trouble.Trouble{{
-			Kind: "proxy_dead", Severity: trouble.Severity_WARNING, Next: "systemctl show --property=Environment,EnvironmentFiles " + units.Of("agent") + trouble.OnThatHost,
+			Kind: "proxy_dead", Next: "systemctl show --property=Environment,EnvironmentFiles " + units.Of("agent") + trouble.OnThatHost,
 			Text: fmt.Sprintf("downloads fail, because the proxy in its variable %s doesn't respond: %v", name, err),
 		}}
 	}
@@ -91,7 +91,7 @@ func frequentStarts(workDir string, now time.Time) finder {
 		}
 		first, _ := strconv.ParseInt(starts[0], 10, 64)
 		return []*trouble.Trouble{{
-			Kind: "agent_restarts", Severity: trouble.Severity_WARNING, Since: float64(first), Next: "journalctl --unit=" + units.Of("agent") + " --lines=50" + trouble.OnThatHost,
+			Kind: "agent_restarts", Since: float64(first), Next: "journalctl --unit=" + units.Of("agent") + " --lines=50" + trouble.OnThatHost,
 			Text: fmt.Sprintf("it has started %d times within %v; it crashes, or its host reboots", len(starts), time.Duration(now.Unix()-first)*time.Second),
 		}}
 	}

@@ -67,7 +67,7 @@ func hangingZooKeeper(ensemble zookeeper.Ensemble, timeout time.Duration, stored
 		}
 		host, _, _ := net.SplitHostPort(ensemble.Servers[0])
 		return []*trouble.Trouble{{
-			Kind: "zookeeper_hangs", Hosts: []string{host}, Severity: trouble.Severity_CRITICAL, Next: text.ShellLine("ssh", host) + " journalctl --unit=zookeeper --lines=20",
+			Kind: "zookeeper_hangs", Hosts: []string{host}, Next: text.ShellLine("ssh", host) + " journalctl --unit=zookeeper --lines=20",
 			Text: "ZooKeeper responds but stores no changes; the disks of its servers may hang: " + strings.Join(ensemble.Servers, ", "),
 		}}
 	}
@@ -121,7 +121,7 @@ func (f *front) frequentLeaderChanges(context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "restless_leaders", Severity: trouble.Severity_WARNING, Next: "journalctl --unit=" + units.Of("master") + " --lines=50" + trouble.OnThatHost,
+		Kind: "restless_leaders", Next: "journalctl --unit=" + units.Of("master") + " --lines=50" + trouble.OnThatHost,
 		Text: fmt.Sprintf("the leading master has changed %d times within %v; the logs of the masters contain the reasons", len(since)-1, time.Since(since[0]).Round(time.Second)),
 	}}
 }

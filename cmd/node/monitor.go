@@ -243,7 +243,7 @@ func (q *ownQuorum) wrongClock(to api.ToAgents) finder {
 			return nil
 		}
 		return []*trouble.Trouble{{
-			Kind: "leader_clock", Severity: trouble.Severity_CRITICAL, Next: "timedatectl" + trouble.OnThatHost,
+			Kind: "leader_clock", Next: "timedatectl" + trouble.OnThatHost,
 			Text: "its clock is " + difference(different[0]) + " those of the other masters",
 		}}
 	}
@@ -265,7 +265,7 @@ func nearFileLimit(context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "many_files", Severity: trouble.Severity_CRITICAL, Next: raiseFileLimit(),
+		Kind: "many_files", Next: raiseFileLimit(),
 		Text: fmt.Sprintf("it has almost reached its limit of %d open files and connections", limit.Cur),
 	}}
 }
@@ -277,7 +277,7 @@ func (n *Node) nearConnectionLimit(context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "many_connections", Severity: trouble.Severity_CRITICAL, Next: raiseFileLimit(),
+		Kind: "many_connections", Next: raiseFileLimit(),
 		Text: fmt.Sprintf("it accepts only %d more connections of at most %d, and then refuses agents, frameworks and tools", max(0, left), limit),
 	}}
 }
@@ -309,7 +309,7 @@ func fullRegistry(workDir string) finder {
 		}
 		short, command := trouble.OnHost(trouble.DiskProblem(err, workDir))
 		return []*trouble.Trouble{{
-			Kind: "registry_full", Severity: trouble.Severity_CRITICAL, Next: command,
+			Kind: "registry_full", Next: command,
 			Text: "its disk is almost full, and it steps down when it can't store a change: " + short,
 		}}
 	})
@@ -416,7 +416,7 @@ func (p Place) unclearAddress(context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "address_unclear", Severity: trouble.Severity_WARNING, Next: "ip -brief address" + trouble.OnThatHost,
+		Kind: "address_unclear", Next: "ip -brief address" + trouble.OnThatHost,
 		Text: "other hosts can't reach it at " + p.IP + "; --advertise_ip selects one of its addresses: " + strings.Join(p.Candidates, ", "),
 	}}
 }

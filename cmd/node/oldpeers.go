@@ -64,7 +64,7 @@ func (r *rejectedPeers) find(context.Context) []*trouble.Trouble {
 	}
 	sender, host := last.cause.Sender, last.cause.Host.String()
 	return []*trouble.Trouble{{
-		Kind: "peer_rejected", Hosts: []string{host}, Severity: trouble.Severity_WARNING,
+		Kind: "peer_rejected", Hosts: []string{host},
 		Text: fmt.Sprintf("the master rejects %s, which connects from %s; set LIBPROCESS_ADVERTISE_IP=%s in the environment of this program", sender, host, host),
 		Next: text.ShellLine("ssh", host, "ss", "-ltnp", "sport", "=", fmt.Sprint(":", sender.Address.Port())),
 	}}

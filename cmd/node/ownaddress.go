@@ -41,7 +41,7 @@ func (n *Node) unreachableAddress(place Place) finder {
 			}
 			problem = fmt.Sprintf("its host doesn't reach its own public address %s, and adding a route for it failed: %v", place.IP, err)
 		}
-		return []*trouble.Trouble{{Kind: "address_unreachable", Severity: trouble.Severity_WARNING, Text: problem}}
+		return []*trouble.Trouble{{Kind: "address_unreachable", Text: problem}}
 	}
 }
 

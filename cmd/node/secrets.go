@@ -74,7 +74,7 @@ func (f *front) missingDataKey(ctx context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "data_key_missing", Severity: trouble.Severity_CRITICAL, Next: "troupe secret import-key FILE",
+		Kind: "data_key_missing", Next: "troupe secret import-key FILE",
 		Text: "tasks with secrets can't start: " + err.Error(),
 	}}
 }

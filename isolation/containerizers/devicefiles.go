@@ -40,7 +40,7 @@ func (s *Composing) DeviceTroubles(ctx context.Context) (found []*trouble.Troubl
 			next = text.ShellLine("troupe", "app", "restart", app)
 		}
 		exposed, found = append(exposed, order), append(found, &trouble.Trouble{
-			Kind: "devices_exposed", Severity: trouble.Severity_WARNING, Affected: []string{object}, AffectedCount: 1, Next: next,
+			Kind: "devices_exposed", Affected: []string{object}, AffectedCount: 1, Next: next,
 			Text: object + " can change the permissions of its host's device files, because an earlier version started it; restart it",
 		})
 	}

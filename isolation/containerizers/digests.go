@@ -186,7 +186,7 @@ func (s *Composing) lostImages() (found []*trouble.Trouble) {
 			next = text.ShellLine("troupe", "app", "restart", "--pull", id)
 		}
 		found = append(found, &trouble.Trouble{
-			Kind: "image_lost", Severity: trouble.Severity_WARNING, Next: next, Affected: []string{object}, AffectedCount: 1,
+			Kind: "image_lost", Next: next, Affected: []string{object}, AffectedCount: 1,
 			Text: fmt.Sprintf("the registry no longer has the image '%s' of %s, so other hosts can't start it; push it again, or deploy the current image of the tag", entry.image, object),
 		})
 	}

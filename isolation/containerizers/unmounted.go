@@ -55,7 +55,7 @@ func (s *Composing) VolumeTroubles(ctx context.Context) (found []*trouble.Troubl
 			task := order.GetTaskId()
 			object, _ := definitionOf(task)
 			found = append(found, &trouble.Trouble{
-				Kind: "volume_not_mounted", Severity: trouble.Severity_CRITICAL, Affected: []string{object}, AffectedCount: 1,
+				Kind: "volume_not_mounted", Affected: []string{object}, AffectedCount: 1,
 				Text: fmt.Sprintf("%s loses its files in %s when its task ends, because an earlier version didn't mount the volume there; "+
 					"save them, restart it, and copy them back", object, at),
 				Next: text.ShellLine("troupe", "exec", task.GetValue(), "--", "tar", "-cf", "-", "-C", at, ".") + " > saved.tar",

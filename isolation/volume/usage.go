@@ -133,7 +133,7 @@ func (u *Usage) Troubles(context.Context) (found []*trouble.Trouble) {
 			continue
 		}
 		one := &trouble.Trouble{
-			Kind: "volume_oversized", Severity: trouble.Severity_WARNING, Since: float64(m.OversizedSince), Affected: []string{"volume " + name}, AffectedCount: 1,
+			Kind: "volume_oversized", Since: float64(m.OversizedSince), Affected: []string{"volume " + name}, AffectedCount: 1,
 			Text: fmt.Sprintf("volume %s uses %s, but its size is %s, so it can fill the disk", name, formatSize(m.Bytes), formatSize(size)),
 			Next: text.ShellLine("du", "--max-depth=2", "-h", directory) + trouble.OnThatHost,
 		}

@@ -20,7 +20,7 @@ func (s *snapshot) cutOffAgent(host string, since float64) *trouble.Trouble {
 func (s *snapshot) cutOffFramework(f *view.Framework) *trouble.Trouble {
 	name := nameOfFramework(f)
 	return &trouble.Trouble{
-		Kind: "framework_cut_off", Severity: trouble.Severity_CRITICAL, Since: s.self.ElectedTime, Next: command("why", name),
+		Kind: "framework_cut_off", Since: s.self.ElectedTime, Next: command("why", name),
 		Text: "framework " + name + " uses libmesos" + s.cutOff(),
 	}
 }

@@ -68,7 +68,7 @@ func waitingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		}
 		if awaited, name := f.Fact.AwaitedVolumes[0], nameOfFramework(f); now.Sub(atSeconds(awaited.Since)) >= usualStart {
 			found = append(found, &trouble.Trouble{
-				Kind: "framework_waits", Key: name + ": ", Observer: observerOf(f), Severity: trouble.Severity_WARNING, Since: awaited.Since, Next: command("why", f.ID()),
+				Kind: "framework_waits", Key: name + ": ", Observer: observerOf(f), Since: awaited.Since, Next: command("why", f.ID()),
 				Group: secrets.FrameworkGroup(f.Fact.Framework), Volume: awaited.Name, Reason: "volume " + awaited.Name,
 				Text: "framework " + name + " is waiting: " + awaited.Problem,
 			})

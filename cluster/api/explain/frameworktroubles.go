@@ -353,7 +353,7 @@ func slowTasks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		}
 		first := slow[0]
 		found = append(found, newAffected(slow, f).addAffectedTasks(s.quoteObstacle(first, &trouble.Trouble{
-			Kind: "task_slow", Key: nameOfFramework(f) + ": ", Severity: trouble.Severity_NOTICE, Since: inSeconds(since), Next: command("why", first.GetTaskId().GetValue()),
+			Kind: "task_slow", Key: nameOfFramework(f) + ": ", Since: inSeconds(since), Next: command("why", first.GetTaskId().GetValue()),
 			Text: fmt.Sprintf("task %s of %s isn't running yet", first.GetName(), nameOfFramework(f)),
 		})))
 	}

@@ -69,7 +69,7 @@ func leaderlessCluster(s *snapshot, _ time.Time) []*trouble.Trouble {
 		text += ": " + reason
 	}
 	text += consequence
-	return []*trouble.Trouble{{Kind: "no_leader", Severity: trouble.Severity_CRITICAL, Since: inSeconds(s.view.Leaderless()), Text: text, Next: next}}
+	return []*trouble.Trouble{{Kind: "no_leader", Since: inSeconds(s.view.Leaderless()), Text: text, Next: next}}
 }
 
 // nextOfMasters returns the next step for the first problem between masters that this master's node has found, such as
@@ -251,7 +251,7 @@ func drainingAgents(s *snapshot, now time.Time) []*trouble.Trouble {
 func deactivatedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 	return s.agentsThat(func(a *view.Agent) bool { return a.Fact.Deactivated && a.Fact.DrainInfo == nil && a.Fact.Connected }, func(a *view.Agent) *trouble.Trouble {
 		return &trouble.Trouble{
-			Kind: "agent_deactivated", Severity: trouble.Severity_NOTICE, Next: command("reactivate", s.argumentFor(a)),
+			Kind: "agent_deactivated", Next: command("reactivate", s.argumentFor(a)),
 			Text: "agent " + hostOf(a) + " is deactivated and gets no new tasks",
 		}
 	})
