@@ -72,9 +72,9 @@ func (w *alertWorkload) start() {
 	apps := []*definition{
 		web.definition,
 		w.addApp("crashing", exits, nil).definition,
-		w.addApp("replaced", failsChecks, checked(3)).definition,
-		w.addApp("unhealthy", failsChecks, checked(0)).definition,
-		w.addApp("flapping", flaps, checked(0)).definition,
+		w.addApp("replaced", failsChecks, withHealthCheck(3)).definition,
+		w.addApp("unhealthy", failsChecks, withHealthCheck(0)).definition,
+		w.addApp("flapping", flaps, withHealthCheck(0)).definition,
 		w.addUnfitApp("large", 0, func(a *pb.App) { a.Cpus = new(2.0 * cpusOfAgent) }),
 		w.addUnfitApp("spread", stallTime, func(a *pb.App) {
 			a.Instances = new(int32(len(c.agents) + 1))
@@ -163,8 +163,8 @@ func (w *alertWorkload) addService(h *frameworkHost, role string, scheduler fram
 	})
 }
 
-// checked adds a health check that replaces a task after this number of failures; 0: never.
-func checked(failures int32) func(*pb.App) {
+// withHealthCheck adds a health check that replaces a task after this number of failures; 0: never.
+func withHealthCheck(failures int32) func(*pb.App) {
 	return func(a *pb.App) {
 		a.PortDefinitions = []*pb.PortDefinition{{}}
 		a.HealthChecks = []*pb.HealthCheck{{
