@@ -116,7 +116,7 @@ func (m *Marathon) renameEffects(created *pb.App) (effects volumeWarnings) {
 		}
 		left, wrote := writableMountOf(former, g.Name)
 		replaces := func(mount writableMount) bool { return mount.path == left.path }
-		if wrote && programOf(former) == programOf(created) && !slices.Contains(volumeNames(created), g.Name) && !slices.ContainsFunc(m.mountsWithData(created), replaces) {
+		if wrote && containerCommand(former).Program() == containerCommand(created).Program() && !slices.Contains(volumeNames(created), g.Name) && !slices.ContainsFunc(m.mountsWithData(created), replaces) {
 			effects.add(g.Name, "starts without the data of the deleted app %s, which stays in the volume %s; to continue with it, mount that volume at %s, "+
 				"or first copy it with `troupe volume backup` and `troupe volume restore`", former.GetId(), g.Name, left.path)
 		}

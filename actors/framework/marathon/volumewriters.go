@@ -1,10 +1,10 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
+	"path"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -13,8 +13,8 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// Two copies of a database on the same files destroy them. This file refuses a second copy of a program that writes to a named
-// volume, and warns of those that it must allow.
+// This file refuses a second copy of a program that writes to a named volume, by the rule of volumes.Writer, and warns of those
+// that it must allow.
 
 // outsideWriters returns a function that finds the apps outside the file of a change that write to a volume, unless both sides
 // share it. A deleted app counts until its instances have ended. Of two apps that join in one request, only the later finds the other.
@@ -64,7 +64,7 @@ func (m *Marathon) checkWriters(p *problems, changes []change) {
 				continue // The sender may not learn about the volume's other apps.
 			}
 			for _, other := range writers(c, mount) {
-				if theirs, _ := writableMountOf(other, mount.name); !isSecondCopy(c.after, other, theirs.path == mount.path) {
+				if theirs, _ := writableMountOf(other, mount.name); !writerOf(c.after, mount).Copies(writerOf(other, theirs)) {
 					continue
 				}
 				who, advice := other.GetId()+" already", "delete "+other.GetId()+" first, or apply the file of its group with --prune; the volume keeps its data. To run both, declare them in one file"
@@ -112,17 +112,24 @@ func (m *Marathon) formerWriter(d *demand) string {
 	return ""
 }
 
-// isSecondCopy reports whether an app has the command of another one, a version of its image, and no variable that could give it
-// another role. With the volume at the same path, it may also lack variables: a database needs most of them only at its first start.
-// A well-known server can then have other arguments, too.
-func isSecondCopy(a, of *pb.App, samePath bool) bool {
+// writerOf describes an app as a writer of one of its volumes. The data is expected in those that its user has chosen.
+func writerOf(a *pb.App, mount writableMount) volumes.Writer {
+	w := volumes.Writer{Command: containerCommand(a), Volume: volumes.Mount{Source: "volume " + mount.name, Path: mount.path}}
 	for _, name := range sortedKeys(a.GetEnv()) {
-		if !volumes.IsPassword(name) && !proto.Equal(a.Env[name], of.GetEnv()[name]) {
-			return false
+		w.Variables = append(w.Variables, volumes.Variable{Name: name, Value: fmt.Sprint(a.Env[name].AsInterface())})
+	}
+	for _, volume := range a.GetContainer().GetVolumes() {
+		source := cmp.Or(writtenHostPath(volume), volume.GetExternal().GetName())
+		if isNamed(volume) {
+			source = "volume " + appid.Volume(a.GetId(), volume.Persistent.GetName())
+		} else if isUnnamed(volume) {
+			source = "app " + a.GetId()
+		}
+		if source == w.Volume.Source || source != "" && volume.GetMode() != "RO" && !isAnonymous(a, volume) {
+			w.Mounts = append(w.Mounts, volumes.Mount{Source: source, Path: path.Clean(volume.GetContainerPath())})
 		}
 	}
-	return samePath && programOf(a) == programOf(of) ||
-		a.GetCmd() == of.GetCmd() && slices.Equal(a.GetArgs(), of.GetArgs()) && sameRepository(a, of) && (samePath || len(a.GetEnv()) == len(of.GetEnv()))
+	return w
 }
 
 func sameRepository(a, b *pb.App) bool {
@@ -132,13 +139,18 @@ func sameRepository(a, b *pb.App) bool {
 // checkSecondCopy rejects a one-off command that would be a second copy of an app on a volume that it doesn't share.
 func checkSecondCopy(p *problems, of, run *pb.App, request *pb.StartRun) {
 	const danger = "a second copy of the program of %s can destroy the data in its volume %s"
-	mounts := writableMounts(of)
-	switch i := slices.IndexFunc(mounts, func(m writableMount) bool { return !m.shared }); {
-	case i < 0:
-	case request.Cmd == "" && len(request.Args) == 0:
-		p.add("/cmd", "expected a command, because "+danger, of.GetId(), mounts[i].name)
-	case of.GetInstances() > 0 && len(request.Env) == 0 && volumes.SameProgram(containerCommand(run), containerCommand(of)):
-		p.add("/cmd", "expected another command, or a stopped app, because "+danger+"; stop the app first with `troupe app scale %[1]s 0`", of.GetId(), mounts[i].name)
+	for _, mount := range writableMounts(of) {
+		own, running := writerOf(run, mount), writerOf(of, mount)
+		own.IsRun = true
+		switch {
+		case mount.shared:
+		case request.Cmd == "" && len(request.Args) == 0:
+			p.add("/cmd", "expected a command, because "+danger, of.GetId(), mount.name)
+			return
+		case of.GetInstances() > 0 && (len(request.Env) == 0 && own.Copies(running) || own.ServesDataOf(running)):
+			p.add("/cmd", "expected another command, or a stopped app, because "+danger+"; stop the app first with `troupe app scale %[1]s 0`", of.GetId(), mount.name)
+			return
+		}
 	}
 }
 
@@ -154,7 +166,11 @@ func containerCommand(a *pb.App) volumes.Command {
 }
 
 // programOnVolume is equal for apps of one file that run the same program on the same files, with any variables.
-type programOnVolume struct{ file, program, name, path string }
+type programOnVolume struct {
+	file       string
+	program    volumes.Program
+	name, path string
+}
 
 // programWriters contains the apps that run each program on a volume.
 type programWriters map[programOnVolume][]programWriter
@@ -181,8 +197,8 @@ func declaredCopies(changes []change) []volumeWarnings {
 	for _, isAdded := range []bool{false, true} { // The existing writers come first.
 		for n, c := range changes {
 			for _, mount := range writableMounts(c.after) {
-				key := programOnVolume{c.asked.GetFile(), programOf(c.after), mount.name, mount.path}
-				if existed := hasMount(writableMounts(c.before), mount) && programOf(c.before) == key.program; existed == isAdded {
+				key := programOnVolume{c.asked.GetFile(), containerCommand(c.after).Program(), mount.name, mount.path}
+				if existed := hasMount(writableMounts(c.before), mount) && containerCommand(c.before).Program() == key.program; existed == isAdded {
 					continue
 				}
 				if other := writers.add(key, c.id, mount.shared); isAdded && other != "" {
@@ -192,16 +208,6 @@ func declaredCopies(changes []change) []volumeWarnings {
 		}
 	}
 	return warnings
-}
-
-// programOf returns a text that is equal for apps with the same image repository, entrypoint and command, or the same database server.
-func programOf(a *pb.App) string {
-	command := containerCommand(a)
-	if server := command.Server(); server != "" {
-		command = volumes.Command{Image: command.Image, Entrypoint: server}
-	}
-	command.Image = volumes.Repository(command.Image)
-	return fmt.Sprintf("%q", command)
 }
 
 // copyTroubles reports the running apps with the same program on the same files, because scripts only get the warning of a plan.
@@ -216,7 +222,7 @@ func (m *Marathon) copyTroubles() (found []*trouble.Trouble) {
 			if len(active(a.instances)) == 0 {
 				break
 			}
-			if other := writers.add(programOnVolume{"", programOf(a.current()), mount.name, mount.path}, a.id(), mount.shared); other != "" {
+			if other := writers.add(programOnVolume{"", containerCommand(a.current()).Program(), mount.name, mount.path}, a.id(), mount.shared); other != "" {
 				found = append(found, &trouble.Trouble{
 					Kind: "volume_writers", Severity: trouble.Severity_NOTICE, Next: "troupe volume list",
 					Affected: []string{"volume " + mount.name, "app " + other, "app " + a.id()}, AffectedCount: 3,

@@ -2,6 +2,7 @@ package volumes
 
 import (
 	"cmp"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -15,24 +16,33 @@ type Command struct {
 	Args  []string
 }
 
-// SameProgram reports whether a command probably starts a second copy of a running one, from a version of the same image. That is
-// the same command, with any path of its program. For a well-known database server, the arguments can differ too. Those of other
-// programs often select another function, as in `shop --cleanup`.
-func SameProgram(own, running Command) bool {
-	switch {
-	case Repository(own.Image) != Repository(running.Image):
-		return false
-	case own.Server() != "":
-		return own.Server() == running.Server()
-	case own.isScript() || running.isScript():
-		return own.Shell == running.Shell && own.Entrypoint == running.Entrypoint
+// Program is equal for versions of one image with the same command, or with the same well-known database server. The arguments of
+// other programs often select another function, as in `shop --cleanup`.
+type Program struct{ repository, server, command string }
+
+// Program returns the identity of the command.
+func (c Command) Program() Program {
+	program := Program{repository: Repository(c.Image), server: c.server()}
+	if program.server == "" {
+		program.command = fmt.Sprintf("%q %q %q", c.Entrypoint, c.Shell, c.Args)
 	}
-	isWrapper := own.Entrypoint == running.Entrypoint || own.Shell != "" && own.Entrypoint == ""
-	return slices.Equal(own.words(), running.words()) || isWrapper && slices.Equal(own.unwrapped().words(), running.unwrapped().words())
+	return program
 }
 
-// Server returns the well-known database server that a command starts; empty for other commands.
-func (c Command) Server() string {
+// spells reports whether a command starts the program of another one, perhaps by another path or without its wrapper.
+func (c Command) spells(other Command) bool {
+	switch own, theirs := c.Program(), other.Program(); {
+	case own.repository != theirs.repository || own.server != "":
+		return own == theirs
+	case c.isScript() || other.isScript():
+		return c.Shell == other.Shell && c.Entrypoint == other.Entrypoint
+	}
+	isWrapper := c.Entrypoint == other.Entrypoint || c.Shell != "" && c.Entrypoint == ""
+	return slices.Equal(c.words(), other.words()) || isWrapper && slices.Equal(c.unwrapped().words(), other.unwrapped().words())
+}
+
+// server returns the well-known database server that a command starts; empty for other commands.
+func (c Command) server() string {
 	if c.isScript() {
 		return serverInScript(c.Shell)
 	}

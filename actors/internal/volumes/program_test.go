@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestSameProgram(t *testing.T) {
+func TestSpellings(t *testing.T) {
 	for _, c := range []struct {
 		image, entrypoint, running, own string
 		want                            bool
@@ -58,7 +58,7 @@ func TestSameProgram(t *testing.T) {
 	} {
 		own := Command{Image: c.image, Entrypoint: c.entrypoint, Args: strings.Fields(c.own)}
 		running := Command{Image: c.image, Entrypoint: c.entrypoint, Args: strings.Fields(c.running)}
-		if got := SameProgram(own, running); got != c.want {
+		if got := own.spells(running); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}
@@ -74,7 +74,7 @@ func TestSameProgram(t *testing.T) {
 		{"postgres", "pg_dump -U \\\n postgres", false},
 		{"postgres", "cd /; docker exec postgres ls", false},
 	} {
-		if got := SameProgram(Command{Shell: c.own}, Command{Shell: c.running}); got != c.want {
+		if got := (Command{Shell: c.own}).spells(Command{Shell: c.running}); got != c.want {
 			t.Errorf("shell commands %+v: got %v", c, got)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
-// SecondCopy reports whether a task, such as the run of a job, has the program of an app's instance, and can write to a volume that
-// the app doesn't share, at the same path. It returns the app's mount of that volume. The tasks can be nil.
+// SecondCopy reports whether a task, such as the run of a job, copies an app's instance on a volume that the app doesn't
+// share; see Writer.Copies. It returns the app's mount of that volume. The tasks can be nil.
 func SecondCopy(task, instance *mesos.TaskInfo) (_ namedvolume.Mount, found bool) {
 	for _, theirs := range instance.GetContainer().GetVolumes() {
 		mount, _ := namedvolume.MountOf(theirs)
@@ -21,29 +21,39 @@ func SecondCopy(task, instance *mesos.TaskInfo) (_ namedvolume.Mount, found bool
 		}
 		writes := func(own *mesos.Volume) bool {
 			other, _ := namedvolume.MountOf(own)
-			return other.ID == mount.ID && other.Exclusive == "" && own.GetMode() != mesos.Volume_RO &&
-				path.Clean(own.GetContainerPath()) == path.Clean(theirs.GetContainerPath())
+			if other.ID != mount.ID || other.Exclusive != "" || own.GetMode() == mesos.Volume_RO {
+				return false
+			}
+			run := writerOf(task, own)
+			run.IsRun = true
+			return run.Image != "" && run.Copies(writerOf(instance, theirs))
 		}
-		if slices.ContainsFunc(task.GetContainer().GetVolumes(), writes) && hasProgramOf(task, instance) {
+		if slices.ContainsFunc(task.GetContainer().GetVolumes(), writes) {
 			return mount, true
 		}
 	}
 	return namedvolume.Mount{}, false
 }
 
-// hasProgramOf reports whether a task has the program of another one, and no variable that could give it
-// another role. Secrets are compared only by the names of their variables.
-func hasProgramOf(task, other *mesos.TaskInfo) bool {
-	own, theirs := task.GetCommand(), other.GetCommand()
-	for _, variable := range own.GetEnvironment().GetVariables() {
-		isSame := func(v *mesos.Environment_Variable) bool {
-			return v.GetName() == variable.GetName() && (v.Secret != nil || variable.Secret != nil || v.GetValue() == variable.GetValue())
-		}
-		if !describesRun(variable.GetName()) && !IsPassword(variable.GetName()) && !slices.ContainsFunc(theirs.GetEnvironment().GetVariables(), isSame) {
-			return false
+// writerOf describes a task as a writer of one of its volumes.
+func writerOf(task *mesos.TaskInfo, volume *mesos.Volume) Writer {
+	w := Writer{Command: commandOf(task), Volume: mountOf(volume)}
+	for _, variable := range task.GetCommand().GetEnvironment().GetVariables() {
+		if !describesRun(variable.GetName()) {
+			w.Variables = append(w.Variables, Variable{variable.GetName(), variable.GetValue(), variable.Secret != nil})
 		}
 	}
-	return imageOf(task) != "" && SameProgram(commandOf(task), commandOf(other))
+	for _, one := range task.GetContainer().GetVolumes() {
+		if mount := mountOf(one); mount.Source != "" && one.GetMode() != mesos.Volume_RO {
+			w.Mounts = append(w.Mounts, mount)
+		}
+	}
+	return w
+}
+
+func mountOf(volume *mesos.Volume) Mount {
+	hostPath := namedvolume.WrittenHostPath(cmp.Or(volume.GetHostPath(), volume.GetSource().GetHostPath().GetPath()), "")
+	return Mount{cmp.Or(volume.GetSource().GetDockerVolume().GetName(), hostPath), path.Clean(volume.GetContainerPath())}
 }
 
 func commandOf(task *mesos.TaskInfo) Command {
@@ -56,11 +66,6 @@ func commandOf(task *mesos.TaskInfo) Command {
 		command.Args = append([]string{value}, command.Args...)
 	}
 	return command
-}
-
-// IsPassword reports whether a variable has a password, which can't give a program another role.
-func IsPassword(name string) bool {
-	return strings.Contains(strings.ToUpper(name), "PASSWORD")
 }
 
 // describesRun reports whether a variable is one that frameworks add to all their tasks.

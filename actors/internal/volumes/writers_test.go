@@ -29,9 +29,15 @@ func TestSecondCopy(t *testing.T) {
 		"no shell": {func(job, _ *mesos.TaskInfo) {
 			job.Command.Shell, job.Command.Value, job.Command.Arguments = new(false), new("/bin/postgres"), []string{"--single"}
 		}, true},
-		"own command":         {func(job, _ *mesos.TaskInfo) { job.Command.Value = new("dump") }, false},
-		"own arguments":       {func(job, _ *mesos.TaskInfo) { job.Command.Arguments = []string{"dump"} }, false},
-		"own variable":        {func(job, _ *mesos.TaskInfo) { job.Command.Environment.Variables[0].Value = new("2") }, false},
+		"own command":   {func(job, _ *mesos.TaskInfo) { job.Command.Value = new("dump") }, false},
+		"own arguments": {func(job, _ *mesos.TaskInfo) { job.Command.Arguments = []string{"dump"} }, false},
+		"own variable":  {func(job, _ *mesos.TaskInfo) { job.Command.Environment.Variables[0].Value = new("2") }, true},
+		"own role": {func(job, app *mesos.TaskInfo) {
+			job.Command.Value, app.Command.Value, job.Command.Environment.Variables[0].Value = new("serve"), new("serve"), new("2")
+		}, false},
+		"own data folder": {func(job, _ *mesos.TaskInfo) {
+			job.Command.Environment.Variables[0] = &mesos.Environment_Variable{Name: new("PGDATA"), Value: new("/data/test")}
+		}, false},
 		"own password":        {func(job, _ *mesos.TaskInfo) { job.Command.Environment.Variables[1].Value = new("2") }, true},
 		"other image":         {func(job, _ *mesos.TaskInfo) { job.Container.Docker.Image = new("backup") }, false},
 		"other path":          {func(job, _ *mesos.TaskInfo) { job.Container.Volumes[0].ContainerPath = new("/source") }, false},
