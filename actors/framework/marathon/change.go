@@ -44,7 +44,7 @@ func (m *Marathon) changeApps(s *framework.Session, msg *pb.ChangeApps) {
 	switch {
 	case refused != nil:
 	case msg.DryRun:
-		refused = m.check(&problems{}, changes, m.groups, false)
+		refused = m.check(formerClientProblems(changes), changes, m.groups, false)
 	default:
 		refused = m.admit(&problems{}, changes, m.groups, msg.Force)
 	}

@@ -496,7 +496,7 @@ func (w *world) change(t *testing.T, d *datadriven.TestData) {
 			app.Id = app.Pod.Id
 		}
 		changed := &pb.AppChange{App: app, Kind: kind, Whole: d.HasArg("file"), Declared: d.HasArg("file"), ForceInstances: d.HasArg("force")}
-		changed.AcceptedWriters = strings.Fields(argument(t, d, "writer"))
+		changed.AcceptedWriters, changed.File = strings.Fields(argument(t, d, "writer")), argument(t, d, "number")
 		if seen := argument(t, d, "seen"); seen != "" {
 			app.VersionInfo = &pb.VersionInfo{LastConfigChangeAt: &seen}
 		}

@@ -75,7 +75,7 @@ const volumeEffects = (effects) => effects.map(({text, warning}, index) =>
 
 /** Describes what a definition of an app would change. @param {any} definition */
 export async function plan(definition) {
-  const {changes: [{before, after, same, replaced, volumes = []}]} = await query('/v2/plan?instances=force', [definition]);
+  const {changes: [{before, after, same, replaced, volumes = []}]} = await query('/v2/plan?instances=force&files=0', [definition]);
   const all = differences(before, after);
   if (!before) return h('div', null, h('p', null, `Creates the app with ${after.instances} ${after.instances === 1 ? 'instance' : 'instances'}.`), volumeEffects(volumes));
   if (same || all.length === 0) return h('p', null, 'Nothing to change.');

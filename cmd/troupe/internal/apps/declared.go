@@ -117,6 +117,9 @@ var mistakePath = pattern.Of(`^\((\d+)\)(.*)$`)
 // Plan compares definitions with the existing apps and pods. force means that the numbers of instances in the
 // definitions count even if somebody has scaled the apps since. The apps in writers don't count as other writers of volumes.
 func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force bool, writers ...string) ([]PlannedService, []Invalid, error) {
+	if d.files == nil { // Marathon takes a plan without files for one of 0.1.0.
+		d = d.FromFiles(make([]string, len(definitions)))
+	}
 	var planned struct {
 		Changes []struct {
 			PlannedService

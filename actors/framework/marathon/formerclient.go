@@ -1,0 +1,58 @@
+package marathon
+
+import (
+	"cmp"
+	"slices"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// The command of 0.1.0 converts a Compose file without the volumes that later ones give its services, such as anonymous volumes,
+// and shows no warnings of a plan. Its requests to apply can't be told from those of 0.2.0, but its plan comes first, and can.
+
+// firstComposeRules is the value of labelCompose that 0.1.0 sets. Later commands keep it for the services that 0.1.0 has created.
+const firstComposeRules = "2"
+
+// isFromFirstRelease reports whether a change in a plan is the conversion of a Compose service by 0.1.0. Later commands number their files.
+func (c change) isFromFirstRelease() bool {
+	return c.asked.GetDeclared() && c.asked.GetFile() == "" && c.after.GetLabels()[labelCompose] == firstComposeRules
+}
+
+// formerClientProblems rejects the plans in which 0.1.0 would take a volume from a service that has it from a later command.
+func formerClientProblems(changes []change) *problems {
+	p := &problems{}
+	for _, c := range changes {
+		if !c.isFromFirstRelease() || !isComposeService(c.before) {
+			continue
+		}
+		if at := cmp.Or(droppedAnonymousPath(c.before, c.after), droppedLaterMount(c.before, c.after)); at != "" {
+			p.at = c.at
+			p.add("/container/volumes", "upgrade the troupe command: with version 0.1.0, %s would restart without its files in %s, "+
+				"because a later version has given it their volume", c.id, at)
+		}
+	}
+	return p
+}
+
+// droppedAnonymousPath returns a folder that loses its anonymous volume, and gets no other mount; empty if there is none.
+func droppedAnonymousPath(before, after *pb.App) string {
+	for _, at := range anonymousPaths(before) {
+		if !slices.Contains(anonymousPaths(after), at) && !mountsAt(after, at) {
+			return at
+		}
+	}
+	return ""
+}
+
+// droppedLaterMount returns the path of a named volume that a service with later rules loses; empty if there is none.
+func droppedLaterMount(before, after *pb.App) string {
+	if before.GetLabels()[labelCompose] == firstComposeRules {
+		return ""
+	}
+	for _, mount := range writableMounts(before) {
+		if _, stays := writableMountOf(after, mount.name); !stays && !mount.anonymous {
+			return mount.path
+		}
+	}
+	return ""
+}
