@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -30,6 +31,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/docker/dockertest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
+	"github.com/troupe-project/troupe/messages/images"
 )
 
 // saveRandomImage writes an archive with one layer to the user's folder.
@@ -347,20 +349,48 @@ apps:
 	c.run(0, "", "image list race -o json", "[]")
 }
 
-// checkFailedRelease checks that a worker and a job get new code only after its migration, and that other jobs don't wait.
+// checkFailedRelease checks that a worker, a job and the tags get new code only after its migration, and that other jobs don't wait.
 func checkFailedRelease(c *secretCluster) {
 	const file = `id: /shop
 apps:
   - {id: web, cpus: 0.1, container: {docker: {build: shop/src}}, release: {cmd: grep good /version}}
+  - {id: follower, instances: 0, container: {docker: {image: troupe.internal/shop/web}}}
 pods:
   - {id: pod, networks: [{mode: host}], containers: [{name: one, resources: {cpus: 0.1, mem: 32}, image: {kind: DOCKER, build: shop/src}}]}
 jobs:
   - {name: Report, schedule: "@yearly", command: "true", container: {build: {context: shop/src, args: {LEVEL: 2}}}}
   - {name: unrelated, schedule: "@yearly", command: "true"}`
+	tagged := func() (digests []string) {
+		var list []images.Image
+		if err := json.Unmarshal([]byte(c.run(0, "", "image list shop -o json")), &list); err != nil {
+			c.t.Fatal(err)
+		}
+		for _, image := range list {
+			if slices.Contains(image.Tags, "latest") {
+				digests = append(digests, image.Digest)
+			}
+		}
+		return digests
+	}
+	before := tagged()
+	keepsTags := func(status int, line string, want ...string) {
+		c.t.Helper()
+		c.run(status, "", line, want...)
+		if now := tagged(); !slices.Equal(now, before) {
+			c.t.Errorf("troupe %s has moved tags from %q to %q", line, before, now)
+		}
+	}
+	c.write("release.yaml", strings.Replace(file, "cpus: 0.1", "cpus: -1", 1))
+	keepsTags(1, "apply release.yaml", "cpus")
 	c.write("release.yaml", file)
-	c.run(6, "", "apply release.yaml", "pod /shop/pod: not changed, because", "job Report: not changed, because", "job unrelated: created")
+	keepsTags(6, "apply release.yaml", "pod /shop/pod: not changed, because", "job Report: not changed, because", "job unrelated: created")
+	c.write("release.json", `{"release": {"cmd": "false"}}`)
+	keepsTags(6, "app update shop/web --build=shop/src --file=release.json")
 	c.write("shop/src/version", "good")
 	c.run(0, "", "apply release.yaml", "pod /shop/pod: running", "job Report: changed")
+	if now := tagged(); len(now) != 3 || slices.ContainsFunc(now, func(digest string) bool { return slices.Contains(before, digest) }) {
+		c.t.Errorf("the tags name %q after the migration, and %q before; want three new images", now, before)
+	}
 }
 
 // A push that moves a tag names the apps that keep the former image, and the usual commands deploy the new one.

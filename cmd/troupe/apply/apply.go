@@ -47,15 +47,18 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err := p.applyData(ctx, out, of(storedSecret, filledVolume)); err != nil {
 		return err
 	}
+	if err := p.tags.moveNeeded(ctx, of(app, pod)); err != nil {
+		return err
+	}
 	removed, err := p.linkPredecessors(ctx, changes)
 	if err != nil {
-		return errors.Join(err, notDone(of(app, pod, job)...))
+		return errors.Join(err, p.tags.moveBack(ctx), notDone(of(app, pod, job)...))
 	}
 	paused, undeployed, err := p.applyServices(ctx, out, of(app, pod), of(storedSecret))
 	if err != nil {
 		err = errors.Join(err, p.restorePredecessors(ctx, out, removed))
 	}
-	all := []error{err, p.applyGroups(ctx, out, of(group), "dependencies")}
+	all := []error{err, p.tags.settle(ctx, undeployed, app, pod), p.applyGroups(ctx, out, of(group), "dependencies")}
 	for _, c := range of(job) {
 		if ctx.Err() != nil {
 			all = append(all, notDone(c))
@@ -68,6 +71,9 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 		all = append(all, p.report(out, c, p.chronos.Put(ctx, c.definition.fields)))
 	}
 	if err := errors.Join(all...); err != nil {
+		return errors.Join(err, p.tags.settle(ctx, changes, job))
+	}
+	if err := p.tags.settle(ctx, nil, job); err != nil {
 		return err
 	}
 	if err := p.restartOutdated(ctx, out, of(storedSecret)); err != nil {

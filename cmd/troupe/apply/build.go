@@ -192,15 +192,15 @@ func (b *builder) take(all []definition) (builds []pendingBuild, wrong error) {
 	return builds, wrong
 }
 
-// resolve builds and pushes the images of the definitions. Equal builds run once, and base images come first. A push moves
-// a tag that jobs can follow, so pushes begin when all builds have succeeded.
-func (b *builder) resolve(ctx context.Context, p planner, log io.Writer, all []definition) error {
+// resolve builds and pushes the images of the definitions. Equal builds run once, and base images come first. Pushes begin
+// when all builds have succeeded. The planner gets the results, and moves their tags; see tags.go.
+func (b *builder) resolve(ctx context.Context, p *planner, log io.Writer, all []definition) error {
 	builds, err := b.take(all)
 	if err != nil || len(builds) == 0 || p.withoutCluster {
 		return err
 	}
 	if b.dryRun {
-		return b.assumeUnchanged(ctx, p, builds)
+		return b.assumeUnchanged(ctx, *p, builds)
 	}
 	leader, err := p.leader(ctx)
 	if err != nil {
@@ -244,13 +244,15 @@ func (b *builder) resolve(ctx context.Context, p planner, log io.Writer, all []d
 		finished, builds = append(finished, finishedBuild{result, equal}), others
 	}
 	for _, built := range finished {
-		names, err := built.Push(ctx, leader, log)
+		pushed, err := built.Push(ctx, leader, log)
 		if err != nil {
 			return built.slots[0].wrap(err)
 		}
 		for i, one := range built.slots {
-			one.fields[one.key] = names[i]
+			one.fields[one.key] = pushed[i].String()
+			p.tags = append(p.tags, pendingTag{Pushed: pushed[i], kind: one.owner.kind, owner: one.owner.id})
 		}
+		p.marathon = p.marathon.WithBuilds(pushed...)
 	}
 	return nil
 }

@@ -96,7 +96,7 @@ func (c *common) changes(command *cobra.Command, set *flags.Set, paths []string)
 		}
 		return nil, fmt.Errorf("no definitions in %s; if that is intended, set --allow-empty", strings.Join(paths, ", "))
 	}
-	if err := c.builder.resolve(command.Context(), c.planner, command.ErrOrStderr(), found.all); err != nil {
+	if err := c.builder.resolve(command.Context(), &c.planner, command.ErrOrStderr(), found.all); err != nil {
 		return nil, err
 	}
 	if c.withoutCluster {
@@ -155,7 +155,7 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 		return nil, nil, cmp.Or(err, unavailable) // Mistakes in the files come first.
 	}
 	// The apps get volumes for those that their images declare, so the images come first.
-	if err := c.builder.resolve(command.Context(), c.planner, command.ErrOrStderr(), converted.apps); err != nil {
+	if err := c.builder.resolve(command.Context(), &c.planner, command.ErrOrStderr(), converted.apps); err != nil {
 		return nil, nil, err
 	}
 	converted.plannedBuilds = c.builder.planned

@@ -99,6 +99,8 @@ type planner struct {
 	unpinned bool
 	// plannedBuilds are the builds that a plan has left out.
 	plannedBuilds []change
+	// tags are those of the builds that have been pushed.
+	tags pendingTags
 	// withoutCluster means that definitions are only checked.
 	withoutCluster bool
 	// secrets are those of the definitions that are being compared.

@@ -76,8 +76,12 @@ func serviceOfWorkers(connected, services []change) *change {
 		if c.definition.fromCompose || !c.getsNewCode() {
 			continue
 		}
+		keys := c.definition.imageKeys()
+		for _, image := range c.newImages { // It may name the tag of the service's build.
+			keys = append(keys, image[strings.Index(image, "@")+1:])
+		}
 		for _, service := range services {
-			if service.hasRelease() && haveCommon(c.definition.imageKeys(), service.definition.imageKeys()) {
+			if service.hasRelease() && haveCommon(keys, service.definition.imageKeys()) {
 				return &service
 			}
 		}

@@ -1,17 +1,20 @@
 package apps
 
 import (
+	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// buildImage implements --build. It sets --image to the result.
+// buildImage implements --build. It sets --image to the result, whose tag stays until moveTag.
 func (f appFlags) buildImage(command *cobra.Command, id string, marathon marathonAddress) error {
 	ctx, repository := command.Context(), strings.TrimPrefix(appid.Absolute(id), "/")
 	build, err := f.build.Read(repository)
@@ -32,9 +35,32 @@ func (f appFlags) buildImage(command *cobra.Command, id string, marathon maratho
 	if leader == nil {
 		return errors.New("flag --build: found no leading master to store the image; set --master or --context")
 	}
-	names, err := build.Run(ctx, *leader, command.ErrOrStderr(), repository)
-	if err == nil {
-		*f.image = names[0]
+	if *f.built, err = build.Run(ctx, *leader, command.ErrOrStderr(), repository, false); err == nil {
+		*f.image = f.built.String()
 	}
 	return err
+}
+
+// moveTag gives the tag latest to the result of --build, after its deployment has succeeded.
+func (f appFlags) moveTag(ctx context.Context) error {
+	if !f.set.Changed("build") {
+		return nil
+	}
+	return f.built.MoveTag(ctx)
+}
+
+// WithBuilds returns a Declared whose lookups find these images under their tags, which haven't moved yet.
+func (d Declared) WithBuilds(builds ...images.Pushed) Declared {
+	d.builds = slices.Concat(d.builds, builds)
+	return d
+}
+
+// nextImage is currentImage for the time after the tags of the builds have moved.
+func (d Declared) nextImage(ctx context.Context, agents preflight.Agents, id, tag string, hosts []string) (string, error) {
+	for _, built := range d.builds {
+		if built.HasTag(tag) {
+			return tag + "@" + built.Digest(), nil
+		}
+	}
+	return d.currentImage(ctx, agents, id, tag, hosts)
 }

@@ -17,14 +17,16 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
 
 // Declared changes apps and pods to complete definitions.
 type Declared struct {
 	rollouts
-	images []string // see WithImages
-	files  []string // see FromFiles
+	images []string        // see WithImages
+	files  []string        // see FromFiles
+	builds []images.Pushed // see WithBuilds
 	// successors are the apps that replace each removed one; see Replacing.
 	successors map[string][]string
 }

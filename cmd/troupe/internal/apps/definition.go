@@ -31,6 +31,8 @@ type appFlags struct {
 	domains domainFlags
 	// hasNetwork is set by read if the file or a flag chooses the network.
 	hasNetwork *bool
+	// built is set by read with --build.
+	built *images.Pushed
 	// mustExist prevents a build for an unknown app.
 	mustExist bool
 }
@@ -47,6 +49,7 @@ func defineApp(set *flags.Set, instances uint32, cpus, mem float64) appFlags {
 		network: defineNetwork(set), hasNetwork: new(bool),
 		image:   set.Text("image", "", "Docker image for the instances"),
 		build:   images.DefineBuild(set),
+		built:   new(images.Pushed),
 		volumes: set.FlagSet.StringArray("volume", nil, "named volume, [NAME:]PATH[:SIZE][:ro], by default with the app's name and no limit; can be repeated"),
 		port:    set.Uint16("port", 0, "port of the program in the image; each instance gets its own port on the host that leads to it"),
 		health:  set.Text("health", "", "path for HTTP health checks, such as /health")}

@@ -47,7 +47,7 @@ func (d Declared) CurrentImages(ctx context.Context, agents preflight.Agents, se
 		}
 	}
 	for _, tag := range tags {
-		image, err := d.currentImage(ctx, agents, service.ID, tag, hosts)
+		image, err := d.nextImage(ctx, agents, service.ID, tag, hosts)
 		if err != nil {
 			return nil, err
 		}
@@ -65,7 +65,7 @@ func (d Declared) FirstImage(ctx context.Context, agents preflight.Agents, servi
 	case isStored && stored.Digest == "" && !isLatest(tag): // A local build must not give way to an image of the registry.
 		return ""
 	case !isStored || !slices.ContainsFunc(services, Definition.neverPulls):
-		if image, err := d.currentImage(ctx, agents, id, tag, nil); err == nil {
+		if image, err := d.nextImage(ctx, agents, id, tag, nil); err == nil {
 			return image
 		}
 	}

@@ -99,13 +99,15 @@ func (f rollouts) rollOutFlags(command *cobra.Command, given appFlags, method, i
 		query := "?" + url.Values{"image": {image}}.Encode()
 		return f.rollOutAt(command, method, id, query, app)
 	}
-	err := f.rollOut(command, method, id, app)
-	if err == nil && *given.image == "" {
+	if err := f.rollOut(command, method, id, app); err != nil {
+		return err
+	}
+	if *given.image == "" {
 		if image, _ := f.newPush(ctx, id); image != "" { // The change has succeeded.
 			fmt.Fprintf(command.ErrOrStderr(), "note: %s keeps its image, although its tag has another one; `troupe app restart %[1]s` deploys that\n", cli.Printable(id))
 		}
 	}
-	return err
+	return given.moveTag(ctx)
 }
 
 // adviceForBuilt tells how an app that names a pushed image by its digest gets a new one. It is empty for other apps.

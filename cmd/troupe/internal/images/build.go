@@ -1,7 +1,8 @@
 // Package images contains the command `troupe image`, and builds and pushes the images of other commands.
 //
-//	names, err := images.Build{Context: "."}.Run(ctx, leader, os.Stderr, "shop/web")
-//	// names[0] is troupe.internal/shop/web@sha256:…
+//	image, err := images.Build{Context: "."}.Run(ctx, leader, os.Stderr, "shop/web", false)
+//	// Deploy image.String(), which is troupe.internal/shop/web@sha256:…
+//	err = image.MoveTag(ctx)
 //
 // The user's engine builds and exports an image (engine.go, archive.go), and the command sends what the masters lack (push.go). The
 // engine never connects to the cluster, so it needs no certificate or login, and can be in a virtual machine.
@@ -91,14 +92,18 @@ func (b Build) dockerfile() (string, error) {
 // FullName returns the name of a repository in definitions.
 func FullName(repository string) string { return images.Name{Repository: repository}.String() }
 
-// Run builds the image, and pushes it to one or more targets of the form REPOSITORY[:TAG]. It returns its names with digests.
-func (b Build) Run(ctx context.Context, leader cli.Endpoint, log io.Writer, targets ...string) ([]string, error) {
-	built, err := b.Make(ctx, leader, log, targets...)
+// Run builds the image, and pushes it to a target of the form REPOSITORY[:TAG]. Unless it moves the tag, the caller does that later.
+func (b Build) Run(ctx context.Context, leader cli.Endpoint, log io.Writer, target string, movesTag bool) (Pushed, error) {
+	built, err := b.Make(ctx, leader, log, target)
 	if err != nil {
-		return nil, err
+		return Pushed{}, err
 	}
 	defer built.Close(ctx)
-	return built.Push(ctx, leader, log)
+	pushed, err := built.push(ctx, leader, log, movesTag)
+	if err != nil {
+		return Pushed{}, err
+	}
+	return pushed[0], nil
 }
 
 // Result is a built image in the user's engine.
@@ -160,17 +165,21 @@ func (r *Result) CheckName(ctx context.Context, name string) error {
 	return err
 }
 
-// Push stores the image under its targets, and returns its names with digests.
-func (r *Result) Push(ctx context.Context, leader cli.Endpoint, log io.Writer) ([]string, error) {
+// Push stores the image in the repository of each target, and moves no tag.
+func (r *Result) Push(ctx context.Context, leader cli.Endpoint, log io.Writer) ([]Pushed, error) {
+	return r.push(ctx, leader, log, false)
+}
+
+func (r *Result) push(ctx context.Context, leader cli.Endpoint, log io.Writer, movesTags bool) ([]Pushed, error) {
 	var files scratch
 	defer files.close()
 	built, err := r.engine.source(ctx, r.tag, &files)
 	if err != nil {
 		return nil, err
 	}
-	pushed := make([]string, len(r.targets))
+	pushed := make([]Pushed, len(r.targets))
 	for i, name := range r.targets {
-		if pushed[i], err = pushImage(ctx, leader, log, built, r.platform, name); err != nil {
+		if pushed[i], err = pushImage(ctx, leader, log, built, r.platform, name, movesTags); err != nil {
 			return nil, err
 		}
 	}

@@ -63,15 +63,15 @@ func newPushCommand() *cobra.Command {
 			return cli.UsageError{Err: errors.New("--from and --build can't be used together")}
 		}
 		build, err := settings.Read(name.Repository)
-		pushed := make([]string, 1)
+		var pushed Pushed
 		if build != nil {
-			pushed, err = build.Run(ctx, leader, log, target)
+			pushed, err = build.Run(ctx, leader, log, target, true)
 		} else if err == nil {
-			pushed[0], err = pushExisting(command, leader, name, target, *from, *settings.platform)
+			pushed, err = pushExisting(command, leader, name, target, *from, *settings.platform)
 		}
 		if err == nil {
 			notePinnedApps(ctx, leader, log, name)
-			_, err = fmt.Fprintln(command.OutOrStdout(), pushed[0])
+			_, err = fmt.Fprintln(command.OutOrStdout(), pushed)
 		}
 		return err
 	})
@@ -79,14 +79,14 @@ func newPushCommand() *cobra.Command {
 }
 
 // pushExisting pushes the image of --from, or else the local image with the typed name.
-func pushExisting(command *cobra.Command, leader cli.Endpoint, name images.Name, typed, from, givenPlatform string) (string, error) {
+func pushExisting(command *cobra.Command, leader cli.Endpoint, name images.Name, typed, from, givenPlatform string) (Pushed, error) {
 	ctx := command.Context()
 	platform, err := choosePlatform(ctx, leader, givenPlatform)
 	if err == nil {
 		err = repository{leader, name.Repository}.checkPush(ctx)
 	}
 	if err != nil {
-		return "", err
+		return Pushed{}, err
 	}
 	var files scratch
 	defer files.close()
@@ -97,9 +97,9 @@ func pushExisting(command *cobra.Command, leader cli.Endpoint, name images.Name,
 		image, err = findSource(ctx, from, command.InOrStdin(), &files)
 	}
 	if err != nil {
-		return "", err
+		return Pushed{}, err
 	}
-	return pushImage(ctx, leader, command.ErrOrStderr(), image, platform, name)
+	return pushImage(ctx, leader, command.ErrOrStderr(), image, platform, name, true)
 }
 
 // shortDigest returns the beginning of a digest, as Docker prints it.

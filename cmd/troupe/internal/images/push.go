@@ -32,17 +32,22 @@ type push struct {
 	progress progress
 }
 
-// pushImage stores an image under a tag, and returns its name with the digest instead.
-func pushImage(ctx context.Context, leader cli.Endpoint, log io.Writer, from source, platform v1.Platform, name images.Name) (string, error) {
+// pushImage stores an image for a tag. Unless it moves that tag, only the digest names the image.
+func pushImage(ctx context.Context, leader cli.Endpoint, log io.Writer, from source, platform v1.Platform, name images.Name, movesTag bool) (Pushed, error) {
 	p := &push{repository: repository{leader, name.Repository}, platform: platform}
 	end := cli.ShowActivity(func() string { return fmt.Sprintf("pushing %s: %s", name.Repository, &p.progress) })
 	p.stored = p.related(ctx, name.Reference())
 	image, err := p.putBlobs(ctx, from, name.Reference())
+	pushed := Pushed{p.repository, name.Reference(), cmp.Or(image.manifest.MediaType, types.OCIManifestSchema1), image.rawManifest}
 	if err == nil {
-		err = p.putManifest(ctx, name.Reference(), cmp.Or(image.manifest.MediaType, types.OCIManifestSchema1), image.rawManifest)
+		reference := pushed.Digest()
+		if movesTag {
+			reference = pushed.tag
+		}
+		err = p.putManifest(ctx, reference, pushed.mediaType, pushed.manifest)
 	}
 	if end(); err != nil {
-		return "", fmt.Errorf("push %s: %w", name, err)
+		return Pushed{}, fmt.Errorf("push %s: %w", name, err)
 	}
 	size := image.manifest.Config.Size
 	for _, layer := range image.manifest.Layers {
@@ -53,7 +58,7 @@ func pushImage(ctx context.Context, leader cli.Endpoint, log io.Writer, from sou
 		outcome = "sent " + snapshot.Size(min(sent, size)) + " of"
 	}
 	fmt.Fprintf(log, "pushed %s for %s: %s %s\n", name, platform, outcome, snapshot.Size(size))
-	return images.Name{Repository: name.Repository, Digest: digestOf(image.rawManifest).String()}.String(), nil
+	return pushed, nil
 }
 
 // putBlobs sends the missing layers and the configuration, and returns the image with its manifest.
