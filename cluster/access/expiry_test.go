@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
@@ -32,7 +33,7 @@ func TestExpiredToken(t *testing.T) {
 		proof := l.token("ci", day)
 		guess := &http.Request{Header: http.Header{}}
 		guess.SetBasicAuth("token:ci", "troupe_guess")
-		time.Sleep(day)
+		hosttest.Advance(day)
 		for proof, want := range map[string]string{proof: "the token ci expired at 2000-01-02 00:00 UTC", guess.Header.Get("Authorization"): "401 Unauthorized."} {
 			if w := serve(l.Guard, proof, "/state", nil); w.Code != http.StatusUnauthorized || !strings.HasPrefix(w.Body.String(), want) {
 				t.Errorf("got %d %s, want %s", w.Code, w.Body, want)
@@ -56,7 +57,7 @@ func TestTokensInUse(t *testing.T) {
 			l := newLeader(t, "")
 			proof := l.token("ci", c.validity)
 			l.token("unused", c.validity)
-			time.Sleep(c.usedAfter)
+			hosttest.Advance(c.usedAfter)
 			status(l.Guard, proof, "/state")
 			synctest.Wait()
 			if all, _, _ := l.store.List(t.Context()); len(all) != 2 || all[0].Token.InUse != c.want || all[1].Token.InUse {

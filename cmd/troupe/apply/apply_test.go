@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // After Ctrl-C, apply reports which change continues, and which ones were not made.
@@ -62,6 +63,7 @@ func TestInterruptedRename(t *testing.T) {
 	defer signal.Stop(late)
 	ctx, interrupt := context.WithCancelCause(t.Context())
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(version.Header, "0.2.0+4")
 		switch {
 		case r.URL.Path == "/v2/moves/replace":
 			w.Header().Set(calls.CodeHeader, calls.CodeUnknownPath)
