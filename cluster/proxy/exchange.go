@@ -117,7 +117,9 @@ func (x *exchange) send() (*http.Response, error) {
 		if err == nil {
 			waited := time.Since(sent)
 			x.version.count(response.StatusCode, waited)
-			x.observer().add(sent.Add(waited), resultOf(response.StatusCode))
+			if !promisesBody(response) {
+				x.observer().add(sent.Add(waited), resultOf(response.StatusCode))
+			}
 			x.app.count(response.StatusCode, sent.Sub(x.began)+waited)
 			return response, nil
 		}

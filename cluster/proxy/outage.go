@@ -179,6 +179,22 @@ func (o observer) addUnanswered(sent, now time.Time) {
 	}
 }
 
+// promisesBody reports whether a response counts only when its body begins. The body of a stream has no length.
+func promisesBody(response *http.Response) bool {
+	return response.ContentLength > 0 && resultOf(response.StatusCode) == succeeded
+}
+
+func (x *exchange) observeBody(hasBegun bool) {
+	switch {
+	case hasBegun:
+		x.observer().add(time.Now(), succeeded)
+	case x.hasClientFailed():
+		x.observer().addUnanswered(x.began, time.Now())
+	default:
+		x.observer().add(time.Now(), failed)
+	}
+}
+
 // watchSilence counts a request after the longest patience, unless the timer is stopped.
 func (x *exchange) watchSilence(sent time.Time) *time.Timer {
 	o := x.observer()

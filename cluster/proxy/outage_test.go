@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -123,6 +124,8 @@ func TestHangingRequests(t *testing.T) {
 		body   io.Reader
 		accept string
 		stays  bool
+		// header is sent before the instance hangs, unless it is nil.
+		header http.Header
 		want   int
 	}{
 		"a client that leaves": {want: 1},
@@ -130,6 +133,8 @@ func TestHangingRequests(t *testing.T) {
 		"a complete upload":    {body: strings.NewReader(strings.Repeat("x", 2*smallBody)), want: 1},
 		"a slow upload":        {body: endless},
 		"server-sent events":   {accept: "text/event-stream"},
+		"a missing body":       {header: http.Header{"Content-Length": {"5000"}}, want: 1},
+		"a silent stream":      {header: http.Header{}},
 	} {
 		ctx, leave := context.WithCancel(t.Context())
 		arrived := make(chan struct{})
@@ -137,11 +142,16 @@ func TestHangingRequests(t *testing.T) {
 		if p.patience = (patience{longest: time.Hour}); c.stays {
 			p.patience.longest = 0
 		}
-		hang := func(_ http.ResponseWriter, r *http.Request) {
+		hang := func(w http.ResponseWriter, r *http.Request) {
 			if c.body != io.Reader(endless) {
 				io.Copy(io.Discard, r.Body)
 			}
-			close(arrived)
+			if c.header == nil {
+				close(arrived)
+			} else {
+				maps.Copy(w.Header(), c.header)
+				http.NewResponseController(w).Flush()
+			}
 			<-ctx.Done()
 			io.Copy(io.Discard, r.Body)
 			<-r.Context().Done()
@@ -159,7 +169,11 @@ func TestHangingRequests(t *testing.T) {
 		front := httptest.NewServer(p)
 		request := must(http.NewRequestWithContext(ctx, "POST", front.URL, c.body))
 		request.Host, request.Header["Accept"] = "a.test", []string{c.accept}
-		go front.Client().Do(request)
+		go func() {
+			if _, err := front.Client().Do(request); err == nil && c.header != nil {
+				close(arrived)
+			}
+		}()
 		if <-arrived; c.stays {
 			hosttest.Eventually(t, "the request counts", check)
 		}

@@ -66,12 +66,15 @@ func (x *exchange) relay(response *http.Response) {
 	// Usually the body has arrived with the header, and both leave in one packet.
 	ready := response.ContentLength == 0 || response.ContentLength > 0 && x.conn != nil && x.conn.reader.Buffered() > 0
 	x.limitWrites()
-	for ended := false; !ended; ready = false {
+	for ended, awaited := false, promisesBody(response); !ended; ready, awaited = false, false {
 		if !ready {
 			abortOn(x.control.Flush())
 			x.control.SetWriteDeadline(time.Time{})
 		}
 		n, err := response.Body.Read(buffer[:])
+		if awaited {
+			x.observeBody(n > 0 || err == io.EOF)
+		}
 		if !ready {
 			x.limitWrites()
 		}
