@@ -1,7 +1,9 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -142,8 +144,12 @@ func unfinishedUpgrade(versions *local.ClusterVersions) []*trouble.Trouble {
 	if outdated == "" {
 		return nil
 	}
+	first := slices.MinFunc(running.Servers, func(a, b *local.ServerVersion) int {
+		return cmp.Or(version.Level(a.Version)-version.Level(b.Version), strings.Compare(a.Address, b.Address))
+	})
+	host, _, _ := net.SplitHostPort(first.Address)
 	return []*trouble.Trouble{{
-		Kind: "upgrade_unfinished", Severity: trouble.Severity_NOTICE, Next: "troupe version" + trouble.OnThatHost,
+		Kind: "upgrade_unfinished", Next: text.ShellLine("ssh", host, "troupe", "version"),
 		Text: "new features are refused until these are upgraded: " + outdated,
 	}}
 }
