@@ -228,6 +228,17 @@ func TestCausesAndGroups(t *testing.T) {
 	w.expect("shop", "+web", "-web")
 }
 
+// The first message said that the apps continue.
+func TestLaterCriticalConsequenceIsAnnounced(t *testing.T) {
+	w := newWorld(t, webhook("ops", "/"))
+	marathon, web, slow := problemOf("marathon", "", critical), problemOf("web", "/shop", critical), problemOf("slow", "/shop", warning)
+	web.Cause, slow.Cause = "marathon", "marathon"
+	w.during(5*time.Minute, marathon)
+	w.during(5*time.Minute, marathon, web, slow)
+	w.during(5 * time.Minute)
+	w.expect("ops", "+marathon", "+web", "-marathon -web")
+}
+
 func TestAgentsWithOneCauseAreOneProblem(t *testing.T) {
 	w := newWorld(t, webhook("chat", "/"))
 	cause, other := problemOf("a", "", critical), problemOf("b", "", critical)

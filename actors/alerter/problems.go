@@ -22,7 +22,8 @@ type problem struct {
 	present bool
 	// lasted counts toward its announcement, and absent toward its end.
 	lasted, absent time.Duration
-	lastSeen       int64
+	// firstSeen is 0 if a former leader has found it.
+	firstSeen, lastSeen int64
 	// session is the last one of its observer, and blind is how long that observer may still need to find it again.
 	session string
 	blind   time.Duration
@@ -186,7 +187,7 @@ func isConsequence(t, cause *trouble.Trouble) bool {
 
 func (a *Alerter) begin(ctx actors.Context, t *trouble.Trouble) (key string) {
 	now := ctx.Now().Unix()
-	p := &problem{record: &alerts.Problem{Trouble: t, Started: now}, present: true, lastSeen: now}
+	p := &problem{record: &alerts.Problem{Trouble: t, Started: now}, present: true, firstSeen: now, lastSeen: now}
 	if since := int64(t.Since); since > 0 && since < now {
 		p.record.Started, p.lasted = since, min(age(ctx, since), maxHeadStart)
 	}

@@ -35,10 +35,10 @@ func (a *Alerter) wants(r *receiver, t *trouble.Trouble) bool {
 
 // markProblems makes problems due that are new for a receiver, have become critical, or need a reminder.
 func (a *Alerter) markProblems(ctx actors.Context) {
-	current := map[string]*trouble.Trouble{}
+	current := map[string]*problem{}
 	for _, p := range a.problems.All() {
 		if p.present {
-			current[p.record.Trouble.Key] = p.record.Trouble
+			current[p.record.Trouble.Key] = p
 		}
 	}
 	for key, p := range a.problems.All() {
@@ -49,7 +49,7 @@ func (a *Alerter) markProblems(ctx actors.Context) {
 		for _, r := range a.receivers.All() {
 			switch n := p.notificationOf(r); {
 			case n.GetDue(), !a.wants(r, t):
-			case n == nil && isConsequence(t, current[t.Cause]) && a.wants(r, current[t.Cause]): // The message about its cause suffices.
+			case n == nil && a.isCovered(r, p, current[t.Cause]):
 			case n == nil:
 				p.record.Notifications = append(p.record.Notifications, &alerts.Notification{Receiver: r.record.Name, Due: true})
 				a.changed(key)
@@ -59,6 +59,17 @@ func (a *Alerter) markProblems(ctx actors.Context) {
 			}
 		}
 	}
+}
+
+// isCovered reports whether the message about a cause, which can be nil, suffices for a problem. It doesn't for a critical one that
+// was found after that message.
+func (a *Alerter) isCovered(r *receiver, p, cause *problem) bool {
+	t := p.record.Trouble
+	if cause == nil || !isConsequence(t, cause.record.Trouble) || !a.wants(r, cause.record.Trouble) {
+		return false
+	}
+	n := cause.notificationOf(r)
+	return t.Severity < trouble.Severity_CRITICAL || n == nil || n.Due || n.Severity < trouble.Severity_CRITICAL || p.firstSeen <= n.Delivered
 }
 
 func (a *Alerter) wantedEvents() (kinds []string) {
