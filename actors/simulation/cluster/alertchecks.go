@@ -31,6 +31,9 @@ type alertChecks struct {
 	senders map[*simulation.Node]*sender
 	// registered contains the names of the agents and frameworks that have ever been connected.
 	registered map[string]bool
+	// agentIDs contains the IDs that the agent of each host has had, and currentID the one with which it was last connected.
+	agentIDs  map[string][]string
+	currentID map[string]string
 }
 
 // receiver is the server behind a webhook.
@@ -51,6 +54,7 @@ func newAlertChecks() alertChecks {
 	return alertChecks{
 		receivers: []*receiver{newReceiver("admins", "/"), newReceiver("team", appGroup)},
 		senders:   map[*simulation.Node]*sender{}, registered: map[string]bool{},
+		agentIDs: map[string][]string{}, currentID: map[string]string{},
 	}
 }
 
@@ -151,16 +155,26 @@ func (r *receiver) knowsCause(key string, listed []*trouble.Trouble) bool {
 	return slices.ContainsFunc(listed, func(t *trouble.Trouble) bool { return t.Key == key && !r.firing[t.Cause].IsZero() })
 }
 
+// isAbandoned reports whether a key is that of an agent which was killed before it had stored its ID. This problem lasts until an
+// operator marks the agent as gone.
+func (w *alertWorkload) isAbandoned(key string) bool {
+	return slices.ContainsFunc(w.cluster.agents, func(h *agentHost) bool {
+		id := strings.TrimPrefix(key, "agent ")
+		return slices.Contains(w.agentIDs[h.hostname], id) && w.currentID[h.hostname] != id
+	})
+}
+
 // finish is called after the calm. It waits for alerts of problems that have returned, and fails if any remains.
 func (w *alertWorkload) finish(ctx context.Context) error {
 	for _, r := range w.receivers {
-		for len(r.firing) > 0 && w.cluster.World.Elapsed() < w.cluster.Options.Storm+w.cluster.Options.Calm+recurrenceTime {
+		remaining := func() []string { return slices.DeleteFunc(slices.Sorted(maps.Keys(r.firing)), w.isAbandoned) }
+		for len(remaining()) > 0 && w.cluster.World.Elapsed() < w.cluster.Options.Storm+w.cluster.Options.Calm+recurrenceTime {
 			if err := w.cluster.pass(ctx, time.Minute, nil); err != nil {
 				return err
 			}
 		}
-		if len(r.firing) > 0 {
-			return fmt.Errorf("ended: %v after the last fault, %s still has the alerts %q", w.cluster.Options.Calm+recurrenceTime, r.name, slices.Sorted(maps.Keys(r.firing)))
+		if len(remaining()) > 0 {
+			return fmt.Errorf("ended: %v after the last fault, %s still has the alerts %q", w.cluster.Options.Calm+recurrenceTime, r.name, remaining())
 		}
 	}
 	return nil

@@ -94,11 +94,22 @@ func (s *sender) noteFacts(changed *local.MasterViewChanged) {
 			s.connected[name], s.workload.registered[name] = s.workload.cluster.World.Now(), true
 		}
 	}
+	noteID := func(host, id string, isConnected bool) {
+		w := s.workload
+		if !slices.Contains(w.agentIDs[host], id) {
+			w.agentIDs[host] = append(w.agentIDs[host], id)
+		}
+		if isConnected {
+			w.currentID[host] = id
+		}
+	}
 	for _, fact := range changed.Facts {
 		if a := fact.GetAgent(); a != nil {
 			note(a.Agent.GetHostname(), a.Connected)
+			noteID(a.Agent.GetHostname(), a.Agent.GetId().GetValue(), a.Connected)
 		} else if lost := fact.GetAgentForgotten(); lost != nil {
 			note(lost.Hostname, false)
+			noteID(lost.Hostname, lost.AgentId.GetValue(), false)
 		} else if f := fact.GetFramework(); f != nil {
 			note(f.Framework.GetName(), f.Connected)
 			if f.Framework.GetName() == string(marathon.Kind) {
