@@ -29,7 +29,7 @@ func (m *Marathon) ingressTroubles(s *framework.Session) []*trouble.Trouble {
 		s.Send(actors.PID{Name: Prober, Address: s.Self().Address}, probe)
 	}
 	ofDomains := m.ingress.Track(now, out, append(m.ingress.Problems(now), m.unservedDomains(s)...), isWanted)
-	return append(m.ingress.BalancerTroubles(now, m.haproxyApps), ofDomains...)
+	return slices.Concat(m.ingress.BalancerTroubles(now, m.haproxyApps), m.ingress.UnreachableTroubles(now, isWanted), ofDomains)
 }
 
 // frontendOf returns where a balancer serves virtual hosts; empty if that is unknown. It uses the address of the connection,

@@ -28,7 +28,8 @@ func assignCauses(all []*trouble.Trouble) {
 		}
 	}
 	shareServices(all)
-	shareFrameworks(all)
+	follow(all, kindUnattended, kindFrameworkGone)
+	follow(all, "domain_unreachable", "no_balancer", "balancer_blocked")
 	shareVolumes(all)
 	rest := slices.DeleteFunc(slices.Clone(all), func(one *trouble.Trouble) bool { return one.Cause != one.Key })
 	shareReasons(rest)
@@ -103,14 +104,16 @@ func shareServices(all []*trouble.Trouble) {
 	}
 }
 
-// shareFrameworks gives the apps that a disconnected framework doesn't restart the cause of its absence.
-func shareFrameworks(all []*trouble.Trouble) {
-	causes := map[string]string{} // by framework
+// follow gives the troubles of one kind the cause of a critical one of the other kinds that has the same observer.
+func follow(all []*trouble.Trouble, consequence string, causeKinds ...string) {
+	causes := map[string]string{} // by observer
 	for _, one := range all {
-		switch one.Kind {
-		case kindFrameworkGone: // It precedes its apps.
-			causes[one.Observer] = one.Cause
-		case kindUnattended:
+		if one.Severity == trouble.Severity_CRITICAL && slices.Contains(causeKinds, one.Kind) {
+			causes[one.Observer] = cmp.Or(causes[one.Observer], one.Cause)
+		}
+	}
+	for _, one := range all {
+		if one.Kind == consequence {
 			one.Cause = cmp.Or(causes[one.Observer], one.Cause)
 		}
 	}

@@ -198,6 +198,17 @@ func TestAppsOnDisconnectedAgents(t *testing.T) {
 	}
 }
 
+func TestDomainsOfGroupsFollowTheirBalancers(t *testing.T) {
+	marathon := reporting("marathon")
+	marathon.Troubles = []*trouble.Trouble{appTrouble("domain_unreachable", "/shop/web", "can't be reached"), {Kind: "no_balancer"}}
+	w := newWorld(t, marathon)
+	w.troubles(led)
+	folded := trouble.Fold((&Troubles{Handler: &Handler{View: w.view}}).All(t.Context()))
+	if got := outline(folded); got != "CRITICAL marathon: no_balancer\n  marathon: domain_unreachable app /shop/web\n" || folded[0].Consequences[0].Group != "/shop" {
+		t.Errorf("got\n%s", got)
+	}
+}
+
 func TestAppsOfDisconnectedMarathon(t *testing.T) {
 	unacknowledged := func(id string, state mesos.TaskState) *local.TaskChanged {
 		fact := taskFact("F", id, id, state, 0, "")

@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -41,6 +42,22 @@ func (g *Ingress) BalancerTroubles(now time.Time, haproxyApps func() []string) (
 			addAffected(none, id)
 		}
 		found = append(found, none)
+	}
+	return found
+}
+
+// UnreachableTroubles reports the apps of groups while no balancer is reachable, because groups don't see the problems of balancers.
+func (g *Ingress) UnreachableTroubles(now time.Time, isWanted func(id string) bool) (found []*trouble.Trouble) {
+	if !g.HasDomains() || g.isReachable(now) || now.Before(g.withdrawals.notBefore) {
+		return nil
+	}
+	for id, r := range g.routes.All() {
+		if len(r.specs) > 0 && path.Dir(id) != "/" && isWanted(id) {
+			found = append(found, &trouble.Trouble{
+				Kind: "domain_unreachable", Text: "clients can't reach the domains of app " + id + ", because no load balancer is reachable",
+				Affected: []string{"app " + id}, AffectedCount: 1, Next: "troupe why " + id,
+			})
+		}
 	}
 	return found
 }
