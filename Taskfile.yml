@@ -17,9 +17,13 @@ vars:
   # With less garbage collection, the compiler and the linters need less processor time. It has no effect on their results.
   TOOLS: -toolexec='env GOGC=400'
   # These tests need the most processor time for what they find, so only release-check runs them.
-  SLOW: "^Test(Injected.*BugsAreDetected|ChecksFindPlantedBugs|RandomOperatorFindsBugs|FormerFailures|ScriptsThroughImages|\
-    WebUIPictures.*|WebUIOnBadDay|WebUIWithLargeCluster|WebUIWithManyJobs|\
-    ImageTransfersKeepLeader|LargestRequests|BackupsOfRunningSQLite|Image)$"
+  SLOW: "^Test(Injected.*BugsAreDetected|ChecksFindPlantedBugs|RandomOperatorFindsBugs|Former.*Failures|ScriptsThroughImages|\
+    WebUI(Pictures.*|OnBadDay|WithLargeCluster|WithManyJobs|States|Terminal|Keyboard|AfterFailover|BehindProxy|ReleasesConnections|MenuGrows)|\
+    WebUI(FormsOfDeployer|HidesForbiddenActions|LinksToOutputOfBatchJob|FormWithSecretAndVolume|Secrets)|\
+    (Batch|Agent|CanariesIn)WebUI|NextSteps|FirstSessionInBrowser|TitlesContainClusterName|\
+    ImageTransfersKeepLeader|LargestRequests|BackupsOfRunningSQLite|Image|CustomProgram|ReleasedPrograms|GuidesForMesos|SlurmOracle|\
+    ToolsWithoutZooKeeper|MigrateFromZooKeeperAndBack|KitRestoresVolumeWithoutCurrentGeneration|KitStopsTasksOfReplacedCluster|Chronos|\
+    Packages|PackagesForEachProcessor|ShutdownAndPurge|Laptop|LostFirstMaster|RestoreOnNewHosts|KitOnOneHost|StacksUnder.*)$"
   LONG_TEST: go test -vet=off -count=1 -timeout 90m
   OPERATOR: go test -vet=off -count=1 -timeout 0 -v ./cmd/package -run TestRandomOperator -args --duration=30m
   # The race detector would find nothing in these packages and take minutes. Actors and messages have no goroutines,
