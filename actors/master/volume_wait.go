@@ -52,7 +52,8 @@ func (m *Master) noteVolumeWait(ctx actors.Context, f *framework, request *wire.
 		m.changedFramework(f)
 	case w.awaited[at].Problem != awaited.Problem:
 		awaited.Since = w.awaited[at].Since
-		w.awaited = slices.Replace(slices.Clone(w.awaited), at, at+1, awaited)
+		w.awaited = slices.Clone(w.awaited) // The view shares the former list.
+		w.awaited[at] = awaited
 		m.changedFramework(f)
 	}
 	if !slices.Contains(w.renewed, key) {
