@@ -179,17 +179,18 @@ func (o observer) addUnanswered(sent, now time.Time) {
 	}
 }
 
-// promisesBody reports whether a response counts only when its body begins. The body of a stream has no length.
+// promisesBody reports whether a response counts only when its body has ended. The body of a stream has no length.
 func promisesBody(response *http.Response) bool {
 	return response.ContentLength > 0 && resultOf(response.StatusCode) == succeeded
 }
 
-func (x *exchange) observeBody(hasBegun bool) {
+// observeBody counts such a response. interrupted is the error of the read that has waited since the given time; nil if all succeeded.
+func (x *exchange) observeBody(interrupted error, since time.Time) {
 	switch {
-	case hasBegun:
+	case interrupted == nil:
 		x.observer().add(time.Now(), succeeded)
 	case x.hasClientFailed():
-		x.observer().addUnanswered(x.began, time.Now())
+		x.observer().addUnanswered(since, time.Now())
 	default:
 		x.observer().add(time.Now(), failed)
 	}

@@ -126,6 +126,7 @@ func TestHangingRequests(t *testing.T) {
 		stays  bool
 		// header is sent before the instance hangs, unless it is nil.
 		header http.Header
+		part   string
 		want   int
 	}{
 		"a client that leaves": {want: 1},
@@ -134,6 +135,7 @@ func TestHangingRequests(t *testing.T) {
 		"a slow upload":        {body: endless},
 		"server-sent events":   {accept: "text/event-stream"},
 		"a missing body":       {header: http.Header{"Content-Length": {"5000"}}, want: 1},
+		"half of a body":       {header: http.Header{"Content-Length": {"10"}}, part: "12345", want: 1},
 		"a silent stream":      {header: http.Header{}},
 	} {
 		ctx, leave := context.WithCancel(t.Context())
@@ -150,6 +152,7 @@ func TestHangingRequests(t *testing.T) {
 				close(arrived)
 			} else {
 				maps.Copy(w.Header(), c.header)
+				io.WriteString(w, c.part)
 				http.NewResponseController(w).Flush()
 			}
 			<-ctx.Done()
@@ -170,7 +173,8 @@ func TestHangingRequests(t *testing.T) {
 		request := must(http.NewRequestWithContext(ctx, "POST", front.URL, c.body))
 		request.Host, request.Header["Accept"] = "a.test", []string{c.accept}
 		go func() {
-			if _, err := front.Client().Do(request); err == nil && c.header != nil {
+			if response, err := front.Client().Do(request); err == nil && c.header != nil {
+				io.ReadFull(response.Body, make([]byte, len(c.part)))
 				close(arrived)
 			}
 		}()

@@ -66,15 +66,18 @@ func (x *exchange) relay(response *http.Response) {
 	// Usually the body has arrived with the header, and both leave in one packet.
 	ready := response.ContentLength == 0 || response.ContentLength > 0 && x.conn != nil && x.conn.reader.Buffered() > 0
 	x.limitWrites()
-	for ended, awaited := false, promisesBody(response); !ended; ready, awaited = false, false {
+	var interrupted error   // of the body
+	waitingSince := x.began // for its next part
+	if promisesBody(response) {
+		defer func() { x.observeBody(interrupted, waitingSince) }()
+	}
+	for ended := false; !ended; ready = false {
 		if !ready {
+			waitingSince = time.Now()
 			abortOn(x.control.Flush())
 			x.control.SetWriteDeadline(time.Time{})
 		}
 		n, err := response.Body.Read(buffer[:])
-		if awaited {
-			x.observeBody(n > 0 || err == io.EOF)
-		}
 		if !ready {
 			x.limitWrites()
 		}
@@ -83,7 +86,7 @@ func (x *exchange) relay(response *http.Response) {
 			abortOn(unsent)
 		}
 		if ended = err == io.EOF; !ended && err != nil {
-			if !x.hasClientFailed() {
+			if interrupted = err; !x.hasClientFailed() {
 				x.logFailure(err)
 			}
 			abortOn(err)
