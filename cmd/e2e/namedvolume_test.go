@@ -186,6 +186,7 @@ func TestUnwatchedWritesAndOversizedVolume(t *testing.T) {
 	hung.Signal(syscall.SIGSTOP)
 	defer hung.Signal(syscall.SIGCONT)
 	stopped := time.Now()
+	syscall.Kill(pids["idle"], syscall.SIGUSR2) // An agent that finds any process of its container counts that as use.
 	c.await("(?s)host[12][^\n]*unreachable.*host[12][^\n]*unreachable", "agents")
 	for name := range hosts {
 		c.await("ready on host3", "volume", "restore", name, "--empty", "--host=host3", "--detach")
@@ -194,8 +195,8 @@ func TestUnwatchedWritesAndOversizedVolume(t *testing.T) {
 	c.succeeds("", "volume", "delete", "hung@1")
 	c.succeeds("", "volume", "delete", "idle@1")
 	eventually(t, "the records are outdated", func() error { return errorUnless(time.Since(stopped) > 8*time.Second) })
-	for name, signal := range map[string]syscall.Signal{"killed": syscall.SIGUSR1, "hung": syscall.SIGUSR1, "idle": syscall.SIGUSR2} {
-		syscall.Kill(pids[name], signal)
+	for _, name := range []string{"killed", "hung"} {
+		syscall.Kill(pids[name], syscall.SIGUSR1)
 		eventually(t, name+" has exited", func() error { return errorUnless(syscall.Kill(pids[name], 0) != nil) })
 	}
 
