@@ -253,8 +253,10 @@ func readHostNetwork() (hostNetwork, error) {
 			h.bridges = append(h.bridges, subnet)
 		default:
 			h.outer, h.subnets = append(h.outer, address), append(h.subnets, subnet)
-			link, _, _ := strings.Cut(one.Label, ":") // The label of an alias begins with its interface.
-			h.entrances = append(h.entrances, firewall.Entrance{Link: link, Index: one.LinkIndex, Address: address})
+			// The label of an alias begins with its interface. No visitor arrives through lo, which firewalls leave open.
+			if link, _, _ := strings.Cut(one.Label, ":"); link != "lo" {
+				h.entrances = append(h.entrances, firewall.Entrance{Link: link, Index: one.LinkIndex, Address: address})
+			}
 		}
 		if h.all = append(h.all, address); bits < 31 {
 			h.broadcasts = append(h.broadcasts, broadcastOf(subnet))
