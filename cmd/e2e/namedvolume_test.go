@@ -186,14 +186,13 @@ func TestUnwatchedWritesAndOversizedVolume(t *testing.T) {
 	hung.Signal(syscall.SIGSTOP)
 	defer hung.Signal(syscall.SIGCONT)
 	stopped := time.Now()
-	syscall.Kill(pids["idle"], syscall.SIGUSR2) // An agent that finds any process of its container counts that as use.
+	syscall.Kill(pids["idle"], syscall.SIGUSR2)
 	c.await("(?s)host[12][^\n]*unreachable.*host[12][^\n]*unreachable", "agents")
 	for name := range hosts {
 		c.await("ready on host3", "volume", "restore", name, "--empty", "--host=host3", "--detach")
 	}
 	c.succeeds("", "volume", "delete", "killed@1")
 	c.succeeds("", "volume", "delete", "hung@1")
-	c.succeeds("", "volume", "delete", "idle@1")
 	eventually(t, "the records are outdated", func() error { return errorUnless(time.Since(stopped) > 8*time.Second) })
 	for _, name := range []string{"killed", "hung"} {
 		syscall.Kill(pids[name], syscall.SIGUSR1)
@@ -202,8 +201,10 @@ func TestUnwatchedWritesAndOversizedVolume(t *testing.T) {
 
 	c.hosts["host1"].restart()
 	hung.Signal(syscall.SIGCONT)
-	c.await(`SNAPSHOT\n/hung@1 +copy +host2 .*\n/hung +ready .*\n/idle +ready .*\n/killed@1 +copy +host1 .*\n/killed +ready `, "volume", "list")
-	c.succeeds("no volumes to delete", "volume", "prune", "--yes")
+	const listed = `SNAPSHOT\n/hung@1 +copy +host2 .*\n/hung +ready .*\n%s/idle +ready .*\n/killed@1 +copy +host1 .*\n/killed +ready `
+	c.await(fmt.Sprintf(listed, `/idle@1 +replaced +host1 .*\n`), "volume", "list")
+	c.succeeds("/idle@1", "volume", "prune", "--yes")
+	c.await(fmt.Sprintf(listed, ""), "volume", "list")
 	for _, name := range []string{"killed", "hung"} {
 		c.await("volume /"+name+"@1 on .* has writes that were unknown when it was replaced", "trouble")
 		c.await("row\n", "volume", "backup", name+"@1", "-")
