@@ -134,6 +134,30 @@ func Trim(text string) string {
 	return strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) })
 }
 
+// SplitList splits a list at commas and line ends. It ignores surrounding spaces and empty items.
+func SplitList(list string) []string {
+	var items []string
+	for item := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' || r == '\n' }) {
+		if item = Trim(item); item != "" {
+			items = append(items, item)
+		}
+	}
+	return items
+}
+
+// Printable replaces the characters that could break the line or control the terminal.
+func Printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if IsControl(r) {
+			return '?'
+		}
+		return r
+	}, text)
+}
+
+// IsControl reports whether a character controls the terminal or changes the direction of text.
+func IsControl(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
+
 // FirstLine returns the first line of a message without further details, such as memory statistics.
 func FirstLine(text string) string {
 	line, _, _ := strings.Cut(text, "\n")

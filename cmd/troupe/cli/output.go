@@ -9,7 +9,6 @@ import (
 	"io"
 	"iter"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
@@ -96,7 +95,7 @@ func EscapeControls(text []byte) []byte {
 
 // isHidden reports whether a character must be escaped. It excludes line ends, which structure YAML and don't occur in
 // strings.
-func isHidden(r rune) bool { return r != '\n' && acts(r) }
+func isHidden(r rune) bool { return r != '\n' && text.IsControl(r) }
 
 // needsEscapes reports whether a text changes in other YAML styles: it has hidden characters or line ends other than \n, it
 // begins with what looks like indentation, or it is the merge key.
@@ -178,28 +177,10 @@ func jsonNode(decoder *json.Decoder, level int) (*yaml.Node, error) {
 }
 
 // SplitList splits a list at commas and line ends. It ignores surrounding spaces and empty items.
-func SplitList(list string) []string {
-	var items []string
-	for item := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' || r == '\n' }) {
-		if item = text.Trim(item); item != "" {
-			items = append(items, item)
-		}
-	}
-	return items
-}
+func SplitList(list string) []string { return text.SplitList(list) }
 
 // Printable escapes characters in foreign names that could break the line or control the terminal.
-func Printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if acts(r) {
-			return '?'
-		}
-		return r
-	}, text)
-}
-
-// acts reports whether a character controls the terminal or changes the direction of text.
-func acts(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
+func Printable(name string) string { return text.Printable(name) }
 
 // DidYouMean returns " (did you mean …?)" if one of the words is similar to the typed one, otherwise an empty string.
 func DidYouMean(typed string, words []string) string { return text.DidYouMean(typed, words) }
