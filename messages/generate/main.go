@@ -66,7 +66,7 @@ func run(root string, check bool) error {
 		if want[schemaFile], want[definitionsPage], err = schema(files); err != nil {
 			return err
 		}
-		want[problemsPage] = writeProblems()
+		want[problemsPage], want[labelsPage] = writeProblems(), writeLabels()
 		if want[referencePage], err = reference(files); err != nil {
 			return err
 		}

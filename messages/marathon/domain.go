@@ -7,22 +7,6 @@ import (
 	"strings"
 )
 
-// Labels of apps that load balancers serve by name.
-const (
-	// DomainLabel contains a list of NAME[:PORT][/PATH], separated by commas. PORT is the number or the name of a port.
-	DomainLabel = "TROUPE_DOMAIN"
-	// CertificateLabel names the secret with the certificate and key for these domains. Without it, they are ordered.
-	CertificateLabel = "TROUPE_CERTIFICATE"
-	// StripPathLabel is true if the app receives paths without their prefix.
-	StripPathLabel = "TROUPE_STRIP_PATH"
-	// RedirectLabel lists names that redirect to the first domain.
-	RedirectLabel = "TROUPE_REDIRECT"
-	// PasswordLabel names a secret in the format of htpasswd.
-	PasswordLabel = "TROUPE_PASSWORD"
-	// AllowLabel lists the networks of allowed clients.
-	AllowLabel = "TROUPE_ALLOW"
-)
-
 // ChallengePath is the path of ACME's HTTP-01 challenges, without their token. Load balancers answer each with the token,
 // a dot and the thumbprint of the account, so they need not know the current orders.
 const ChallengePath = "/.well-known/acme-challenge/"

@@ -20,15 +20,12 @@ import (
 // The app's strategies don't change with these volumes, because they apply again when it has several instances. Until then,
 // updates stop the instance first, and an unreachable one is not replaced.
 
-// anonymousLabel contains the paths of an app's anonymous volumes, separated by colons. `troupe apply` sets it for Compose.
-const anonymousLabel = "TROUPE_ANONYMOUS_VOLUMES"
-
 func anonymousPaths(a *pb.App) []string {
-	return strings.FieldsFunc(a.GetLabels()[anonymousLabel], func(r rune) bool { return r == ':' })
+	return strings.FieldsFunc(a.GetLabels()[pb.AnonymousVolumesLabel], func(r rune) bool { return r == ':' })
 }
 
 func isAnonymous(a *pb.App, volume *pb.Volume) bool {
-	return isUnshared(volume) && a.GetLabels()[anonymousLabel] != "" && volume.Persistent.GetName() == namedvolume.AnonymousName(a.GetId(), volume.GetContainerPath())
+	return isUnshared(volume) && a.GetLabels()[pb.AnonymousVolumesLabel] != "" && volume.Persistent.GetName() == namedvolume.AnonymousName(a.GetId(), volume.GetContainerPath())
 }
 
 func hasAnonymousVolumes(a *pb.App) bool {
@@ -84,7 +81,7 @@ func mountsAt(a *pb.App, at string) bool {
 }
 
 func validateAnonymousVolumes(p *problems, a *pb.App) {
-	const label = "/labels/" + anonymousLabel
+	const label = "/labels/" + pb.AnonymousVolumesLabel
 	for _, at := range anonymousPaths(a) {
 		if a.GetContainer().GetDocker() == nil {
 			p.add(label, "requires a container with an image")

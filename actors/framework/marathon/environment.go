@@ -68,7 +68,7 @@ func (c Config) environment(own common, offer *mesos.Offer, taskID string, ports
 // getsAddressVariables reports whether tasks get HOST and the variables for ports. Services of Compose don't, because images
 // use these names for the address on which they listen. Those that 0.1.0 has created, by its rules 2, may rely on them.
 func getsAddressVariables(definition *pb.App) bool {
-	rules, _ := strconv.Atoi(definition.GetLabels()[labelCompose])
+	rules, _ := strconv.Atoi(definition.GetLabels()[pb.ComposeLabel])
 	return rules < 3
 }
 

@@ -10,12 +10,12 @@ import (
 // The command of 0.1.0 converts a Compose file without the volumes that later ones give its services, such as anonymous volumes,
 // and shows no warnings of a plan. Its requests to apply can't be told from those of 0.2.0, but its plan comes first, and can.
 
-// firstComposeRules is the value of labelCompose that 0.1.0 sets. Later commands keep it for the services that 0.1.0 has created.
+// firstComposeRules is the value of pb.ComposeLabel that 0.1.0 sets. Later commands keep it for the services that 0.1.0 has created.
 const firstComposeRules = "2"
 
 // isFromFirstRelease reports whether a change in a plan is the conversion of a Compose service by 0.1.0. Later commands number their files.
 func (c change) isFromFirstRelease() bool {
-	return c.asked.GetDeclared() && c.asked.GetFile() == "" && c.after.GetLabels()[labelCompose] == firstComposeRules
+	return c.asked.GetDeclared() && c.asked.GetFile() == "" && c.after.GetLabels()[pb.ComposeLabel] == firstComposeRules
 }
 
 // formerClientProblems rejects the plans in which 0.1.0 would take a volume from a service that has it from a later command.
@@ -46,7 +46,7 @@ func droppedAnonymousPath(before, after *pb.App) string {
 
 // droppedLaterMount returns the path of a named volume that a service with later rules loses; empty if there is none.
 func droppedLaterMount(before, after *pb.App) string {
-	if before.GetLabels()[labelCompose] == firstComposeRules {
+	if before.GetLabels()[pb.ComposeLabel] == firstComposeRules {
 		return ""
 	}
 	for _, mount := range writableMounts(before) {

@@ -23,10 +23,9 @@ import (
 //   - The first task that runs. Until then, tasks are launched with the tag.
 //
 // Tasks are launched with NAME@DIGEST, which agents of all versions understand. Definitions don't change.
-
-// labelPullPolicy makes replacements keep their image also with forcePullImage. With missing or never, updates and restarts
+//
+// pb.PullPolicyLabel makes replacements keep their image also with forcePullImage. With missing or never, updates and restarts
 // keep it too. With never, so do requests with digests, unless the app shares the image with a Compose project.
-const labelPullPolicy = "TROUPE_PULL_POLICY"
 
 // imageWithDigest matches NAME@DIGEST.
 var imageWithDigest = pattern.Of(`^([^@]+)@(sha256:[0-9a-f]{64})$`)
@@ -104,7 +103,7 @@ func (m *Marathon) checkImages(msg *pb.ChangeApps) *pb.Refused {
 func (m *Marathon) withImages(c change, msg *pb.ChangeApps) change {
 	c = m.restoringImages(c)
 	c.keepsImages = msg.KeepImages
-	if c.after.GetVersionInfo() != nil && !c.restart || c.after.GetLabels()[labelPullPolicy] == "never" && !isComposeService(c.after) {
+	if c.after.GetVersionInfo() != nil && !c.restart || c.after.GetLabels()[pb.PullPolicyLabel] == "never" && !isComposeService(c.after) {
 		return c
 	}
 	for _, t := range tagsOf(c.after) {
@@ -159,7 +158,7 @@ func (m *Marathon) recordImages(a *app, c change) {
 
 // keepsDigest reports whether only a pull can change the digest of a tag in this change.
 func (c change) keepsDigest(t tag) bool {
-	policy := c.after.GetLabels()[labelPullPolicy]
+	policy := c.after.GetLabels()[pb.PullPolicyLabel]
 	return !t.refreshed || policy == "missing" || policy == "never" || !t.forcePull && (isComposeService(c.after) || images.IsPushed(t.name) && !c.restart)
 }
 
@@ -180,7 +179,7 @@ func (a *app) pin(definition *pb.App, name, digest string) *pb.ImageRecord {
 
 // followsTag reports whether each task of a definition gets the current image of a tag.
 func followsTag(definition *pb.App, image *pb.ImageRecord) bool {
-	_, hasPolicy := definition.GetLabels()[labelPullPolicy]
+	_, hasPolicy := definition.GetLabels()[pb.PullPolicyLabel]
 	return !hasPolicy && !image.GetRestored() && slices.ContainsFunc(tagsOf(definition), func(t tag) bool { return t.name == image.GetName() && t.forcePull })
 }
 

@@ -19,38 +19,21 @@ import (
 // This file contains the labels with which an app starts and ends like a service of Compose. They are labels, because
 // earlier versions then run the app as they did before.
 
-const (
-	// labelRestart with the value on-failure means that an instance which exits with 0 is not replaced.
-	labelRestart = "TROUPE_RESTART"
-	// labelStartAfter lists the dependencies that only have to be started, not ready, separated by commas.
-	labelStartAfter = "TROUPE_START_AFTER"
-	// labelRetries is how often the release of an app is launched again after its command has failed.
-	labelRetries = "TROUPE_RETRIES"
-	// labelOptional with the value true means that a deployment continues if the app's release fails.
-	labelOptional = "TROUPE_OPTIONAL"
-	// labelEntrypointArgs is how many of the app's arguments belong to its entrypoint. One-off commands keep them.
-	labelEntrypointArgs = "TROUPE_ENTRYPOINT_ARGS"
-	// labelProfiles lists the profiles of a service. Only clients read it.
-	labelProfiles = "TROUPE_PROFILES"
-	// labelCompose marks the services of Compose files. Its value is the version of the rules for them.
-	labelCompose = "TROUPE_COMPOSE"
-)
-
 // policyLabels are read only by the scheduler and its clients. Changing them replaces no tasks.
 var policyLabels = []string{
-	labelRestart, labelStartAfter, labelRetries, labelOptional, labelPullPolicy, labelPublishedPorts, labelProfiles, labelEntrypointArgs,
+	pb.RestartLabel, pb.StartAfterLabel, pb.RetriesLabel, pb.OptionalLabel, pb.PullPolicyLabel, pb.PublishedPortsLabel, pb.ProfilesLabel, pb.EntrypointArgsLabel,
 }
 
 func validatePolicyLabels(p *problems, a *pb.App) {
-	for _, allowed := range [][]string{{labelRestart, "on-failure", "always"}, {labelPullPolicy, "always", "missing", "never"}, {labelOptional, "true", "false"}} {
+	for _, allowed := range [][]string{{pb.RestartLabel, "on-failure", "always"}, {pb.PullPolicyLabel, "always", "missing", "never"}, {pb.OptionalLabel, "true", "false"}} {
 		if value, given := a.GetLabels()[allowed[0]]; given && !slices.Contains(allowed[1:], value) {
 			p.add("/labels/"+allowed[0], "expected one of %s, not '%s'", strings.Join(allowed[1:], ", "), value)
 		}
 	}
-	if value, given := a.GetLabels()[labelStartAfter]; given && !nameList().MatchString(value) {
-		p.add("/labels/"+labelStartAfter, "expected names of apps in the same group, separated by commas, not '%s'", value)
+	if value, given := a.GetLabels()[pb.StartAfterLabel]; given && !nameList().MatchString(value) {
+		p.add("/labels/"+pb.StartAfterLabel, "expected names of apps in the same group, separated by commas, not '%s'", value)
 	}
-	for _, label := range []string{labelRetries, labelEntrypointArgs} {
+	for _, label := range []string{pb.RetriesLabel, pb.EntrypointArgsLabel} {
 		if value, given := a.GetLabels()[label]; given {
 			if _, err := strconv.ParseUint(value, 10, 8); err != nil {
 				p.add("/labels/"+label, "expected a number from 0 to 255, not '%s'", value)
@@ -79,7 +62,7 @@ func (m *Marathon) completes(s *framework.Session, i *instance, status *mesos.Ta
 
 // canFinish reports whether the instances of an app are not replaced after they have exited with 0.
 func canFinish(definition *pb.App) bool {
-	return definition.GetLabels()[labelRestart] == "on-failure" && !definition.GetEveryAgent() && definition.GetAutoscale() == nil
+	return definition.GetLabels()[pb.RestartLabel] == "on-failure" && !definition.GetEveryAgent() && definition.GetAutoscale() == nil
 }
 
 // staysFinished reports whether the finished instances of one version also count for the next one. It may only restore that
@@ -115,7 +98,7 @@ func (i *instance) wasNeverHealthy() bool {
 
 // awaitsOnlyStart reports whether a dependency of an app only has to be started, not ready.
 func awaitsOnlyStart(dependent *pb.App, dependency string) bool {
-	return slices.ContainsFunc(strings.Split(dependent.GetLabels()[labelStartAfter], ","), func(name string) bool {
+	return slices.ContainsFunc(strings.Split(dependent.GetLabels()[pb.StartAfterLabel], ","), func(name string) bool {
 		return name != "" && appid.Under(appid.Parent(dependent.GetId()), name) == dependency
 	})
 }
@@ -134,7 +117,7 @@ func (a *app) target() *pb.App {
 // the start of an app that the next step continues. Gates still wait for all earlier updates.
 func carryOver(layers []layer, g *graph) {
 	if !slices.ContainsFunc(g.ids, func(id string) bool {
-		return isComposeService(g.apps[id]) || g.apps[id].GetLabels()[labelStartAfter] != ""
+		return isComposeService(g.apps[id]) || g.apps[id].GetLabels()[pb.StartAfterLabel] != ""
 	}) {
 		return
 	}

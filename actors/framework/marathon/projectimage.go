@@ -15,7 +15,7 @@ import (
 // The services of a Compose project that name the same image run the same digest, as they do on one Docker host. A project is
 // a group. Clients that pull send the new digest for all of these services; a version without a digest gets that of its project.
 
-func isComposeService(definition *pb.App) bool { return definition.GetLabels()[labelCompose] != "" }
+func isComposeService(definition *pb.App) bool { return definition.GetLabels()[pb.ComposeLabel] != "" }
 
 // Ranks of the versions from which a Compose service can get a digest.
 const (
@@ -30,7 +30,7 @@ const (
 func (m *Marathon) projectImage(definition *pb.App, name string) *pb.ImageRecord {
 	tags := tagsOf(definition)
 	at := slices.IndexFunc(tags, func(t tag) bool { return t.name == name })
-	if at < 0 || !isComposeService(definition) || tags[at].forcePull && definition.GetLabels()[labelPullPolicy] == "" {
+	if at < 0 || !isComposeService(definition) || tags[at].forcePull && definition.GetLabels()[pb.PullPolicyLabel] == "" {
 		return nil
 	}
 	return m.deployedImage(appid.Parent(definition.GetId()), tags[at], definition.GetId())
@@ -56,14 +56,11 @@ func (m *Marathon) projectImages(project string) *pb.Images {
 	return images
 }
 
-// labelBuiltImage contains the key image of a Compose service whose image was built instead of pulled.
-const labelBuiltImage = "TROUPE_BUILT_IMAGE"
-
 // builtImages returns the last build of each image of a project, also of deleted services, unless the image was pulled afterwards.
 func (m *Marathon) builtImages(project string) map[string]string {
 	built := map[string]string{}
 	for _, v := range slices.Backward(m.serviceVersions(project)) {
-		label := v.definition.GetLabels()[labelBuiltImage]
+		label := v.definition.GetLabels()[pb.BuiltImageLabel]
 		name := strings.TrimSuffix(cmp.Or(label, imageOf(v.definition)), ":latest")
 		if delete(built, name); label != "" && builtDigest(v.definition) != "" {
 			built[name] = imageOf(v.definition)

@@ -13,12 +13,9 @@ import (
 
 // A service of Compose with several instances can publish its ports as service ports. This file reports those that no balancer serves.
 
-// labelPublishedPorts lists the service ports at which clients expect an app, separated by commas.
-const labelPublishedPorts = "TROUPE_PUBLISHED_PORTS"
-
 // watchPublishedPorts starts or ends the checks of an app whose definition may have changed.
 func (m *Marathon) watchPublishedPorts(a *app) {
-	if a.definition().GetLabels()[labelPublishedPorts] == "" {
+	if a.definition().GetLabels()[pb.PublishedPortsLabel] == "" {
 		m.troubles.published.Delete(a.id())
 	} else if !m.troubles.published.Has(a.id()) {
 		m.troubles.published.Set(a.id(), 0)
@@ -27,7 +24,7 @@ func (m *Marathon) watchPublishedPorts(a *app) {
 
 // unservedPorts returns the published ports of an app with instances that no balancer serves.
 func (m *Marathon) unservedPorts(definition *pb.App) (ports []int32) {
-	published := definition.GetLabels()[labelPublishedPorts]
+	published := definition.GetLabels()[pb.PublishedPortsLabel]
 	if published == "" || definition.GetInstances() == 0 {
 		return nil
 	}

@@ -130,7 +130,7 @@ func (m *Marathon) startRelease(s *framework.Session, d *deployment, id string) 
 
 // hasRetries reports whether a run whose task has failed is launched again.
 func (r *run) hasRetries() bool {
-	retries, _ := strconv.Atoi(r.record.Definition.GetLabels()[labelRetries])
+	retries, _ := strconv.Atoi(r.record.Definition.GetLabels()[pb.RetriesLabel])
 	return r.isRelease() && r.record.Run.State == runRunning && int(r.record.Launches) <= retries
 }
 
@@ -143,7 +143,7 @@ func (m *Marathon) retryRelease(s *framework.Session, r *run, failure string) {
 
 // isTolerated reports whether a release has failed without effect on its deployment.
 func (m *Marathon) isTolerated(r *run) bool {
-	return r.record.Run.State == runFailed && m.apps.Get(r.record.Run.AppId).definition().GetLabels()[labelOptional] == "true"
+	return r.record.Run.State == runFailed && m.apps.Get(r.record.Run.AppId).definition().GetLabels()[pb.OptionalLabel] == "true"
 }
 
 // failedRelease returns the reason to abort a deployment if a release of its current step has failed.

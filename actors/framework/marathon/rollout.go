@@ -16,9 +16,6 @@ import (
 // replace all good instances. It therefore has to run for a minimum time, which the client requests or
 // Config.MinRunningTime sets.
 
-// labelMinRunningTime sets the minimum time for one app.
-const labelMinRunningTime = "TROUPE_MIN_RUNNING_TIME"
-
 // minRunningTime returns how long new instances of a changed app have to run before they are ready. It is 0 if the
 // change replaces no running instances. Scaling an app completes its unfinished update, if any, with the same time.
 func (m *Marathon) minRunningTime(c change, requested *durationpb.Duration) time.Duration {
@@ -45,7 +42,7 @@ func isChecked(a *pb.App) bool {
 
 // minRunningTimeOf returns how long an instance that replaces another one has to run before it is ready.
 func (m *Marathon) minRunningTimeOf(a *pb.App, requested *durationpb.Duration) time.Duration {
-	switch label, own := a.GetLabels()[labelMinRunningTime]; {
+	switch label, own := a.GetLabels()[pb.MinRunningTimeLabel]; {
 	case isChecked(a):
 		return 0
 	case own:
@@ -58,9 +55,9 @@ func (m *Marathon) minRunningTimeOf(a *pb.App, requested *durationpb.Duration) t
 }
 
 func validateMinRunningTime(p *problems, a *pb.App) {
-	label, given := a.GetLabels()[labelMinRunningTime]
+	label, given := a.GetLabels()[pb.MinRunningTimeLabel]
 	if minimum, err := time.ParseDuration(label); given && (err != nil || minimum < 0) {
-		p.add("/labels/"+labelMinRunningTime, "expected a duration such as 30s, not '%s'", label)
+		p.add("/labels/"+pb.MinRunningTimeLabel, "expected a duration such as 30s, not '%s'", label)
 	}
 }
 

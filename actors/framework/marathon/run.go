@@ -96,7 +96,7 @@ func runDefinition(of *pb.App, cmd string, args []string) *pb.App {
 // replaces the entrypoint. If the app has a shell command itself, its entrypoint is the shell, and stays.
 func commandDefinition(of *pb.App, cmd string, args []string) *pb.App {
 	if len(args) > 0 {
-		kept, _ := strconv.ParseUint(of.GetLabels()[labelEntrypointArgs], 10, 8)
+		kept, _ := strconv.ParseUint(of.GetLabels()[pb.EntrypointArgsLabel], 10, 8)
 		args = slices.Concat(of.Args[:min(int(kept), len(of.Args))], args)
 	}
 	d := runDefinition(of, cmd, args)

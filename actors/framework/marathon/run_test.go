@@ -11,7 +11,7 @@ import (
 func TestOneOffCommandAndEntrypoint(t *testing.T) {
 	container := &pb.Container{Docker: &pb.Docker{Parameters: []*pb.Parameter{{Key: new("entrypoint"), Value: new("program")}}}}
 	service := func(kept string) *pb.App {
-		return &pb.App{Container: container, Args: []string{"-h", "db", "default"}, Labels: map[string]string{labelEntrypointArgs: kept}}
+		return &pb.App{Container: container, Args: []string{"-h", "db", "default"}, Labels: map[string]string{pb.EntrypointArgsLabel: kept}}
 	}
 	for name, c := range map[string]struct {
 		app        *pb.App

@@ -10,12 +10,13 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/marathon"
 )
 
 // This file converts the key `build` of a service to the field `build` of its app.
 
 // builtLabel contains the key `image` of a service whose image was built instead of pulled.
-const builtLabel = "TROUPE_BUILT_IMAGE"
+const builtLabel = marathon.BuiltImageLabel
 
 // builds reports whether the command runs the build of a service.
 func (c *compose) builds(service types.ServiceConfig) bool {

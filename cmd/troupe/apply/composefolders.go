@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -165,7 +166,7 @@ func (c *compose) stepsReading(use folderUse) []definition {
 }
 
 // refilledLabel lists the generations of the volumes that a release step reads, if they were filled again.
-const refilledLabel = "TROUPE_REFILLED"
+const refilledLabel = marathon.RefilledLabel
 
 // labelSteps makes new files in the volume of a folder a change of the release steps that read it, so that they run.
 func (c *compose) labelSteps(volumes []apps.Volume) {

@@ -15,15 +15,16 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/messages/marathon"
 )
 
 // Labels with which Marathon starts and ends an app like a service.
 const (
-	restartLabel    = "TROUPE_RESTART"
-	startAfterLabel = "TROUPE_START_AFTER"
-	retriesLabel    = "TROUPE_RETRIES"
-	optionalLabel   = "TROUPE_OPTIONAL"
-	entrypointLabel = "TROUPE_ENTRYPOINT_ARGS"
+	restartLabel    = marathon.RestartLabel
+	startAfterLabel = marathon.StartAfterLabel
+	retriesLabel    = marathon.RetriesLabel
+	optionalLabel   = marathon.OptionalLabel
+	entrypointLabel = marathon.EntrypointArgsLabel
 )
 
 // unsetVariable lists the variables of the image that the agent omits.

@@ -8,19 +8,12 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
 // Marathon and Chronos accept some definitions that are rarely intended. This file finds them.
-
-// troupeLabels are the labels of apps that have an effect in Troupe.
-var troupeLabels = []string{
-	marathon.StripPathLabel, marathon.RedirectLabel, marathon.PasswordLabel, marathon.AllowLabel,
-	marathon.DomainLabel, marathon.CertificateLabel, apps.AnonymousLabel, composeLabel, "TROUPE_MIN_RUNNING_TIME",
-}
 
 // likelyMistakes returns warnings about mistyped labels and an empty schedule.
 func (d definition) likelyMistakes() (warnings []string) {
@@ -33,8 +26,12 @@ func (d definition) likelyMistakes() (warnings []string) {
 }
 
 func mistypedLabels(labels map[string]any, place func(name string) string) (warnings []string) {
+	var known []string
+	for _, label := range marathon.AppLabels() {
+		known = append(known, label.Name)
+	}
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
-		if meant := text.Nearest(name, troupeLabels); meant != "" && meant != name {
+		if meant := text.Nearest(name, known); meant != "" && meant != name {
 			warnings = append(warnings, fmt.Sprintf("%s: the label %s has no effect in Troupe; did you mean %s?", place(name), name, meant))
 		}
 	}

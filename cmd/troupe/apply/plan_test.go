@@ -176,6 +176,7 @@ func TestLikelyMistakes(t *testing.T) {
 	for text, want := range map[string]string{
 		"{id: a, cmd: a, labels: {TROUPE_DOMAINS: a}}":             "TROUPE_DOMAINS has no effect in Troupe; did you mean TROUPE_DOMAIN?",
 		"{id: a, cmd: a, labels: {troupe_domain: a}}":              "did you mean TROUPE_DOMAIN?",
+		"{id: a, cmd: a, labels: {TROUPE_PULL_POLICI: a}}":         "did you mean TROUPE_PULL_POLICY?",
 		"{id: a, cmd: a, labels: {TROUPE_DOMAIN: a, TROUPE_X: b}}": "",
 		"{name: a, command: a, schedule: ''}":                      "job a has an empty schedule",
 		"{name: a, command: a, schedule: '', parents: [b]}":        "",

@@ -1,0 +1,66 @@
+package marathon
+
+// The labels of apps that have an effect in Troupe. AppLabels describes them.
+const (
+	DomainLabel           = "TROUPE_DOMAIN"
+	CertificateLabel      = "TROUPE_CERTIFICATE"
+	StripPathLabel        = "TROUPE_STRIP_PATH"
+	RedirectLabel         = "TROUPE_REDIRECT"
+	PasswordLabel         = "TROUPE_PASSWORD"
+	AllowLabel            = "TROUPE_ALLOW"
+	MinRunningTimeLabel   = "TROUPE_MIN_RUNNING_TIME"
+	PullPolicyLabel       = "TROUPE_PULL_POLICY"
+	RestartLabel          = "TROUPE_RESTART"
+	PublishedPortsLabel   = "TROUPE_PUBLISHED_PORTS"
+	ComposeLabel          = "TROUPE_COMPOSE"
+	StartAfterLabel       = "TROUPE_START_AFTER"
+	RetriesLabel          = "TROUPE_RETRIES"
+	OptionalLabel         = "TROUPE_OPTIONAL"
+	EntrypointArgsLabel   = "TROUPE_ENTRYPOINT_ARGS"
+	ProfilesLabel         = "TROUPE_PROFILES"
+	AnonymousVolumesLabel = "TROUPE_ANONYMOUS_VOLUMES"
+	BuiltImageLabel       = "TROUPE_BUILT_IMAGE"
+	SecretsLabel          = "TROUPE_ROTATED_AT"
+	RefilledLabel         = "TROUPE_REFILLED"
+)
+
+// AppLabel describes a label of apps.
+type AppLabel struct {
+	Name    string
+	Writer  string // who sets the label
+	Meaning string // one sentence, whose subject is the label
+}
+
+const (
+	byUser          = "you"
+	byUserOrCompose = "you, or the translation of Compose"
+	byCompose       = "the translation of Compose"
+	byApply         = "`troupe apply`"
+)
+
+// AppLabels returns all labels of apps that have an effect in Troupe. The check for typing errors and docs/labels.md
+// are made from this table.
+func AppLabels() []AppLabel {
+	return []AppLabel{
+		{DomainLabel, byUser, "lists the domains at which load balancers serve the app, as `NAME[:PORT][/PATH]` with commas; PORT is a number or a name"},
+		{CertificateLabel, byUser, "names the secret with the certificate and key for the domains; without it, they are ordered"},
+		{StripPathLabel, byUser, "is true if the app receives paths without their prefix"},
+		{RedirectLabel, byUser, "lists names that redirect to the first domain"},
+		{PasswordLabel, byUser, "names a secret in the format of htpasswd, for basic authentication"},
+		{AllowLabel, byUser, "lists the networks of allowed clients"},
+		{MinRunningTimeLabel, byUser, "is how long a new instance without checks must run before it counts as ready, such as 30s"},
+		{PullPolicyLabel, byUserOrCompose, "is always, missing or never, and decides when a tag is resolved again"},
+		{RestartLabel, byUserOrCompose, "is always or on-failure; with on-failure, an instance that exits with 0 is not replaced"},
+		{PublishedPortsLabel, byUserOrCompose, "lists the service ports at which clients expect the app, with commas"},
+		{ComposeLabel, byUserOrCompose, "marks a service of a Compose file, and contains the version of the rules for it"},
+		{StartAfterLabel, byCompose, "lists the dependencies that only have to be started, not ready, with commas"},
+		{RetriesLabel, byCompose, "is how often a failed release is launched again"},
+		{OptionalLabel, byCompose, "is true if a deployment continues after the release has failed"},
+		{EntrypointArgsLabel, byCompose, "is the number of arguments that belong to the entrypoint, which one-off commands keep"},
+		{ProfilesLabel, byCompose, "lists the profiles of the service, with commas"},
+		{AnonymousVolumesLabel, byCompose, "lists the paths at which an app with one instance gets volumes, with colons"},
+		{BuiltImageLabel, byCompose, "contains the key `image` of a service whose image was built instead of pulled"},
+		{SecretsLabel, byApply, "contains the time of the last change of a secret for which the service was updated"},
+		{RefilledLabel, byApply, "lists the generations of the volumes that a release step reads, if they were filled again"},
+	}
+}
