@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 // This file reports volumes that may have the wrong files, until an operator restores or accepts them.
@@ -63,15 +64,8 @@ func (s *Snapshotter) shrinkingTrouble(v *snapshots.Volume, series []*snapshots.
 	t.Since, t.Next = float64(since), "troupe snapshot list "+v.Name
 	t.Text = fmt.Sprintf("volume %s has shrunk from %s to %s. The last snapshot with the data is from %s; `troupe volume restore %[1]s --snapshot=%[5]s` "+
 		"restores it. If the files were removed on purpose, run `troupe snapshot accept %[1]s`",
-		v.Name, formatBytes(before.Bytes), formatBytes(latest.Bytes), format(before.Time), before.Id)
+		v.Name, units.FormatSize(before.Bytes), units.FormatSize(latest.Bytes), format(before.Time), before.Id)
 	return t
-}
-
-func formatBytes(bytes int64) string {
-	if bytes < 1<<20 {
-		return fmt.Sprintf("%d KB", (bytes+1023)>>10)
-	}
-	return fmt.Sprintf("%.1f MB", float64(bytes)/(1<<20))
 }
 
 // isOutdated reports whether `troupe restore --kit --at` has yet to replace the files of a volume.

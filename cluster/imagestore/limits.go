@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 const (
@@ -44,7 +44,7 @@ func (s *Store) checkReserve(bytes int64) error {
 	free, err := s.config.freeSpace(s.config.Dir)
 	if err == nil && free-bytes < s.config.Reserve {
 		return denied("the master at %s has no room for more images, because %s of its disk must stay free (--image_disk_reserve); "+
-			"remove images with `troupe image prune`, or enlarge the disk of %s", s.config.Address, formatSize(s.config.Reserve), s.config.Dir)
+			"remove images with `troupe image prune`, or enlarge the disk of %s", s.config.Address, units.FormatSize(s.config.Reserve), s.config.Dir)
 	}
 	return err
 }
@@ -55,7 +55,7 @@ func (s *Store) checkShares(levels rights.Set, repository string, more usage) er
 		stored, uploading := s.catalog.usageOf(share), s.uploads.usageOf(share)
 		switch limit := int64(share.Limit(int(s.config.GroupLimit))); {
 		case limit > 0 && more.bytes > limit-stored.bytes-uploading.bytes:
-			return denied("the images of the group %s would exceed its limit of %s (--image_group_limit); remove some with `troupe image prune`", share.Group, formatSize(limit))
+			return denied("the images of the group %s would exceed its limit of %s (--image_group_limit); remove some with `troupe image prune`", share.Group, units.FormatSize(limit))
 		case stored.items+more.items > share.Limit(maxItems):
 			return denied("the group %s would have more than %d images, tags and layers; remove some with `troupe image prune`", share.Group, share.Limit(maxItems))
 		case uploading.items > share.Limit(maxUploads):
@@ -63,10 +63,6 @@ func (s *Store) checkShares(levels rights.Set, repository string, more usage) er
 		}
 	}
 	return nil
-}
-
-func formatSize(bytes int64) string {
-	return units.CustomSize("%.4g %s", float64(bytes), 1024, []string{"B", "KB", "MB", "GB", "TB"})
 }
 
 // awaitTurn waits for one of the places for downloads. A patience of 0 is unlimited.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 const (
@@ -183,7 +184,7 @@ func (c *call) putManifest() error {
 	case err != nil:
 		return err
 	case len(content) > maxManifest:
-		return refuse(http.StatusRequestEntityTooLarge, "SIZE_INVALID", "the manifest exceeds %s", formatSize(maxManifest))
+		return refuse(http.StatusRequestEntityTooLarge, "SIZE_INVALID", "the manifest exceeds %s", units.FormatSize(maxManifest))
 	case strings.Contains(c.name, ":") && c.name != digest:
 		return wrongDigest(c.name, digest)
 	case c.name != digest && !images.IsTag(c.name):

@@ -104,7 +104,7 @@ func TestInvalidRequests(t *testing.T) {
 func TestDiskKeepsItsReserve(t *testing.T) {
 	m := startCluster(t, 1).masters[0]
 	m.disk.Store(3 * copyBuffer)
-	m.upload("403 1 MB of its disk must stay free", "shop/web", strings.Repeat("a", 40*copyBuffer))
+	m.upload("403 1MB of its disk must stay free", "shop/web", strings.Repeat("a", 40*copyBuffer))
 	m.upload("201", "shop/web", strings.Repeat("a", 3*copyBuffer)) // The refused one has left nothing.
 	m.upload("403", "shop/web", "a")
 	m.disk.Add(-1)
@@ -116,7 +116,7 @@ func TestGroupHasLimit(t *testing.T) {
 	third := func(letter string) string { return strings.Repeat(letter, 400<<10) }
 	m.upload("201", "shop/a/web", third("a"), groupHeader, "/shop")
 	unfinished := m.expect("202", "POST /v2/shop/web/blobs/uploads/", third("b"), groupHeader, "/shop").Get("Location")
-	m.upload("403 /shop would exceed its limit of 1 MB", "shop/web", third("c"), groupHeader, "/shop")
+	m.upload("403 /shop would exceed its limit of 1MB", "shop/web", third("c"), groupHeader, "/shop")
 	m.upload("201", "blog/web", third("c"), groupHeader, "/blog")
 	m.expect("204", "DELETE "+unfinished, "")
 	m.upload("201", "shop/web", third("c"), groupHeader, "/shop")

@@ -58,12 +58,13 @@ func (p *limitedDirectory) enforced() bool {
 
 func (p *limitedDirectory) limitation(used uint64) *container.Limitation {
 	return &container.Limitation{
-		Message: fmt.Sprintf("Disk usage (%s) exceeds quota (%s)", formatSize(used), formatSize(p.limit)),
+		Message: fmt.Sprintf("Disk usage (%s) exceeds quota (%s)", mesosSize(used), mesosSize(p.limit)),
 		Reason:  mesos.TaskStatus_REASON_CONTAINER_LIMITATION_DISK, Resources: p.resources,
 	}
 }
 
-func formatSize(bytes uint64) string {
+// mesosSize formats a size for the message of Mesos.
+func mesosSize(bytes uint64) string {
 	if bytes >= megabyte {
 		return fmt.Sprintf("%dMB", bytes/megabyte)
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/units"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -134,7 +136,7 @@ func (u *Usage) Troubles(context.Context) (found []*trouble.Trouble) {
 		}
 		one := &trouble.Trouble{
 			Kind: "volume_oversized", Since: float64(m.OversizedSince), Affected: []string{"volume " + name}, AffectedCount: 1,
-			Text: fmt.Sprintf("volume %s uses %s, but its size is %s, so it can fill the disk", name, formatSize(m.Bytes), formatSize(size)),
+			Text: fmt.Sprintf("volume %s uses %s, but its size is %s, so it can fill the disk", name, roughSize(m.Bytes), roughSize(size)),
 			Next: text.ShellLine("du", "--max-depth=2", "-h", directory) + trouble.OnThatHost,
 		}
 		if namedvolume.Reserved(all[directory]) {
@@ -188,19 +190,19 @@ func (u *Usage) Largest(device uint64) string {
 	slices.SortFunc(all, func(a, b measurement) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.name, b.name)) })
 	var names []string
 	for _, m := range all[:min(len(all), mostNamed)] {
-		names = append(names, m.name+" ("+formatSize(m.Bytes)+")")
+		names = append(names, m.name+" ("+roughSize(m.Bytes)+")")
 	}
 	return strings.Join(names, ", ")
 }
 
-// formatSize has few digits, so that the text of a problem rarely changes.
-func formatSize(bytes uint64) string {
-	unit, amount := "MB", float64(bytes)/(1<<20)
-	if amount >= 1<<10 {
-		unit, amount = "GB", amount/(1<<10)
+// roughSize rounds to few digits, so that the text of a problem rarely changes.
+func roughSize(bytes uint64) string {
+	megabytes, unit, steps := float64(bytes)/(1<<20), 1.0, 1.0
+	if megabytes >= 1<<10 {
+		unit = 1 << 10
 	}
-	if amount >= 10 {
-		return fmt.Sprintf("%.0f%s", amount, unit)
+	if megabytes < 10*unit {
+		steps = 10
 	}
-	return strings.TrimSuffix(fmt.Sprintf("%.1f", amount), ".0") + unit
+	return units.FormatMegabytes(math.Round(megabytes/unit*steps) / steps * unit)
 }

@@ -65,6 +65,29 @@ func ParseBytes(text string) (Bytes, error) {
 
 func (b Bytes) String() string { return format(int64(b), byteUnits) }
 
+// FormatSize formats a measured number of bytes for people: "12KB", "1.5MB", "230GB". Unlike Bytes.String, it rounds.
+func FormatSize(bytes int64) string {
+	if bytes < 1<<20 {
+		return fmt.Sprintf("%dKB", (bytes+1023)>>10)
+	}
+	return FormatMegabytes(float64(bytes) / (1 << 20))
+}
+
+// FormatMegabytes is FormatSize for amounts of resources, whose smallest unit is MB.
+func FormatMegabytes(amount float64) string {
+	unit := "MB"
+	for _, larger := range []string{"GB", "TB"} {
+		if amount >= 1024 {
+			amount, unit = amount/1024, larger
+		}
+	}
+	decimals := 1
+	if amount >= 100 || amount == math.Trunc(amount) {
+		decimals = 0
+	}
+	return strconv.FormatFloat(amount, 'f', decimals, 64) + unit
+}
+
 // ParsePercentage parses "80%" as 0.8. Values below 0% or above 100% are an error.
 func ParsePercentage(text string) (float64, error) {
 	number, ok := strings.CutSuffix(strings.TrimSpace(text), "%")

@@ -100,3 +100,14 @@ func FuzzParseDuration(f *testing.F) {
 		}
 	})
 }
+
+func TestFormatSize(t *testing.T) {
+	for bytes, want := range map[int64]string{
+		0: "0KB", 1: "1KB", 1 << 10: "1KB", 1<<10 + 1: "2KB", 1 << 20: "1MB", 3 << 19: "1.5MB", 201 << 19: "100MB",
+		1 << 30: "1GB", 5 << 29: "2.5GB", 1 << 40: "1TB", 1 << 51: "2048TB",
+	} {
+		if got := FormatSize(bytes); got != want {
+			t.Errorf("FormatSize(%d) = %s, want %s", bytes, got, want)
+		}
+	}
+}

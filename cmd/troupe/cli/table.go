@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 // Column is a column of a table.
@@ -188,24 +190,7 @@ func Number(amount float64) string {
 }
 
 // Megabytes formats a quantity of memory or disk space, which is given in MB.
-func Megabytes(amount float64) string {
-	for _, unit := range []string{"MB", "GB"} {
-		if amount < 1024 {
-			return shortly(amount) + unit
-		}
-		amount /= 1024
-	}
-	return shortly(amount) + "TB"
-}
-
-// shortly omits insignificant decimals.
-func shortly(amount float64) string {
-	decimals := 1
-	if amount >= 100 || amount == float64(int(amount)) {
-		decimals = 0
-	}
-	return strconv.FormatFloat(amount, 'f', decimals, 64)
-}
+func Megabytes(amount float64) string { return units.FormatMegabytes(amount) }
 
 // Age formats the time since a timestamp in seconds since 1970; empty if it is zero.
 func Age(seconds float64) string {

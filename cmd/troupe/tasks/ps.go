@@ -14,7 +14,6 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
@@ -198,7 +197,7 @@ func (u usage) mem() string {
 	if u.Statistics.MemRSS == nil || u.Statistics.MemLimit == nil {
 		return "-"
 	}
-	return sandbox.DataSize(*u.Statistics.MemRSS) + "/" + sandbox.DataSize(*u.Statistics.MemLimit)
+	return mesosSize(*u.Statistics.MemRSS) + "/" + mesosSize(*u.Statistics.MemLimit)
 }
 
 func (u usage) time() string {
@@ -217,4 +216,15 @@ func (u usage) cpus() string {
 		}
 	}
 	return "-"
+}
+
+// mesosSize formats a number of bytes like mesos-ps.
+func mesosSize(bytes float64) string {
+	for _, unit := range []string{"B", "KB", "MB"} {
+		if bytes < 1024 {
+			return fmt.Sprintf("%.1f %s", bytes, unit)
+		}
+		bytes /= 1024
+	}
+	return fmt.Sprintf("%.1f GB", bytes)
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -83,7 +82,7 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 		}
 		size, err := save(command.ErrOrStderr(), file, archive)
 		if err == nil {
-			_, err = fmt.Fprintf(out, "%s: saved to %s, %s\n", cli.Printable(volume.ID), file, snapshot.Size(size))
+			_, err = fmt.Fprintf(out, "%s: saved to %s, %s\n", cli.Printable(volume.ID), file, units.FormatSize(size))
 		}
 		if extension := filepath.Ext(file); err == nil && (extension == ".gz" || extension == ".tgz") {
 			fmt.Fprintln(command.ErrOrStderr(), "note: the archive is not compressed, despite its name; to compress one, write it to - and pipe it to gzip")
@@ -133,7 +132,7 @@ func save(warnings io.Writer, name string, content io.Reader) (int64, error) {
 			return 0, err
 		}
 		fmt.Fprintf(warnings, "warning: the archive has shrunk from %s to %s, so files may have been removed; the former one is kept as %s\n",
-			snapshot.Size(former.Size()), snapshot.Size(size), kept)
+			units.FormatSize(former.Size()), units.FormatSize(size), kept)
 	}
 	return size, os.Rename(file.Name(), name)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 // addUsage adds the used sizes and the times of the last snapshots. Without a leading master that has them, they stay unknown.
@@ -53,7 +54,7 @@ func (v Volume) usedSize() string {
 	if v.UsedBytes == nil {
 		return "-"
 	}
-	return snapshot.Size(*v.UsedBytes)
+	return units.FormatSize(*v.UsedBytes)
 }
 
 func (v Volume) snapshotAge() string {

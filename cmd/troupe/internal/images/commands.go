@@ -14,9 +14,9 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/pattern"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 // Commands returns `troupe image`.
@@ -111,7 +111,7 @@ var columns = []cli.Column[images.Image]{
 	{Name: "REPOSITORY", Text: func(one images.Image) string { return one.Repository }},
 	{Name: "TAGS", Text: func(one images.Image) string { return strings.Join(one.Tags, ",") }},
 	{Name: "DIGEST", Text: shortDigest},
-	{Name: "SIZE", Text: func(one images.Image) string { return snapshot.Size(one.Bytes) }, Right: true},
+	{Name: "SIZE", Text: func(one images.Image) string { return units.FormatSize(one.Bytes) }, Right: true},
 	{Name: "AGE", Text: func(one images.Image) string { return cli.Age(float64(one.Pushed.Unix())) }, Right: true},
 	{Name: "USERS", Text: describeUsers},
 }
@@ -164,7 +164,7 @@ func newListCommand() *cobra.Command {
 			listed := cli.Listed{Objects: shown, Table: func(out io.Writer) error {
 				err := cli.WriteTable(out, columns, shown, false)
 				if err == nil && len(shown) > 1 && len(shown) == len(all.Images) {
-					_, err = fmt.Fprintf(out, "\n%s on each master; images share layers\n", snapshot.Size(all.Bytes))
+					_, err = fmt.Fprintf(out, "\n%s on each master; images share layers\n", units.FormatSize(all.Bytes))
 				}
 				return err
 			}}

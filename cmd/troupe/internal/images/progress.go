@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 // progress counts the bytes of the uploads of a command.
@@ -51,7 +51,7 @@ func (p *progress) sums() (sent, done, total int64) {
 
 func (p *progress) String() string {
 	_, done, total := p.sums()
-	status := fmt.Sprintf("%s of %s sent", snapshot.Size(done), snapshot.Size(total))
+	status := fmt.Sprintf("%s of %s sent", units.FormatSize(done), units.FormatSize(total))
 	switch n := int(p.compressing.Load()); {
 	case n > 0:
 		return status + ", " + count(n, "more layer") + " to compress"

@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 // concurrentLayers limits the layers that are compressed or sent at the same time.
@@ -55,9 +55,9 @@ func pushImage(ctx context.Context, leader cli.Endpoint, log io.Writer, from sou
 	}
 	outcome := "the cluster already had all"
 	if sent, _, _ := p.progress.sums(); sent > 0 {
-		outcome = "sent " + snapshot.Size(min(sent, size)) + " of"
+		outcome = "sent " + units.FormatSize(min(sent, size)) + " of"
 	}
-	fmt.Fprintf(log, "pushed %s for %s: %s %s\n", name, platform, outcome, snapshot.Size(size))
+	fmt.Fprintf(log, "pushed %s for %s: %s %s\n", name, platform, outcome, units.FormatSize(size))
 	return pushed, nil
 }
 

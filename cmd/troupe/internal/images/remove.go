@@ -13,9 +13,9 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 func newDeleteCommand() *cobra.Command {
@@ -142,6 +142,6 @@ func printRemoval(out io.Writer, removal images.Removal, dryRun bool) {
 	case len(removal.Images) == 0:
 		fmt.Fprintln(out, "nothing to delete")
 	default:
-		fmt.Fprintln(out, freed, snapshot.Size(removal.Bytes), "on each master")
+		fmt.Fprintln(out, freed, units.FormatSize(removal.Bytes), "on each master")
 	}
 }

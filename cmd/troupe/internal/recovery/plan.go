@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 // Options are the flags of the command.
@@ -469,7 +470,7 @@ func (v volume) action() string {
 	case v.awaited:
 		return "wait for its host"
 	case v.source != nil:
-		return "restore " + snapshot.Size(v.source.Bytes)
+		return "restore " + units.FormatSize(v.source.Bytes)
 	case v.isRestored():
 		return "create empty"
 	}
@@ -487,7 +488,7 @@ func (p *Plan) Print(out io.Writer) error {
 		fmt.Fprintf(out, "state: snapshot %s from %s, %s old (%s)\n", p.source.Id, formatTime(p.source.Time), cli.Age(float64(p.source.Time)), p.contents)
 	}
 	for _, one := range p.images {
-		fmt.Fprintf(out, "images: %d in the snapshot %s, %s\n", one.Images, one.Id, snapshot.Size(one.Bytes))
+		fmt.Fprintf(out, "images: %d in the snapshot %s, %s\n", one.Images, one.Id, units.FormatSize(one.Bytes))
 	}
 	fmt.Fprintln(out, "hosts:", cli.Printable(strings.Join(slices.Sorted(maps.Values(p.contents.agents)), ", ")))
 	if len(p.volumes) > 0 {

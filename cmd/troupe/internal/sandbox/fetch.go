@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 // Fetching copies files from the sandbox of a task.
@@ -200,7 +201,7 @@ func Download(ctx context.Context, out io.Writer, agent cli.Endpoint, file strin
 	if file, ok := out.(*os.File); ok {
 		// No progress is necessary if the output is visible or goes to a program that may use the terminal.
 		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			defer cli.ShowActivity(func() string { return "copied " + DataSize(float64(copied.bytes.Load())) })()
+			defer cli.ShowActivity(func() string { return "copied " + units.FormatSize(copied.bytes.Load()) })()
 		}
 	}
 	if _, err := io.Copy(copied, content); err != nil {
@@ -219,15 +220,4 @@ func (c *counter) Write(p []byte) (int, error) {
 	n, err := c.Writer.Write(p)
 	c.bytes.Add(int64(n))
 	return n, err
-}
-
-// DataSize formats a number of bytes.
-func DataSize(bytes float64) string {
-	for _, unit := range []string{"B", "KB", "MB"} {
-		if bytes < 1024 {
-			return fmt.Sprintf("%.1f %s", bytes, unit)
-		}
-		bytes /= 1024
-	}
-	return fmt.Sprintf("%.1f GB", bytes)
 }

@@ -132,17 +132,9 @@ func nameOf(volume string) string { return cmp.Or(volume, "state") }
 
 func timeOf(one *snapshots.Snapshot) string { return time.Unix(one.Time, 0).Format(time.DateTime) }
 
-// Size formats a number of bytes.
-func Size(bytes int64) string {
-	if bytes < 1<<20 {
-		return fmt.Sprintf("%dKB", (bytes+1023)>>10)
-	}
-	return cli.Megabytes(float64(bytes) / (1 << 20))
-}
-
 // Describe returns a line about a snapshot.
 func Describe(one *snapshots.Snapshot) string {
-	return cli.Printable(fmt.Sprintf("snapshot %s of %s at %s, %s", one.Id, nameOf(one.Volume), timeOf(one), Size(one.Bytes)))
+	return cli.Printable(fmt.Sprintf("snapshot %s of %s at %s, %s", one.Id, nameOf(one.Volume), timeOf(one), units.FormatSize(one.Bytes)))
 }
 
 // Shrinking returns a warning if a snapshot of a volume lacks most of the data of an earlier one in a list; empty otherwise.
@@ -152,5 +144,5 @@ func Shrinking(list []*snapshots.Snapshot, one *snapshots.Snapshot) string {
 		return ""
 	}
 	return cli.Printable(fmt.Sprintf("%s had shrunk to %s before its snapshot %s. The last one with the data is the %s; `troupe volume restore %[1]s --snapshot=%[5]s` restores that",
-		one.Volume, Size(one.Bytes), one.Id, Describe(earlier), earlier.Id))
+		one.Volume, units.FormatSize(one.Bytes), one.Id, Describe(earlier), earlier.Id))
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 // NewCommand returns `troupe snapshot`.
@@ -59,7 +60,7 @@ var columns = []cli.Column[*snapshots.Snapshot]{
 	{Name: "ID", Text: (*snapshots.Snapshot).GetId},
 	{Name: "VOLUME", Text: func(one *snapshots.Snapshot) string { return nameOf(one.Volume) }},
 	{Name: "TIME", Text: timeOf},
-	{Name: "SIZE", Text: func(one *snapshots.Snapshot) string { return Size(one.Bytes) }, Right: true},
+	{Name: "SIZE", Text: func(one *snapshots.Snapshot) string { return units.FormatSize(one.Bytes) }, Right: true},
 	{Name: "PAUSE", Text: pauseOf, Right: true},
 	{Name: "HOST", Text: (*snapshots.Snapshot).GetHost},
 	{Name: "KIND", Text: func(one *snapshots.Snapshot) string {
@@ -154,7 +155,7 @@ func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateS
 	outcome, err := request(command.Context(), leader, "create", body)
 	end()
 	for _, one := range outcome.Snapshots {
-		fmt.Fprintf(command.OutOrStdout(), "saved %s, %s new, pause: %s\n", Describe(one), Size(one.AddedBytes), pauseOf(one))
+		fmt.Fprintf(command.OutOrStdout(), "saved %s, %s new, pause: %s\n", Describe(one), units.FormatSize(one.AddedBytes), pauseOf(one))
 		if former, err := Choose(status, one.Volume, "latest"); err == nil {
 			if text := Shrinking([]*snapshots.Snapshot{former}, one); text != "" {
 				fmt.Fprintln(command.ErrOrStderr(), "warning:", text)
