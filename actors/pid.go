@@ -51,23 +51,43 @@ func ParsePID(text string) (PID, error) {
 	if text == "" {
 		return PID{}, nil
 	}
-	rest, incarnation, hasIncarnation := strings.Cut(text, "#")
-	name, address, found := strings.Cut(rest, "@")
-	if !found || name == "" {
+	name, address, incarnation := splitPID(text)
+	if name == "" || address == "" {
 		return PID{}, fmt.Errorf("%w %q: expected name@host:port", ErrInvalidPID, text)
 	}
 	if _, port, err := net.SplitHostPort(address); err != nil || port == "" {
 		return PID{}, fmt.Errorf("%w %q: expected host:port after the @", ErrInvalidPID, text)
 	}
 	pid := PID{Name: name, Address: address}
-	if hasIncarnation {
-		n, err := strconv.ParseUint(incarnation, 16, 64)
+	if incarnation != "" {
+		n, err := strconv.ParseUint(incarnation[1:], 16, 64)
 		if err != nil {
 			return PID{}, fmt.Errorf("%w %q: the incarnation is not a hexadecimal number", ErrInvalidPID, text)
 		}
 		pid.Incarnation = n
 	}
 	return pid, nil
+}
+
+// NameOf returns the actor's name in the text of a PID, without validating it.
+func NameOf(pid string) string {
+	name, _, _ := splitPID(pid)
+	return name
+}
+
+// AddressOf returns the host:port in the text of a PID, without validating it; empty if there is none.
+func AddressOf(pid string) string {
+	_, address, _ := splitPID(pid)
+	return address
+}
+
+// splitPID returns the parts of name@address#incarnation. The incarnation includes the #.
+func splitPID(text string) (name, address, incarnation string) {
+	if at := strings.IndexByte(text, '#'); at >= 0 {
+		text, incarnation = text[:at], text[at:]
+	}
+	name, address, _ = strings.Cut(text, "@")
+	return name, address, incarnation
 }
 
 // MustParsePID parses a PID in an actor's configuration. It panics if the PID is invalid, because this is a programming

@@ -36,6 +36,19 @@ func TestParsePID(t *testing.T) {
 	}
 }
 
+func TestPartsOfPID(t *testing.T) {
+	for text, want := range map[string][2]string{
+		"":                      {"", ""},
+		"master":                {"master", ""},
+		"master@[::1]:5050":     {"master", "[::1]:5050"},
+		"agent(1)@host:5051#ff": {"agent(1)", "host:5051"},
+	} {
+		if got := [2]string{actors.NameOf(text), actors.AddressOf(text)}; got != want {
+			t.Errorf("the parts of %q are %q, want %q", text, got, want)
+		}
+	}
+}
+
 func TestFormatPID(t *testing.T) {
 	pid := actors.PID{Name: "master", Address: "10.0.0.1:5050", Incarnation: 0xcafe}
 	if got := pid.String(); got != "master@10.0.0.1:5050" {

@@ -9,11 +9,10 @@ import (
 	"net/http"
 	"net/url"
 	"path"
-	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/cluster/api/state"
 	"github.com/troupe-project/troupe/cluster/api/web"
 )
 
@@ -102,8 +101,7 @@ func (m *Master) passToAgent(w http.ResponseWriter, r *http.Request, id, path, d
 
 // agentAddress returns the host:port of a registered agent, or "".
 func (m *Master) agentAddress(id string) string {
-	_, address, _ := strings.Cut(state.PID(m.view.AgentPID(id)), "@")
-	return address
+	return actors.AddressOf(m.view.AgentPID(id))
 }
 
 // reason returns the cause of an error without the address, which is already in the message.

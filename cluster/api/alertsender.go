@@ -115,8 +115,7 @@ func (m *Master) egressPolicy() egress.Policy {
 		addresses = slices.Clone(m.config.Members())
 	}
 	for _, a := range m.view.Agents(nil) {
-		address, _, _ := strings.Cut(a.Fact.Pid[strings.LastIndexByte(a.Fact.Pid, '@')+1:], "#")
-		addresses = append(addresses, address)
+		addresses = append(addresses, actors.AddressOf(a.Fact.Pid))
 		for _, ports := range routing.PortRanges(a.Fact.Agent.GetResources()) {
 			if !slices.Contains(taskPorts, ports) {
 				taskPorts = append(taskPorts, ports)

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/files"
 	"github.com/troupe-project/troupe/cluster/api/state"
@@ -227,8 +228,7 @@ func (m *Master) logHosts() []*tasklogs.Host {
 // getLogs returns a function that sends requests to agents on behalf of a client.
 func (m *Master) getLogs(r *http.Request) tasklogs.Get {
 	return func(ctx context.Context, host *tasklogs.Host, path string) (io.ReadCloser, error) {
-		_, address, _ := strings.Cut(host.PID, "@")
-		answer, err := m.askAgent(ctx, r, address, path)
+		answer, err := m.askAgent(ctx, r, actors.AddressOf(host.PID), path)
 		if err != nil {
 			return nil, fmt.Errorf("its agent doesn't respond: %s", reason(ctx, err))
 		}

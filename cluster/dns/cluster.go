@@ -2,9 +2,9 @@ package dns
 
 import (
 	"net/netip"
-	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/actors"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -129,14 +129,11 @@ func (c *cluster) updateTask(update *masterv1.Event_TaskUpdated) {
 }
 
 func (c *cluster) addAgent(agent *masterv1.Response_GetAgents_Agent) {
-	if at, err := netip.ParseAddrPort(address(agent.GetPid())); err == nil {
+	if at, err := netip.ParseAddrPort(actors.AddressOf(agent.GetPid())); err == nil {
 		delete(c.former.agents, agent.GetAgentInfo().GetId().GetValue())
 		c.moveAgent(agent.GetAgentInfo().GetId().GetValue(), at)
 	}
 }
-
-// address returns the address in a PID, name@host:port.
-func address(pid string) string { return pid[strings.LastIndexByte(pid, '@')+1:] }
 
 // moveAgent changes the address of an agent and its tasks. An invalid address removes the agent.
 func (c *cluster) moveAgent(id string, to netip.AddrPort) {

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -73,7 +74,7 @@ func ParseState(content []byte) (*State, error) {
 		return nil, errors.New("not the state of a master")
 	}
 	agents, frameworks, tasks := &masterv1.Response_GetAgents{}, &masterv1.Response_GetFrameworks{}, &masterv1.Response_GetTasks{}
-	state := &State{Leader: address(given.Leader), Hosts: map[string]Host{}, Event: &masterv1.Event{
+	state := &State{Leader: actors.AddressOf(given.Leader), Hosts: map[string]Host{}, Event: &masterv1.Event{
 		Type: masterv1.Event_SUBSCRIBED.Enum(),
 		Subscribed: &masterv1.Event_Subscribed{GetState: &masterv1.Response_GetState{
 			GetAgents: agents, GetFrameworks: frameworks, GetTasks: tasks,

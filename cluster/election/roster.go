@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -49,7 +50,7 @@ func RosterAt(ctx context.Context, ensemble zookeeper.Ensemble, timeout time.Dur
 			continue // It was deleted in the meantime.
 		}
 		if info, err := one.decode(data); err == nil {
-			roster = append(roster, info.GetPid()[strings.LastIndexByte(info.GetPid(), '@')+1:])
+			roster = append(roster, actors.AddressOf(info.GetPid()))
 		}
 	}
 	return roster, nil

@@ -351,12 +351,6 @@ func (s *session) passEnded(one item) {
 	}
 }
 
-// nameOf returns the actor's name in the text of a PID.
-func nameOf(pid string) string {
-	name, _, _ := strings.Cut(pid, "@")
-	return name
-}
-
 // decode decodes data into message, or returns an equivalent message of another type. Peers that connected to this
 // node may be untrusted, so their messages are decoded only when there is enough memory. Peers that this node dialled
 // are trusted, because the operator configured their addresses.

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/stack"
@@ -357,7 +358,7 @@ func (s *session) putWatch(kind protowire.Number, w watch) error {
 
 // tellEnded responds to a watch by one of the peer's actors.
 func (s *session) tellEnded(watcher string, notice *local.ActorTerminated) {
-	target := nameOf(notice.Pid)
+	target := actors.NameOf(notice.Pid)
 	s.mu.Lock()
 	delete(s.held, watch{watcher, target})
 	s.mu.Unlock()

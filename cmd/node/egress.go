@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
@@ -126,7 +127,7 @@ func daemonsAt(client *http.Client, page func() (string, error), authorize func(
 		_, own, _ := strings.Cut(strings.TrimSuffix(leader, "/"), "://")
 		addresses := []string{own}
 		for _, agent := range answer.Agents {
-			addresses = append(addresses, agent.PID[strings.LastIndexByte(agent.PID, '@')+1:])
+			addresses = append(addresses, actors.AddressOf(agent.PID))
 		}
 		for _, member := range answer.Members {
 			addresses = append(addresses, member.Address)

@@ -3,11 +3,11 @@ package node
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/predecessor"
 	"github.com/troupe-project/troupe/cluster/registry"
@@ -77,7 +77,7 @@ func (e *Election) otherMasters() string { return "" }
 // checkRegistry warns if the leader is a Mesos master, which has its own registry, and Troupe's registry wasn't
 // restored from it.
 func (e *Election) checkRegistry(ctx context.Context, leader *mesos.MasterInfo, log zerolog.Logger) {
-	address := leader.GetPid()[strings.LastIndexByte(leader.GetPid(), '@')+1:]
+	address := actors.AddressOf(leader.GetPid())
 	if !predecessor.IsMaster(ctx, address) {
 		return
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	tracepb "github.com/troupe-project/troupe/messages/trace"
+
+	"github.com/troupe-project/troupe/actors"
 )
 
 // signature is the first line of every file.
@@ -74,7 +76,7 @@ func (w *Writer) actor(number uint64) string {
 }
 
 func (w *Writer) lifeBegun(life *tracepb.LifeBegun) []byte {
-	name, _, _ := strings.Cut(life.GetPid(), "@")
+	name := actors.NameOf(life.GetPid())
 	if strings.Contains(name, "/") || word(name) != name {
 		name = ""
 	}

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api/internal/troublegroup"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -77,11 +78,7 @@ func subjectOf(one *trouble.Trouble) string {
 }
 
 // addressOf returns the host and port at which an agent's node listens.
-func addressOf(a *view.Agent) string {
-	_, address, _ := strings.Cut(a.Fact.Pid, "@")
-	address, _, _ = strings.Cut(address, "#")
-	return address
-}
+func addressOf(a *view.Agent) string { return actors.AddressOf(a.Fact.Pid) }
 
 // groupOf returns the group of a trouble that a framework reports. It is empty if the trouble affects several groups.
 func groupOf(f *view.Framework, one *trouble.Trouble) string {

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/troupe-project/troupe/actors"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -363,8 +364,7 @@ func (e Endpoint) AgentOf(ctx context.Context, task TaskState) (Endpoint, error)
 
 // Agent returns the agent with that PID.
 func (a Access) Agent(pid string) (Endpoint, error) {
-	_, address, _ := strings.Cut(pid, "@")
-	return a.Endpoint(address)
+	return a.Endpoint(actors.AddressOf(pid))
 }
 
 // FrameworkState contains the relevant fields of a framework in an agent's /state.

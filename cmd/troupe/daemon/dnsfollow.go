@@ -8,11 +8,11 @@ import (
 	"net/http"
 	"net/netip"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/dns"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/sleep"
@@ -86,7 +86,7 @@ func (f *dnsFollower) followMaster(ctx context.Context, leader cli.Endpoint) err
 	if err != nil {
 		return err
 	}
-	_, at, _ := strings.Cut(answer.GetGetMaster().GetMasterInfo().GetPid(), "@")
+	at := actors.AddressOf(answer.GetGetMaster().GetMasterInfo().GetPid())
 	f.nameMasters(ctx, at)
 	go func() {
 		for f.pause(ctx) {
@@ -236,11 +236,9 @@ func (p dnsLocations) tell(ctx context.Context, zone *dns.Zone, id string, host 
 
 func locationOf(ctx context.Context, at dns.Host) (location dns.Location) {
 	name := at.Hostname
-	if _, address, found := strings.Cut(at.PID, "@"); found {
-		if host, port, err := net.SplitHostPort(address); err == nil {
-			name = host
-			location.Port, _ = strconv.Atoi(port)
-		}
+	if host, port, err := net.SplitHostPort(actors.AddressOf(at.PID)); err == nil {
+		name = host
+		location.Port, _ = strconv.Atoi(port)
 	}
 	if address, err := netip.ParseAddr(name); err == nil {
 		location.Addresses = []netip.Addr{address.Unmap()}

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/sleep"
@@ -351,7 +352,7 @@ func warnOfNames(ctx context.Context, out io.Writer, resolver *net.Resolver, age
 	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
 	defer cancel()
 	for _, agent := range agents {
-		ip, _, err := net.SplitHostPort(agent.PID[strings.IndexByte(agent.PID, '@')+1:])
+		ip, _, err := net.SplitHostPort(actors.AddressOf(agent.PID))
 		if err != nil {
 			continue // It is disconnected.
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/daemon"
@@ -291,7 +292,7 @@ func (f *found) judgeFrameworks() (findings []finding) {
 		case !one.Connected:
 			add(change, "scheduler is disconnected and has %d tasks: start the scheduler, or tear down the framework", len(one.Tasks))
 		case one.PID != "" && !isTroupe(f.Flags):
-			add(works, "reconnects with libmesos; the new masters must be able to reach %s", one.PID[strings.IndexByte(one.PID, '@')+1:])
+			add(works, "reconnects with libmesos; the new masters must be able to reach %s", actors.AddressOf(one.PID))
 		case isTroupe(f.Flags): // It is already migrated.
 		default:
 			add(works, "reconnects over HTTP")

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/registrar"
 	"github.com/troupe-project/troupe/cluster/predecessor"
 	"github.com/troupe-project/troupe/cluster/registry"
@@ -89,8 +90,8 @@ func readState(ctx context.Context, master cli.Endpoint) (f *found, leader cli.E
 	if f.Version == "" {
 		return nil, leader, fmt.Errorf("%s is not a Mesos master: its /state has no version", master.Address)
 	}
-	_, address, isKnown := strings.Cut(f.Leader, "@")
-	if !isKnown {
+	address := actors.AddressOf(f.Leader)
+	if address == "" {
 		return nil, leader, fmt.Errorf("master %s has no leading master", master.Address)
 	}
 	leader, err = master.Endpoint(address)
@@ -131,8 +132,7 @@ func readRegistry(ctx context.Context, leader cli.Endpoint) (*local.Registry, er
 func (a *agent) ask(ctx context.Context, leader cli.Endpoint) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	_, address, _ := strings.Cut(a.PID, "@")
-	there, err := leader.Endpoint(address)
+	there, err := leader.Endpoint(actors.AddressOf(a.PID))
 	if err == nil {
 		answer := struct{ Flags *map[string]string }{&a.flags}
 		err = there.Get(ctx, "/flags", &answer)

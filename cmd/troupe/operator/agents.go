@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -39,10 +40,7 @@ func newAgentsCommand() *cobra.Command {
 			{Name: "DISK", Right: true, Text: inUse("disk", cli.Megabytes, cli.Capacity)},
 			{Name: "GPUS", Right: true, Wide: true, Text: inUse("gpus", cli.Number, cli.Capacity)},
 			{Name: "AGENT ID", Text: func(a listedAgent) string { return agentID(a.agent) }},
-			{Name: "ADDRESS", Wide: true, Text: func(a listedAgent) string {
-				_, address, _ := strings.Cut(a.GetPid(), "@")
-				return address
-			}},
+			{Name: "ADDRESS", Wide: true, Text: func(a listedAgent) string { return actors.AddressOf(a.GetPid()) }},
 			{Name: "UP", Wide: true, Right: true, Text: func(a listedAgent) string { return cli.Age(float64(a.GetRegisteredTime().GetNanoseconds()) / 1e9) }},
 			{Name: "VERSION", Wide: true, Text: func(a listedAgent) string { return a.GetVersion() }},
 			{Name: "ATTRIBUTES", Wide: true, Text: func(a listedAgent) string { return resources.FormatAttributes(a.GetAgentInfo().GetAttributes()) }},

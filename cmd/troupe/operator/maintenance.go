@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -231,8 +232,7 @@ func machinesOf(ctx context.Context, leader cli.Endpoint, words []string) ([]*me
 	agents, err := chooseAgents(ctx, leader, words)
 	var ids []*mesos.MachineID
 	for _, a := range agents {
-		_, address, _ := strings.Cut(a.GetPid(), "@")
-		ip, _, err := net.SplitHostPort(address)
+		ip, _, err := net.SplitHostPort(actors.AddressOf(a.GetPid()))
 		if err != nil {
 			return nil, fmt.Errorf("agent %s not found, so its machine is unknown", cli.Printable(a.GetAgentInfo().GetHostname()))
 		}

@@ -185,12 +185,11 @@ type actorRecord struct {
 }
 
 // follow returns a record with its actor, and updates the map of known actors.
-func follow(actors map[uint64]*recordedActor, record *tracepb.Record) *actorRecord {
+func follow(recorded map[uint64]*recordedActor, record *tracepb.Record) *actorRecord {
 	if begun := record.GetLifeBegun(); begun != nil {
-		name, _, _ := strings.Cut(begun.GetPid(), "@")
-		actors[begun.GetActor()] = &recordedActor{name: name, pid: begun.GetPid(), kind: begun.GetKind()}
+		recorded[begun.GetActor()] = &recordedActor{name: actors.NameOf(begun.GetPid()), pid: begun.GetPid(), kind: begun.GetKind()}
 	}
-	actor := actors[actorNumber(record)]
+	actor := recorded[actorNumber(record)]
 	if actor == nil {
 		actor = &recordedActor{name: "unknown", pid: "unknown"}
 	}
