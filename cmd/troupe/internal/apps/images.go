@@ -14,17 +14,17 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
-	"github.com/troupe-project/troupe/messages/marathon"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // This file implements --pull. An agent asks the registry for the digests, and Marathon deploys those that an app lacks.
 
 // PullPolicyLabel contains the pull_policy of a Compose service.
-const PullPolicyLabel = marathon.PullPolicyLabel
+const PullPolicyLabel = pb.PullPolicyLabel
 
 // ComposeLabel marks the services of Compose files.
-const ComposeLabel = marathon.ComposeLabel
+const ComposeLabel = pb.ComposeLabel
 
 // ErrNotPinned means that Marathon doesn't know the digests of running images.
 var ErrNotPinned = errors.New("marathon doesn't record the digests of images; upgrade it, or start it with --pin_images")

@@ -15,7 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
-	"github.com/troupe-project/troupe/messages/marathon"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/text"
@@ -24,7 +24,7 @@ import (
 // This file warns about the folders that the image of an app declares with VOLUME, and that no volume keeps.
 
 // AnonymousLabel contains the paths at which Marathon gives an app with one instance volumes, separated by colons.
-const AnonymousLabel = marathon.AnonymousVolumesLabel
+const AnonymousLabel = pb.AnonymousVolumesLabel
 
 // mounts contains the fields of a definition that determine where its files are.
 type mounts struct {

@@ -8,14 +8,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/messages/marathon"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // A Compose service with a profile is often a tool that runs on request, such as one that resets a database. Once it has finished,
 // it runs again only if a command names it or its profile.
 
 // ProfilesLabel lists the profiles of a Compose service, separated by commas.
-const ProfilesLabel = marathon.ProfilesLabel
+const ProfilesLabel = pb.ProfilesLabel
 
 // isFinishedTool reports whether an app is a service with profiles whose instances have all finished.
 func (a shownApp) isFinishedTool() bool {

@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/messages/marathon"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // PublishedPortsLabel lists the service ports at which clients expect an app, separated by commas.
-const PublishedPortsLabel = marathon.PublishedPortsLabel
+const PublishedPortsLabel = pb.PublishedPortsLabel
 
 // unservedAdvice contains the ways to make a published port of several instances reachable.
 const unservedAdvice = "To serve it, give the service the label HAPROXY_GROUP=external, and set `proxy: haproxy` in /etc/troupe/lb.yaml. " +

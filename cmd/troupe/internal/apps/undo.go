@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
-	"github.com/troupe-project/troupe/messages/marathon"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // This file rolls back a change of several apps, which can include secrets. The versions of apps don't contain their values.
 
 // SecretsLabel contains the time of the last change of a secret for which `troupe apply` has updated a service of Compose.
-const SecretsLabel = marathon.SecretsLabel
+const SecretsLabel = pb.SecretsLabel
 
 // VersionFormat is the layout of Marathon's versions. Times in UTC sort as text.
 const VersionFormat = "2006-01-02T15:04:05.000Z"
