@@ -79,6 +79,58 @@ func (AppChange_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_marathon_call_proto_rawDescGZIP(), []int{14, 0}
 }
 
+type Successor_Resource int32
+
+const (
+	Successor_VOLUME    Successor_Resource = 0
+	Successor_HOST_PATH Successor_Resource = 1
+	Successor_PORT      Successor_Resource = 2
+	Successor_DOMAIN    Successor_Resource = 3
+)
+
+// Enum value maps for Successor_Resource.
+var (
+	Successor_Resource_name = map[int32]string{
+		0: "VOLUME",
+		1: "HOST_PATH",
+		2: "PORT",
+		3: "DOMAIN",
+	}
+	Successor_Resource_value = map[string]int32{
+		"VOLUME":    0,
+		"HOST_PATH": 1,
+		"PORT":      2,
+		"DOMAIN":    3,
+	}
+)
+
+func (x Successor_Resource) Enum() *Successor_Resource {
+	p := new(Successor_Resource)
+	*p = x
+	return p
+}
+
+func (x Successor_Resource) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Successor_Resource) Descriptor() protoreflect.EnumDescriptor {
+	return file_marathon_call_proto_enumTypes[1].Descriptor()
+}
+
+func (Successor_Resource) Type() protoreflect.EnumType {
+	return &file_marathon_call_proto_enumTypes[1]
+}
+
+func (x Successor_Resource) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Successor_Resource.Descriptor instead.
+func (Successor_Resource) EnumDescriptor() ([]byte, []int) {
+	return file_marathon_call_proto_rawDescGZIP(), []int{17, 0}
+}
+
 type Refused struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// HTTP status code.
@@ -1140,7 +1192,11 @@ type ChangeApps struct {
 	// NAME@DIGEST. Apps with the image NAME get this digest, in a new version if they have another one.
 	Images []string `protobuf:"bytes,7,rep,name=images" json:"images,omitempty"`
 	// New versions keep the images of the previous ones.
-	KeepImages    bool `protobuf:"varint,8,opt,name=keep_images,json=keepImages" json:"keep_images,omitempty"`
+	KeepImages bool `protobuf:"varint,8,opt,name=keep_images,json=keepImages" json:"keep_images,omitempty"`
+	// Only for `dry_run`: the IDs of the apps that the client's files no longer list. The client will delete those in `remove`,
+	// and keep those in `unlisted`.
+	Remove        []string `protobuf:"bytes,9,rep,name=remove" json:"remove,omitempty"`
+	Unlisted      []string `protobuf:"bytes,10,rep,name=unlisted" json:"unlisted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1236,6 +1292,20 @@ func (x *ChangeApps) GetKeepImages() bool {
 		return x.KeepImages
 	}
 	return false
+}
+
+func (x *ChangeApps) GetRemove() []string {
+	if x != nil {
+		return x.Remove
+	}
+	return nil
+}
+
+func (x *ChangeApps) GetUnlisted() []string {
+	if x != nil {
+		return x.Unlisted
+	}
+	return nil
 }
 
 type AppChange struct {
@@ -1367,8 +1437,10 @@ func (x *AppChange) GetSuccessors() []string {
 
 // The definitions before and after each change.
 type AppsPlanned struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Changes       []*PlannedChange       `protobuf:"bytes,1,rep,name=changes" json:"changes,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Changes []*PlannedChange       `protobuf:"bytes,1,rep,name=changes" json:"changes,omitempty"`
+	// The existing apps in `remove` and `unlisted` of the request.
+	Unlisted      []*UnlistedApp `protobuf:"bytes,2,rep,name=unlisted" json:"unlisted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1410,6 +1482,129 @@ func (x *AppsPlanned) GetChanges() []*PlannedChange {
 	return nil
 }
 
+func (x *AppsPlanned) GetUnlisted() []*UnlistedApp {
+	if x != nil {
+		return x.Unlisted
+	}
+	return nil
+}
+
+// What a plan means for an app that the files no longer list.
+type UnlistedApp struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	// If the app is removed, that happens before these apps start.
+	Successors []*Successor `protobuf:"bytes,2,rep,name=successors" json:"successors,omitempty"`
+	// The named volumes to which it writes, and no app of the request does.
+	LeftVolumes   []string `protobuf:"bytes,3,rep,name=left_volumes,json=leftVolumes" json:"left_volumes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnlistedApp) Reset() {
+	*x = UnlistedApp{}
+	mi := &file_marathon_call_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnlistedApp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnlistedApp) ProtoMessage() {}
+
+func (x *UnlistedApp) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_call_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnlistedApp.ProtoReflect.Descriptor instead.
+func (*UnlistedApp) Descriptor() ([]byte, []int) {
+	return file_marathon_call_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *UnlistedApp) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *UnlistedApp) GetSuccessors() []*Successor {
+	if x != nil {
+		return x.Successors
+	}
+	return nil
+}
+
+func (x *UnlistedApp) GetLeftVolumes() []string {
+	if x != nil {
+		return x.LeftVolumes
+	}
+	return nil
+}
+
+// An app that takes over something from another one.
+type Successor struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	Resource      Successor_Resource     `protobuf:"varint,2,opt,name=resource,enum=troupe.marathon.Successor_Resource" json:"resource,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Successor) Reset() {
+	*x = Successor{}
+	mi := &file_marathon_call_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Successor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Successor) ProtoMessage() {}
+
+func (x *Successor) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_call_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Successor.ProtoReflect.Descriptor instead.
+func (*Successor) Descriptor() ([]byte, []int) {
+	return file_marathon_call_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Successor) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Successor) GetResource() Successor_Resource {
+	if x != nil {
+		return x.Resource
+	}
+	return Successor_VOLUME
+}
+
 type PlannedChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Absent if the app is created.
@@ -1433,13 +1628,15 @@ type PlannedChange struct {
 	NewImages []string `protobuf:"bytes,7,rep,name=new_images,json=newImages" json:"new_images,omitempty"`
 	// For a new app: the image of the deleted or renamed app whose data it takes over.
 	PredecessorImage string `protobuf:"bytes,8,opt,name=predecessor_image,json=predecessorImage" json:"predecessor_image,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Warnings about the data of apps outside the request. They aren't in `volumes`, because the command of 0.2.0 derives them itself.
+	Warnings      []*VolumeEffect `protobuf:"bytes,9,rep,name=warnings" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PlannedChange) Reset() {
 	*x = PlannedChange{}
-	mi := &file_marathon_call_proto_msgTypes[16]
+	mi := &file_marathon_call_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1451,7 +1648,7 @@ func (x *PlannedChange) String() string {
 func (*PlannedChange) ProtoMessage() {}
 
 func (x *PlannedChange) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[16]
+	mi := &file_marathon_call_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1464,7 +1661,7 @@ func (x *PlannedChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedChange.ProtoReflect.Descriptor instead.
 func (*PlannedChange) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{16}
+	return file_marathon_call_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PlannedChange) GetBefore() *App {
@@ -1551,6 +1748,13 @@ func (x *PlannedChange) GetPredecessorImage() string {
 	return ""
 }
 
+func (x *PlannedChange) GetWarnings() []*VolumeEffect {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 // What a change of an app means for the data in a named volume.
 type VolumeEffect struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1567,7 +1771,7 @@ type VolumeEffect struct {
 
 func (x *VolumeEffect) Reset() {
 	*x = VolumeEffect{}
-	mi := &file_marathon_call_proto_msgTypes[17]
+	mi := &file_marathon_call_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1579,7 +1783,7 @@ func (x *VolumeEffect) String() string {
 func (*VolumeEffect) ProtoMessage() {}
 
 func (x *VolumeEffect) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[17]
+	mi := &file_marathon_call_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1592,7 +1796,7 @@ func (x *VolumeEffect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeEffect.ProtoReflect.Descriptor instead.
 func (*VolumeEffect) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{17}
+	return file_marathon_call_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *VolumeEffect) GetName() string {
@@ -1637,7 +1841,7 @@ type AppsChanged struct {
 
 func (x *AppsChanged) Reset() {
 	*x = AppsChanged{}
-	mi := &file_marathon_call_proto_msgTypes[18]
+	mi := &file_marathon_call_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1649,7 +1853,7 @@ func (x *AppsChanged) String() string {
 func (*AppsChanged) ProtoMessage() {}
 
 func (x *AppsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[18]
+	mi := &file_marathon_call_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1662,7 +1866,7 @@ func (x *AppsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppsChanged.ProtoReflect.Descriptor instead.
 func (*AppsChanged) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{18}
+	return file_marathon_call_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AppsChanged) GetDeploymentId() string {
@@ -1715,7 +1919,7 @@ type KillTasks struct {
 
 func (x *KillTasks) Reset() {
 	*x = KillTasks{}
-	mi := &file_marathon_call_proto_msgTypes[19]
+	mi := &file_marathon_call_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1727,7 +1931,7 @@ func (x *KillTasks) String() string {
 func (*KillTasks) ProtoMessage() {}
 
 func (x *KillTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[19]
+	mi := &file_marathon_call_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1740,7 +1944,7 @@ func (x *KillTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillTasks.ProtoReflect.Descriptor instead.
 func (*KillTasks) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{19}
+	return file_marathon_call_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *KillTasks) GetAppId() string {
@@ -1810,7 +2014,7 @@ type TasksKilled struct {
 
 func (x *TasksKilled) Reset() {
 	*x = TasksKilled{}
-	mi := &file_marathon_call_proto_msgTypes[20]
+	mi := &file_marathon_call_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1822,7 +2026,7 @@ func (x *TasksKilled) String() string {
 func (*TasksKilled) ProtoMessage() {}
 
 func (x *TasksKilled) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[20]
+	mi := &file_marathon_call_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +2039,7 @@ func (x *TasksKilled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TasksKilled.ProtoReflect.Descriptor instead.
 func (*TasksKilled) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{20}
+	return file_marathon_call_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TasksKilled) GetTasks() []*Task {
@@ -1864,7 +2068,7 @@ type FindDeployments struct {
 
 func (x *FindDeployments) Reset() {
 	*x = FindDeployments{}
-	mi := &file_marathon_call_proto_msgTypes[21]
+	mi := &file_marathon_call_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1876,7 +2080,7 @@ func (x *FindDeployments) String() string {
 func (*FindDeployments) ProtoMessage() {}
 
 func (x *FindDeployments) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[21]
+	mi := &file_marathon_call_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1889,7 +2093,7 @@ func (x *FindDeployments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindDeployments.ProtoReflect.Descriptor instead.
 func (*FindDeployments) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{21}
+	return file_marathon_call_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FindDeployments) GetCaller() *local.Caller {
@@ -1917,7 +2121,7 @@ type DeploymentsFound struct {
 
 func (x *DeploymentsFound) Reset() {
 	*x = DeploymentsFound{}
-	mi := &file_marathon_call_proto_msgTypes[22]
+	mi := &file_marathon_call_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1929,7 +2133,7 @@ func (x *DeploymentsFound) String() string {
 func (*DeploymentsFound) ProtoMessage() {}
 
 func (x *DeploymentsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[22]
+	mi := &file_marathon_call_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1942,7 +2146,7 @@ func (x *DeploymentsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeploymentsFound.ProtoReflect.Descriptor instead.
 func (*DeploymentsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{22}
+	return file_marathon_call_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeploymentsFound) GetDeployments() []*Deployment {
@@ -1972,7 +2176,7 @@ type PromoteDeployment struct {
 
 func (x *PromoteDeployment) Reset() {
 	*x = PromoteDeployment{}
-	mi := &file_marathon_call_proto_msgTypes[23]
+	mi := &file_marathon_call_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1984,7 +2188,7 @@ func (x *PromoteDeployment) String() string {
 func (*PromoteDeployment) ProtoMessage() {}
 
 func (x *PromoteDeployment) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[23]
+	mi := &file_marathon_call_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1997,7 +2201,7 @@ func (x *PromoteDeployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteDeployment.ProtoReflect.Descriptor instead.
 func (*PromoteDeployment) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{23}
+	return file_marathon_call_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PromoteDeployment) GetId() string {
@@ -2031,7 +2235,7 @@ type PromotionDue struct {
 
 func (x *PromotionDue) Reset() {
 	*x = PromotionDue{}
-	mi := &file_marathon_call_proto_msgTypes[24]
+	mi := &file_marathon_call_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2043,7 +2247,7 @@ func (x *PromotionDue) String() string {
 func (*PromotionDue) ProtoMessage() {}
 
 func (x *PromotionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[24]
+	mi := &file_marathon_call_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2056,7 +2260,7 @@ func (x *PromotionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromotionDue.ProtoReflect.Descriptor instead.
 func (*PromotionDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{24}
+	return file_marathon_call_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PromotionDue) GetDeploymentId() string {
@@ -2081,7 +2285,7 @@ type CancelDeployment struct {
 
 func (x *CancelDeployment) Reset() {
 	*x = CancelDeployment{}
-	mi := &file_marathon_call_proto_msgTypes[25]
+	mi := &file_marathon_call_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2297,7 @@ func (x *CancelDeployment) String() string {
 func (*CancelDeployment) ProtoMessage() {}
 
 func (x *CancelDeployment) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[25]
+	mi := &file_marathon_call_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2310,7 @@ func (x *CancelDeployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDeployment.ProtoReflect.Descriptor instead.
 func (*CancelDeployment) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{25}
+	return file_marathon_call_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CancelDeployment) GetId() string {
@@ -2149,7 +2353,7 @@ type FindQueue struct {
 
 func (x *FindQueue) Reset() {
 	*x = FindQueue{}
-	mi := &file_marathon_call_proto_msgTypes[26]
+	mi := &file_marathon_call_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2365,7 @@ func (x *FindQueue) String() string {
 func (*FindQueue) ProtoMessage() {}
 
 func (x *FindQueue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[26]
+	mi := &file_marathon_call_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2378,7 @@ func (x *FindQueue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindQueue.ProtoReflect.Descriptor instead.
 func (*FindQueue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{26}
+	return file_marathon_call_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FindQueue) GetOffers() bool {
@@ -2200,7 +2404,7 @@ type QueueFound struct {
 
 func (x *QueueFound) Reset() {
 	*x = QueueFound{}
-	mi := &file_marathon_call_proto_msgTypes[27]
+	mi := &file_marathon_call_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2416,7 @@ func (x *QueueFound) String() string {
 func (*QueueFound) ProtoMessage() {}
 
 func (x *QueueFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[27]
+	mi := &file_marathon_call_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2429,7 @@ func (x *QueueFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueFound.ProtoReflect.Descriptor instead.
 func (*QueueFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{27}
+	return file_marathon_call_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *QueueFound) GetItems() []*QueueItem {
@@ -2257,7 +2461,7 @@ type QueueItem struct {
 
 func (x *QueueItem) Reset() {
 	*x = QueueItem{}
-	mi := &file_marathon_call_proto_msgTypes[28]
+	mi := &file_marathon_call_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2269,7 +2473,7 @@ func (x *QueueItem) String() string {
 func (*QueueItem) ProtoMessage() {}
 
 func (x *QueueItem) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[28]
+	mi := &file_marathon_call_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2282,7 +2486,7 @@ func (x *QueueItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueItem.ProtoReflect.Descriptor instead.
 func (*QueueItem) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{28}
+	return file_marathon_call_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *QueueItem) GetApp() *App {
@@ -2373,7 +2577,7 @@ type UnusedOffer struct {
 
 func (x *UnusedOffer) Reset() {
 	*x = UnusedOffer{}
-	mi := &file_marathon_call_proto_msgTypes[29]
+	mi := &file_marathon_call_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2385,7 +2589,7 @@ func (x *UnusedOffer) String() string {
 func (*UnusedOffer) ProtoMessage() {}
 
 func (x *UnusedOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[29]
+	mi := &file_marathon_call_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2398,7 +2602,7 @@ func (x *UnusedOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnusedOffer.ProtoReflect.Descriptor instead.
 func (*UnusedOffer) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{29}
+	return file_marathon_call_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UnusedOffer) GetOffer() *v1.Offer {
@@ -2434,7 +2638,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_marathon_call_proto_msgTypes[30]
+	mi := &file_marathon_call_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2446,7 +2650,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[30]
+	mi := &file_marathon_call_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2459,7 +2663,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{30}
+	return file_marathon_call_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Rejection) GetReason() string {
@@ -2494,7 +2698,7 @@ type ResetDelay struct {
 
 func (x *ResetDelay) Reset() {
 	*x = ResetDelay{}
-	mi := &file_marathon_call_proto_msgTypes[31]
+	mi := &file_marathon_call_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2710,7 @@ func (x *ResetDelay) String() string {
 func (*ResetDelay) ProtoMessage() {}
 
 func (x *ResetDelay) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[31]
+	mi := &file_marathon_call_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2723,7 @@ func (x *ResetDelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetDelay.ProtoReflect.Descriptor instead.
 func (*ResetDelay) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{31}
+	return file_marathon_call_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ResetDelay) GetAppId() string {
@@ -2544,7 +2748,7 @@ type DelayReset struct {
 
 func (x *DelayReset) Reset() {
 	*x = DelayReset{}
-	mi := &file_marathon_call_proto_msgTypes[32]
+	mi := &file_marathon_call_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2556,7 +2760,7 @@ func (x *DelayReset) String() string {
 func (*DelayReset) ProtoMessage() {}
 
 func (x *DelayReset) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[32]
+	mi := &file_marathon_call_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2569,7 +2773,7 @@ func (x *DelayReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DelayReset.ProtoReflect.Descriptor instead.
 func (*DelayReset) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{32}
+	return file_marathon_call_proto_rawDescGZIP(), []int{34}
 }
 
 // Orders new certificates for the domains of an app at once. Response: RenewalsStarted. The request is not stored, so a
@@ -2586,7 +2790,7 @@ type RenewCertificates struct {
 
 func (x *RenewCertificates) Reset() {
 	*x = RenewCertificates{}
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2598,7 +2802,7 @@ func (x *RenewCertificates) String() string {
 func (*RenewCertificates) ProtoMessage() {}
 
 func (x *RenewCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2611,7 +2815,7 @@ func (x *RenewCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCertificates.ProtoReflect.Descriptor instead.
 func (*RenewCertificates) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{33}
+	return file_marathon_call_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RenewCertificates) GetAppId() string {
@@ -2644,7 +2848,7 @@ type RenewalsStarted struct {
 
 func (x *RenewalsStarted) Reset() {
 	*x = RenewalsStarted{}
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2656,7 +2860,7 @@ func (x *RenewalsStarted) String() string {
 func (*RenewalsStarted) ProtoMessage() {}
 
 func (x *RenewalsStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2669,7 +2873,7 @@ func (x *RenewalsStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewalsStarted.ProtoReflect.Descriptor instead.
 func (*RenewalsStarted) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{34}
+	return file_marathon_call_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RenewalsStarted) GetDomains() []*DomainStatus {
@@ -2690,7 +2894,7 @@ type LaunchDue struct {
 
 func (x *LaunchDue) Reset() {
 	*x = LaunchDue{}
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2702,7 +2906,7 @@ func (x *LaunchDue) String() string {
 func (*LaunchDue) ProtoMessage() {}
 
 func (x *LaunchDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2715,7 +2919,7 @@ func (x *LaunchDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchDue.ProtoReflect.Descriptor instead.
 func (*LaunchDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{35}
+	return file_marathon_call_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LaunchDue) GetAppId() string {
@@ -2741,7 +2945,7 @@ type AskDue struct {
 
 func (x *AskDue) Reset() {
 	*x = AskDue{}
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2957,7 @@ func (x *AskDue) String() string {
 func (*AskDue) ProtoMessage() {}
 
 func (x *AskDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2970,7 @@ func (x *AskDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDue.ProtoReflect.Descriptor instead.
 func (*AskDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{36}
+	return file_marathon_call_proto_rawDescGZIP(), []int{38}
 }
 
 // Check for problems.
@@ -2778,7 +2982,7 @@ type TroublesDue struct {
 
 func (x *TroublesDue) Reset() {
 	*x = TroublesDue{}
-	mi := &file_marathon_call_proto_msgTypes[37]
+	mi := &file_marathon_call_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2790,7 +2994,7 @@ func (x *TroublesDue) String() string {
 func (*TroublesDue) ProtoMessage() {}
 
 func (x *TroublesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[37]
+	mi := &file_marathon_call_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2803,7 +3007,7 @@ func (x *TroublesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TroublesDue.ProtoReflect.Descriptor instead.
 func (*TroublesDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{37}
+	return file_marathon_call_proto_rawDescGZIP(), []int{39}
 }
 
 // A task has run for its min_running_time.
@@ -2816,7 +3020,7 @@ type MinRunningDue struct {
 
 func (x *MinRunningDue) Reset() {
 	*x = MinRunningDue{}
-	mi := &file_marathon_call_proto_msgTypes[38]
+	mi := &file_marathon_call_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2828,7 +3032,7 @@ func (x *MinRunningDue) String() string {
 func (*MinRunningDue) ProtoMessage() {}
 
 func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[38]
+	mi := &file_marathon_call_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2841,7 +3045,7 @@ func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MinRunningDue.ProtoReflect.Descriptor instead.
 func (*MinRunningDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{38}
+	return file_marathon_call_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *MinRunningDue) GetTaskId() string {
@@ -2861,7 +3065,7 @@ type KillDue struct {
 
 func (x *KillDue) Reset() {
 	*x = KillDue{}
-	mi := &file_marathon_call_proto_msgTypes[39]
+	mi := &file_marathon_call_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2873,7 +3077,7 @@ func (x *KillDue) String() string {
 func (*KillDue) ProtoMessage() {}
 
 func (x *KillDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[39]
+	mi := &file_marathon_call_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2886,7 +3090,7 @@ func (x *KillDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillDue.ProtoReflect.Descriptor instead.
 func (*KillDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{39}
+	return file_marathon_call_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KillDue) GetTaskId() string {
@@ -2906,7 +3110,7 @@ type ReleaseDue struct {
 
 func (x *ReleaseDue) Reset() {
 	*x = ReleaseDue{}
-	mi := &file_marathon_call_proto_msgTypes[40]
+	mi := &file_marathon_call_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2918,7 +3122,7 @@ func (x *ReleaseDue) String() string {
 func (*ReleaseDue) ProtoMessage() {}
 
 func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[40]
+	mi := &file_marathon_call_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2931,7 +3135,7 @@ func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDue.ProtoReflect.Descriptor instead.
 func (*ReleaseDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{40}
+	return file_marathon_call_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReleaseDue) GetInstanceId() string {
@@ -2951,7 +3155,7 @@ type UnreachableDue struct {
 
 func (x *UnreachableDue) Reset() {
 	*x = UnreachableDue{}
-	mi := &file_marathon_call_proto_msgTypes[41]
+	mi := &file_marathon_call_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2963,7 +3167,7 @@ func (x *UnreachableDue) String() string {
 func (*UnreachableDue) ProtoMessage() {}
 
 func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[41]
+	mi := &file_marathon_call_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2976,7 +3180,7 @@ func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreachableDue.ProtoReflect.Descriptor instead.
 func (*UnreachableDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{41}
+	return file_marathon_call_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *UnreachableDue) GetTaskId() string {
@@ -2996,7 +3200,7 @@ type RemovalDue struct {
 
 func (x *RemovalDue) Reset() {
 	*x = RemovalDue{}
-	mi := &file_marathon_call_proto_msgTypes[42]
+	mi := &file_marathon_call_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3008,7 +3212,7 @@ func (x *RemovalDue) String() string {
 func (*RemovalDue) ProtoMessage() {}
 
 func (x *RemovalDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[42]
+	mi := &file_marathon_call_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3021,7 +3225,7 @@ func (x *RemovalDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovalDue.ProtoReflect.Descriptor instead.
 func (*RemovalDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{42}
+	return file_marathon_call_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RemovalDue) GetTaskId() string {
@@ -3041,7 +3245,7 @@ type FindInfo struct {
 
 func (x *FindInfo) Reset() {
 	*x = FindInfo{}
-	mi := &file_marathon_call_proto_msgTypes[43]
+	mi := &file_marathon_call_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3053,7 +3257,7 @@ func (x *FindInfo) String() string {
 func (*FindInfo) ProtoMessage() {}
 
 func (x *FindInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[43]
+	mi := &file_marathon_call_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3066,7 +3270,7 @@ func (x *FindInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindInfo.ProtoReflect.Descriptor instead.
 func (*FindInfo) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{43}
+	return file_marathon_call_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *FindInfo) GetCaller() *local.Caller {
@@ -3088,7 +3292,7 @@ type InfoFound struct {
 
 func (x *InfoFound) Reset() {
 	*x = InfoFound{}
-	mi := &file_marathon_call_proto_msgTypes[44]
+	mi := &file_marathon_call_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3100,7 +3304,7 @@ func (x *InfoFound) String() string {
 func (*InfoFound) ProtoMessage() {}
 
 func (x *InfoFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[44]
+	mi := &file_marathon_call_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3113,7 +3317,7 @@ func (x *InfoFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InfoFound.ProtoReflect.Descriptor instead.
 func (*InfoFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{44}
+	return file_marathon_call_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *InfoFound) GetFrameworkId() string {
@@ -3139,7 +3343,7 @@ type FindMetrics struct {
 
 func (x *FindMetrics) Reset() {
 	*x = FindMetrics{}
-	mi := &file_marathon_call_proto_msgTypes[45]
+	mi := &file_marathon_call_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3151,7 +3355,7 @@ func (x *FindMetrics) String() string {
 func (*FindMetrics) ProtoMessage() {}
 
 func (x *FindMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[45]
+	mi := &file_marathon_call_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3164,7 +3368,7 @@ func (x *FindMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindMetrics.ProtoReflect.Descriptor instead.
 func (*FindMetrics) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{45}
+	return file_marathon_call_proto_rawDescGZIP(), []int{47}
 }
 
 // Values by Marathon's metric names without their prefix.
@@ -3179,7 +3383,7 @@ type MetricsFound struct {
 
 func (x *MetricsFound) Reset() {
 	*x = MetricsFound{}
-	mi := &file_marathon_call_proto_msgTypes[46]
+	mi := &file_marathon_call_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3191,7 +3395,7 @@ func (x *MetricsFound) String() string {
 func (*MetricsFound) ProtoMessage() {}
 
 func (x *MetricsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[46]
+	mi := &file_marathon_call_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3204,7 +3408,7 @@ func (x *MetricsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricsFound.ProtoReflect.Descriptor instead.
 func (*MetricsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{46}
+	return file_marathon_call_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *MetricsFound) GetGauges() map[string]int64 {
@@ -3315,7 +3519,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aR\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
-	"\x05value\x18\x02 \x01(\v2\x17.troupe.marathon.ImagesR\x05value:\x028\x01\"\xcc\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x17.troupe.marathon.ImagesR\x05value:\x028\x01\"\x80\x03\n" +
 	"\n" +
 	"ChangeApps\x124\n" +
 	"\achanges\x18\x01 \x03(\v2\x1a.troupe.marathon.AppChangeR\achanges\x12\x14\n" +
@@ -3327,7 +3531,10 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x16\n" +
 	"\x06images\x18\a \x03(\tR\x06images\x12\x1f\n" +
 	"\vkeep_images\x18\b \x01(\bR\n" +
-	"keepImages\"\x97\x03\n" +
+	"keepImages\x12\x16\n" +
+	"\x06remove\x18\t \x03(\tR\x06remove\x12\x1a\n" +
+	"\bunlisted\x18\n" +
+	" \x03(\tR\bunlisted\"\x97\x03\n" +
 	"\tAppChange\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12\x16\n" +
 	"\x06fields\x18\x02 \x03(\tR\x06fields\x12\x14\n" +
@@ -3350,9 +3557,26 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06UPDATE\x10\x02\x12\n" +
 	"\n" +
 	"\x06DELETE\x10\x03\x12\v\n" +
-	"\aRESTART\x10\x04\"G\n" +
+	"\aRESTART\x10\x04\"\x81\x01\n" +
 	"\vAppsPlanned\x128\n" +
-	"\achanges\x18\x01 \x03(\v2\x1e.troupe.marathon.PlannedChangeR\achanges\"\xb7\x03\n" +
+	"\achanges\x18\x01 \x03(\v2\x1e.troupe.marathon.PlannedChangeR\achanges\x128\n" +
+	"\bunlisted\x18\x02 \x03(\v2\x1c.troupe.marathon.UnlistedAppR\bunlisted\"|\n" +
+	"\vUnlistedApp\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12:\n" +
+	"\n" +
+	"successors\x18\x02 \x03(\v2\x1a.troupe.marathon.SuccessorR\n" +
+	"successors\x12!\n" +
+	"\fleft_volumes\x18\x03 \x03(\tR\vleftVolumes\"\x99\x01\n" +
+	"\tSuccessor\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12?\n" +
+	"\bresource\x18\x02 \x01(\x0e2#.troupe.marathon.Successor.ResourceR\bresource\";\n" +
+	"\bResource\x12\n" +
+	"\n" +
+	"\x06VOLUME\x10\x00\x12\r\n" +
+	"\tHOST_PATH\x10\x01\x12\b\n" +
+	"\x04PORT\x10\x02\x12\n" +
+	"\n" +
+	"\x06DOMAIN\x10\x03\"\xf2\x03\n" +
 	"\rPlannedChange\x12,\n" +
 	"\x06before\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x06before\x12*\n" +
 	"\x05after\x18\x02 \x01(\v2\x14.troupe.marathon.AppR\x05after\x12\x18\n" +
@@ -3368,7 +3592,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x0ebalancer_ports\x18\x17 \x03(\tR\rbalancerPorts\x12\x1d\n" +
 	"\n" +
 	"new_images\x18\a \x03(\tR\tnewImages\x12+\n" +
-	"\x11predecessor_image\x18\b \x01(\tR\x10predecessorImage\"f\n" +
+	"\x11predecessor_image\x18\b \x01(\tR\x10predecessorImage\x129\n" +
+	"\bwarnings\x18\t \x03(\v2\x1d.troupe.marathon.VolumeEffectR\bwarnings\"f\n" +
 	"\fVolumeEffect\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
@@ -3497,139 +3722,146 @@ func file_marathon_call_proto_rawDescGZIP() []byte {
 	return file_marathon_call_proto_rawDescData
 }
 
-var file_marathon_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_marathon_call_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_marathon_call_proto_goTypes = []any{
 	(AppChange_Kind)(0),          // 0: troupe.marathon.AppChange.Kind
-	(*Refused)(nil),              // 1: troupe.marathon.Refused
-	(*Problem)(nil),              // 2: troupe.marathon.Problem
-	(*FindApps)(nil),             // 3: troupe.marathon.FindApps
-	(*AppsFound)(nil),            // 4: troupe.marathon.AppsFound
-	(*AppStatus)(nil),            // 5: troupe.marathon.AppStatus
-	(*Images)(nil),               // 6: troupe.marathon.Images
-	(*ServiceNames)(nil),         // 7: troupe.marathon.ServiceNames
-	(*Rollout)(nil),              // 8: troupe.marathon.Rollout
-	(*Pull)(nil),                 // 9: troupe.marathon.Pull
-	(*PullDue)(nil),              // 10: troupe.marathon.PullDue
-	(*CanaryStatus)(nil),         // 11: troupe.marathon.CanaryStatus
-	(*FindVersions)(nil),         // 12: troupe.marathon.FindVersions
-	(*VersionsFound)(nil),        // 13: troupe.marathon.VersionsFound
-	(*ChangeApps)(nil),           // 14: troupe.marathon.ChangeApps
-	(*AppChange)(nil),            // 15: troupe.marathon.AppChange
-	(*AppsPlanned)(nil),          // 16: troupe.marathon.AppsPlanned
-	(*PlannedChange)(nil),        // 17: troupe.marathon.PlannedChange
-	(*VolumeEffect)(nil),         // 18: troupe.marathon.VolumeEffect
-	(*AppsChanged)(nil),          // 19: troupe.marathon.AppsChanged
-	(*KillTasks)(nil),            // 20: troupe.marathon.KillTasks
-	(*TasksKilled)(nil),          // 21: troupe.marathon.TasksKilled
-	(*FindDeployments)(nil),      // 22: troupe.marathon.FindDeployments
-	(*DeploymentsFound)(nil),     // 23: troupe.marathon.DeploymentsFound
-	(*PromoteDeployment)(nil),    // 24: troupe.marathon.PromoteDeployment
-	(*PromotionDue)(nil),         // 25: troupe.marathon.PromotionDue
-	(*CancelDeployment)(nil),     // 26: troupe.marathon.CancelDeployment
-	(*FindQueue)(nil),            // 27: troupe.marathon.FindQueue
-	(*QueueFound)(nil),           // 28: troupe.marathon.QueueFound
-	(*QueueItem)(nil),            // 29: troupe.marathon.QueueItem
-	(*UnusedOffer)(nil),          // 30: troupe.marathon.UnusedOffer
-	(*Rejection)(nil),            // 31: troupe.marathon.Rejection
-	(*ResetDelay)(nil),           // 32: troupe.marathon.ResetDelay
-	(*DelayReset)(nil),           // 33: troupe.marathon.DelayReset
-	(*RenewCertificates)(nil),    // 34: troupe.marathon.RenewCertificates
-	(*RenewalsStarted)(nil),      // 35: troupe.marathon.RenewalsStarted
-	(*LaunchDue)(nil),            // 36: troupe.marathon.LaunchDue
-	(*AskDue)(nil),               // 37: troupe.marathon.AskDue
-	(*TroublesDue)(nil),          // 38: troupe.marathon.TroublesDue
-	(*MinRunningDue)(nil),        // 39: troupe.marathon.MinRunningDue
-	(*KillDue)(nil),              // 40: troupe.marathon.KillDue
-	(*ReleaseDue)(nil),           // 41: troupe.marathon.ReleaseDue
-	(*UnreachableDue)(nil),       // 42: troupe.marathon.UnreachableDue
-	(*RemovalDue)(nil),           // 43: troupe.marathon.RemovalDue
-	(*FindInfo)(nil),             // 44: troupe.marathon.FindInfo
-	(*InfoFound)(nil),            // 45: troupe.marathon.InfoFound
-	(*FindMetrics)(nil),          // 46: troupe.marathon.FindMetrics
-	(*MetricsFound)(nil),         // 47: troupe.marathon.MetricsFound
-	nil,                          // 48: troupe.marathon.AppsFound.BuiltImagesEntry
-	nil,                          // 49: troupe.marathon.VersionsFound.AuthorsEntry
-	nil,                          // 50: troupe.marathon.VersionsFound.ImagesEntry
-	nil,                          // 51: troupe.marathon.MetricsFound.GaugesEntry
-	nil,                          // 52: troupe.marathon.MetricsFound.CountersEntry
-	(*local.Caller)(nil),         // 53: troupe.local.Caller
-	(*App)(nil),                  // 54: troupe.marathon.App
-	(*Task)(nil),                 // 55: troupe.marathon.Task
-	(*TaskFailure)(nil),          // 56: troupe.marathon.TaskFailure
-	(*ScalingNote)(nil),          // 57: troupe.marathon.ScalingNote
-	(*ReadinessCheckResult)(nil), // 58: troupe.marathon.ReadinessCheckResult
-	(*InstanceRecord)(nil),       // 59: troupe.marathon.InstanceRecord
-	(*DomainStatus)(nil),         // 60: troupe.marathon.DomainStatus
-	(*Run)(nil),                  // 61: troupe.marathon.Run
-	(*Abort)(nil),                // 62: troupe.marathon.Abort
-	(*VersionTraffic)(nil),       // 63: troupe.marathon.VersionTraffic
-	(*durationpb.Duration)(nil),  // 64: google.protobuf.Duration
-	(*Deployment)(nil),           // 65: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 66: mesos.v1.Offer
+	(Successor_Resource)(0),      // 1: troupe.marathon.Successor.Resource
+	(*Refused)(nil),              // 2: troupe.marathon.Refused
+	(*Problem)(nil),              // 3: troupe.marathon.Problem
+	(*FindApps)(nil),             // 4: troupe.marathon.FindApps
+	(*AppsFound)(nil),            // 5: troupe.marathon.AppsFound
+	(*AppStatus)(nil),            // 6: troupe.marathon.AppStatus
+	(*Images)(nil),               // 7: troupe.marathon.Images
+	(*ServiceNames)(nil),         // 8: troupe.marathon.ServiceNames
+	(*Rollout)(nil),              // 9: troupe.marathon.Rollout
+	(*Pull)(nil),                 // 10: troupe.marathon.Pull
+	(*PullDue)(nil),              // 11: troupe.marathon.PullDue
+	(*CanaryStatus)(nil),         // 12: troupe.marathon.CanaryStatus
+	(*FindVersions)(nil),         // 13: troupe.marathon.FindVersions
+	(*VersionsFound)(nil),        // 14: troupe.marathon.VersionsFound
+	(*ChangeApps)(nil),           // 15: troupe.marathon.ChangeApps
+	(*AppChange)(nil),            // 16: troupe.marathon.AppChange
+	(*AppsPlanned)(nil),          // 17: troupe.marathon.AppsPlanned
+	(*UnlistedApp)(nil),          // 18: troupe.marathon.UnlistedApp
+	(*Successor)(nil),            // 19: troupe.marathon.Successor
+	(*PlannedChange)(nil),        // 20: troupe.marathon.PlannedChange
+	(*VolumeEffect)(nil),         // 21: troupe.marathon.VolumeEffect
+	(*AppsChanged)(nil),          // 22: troupe.marathon.AppsChanged
+	(*KillTasks)(nil),            // 23: troupe.marathon.KillTasks
+	(*TasksKilled)(nil),          // 24: troupe.marathon.TasksKilled
+	(*FindDeployments)(nil),      // 25: troupe.marathon.FindDeployments
+	(*DeploymentsFound)(nil),     // 26: troupe.marathon.DeploymentsFound
+	(*PromoteDeployment)(nil),    // 27: troupe.marathon.PromoteDeployment
+	(*PromotionDue)(nil),         // 28: troupe.marathon.PromotionDue
+	(*CancelDeployment)(nil),     // 29: troupe.marathon.CancelDeployment
+	(*FindQueue)(nil),            // 30: troupe.marathon.FindQueue
+	(*QueueFound)(nil),           // 31: troupe.marathon.QueueFound
+	(*QueueItem)(nil),            // 32: troupe.marathon.QueueItem
+	(*UnusedOffer)(nil),          // 33: troupe.marathon.UnusedOffer
+	(*Rejection)(nil),            // 34: troupe.marathon.Rejection
+	(*ResetDelay)(nil),           // 35: troupe.marathon.ResetDelay
+	(*DelayReset)(nil),           // 36: troupe.marathon.DelayReset
+	(*RenewCertificates)(nil),    // 37: troupe.marathon.RenewCertificates
+	(*RenewalsStarted)(nil),      // 38: troupe.marathon.RenewalsStarted
+	(*LaunchDue)(nil),            // 39: troupe.marathon.LaunchDue
+	(*AskDue)(nil),               // 40: troupe.marathon.AskDue
+	(*TroublesDue)(nil),          // 41: troupe.marathon.TroublesDue
+	(*MinRunningDue)(nil),        // 42: troupe.marathon.MinRunningDue
+	(*KillDue)(nil),              // 43: troupe.marathon.KillDue
+	(*ReleaseDue)(nil),           // 44: troupe.marathon.ReleaseDue
+	(*UnreachableDue)(nil),       // 45: troupe.marathon.UnreachableDue
+	(*RemovalDue)(nil),           // 46: troupe.marathon.RemovalDue
+	(*FindInfo)(nil),             // 47: troupe.marathon.FindInfo
+	(*InfoFound)(nil),            // 48: troupe.marathon.InfoFound
+	(*FindMetrics)(nil),          // 49: troupe.marathon.FindMetrics
+	(*MetricsFound)(nil),         // 50: troupe.marathon.MetricsFound
+	nil,                          // 51: troupe.marathon.AppsFound.BuiltImagesEntry
+	nil,                          // 52: troupe.marathon.VersionsFound.AuthorsEntry
+	nil,                          // 53: troupe.marathon.VersionsFound.ImagesEntry
+	nil,                          // 54: troupe.marathon.MetricsFound.GaugesEntry
+	nil,                          // 55: troupe.marathon.MetricsFound.CountersEntry
+	(*local.Caller)(nil),         // 56: troupe.local.Caller
+	(*App)(nil),                  // 57: troupe.marathon.App
+	(*Task)(nil),                 // 58: troupe.marathon.Task
+	(*TaskFailure)(nil),          // 59: troupe.marathon.TaskFailure
+	(*ScalingNote)(nil),          // 60: troupe.marathon.ScalingNote
+	(*ReadinessCheckResult)(nil), // 61: troupe.marathon.ReadinessCheckResult
+	(*InstanceRecord)(nil),       // 62: troupe.marathon.InstanceRecord
+	(*DomainStatus)(nil),         // 63: troupe.marathon.DomainStatus
+	(*Run)(nil),                  // 64: troupe.marathon.Run
+	(*Abort)(nil),                // 65: troupe.marathon.Abort
+	(*VersionTraffic)(nil),       // 66: troupe.marathon.VersionTraffic
+	(*durationpb.Duration)(nil),  // 67: google.protobuf.Duration
+	(*Deployment)(nil),           // 68: troupe.marathon.Deployment
+	(*v1.Offer)(nil),             // 69: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
-	2,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
-	53, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
-	5,  // 2: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
-	6,  // 3: troupe.marathon.AppsFound.project_images:type_name -> troupe.marathon.Images
-	48, // 4: troupe.marathon.AppsFound.built_images:type_name -> troupe.marathon.AppsFound.BuiltImagesEntry
-	54, // 5: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
-	55, // 6: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
-	56, // 7: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
-	57, // 8: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
-	58, // 9: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	59, // 10: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
-	8,  // 11: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
-	60, // 12: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
-	7,  // 13: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
-	6,  // 14: troupe.marathon.AppStatus.images:type_name -> troupe.marathon.Images
-	61, // 15: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
-	11, // 16: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
-	62, // 17: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
-	9,  // 18: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
-	63, // 19: troupe.marathon.CanaryStatus.traffic:type_name -> troupe.marathon.VersionTraffic
-	53, // 20: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	54, // 21: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	49, // 22: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	50, // 23: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
-	15, // 24: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	64, // 25: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	53, // 26: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	54, // 27: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	3,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
+	56, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
+	6,  // 2: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
+	7,  // 3: troupe.marathon.AppsFound.project_images:type_name -> troupe.marathon.Images
+	51, // 4: troupe.marathon.AppsFound.built_images:type_name -> troupe.marathon.AppsFound.BuiltImagesEntry
+	57, // 5: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
+	58, // 6: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
+	59, // 7: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
+	60, // 8: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
+	61, // 9: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
+	62, // 10: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
+	9,  // 11: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
+	63, // 12: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
+	8,  // 13: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
+	7,  // 14: troupe.marathon.AppStatus.images:type_name -> troupe.marathon.Images
+	64, // 15: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
+	12, // 16: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
+	65, // 17: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
+	10, // 18: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
+	66, // 19: troupe.marathon.CanaryStatus.traffic:type_name -> troupe.marathon.VersionTraffic
+	56, // 20: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	57, // 21: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	52, // 22: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	53, // 23: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
+	16, // 24: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	67, // 25: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	56, // 26: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	57, // 27: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
 	0,  // 28: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	17, // 29: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	54, // 30: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	54, // 31: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	18, // 32: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
-	5,  // 33: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	53, // 34: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	55, // 35: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	59, // 36: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	53, // 37: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	65, // 38: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	62, // 39: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
-	53, // 40: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
-	64, // 41: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	53, // 42: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	53, // 43: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	29, // 44: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	54, // 45: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	31, // 46: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	30, // 47: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	66, // 48: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	53, // 49: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	53, // 50: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
-	60, // 51: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
-	53, // 52: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	51, // 53: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	52, // 54: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	6,  // 55: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	20, // 29: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	18, // 30: troupe.marathon.AppsPlanned.unlisted:type_name -> troupe.marathon.UnlistedApp
+	19, // 31: troupe.marathon.UnlistedApp.successors:type_name -> troupe.marathon.Successor
+	1,  // 32: troupe.marathon.Successor.resource:type_name -> troupe.marathon.Successor.Resource
+	57, // 33: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	57, // 34: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	21, // 35: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
+	21, // 36: troupe.marathon.PlannedChange.warnings:type_name -> troupe.marathon.VolumeEffect
+	6,  // 37: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	56, // 38: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	58, // 39: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	62, // 40: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	56, // 41: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	68, // 42: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	65, // 43: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
+	56, // 44: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
+	67, // 45: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	56, // 46: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	56, // 47: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	32, // 48: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	57, // 49: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	34, // 50: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	33, // 51: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	69, // 52: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	56, // 53: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	56, // 54: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
+	63, // 55: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
+	56, // 56: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	54, // 57: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	55, // 58: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	7,  // 59: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }
@@ -3648,8 +3880,8 @@ func file_marathon_call_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_call_proto_rawDesc), len(file_marathon_call_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   52,
+			NumEnums:      2,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
