@@ -29,6 +29,15 @@ func (c Command) Program() Program {
 	return program
 }
 
+// Name returns the name of the program: that of its image without the registry and folder, or else the whole command. Unlike Program,
+// it survives the edits that often accompany the renaming of an app, such as another flag or a mirror.
+func (c Command) Name() string {
+	if c.Image == "" {
+		return fmt.Sprintf("%q %q", c.Shell, c.Args)
+	}
+	return path.Base(Repository(c.Image))
+}
+
 // spells reports whether a command starts the program of another one, perhaps by another path or without its wrapper.
 func (c Command) spells(other Command) bool {
 	switch own, theirs := c.Program(), other.Program(); {
