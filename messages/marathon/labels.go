@@ -61,6 +61,6 @@ func AppLabels() []AppLabel {
 		{AnonymousVolumesLabel, byCompose, "lists the paths at which an app with one instance gets volumes, with colons"},
 		{BuiltImageLabel, byCompose, "contains the key `image` of a service whose image was built instead of pulled"},
 		{SecretsLabel, byApply, "contains the time of the last change of a secret for which the service was updated"},
-		{RefilledLabel, byApply, "lists the generations of the volumes that a release step reads, if they were filled again"},
+		{RefilledLabel, byCompose, "lists the generations of the volumes that a release step reads, if they were filled again"},
 	}
 }
