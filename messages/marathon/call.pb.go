@@ -32,6 +32,7 @@ const (
 	AppChange_UPDATE  AppChange_Kind = 2
 	AppChange_DELETE  AppChange_Kind = 3
 	AppChange_RESTART AppChange_Kind = 4
+	AppChange_RESTORE AppChange_Kind = 5 // like PUT, with a definition that Marathon has stored before; only for operations
 )
 
 // Enum value maps for AppChange_Kind.
@@ -42,6 +43,7 @@ var (
 		2: "UPDATE",
 		3: "DELETE",
 		4: "RESTART",
+		5: "RESTORE",
 	}
 	AppChange_Kind_value = map[string]int32{
 		"PUT":     0,
@@ -49,6 +51,7 @@ var (
 		"UPDATE":  2,
 		"DELETE":  3,
 		"RESTART": 4,
+		"RESTORE": 5,
 	}
 )
 
@@ -3534,7 +3537,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"keepImages\x12\x16\n" +
 	"\x06remove\x18\t \x03(\tR\x06remove\x12\x1a\n" +
 	"\bunlisted\x18\n" +
-	" \x03(\tR\bunlisted\"\x97\x03\n" +
+	" \x03(\tR\bunlisted\"\xa4\x03\n" +
 	"\tAppChange\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12\x16\n" +
 	"\x06fields\x18\x02 \x03(\tR\x06fields\x12\x14\n" +
@@ -3548,7 +3551,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\n" +
 	"successors\x18\n" +
 	" \x03(\tR\n" +
-	"successors\"@\n" +
+	"successors\"M\n" +
 	"\x04Kind\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +
@@ -3557,7 +3560,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06UPDATE\x10\x02\x12\n" +
 	"\n" +
 	"\x06DELETE\x10\x03\x12\v\n" +
-	"\aRESTART\x10\x04\"\x81\x01\n" +
+	"\aRESTART\x10\x04\x12\v\n" +
+	"\aRESTORE\x10\x05\"\x81\x01\n" +
 	"\vAppsPlanned\x128\n" +
 	"\achanges\x18\x01 \x03(\v2\x1e.troupe.marathon.PlannedChangeR\achanges\x128\n" +
 	"\bunlisted\x18\x02 \x03(\v2\x1c.troupe.marathon.UnlistedAppR\bunlisted\"|\n" +

@@ -30,7 +30,7 @@ const (
 	StartOperation_APPLY StartOperation_Kind = 0
 	// Deploys `changes` together.
 	StartOperation_CHANGE StartOperation_Kind = 1
-	// The next three are for `apps`, or else for all apps of `group`.
+	// The next three are for `apps`, or else for all apps of `group`. RESTART first deploys `changes`, if there are any.
 	StartOperation_STOP    StartOperation_Kind = 2
 	StartOperation_START   StartOperation_Kind = 3
 	StartOperation_RESTART StartOperation_Kind = 4
@@ -100,6 +100,8 @@ const (
 	Note_COMPUTED Note_Kind = 2
 	// The app publishes a port that the restored version needs.
 	Note_HOLDS_PORT Note_Kind = 3
+	// The app keeps its side of a move of a published port, whose other side has failed.
+	Note_MOVED_PORT Note_Kind = 4
 )
 
 // Enum value maps for Note_Kind.
@@ -109,12 +111,14 @@ var (
 		1: "INACTIVE",
 		2: "COMPUTED",
 		3: "HOLDS_PORT",
+		4: "MOVED_PORT",
 	}
 	Note_Kind_value = map[string]int32{
 		"STOPPED":    0,
 		"INACTIVE":   1,
 		"COMPUTED":   2,
 		"HOLDS_PORT": 3,
+		"MOVED_PORT": 4,
 	}
 )
 
@@ -656,8 +660,7 @@ func (x *FindOperations) GetCaller() *local.Caller {
 	return nil
 }
 
-// Drops the parts that haven't begun, and ends the operation without a rollback. Its deployments continue. Response:
-// OperationsFound.
+// Drops the parts and rollbacks that haven't begun. Deployments in progress continue. Response: OperationsFound.
 type CancelOperation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
@@ -999,8 +1002,6 @@ type Part struct {
 	Targets []*Target              `protobuf:"bytes,2,rep,name=targets" json:"targets,omitempty"`
 	// The indexes of the parts that must succeed first.
 	After []int32 `protobuf:"varint,3,rep,packed,name=after" json:"after,omitempty"`
-	// The indexes of the parts that must end first, with any result.
-	NotBefore []int32 `protobuf:"varint,4,rep,packed,name=not_before,json=notBefore" json:"not_before,omitempty"`
 	// Unchanged apps that must be healthy first.
 	Awaited []string `protobuf:"bytes,5,rep,name=awaited" json:"awaited,omitempty"`
 	// Deployments with releases or canaries that this part aborts, instead of changing apps.
@@ -1072,13 +1073,6 @@ func (x *Part) GetTargets() []*Target {
 func (x *Part) GetAfter() []int32 {
 	if x != nil {
 		return x.After
-	}
-	return nil
-}
-
-func (x *Part) GetNotBefore() []int32 {
-	if x != nil {
-		return x.NotBefore
 	}
 	return nil
 }
@@ -1312,7 +1306,7 @@ type Target struct {
 	Definition *App          `protobuf:"bytes,7,opt,name=definition" json:"definition,omitempty"`
 	Partners   []string      `protobuf:"bytes,8,rep,name=partners" json:"partners,omitempty"`
 	Reason     Target_Reason `protobuf:"varint,9,opt,name=reason,enum=troupe.marathon.Target_Reason" json:"reason,omitempty"`
-	// The app when the part began, or when the operation did for one that is removed; absent if it didn't exist.
+	// The app when the part began, and until then when the operation did; absent if it didn't exist.
 	Before *Before `protobuf:"bytes,10,opt,name=before" json:"before,omitempty"`
 	// The version and the deployment that are awaited. They differ from those of the part if the change was identical to an
 	// earlier one, or if another deployment continues it.
@@ -1323,8 +1317,12 @@ type Target struct {
 	Ready int32 `protobuf:"varint,14,opt,name=ready" json:"ready,omitempty"`
 	Old   int32 `protobuf:"varint,15,opt,name=old" json:"old,omitempty"`
 	// Since when all instances of a new app without checks have been running.
-	RunningSince  string `protobuf:"bytes,16,opt,name=running_since,json=runningSince" json:"running_since,omitempty"`
-	Done          bool   `protobuf:"varint,17,opt,name=done" json:"done,omitempty"`
+	RunningSince string `protobuf:"bytes,16,opt,name=running_since,json=runningSince" json:"running_since,omitempty"`
+	Done         bool   `protobuf:"varint,17,opt,name=done" json:"done,omitempty"`
+	// Its update was complete when the part failed.
+	Complete bool `protobuf:"varint,18,opt,name=complete" json:"complete,omitempty"`
+	// The fixed host ports of its new definition.
+	Ports         []int32 `protobuf:"varint,19,rep,packed,name=ports" json:"ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1476,6 +1474,20 @@ func (x *Target) GetDone() bool {
 		return x.Done
 	}
 	return false
+}
+
+func (x *Target) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *Target) GetPorts() []int32 {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
 }
 
 type Before struct {
@@ -1648,22 +1660,22 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\arequest\x18\x03 \x01(\v2\x1f.troupe.marathon.StartOperationR\arequest\x12+\n" +
 	"\x05parts\x18\x04 \x03(\v2\x15.troupe.marathon.PartR\x05parts\x12+\n" +
 	"\x05notes\x18\x05 \x03(\v2\x15.troupe.marathon.NoteR\x05notes\x12\x19\n" +
-	"\bended_at\x18\x06 \x01(\tR\aendedAt\"\x8e\x01\n" +
+	"\bended_at\x18\x06 \x01(\tR\aendedAt\"\x9e\x01\n" +
 	"\x04Note\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.troupe.marathon.Note.KindR\x04kind\x12\x15\n" +
-	"\x06app_id\x18\x02 \x01(\tR\x05appId\"?\n" +
+	"\x06app_id\x18\x02 \x01(\tR\x05appId\"O\n" +
 	"\x04Kind\x12\v\n" +
 	"\aSTOPPED\x10\x00\x12\f\n" +
 	"\bINACTIVE\x10\x01\x12\f\n" +
 	"\bCOMPUTED\x10\x02\x12\x0e\n" +
 	"\n" +
-	"HOLDS_PORT\x10\x03\"\xda\x05\n" +
+	"HOLDS_PORT\x10\x03\x12\x0e\n" +
+	"\n" +
+	"MOVED_PORT\x10\x04\"\xbb\x05\n" +
 	"\x04Part\x121\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.troupe.marathon.Part.StateR\x05state\x121\n" +
 	"\atargets\x18\x02 \x03(\v2\x17.troupe.marathon.TargetR\atargets\x12\x14\n" +
-	"\x05after\x18\x03 \x03(\x05R\x05after\x12\x1d\n" +
-	"\n" +
-	"not_before\x18\x04 \x03(\x05R\tnotBefore\x12\x18\n" +
+	"\x05after\x18\x03 \x03(\x05R\x05after\x12\x18\n" +
 	"\aawaited\x18\x05 \x03(\tR\aawaited\x123\n" +
 	"\x06aborts\x18\x06 \x03(\v2\x1b.troupe.marathon.DeploymentR\x06aborts\x12\x1d\n" +
 	"\x06undoes\x18\a \x01(\x05B\x05\xaa\x01\x02\b\x01R\x06undoes\x12\x18\n" +
@@ -1709,7 +1721,7 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\vINTERRUPTED\x10\x05\x12\r\n" +
 	"\tHELD_BACK\x10\x06\x12\x11\n" +
 	"\rNEVER_HEALTHY\x10\a\x12\f\n" +
-	"\bCANCELED\x10\b\"\xd1\x05\n" +
+	"\bCANCELED\x10\b\"\x83\x06\n" +
 	"\x06Target\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\bR\x03pod\x120\n" +
@@ -1730,7 +1742,9 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\x05ready\x18\x0e \x01(\x05R\x05ready\x12\x10\n" +
 	"\x03old\x18\x0f \x01(\x05R\x03old\x12#\n" +
 	"\rrunning_since\x18\x10 \x01(\tR\frunningSince\x12\x12\n" +
-	"\x04done\x18\x11 \x01(\bR\x04done\"8\n" +
+	"\x04done\x18\x11 \x01(\bR\x04done\x12\x1a\n" +
+	"\bcomplete\x18\x12 \x01(\bR\bcomplete\x12\x14\n" +
+	"\x05ports\x18\x13 \x03(\x05R\x05ports\"8\n" +
 	"\x04Goal\x12\f\n" +
 	"\bDEPLOYED\x10\x00\x12\v\n" +
 	"\aSTOPPED\x10\x01\x12\v\n" +
