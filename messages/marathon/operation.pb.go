@@ -218,6 +218,55 @@ func (Part_State) EnumDescriptor() ([]byte, []int) {
 	return file_marathon_operation_proto_rawDescGZIP(), []int{8, 0}
 }
 
+type GatedDeployment_Gate int32
+
+const (
+	GatedDeployment_CANARIES        GatedDeployment_Gate = 0
+	GatedDeployment_RELEASE         GatedDeployment_Gate = 1
+	GatedDeployment_RUNNING_RELEASE GatedDeployment_Gate = 2
+)
+
+// Enum value maps for GatedDeployment_Gate.
+var (
+	GatedDeployment_Gate_name = map[int32]string{
+		0: "CANARIES",
+		1: "RELEASE",
+		2: "RUNNING_RELEASE",
+	}
+	GatedDeployment_Gate_value = map[string]int32{
+		"CANARIES":        0,
+		"RELEASE":         1,
+		"RUNNING_RELEASE": 2,
+	}
+)
+
+func (x GatedDeployment_Gate) Enum() *GatedDeployment_Gate {
+	p := new(GatedDeployment_Gate)
+	*p = x
+	return p
+}
+
+func (x GatedDeployment_Gate) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (GatedDeployment_Gate) Descriptor() protoreflect.EnumDescriptor {
+	return file_marathon_operation_proto_enumTypes[3].Descriptor()
+}
+
+func (GatedDeployment_Gate) Type() protoreflect.EnumType {
+	return &file_marathon_operation_proto_enumTypes[3]
+}
+
+func (x GatedDeployment_Gate) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use GatedDeployment_Gate.Descriptor instead.
+func (GatedDeployment_Gate) EnumDescriptor() ([]byte, []int) {
+	return file_marathon_operation_proto_rawDescGZIP(), []int{9, 0}
+}
+
 type Hold_Kind int32
 
 const (
@@ -249,11 +298,11 @@ func (x Hold_Kind) String() string {
 }
 
 func (Hold_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_marathon_operation_proto_enumTypes[3].Descriptor()
+	return file_marathon_operation_proto_enumTypes[4].Descriptor()
 }
 
 func (Hold_Kind) Type() protoreflect.EnumType {
-	return &file_marathon_operation_proto_enumTypes[3]
+	return &file_marathon_operation_proto_enumTypes[4]
 }
 
 func (x Hold_Kind) Number() protoreflect.EnumNumber {
@@ -262,7 +311,7 @@ func (x Hold_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Hold_Kind.Descriptor instead.
 func (Hold_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{9, 0}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type Failure_Kind int32
@@ -323,11 +372,11 @@ func (x Failure_Kind) String() string {
 }
 
 func (Failure_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_marathon_operation_proto_enumTypes[4].Descriptor()
+	return file_marathon_operation_proto_enumTypes[5].Descriptor()
 }
 
 func (Failure_Kind) Type() protoreflect.EnumType {
-	return &file_marathon_operation_proto_enumTypes[4]
+	return &file_marathon_operation_proto_enumTypes[5]
 }
 
 func (x Failure_Kind) Number() protoreflect.EnumNumber {
@@ -336,7 +385,7 @@ func (x Failure_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failure_Kind.Descriptor instead.
 func (Failure_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{10, 0}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{11, 0}
 }
 
 type Target_Goal int32
@@ -378,11 +427,11 @@ func (x Target_Goal) String() string {
 }
 
 func (Target_Goal) Descriptor() protoreflect.EnumDescriptor {
-	return file_marathon_operation_proto_enumTypes[5].Descriptor()
+	return file_marathon_operation_proto_enumTypes[6].Descriptor()
 }
 
 func (Target_Goal) Type() protoreflect.EnumType {
-	return &file_marathon_operation_proto_enumTypes[5]
+	return &file_marathon_operation_proto_enumTypes[6]
 }
 
 func (x Target_Goal) Number() protoreflect.EnumNumber {
@@ -391,7 +440,7 @@ func (x Target_Goal) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Target_Goal.Descriptor instead.
 func (Target_Goal) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{11, 0}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{12, 0}
 }
 
 // Why a rollback includes the app.
@@ -441,11 +490,11 @@ func (x Target_Reason) String() string {
 }
 
 func (Target_Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_marathon_operation_proto_enumTypes[6].Descriptor()
+	return file_marathon_operation_proto_enumTypes[7].Descriptor()
 }
 
 func (Target_Reason) Type() protoreflect.EnumType {
-	return &file_marathon_operation_proto_enumTypes[6]
+	return &file_marathon_operation_proto_enumTypes[7]
 }
 
 func (x Target_Reason) Number() protoreflect.EnumNumber {
@@ -454,7 +503,7 @@ func (x Target_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Target_Reason.Descriptor instead.
 func (Target_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{11, 1}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{12, 1}
 }
 
 // Response: OperationsFound, after the first deployments have begun; Refused if nothing was changed.
@@ -1005,7 +1054,7 @@ type Part struct {
 	// Unchanged apps that must be healthy first.
 	Awaited []string `protobuf:"bytes,5,rep,name=awaited" json:"awaited,omitempty"`
 	// Deployments with releases or canaries that this part aborts, instead of changing apps.
-	Aborts []*Deployment `protobuf:"bytes,6,rep,name=aborts" json:"aborts,omitempty"`
+	Aborts []*GatedDeployment `protobuf:"bytes,6,rep,name=aborts" json:"aborts,omitempty"`
 	// For a rollback: the index of the failed part.
 	Undoes *int32 `protobuf:"varint,7,opt,name=undoes" json:"undoes,omitempty"`
 	// The revocable secrets that its apps use.
@@ -1084,7 +1133,7 @@ func (x *Part) GetAwaited() []string {
 	return nil
 }
 
-func (x *Part) GetAborts() []*Deployment {
+func (x *Part) GetAborts() []*GatedDeployment {
 	if x != nil {
 		return x.Aborts
 	}
@@ -1161,6 +1210,66 @@ func (x *Part) GetRefusal() *Refused {
 	return nil
 }
 
+type GatedDeployment struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	Apps          []string               `protobuf:"bytes,2,rep,name=apps" json:"apps,omitempty"`
+	Gate          GatedDeployment_Gate   `protobuf:"varint,3,opt,name=gate,enum=troupe.marathon.GatedDeployment_Gate" json:"gate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GatedDeployment) Reset() {
+	*x = GatedDeployment{}
+	mi := &file_marathon_operation_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GatedDeployment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GatedDeployment) ProtoMessage() {}
+
+func (x *GatedDeployment) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_operation_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GatedDeployment.ProtoReflect.Descriptor instead.
+func (*GatedDeployment) Descriptor() ([]byte, []int) {
+	return file_marathon_operation_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *GatedDeployment) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *GatedDeployment) GetApps() []string {
+	if x != nil {
+		return x.Apps
+	}
+	return nil
+}
+
+func (x *GatedDeployment) GetGate() GatedDeployment_Gate {
+	if x != nil {
+		return x.Gate
+	}
+	return GatedDeployment_CANARIES
+}
+
 // The reason why a part is not rolled back.
 type Hold struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1172,7 +1281,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_marathon_operation_proto_msgTypes[9]
+	mi := &file_marathon_operation_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1184,7 +1293,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_operation_proto_msgTypes[9]
+	mi := &file_marathon_operation_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1197,7 +1306,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{9}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Hold) GetKind() Hold_Kind {
@@ -1227,7 +1336,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_marathon_operation_proto_msgTypes[10]
+	mi := &file_marathon_operation_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1239,7 +1348,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_operation_proto_msgTypes[10]
+	mi := &file_marathon_operation_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1252,7 +1361,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{10}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Failure) GetKind() Failure_Kind {
@@ -1322,14 +1431,16 @@ type Target struct {
 	// Its update was complete when the part failed.
 	Complete bool `protobuf:"varint,18,opt,name=complete" json:"complete,omitempty"`
 	// The fixed host ports of its new definition.
-	Ports         []int32 `protobuf:"varint,19,rep,packed,name=ports" json:"ports,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Ports []int32 `protobuf:"varint,19,rep,packed,name=ports" json:"ports,omitempty"`
+	// The earlier version that the change restores.
+	RestoredVersion string `protobuf:"bytes,20,opt,name=restored_version,json=restoredVersion" json:"restored_version,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Target) Reset() {
 	*x = Target{}
-	mi := &file_marathon_operation_proto_msgTypes[11]
+	mi := &file_marathon_operation_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1452,7 @@ func (x *Target) String() string {
 func (*Target) ProtoMessage() {}
 
 func (x *Target) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_operation_proto_msgTypes[11]
+	mi := &file_marathon_operation_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1465,7 @@ func (x *Target) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Target.ProtoReflect.Descriptor instead.
 func (*Target) Descriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{11}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Target) GetId() string {
@@ -1490,6 +1601,13 @@ func (x *Target) GetPorts() []int32 {
 	return nil
 }
 
+func (x *Target) GetRestoredVersion() string {
+	if x != nil {
+		return x.RestoredVersion
+	}
+	return ""
+}
+
 type Before struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       string                 `protobuf:"bytes,1,opt,name=version" json:"version,omitempty"`
@@ -1512,7 +1630,7 @@ type Before struct {
 
 func (x *Before) Reset() {
 	*x = Before{}
-	mi := &file_marathon_operation_proto_msgTypes[12]
+	mi := &file_marathon_operation_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1524,7 +1642,7 @@ func (x *Before) String() string {
 func (*Before) ProtoMessage() {}
 
 func (x *Before) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_operation_proto_msgTypes[12]
+	mi := &file_marathon_operation_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1537,7 +1655,7 @@ func (x *Before) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Before.ProtoReflect.Descriptor instead.
 func (*Before) Descriptor() ([]byte, []int) {
-	return file_marathon_operation_proto_rawDescGZIP(), []int{12}
+	return file_marathon_operation_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Before) GetVersion() string {
@@ -1671,13 +1789,13 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\n" +
 	"HOLDS_PORT\x10\x03\x12\x0e\n" +
 	"\n" +
-	"MOVED_PORT\x10\x04\"\xbb\x05\n" +
+	"MOVED_PORT\x10\x04\"\xc0\x05\n" +
 	"\x04Part\x121\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.troupe.marathon.Part.StateR\x05state\x121\n" +
 	"\atargets\x18\x02 \x03(\v2\x17.troupe.marathon.TargetR\atargets\x12\x14\n" +
 	"\x05after\x18\x03 \x03(\x05R\x05after\x12\x18\n" +
-	"\aawaited\x18\x05 \x03(\tR\aawaited\x123\n" +
-	"\x06aborts\x18\x06 \x03(\v2\x1b.troupe.marathon.DeploymentR\x06aborts\x12\x1d\n" +
+	"\aawaited\x18\x05 \x03(\tR\aawaited\x128\n" +
+	"\x06aborts\x18\x06 \x03(\v2 .troupe.marathon.GatedDeploymentR\x06aborts\x12\x1d\n" +
 	"\x06undoes\x18\a \x01(\x05B\x05\xaa\x01\x02\b\x01R\x06undoes\x12\x18\n" +
 	"\asecrets\x18\b \x03(\tR\asecrets\x12)\n" +
 	"\x10secrets_restored\x18\t \x01(\bR\x0fsecretsRestored\x12#\n" +
@@ -1699,7 +1817,15 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\n" +
 	"\x06FAILED\x10\x05\x12\v\n" +
 	"\aREFUSED\x10\x06\x12\v\n" +
-	"\aSKIPPED\x10\a\"|\n" +
+	"\aSKIPPED\x10\a\"\xa8\x01\n" +
+	"\x0fGatedDeployment\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04apps\x18\x02 \x03(\tR\x04apps\x129\n" +
+	"\x04gate\x18\x03 \x01(\x0e2%.troupe.marathon.GatedDeployment.GateR\x04gate\"6\n" +
+	"\x04Gate\x12\f\n" +
+	"\bCANARIES\x10\x00\x12\v\n" +
+	"\aRELEASE\x10\x01\x12\x13\n" +
+	"\x0fRUNNING_RELEASE\x10\x02\"|\n" +
 	"\x04Hold\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.troupe.marathon.Hold.KindR\x04kind\x12\x15\n" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\"-\n" +
@@ -1721,7 +1847,7 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\vINTERRUPTED\x10\x05\x12\r\n" +
 	"\tHELD_BACK\x10\x06\x12\x11\n" +
 	"\rNEVER_HEALTHY\x10\a\x12\f\n" +
-	"\bCANCELED\x10\b\"\x83\x06\n" +
+	"\bCANCELED\x10\b\"\xae\x06\n" +
 	"\x06Target\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\bR\x03pod\x120\n" +
@@ -1744,7 +1870,8 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\rrunning_since\x18\x10 \x01(\tR\frunningSince\x12\x12\n" +
 	"\x04done\x18\x11 \x01(\bR\x04done\x12\x1a\n" +
 	"\bcomplete\x18\x12 \x01(\bR\bcomplete\x12\x14\n" +
-	"\x05ports\x18\x13 \x03(\x05R\x05ports\"8\n" +
+	"\x05ports\x18\x13 \x03(\x05R\x05ports\x12)\n" +
+	"\x10restored_version\x18\x14 \x01(\tR\x0frestoredVersion\"8\n" +
 	"\x04Goal\x12\f\n" +
 	"\bDEPLOYED\x10\x00\x12\v\n" +
 	"\aSTOPPED\x10\x01\x12\v\n" +
@@ -1784,73 +1911,75 @@ func file_marathon_operation_proto_rawDescGZIP() []byte {
 	return file_marathon_operation_proto_rawDescData
 }
 
-var file_marathon_operation_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_marathon_operation_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_marathon_operation_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_marathon_operation_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_marathon_operation_proto_goTypes = []any{
 	(StartOperation_Kind)(0),    // 0: troupe.marathon.StartOperation.Kind
 	(Note_Kind)(0),              // 1: troupe.marathon.Note.Kind
 	(Part_State)(0),             // 2: troupe.marathon.Part.State
-	(Hold_Kind)(0),              // 3: troupe.marathon.Hold.Kind
-	(Failure_Kind)(0),           // 4: troupe.marathon.Failure.Kind
-	(Target_Goal)(0),            // 5: troupe.marathon.Target.Goal
-	(Target_Reason)(0),          // 6: troupe.marathon.Target.Reason
-	(*StartOperation)(nil),      // 7: troupe.marathon.StartOperation
-	(*FindOperations)(nil),      // 8: troupe.marathon.FindOperations
-	(*CancelOperation)(nil),     // 9: troupe.marathon.CancelOperation
-	(*ResumeOperation)(nil),     // 10: troupe.marathon.ResumeOperation
-	(*OperationsFound)(nil),     // 11: troupe.marathon.OperationsFound
-	(*OperationsDue)(nil),       // 12: troupe.marathon.OperationsDue
-	(*Operation)(nil),           // 13: troupe.marathon.Operation
-	(*Note)(nil),                // 14: troupe.marathon.Note
-	(*Part)(nil),                // 15: troupe.marathon.Part
-	(*Hold)(nil),                // 16: troupe.marathon.Hold
-	(*Failure)(nil),             // 17: troupe.marathon.Failure
-	(*Target)(nil),              // 18: troupe.marathon.Target
-	(*Before)(nil),              // 19: troupe.marathon.Before
-	(*AppChange)(nil),           // 20: troupe.marathon.AppChange
-	(*durationpb.Duration)(nil), // 21: google.protobuf.Duration
-	(*ChangeApps)(nil),          // 22: troupe.marathon.ChangeApps
-	(*local.Caller)(nil),        // 23: troupe.local.Caller
-	(*Deployment)(nil),          // 24: troupe.marathon.Deployment
-	(*Refused)(nil),             // 25: troupe.marathon.Refused
-	(*TaskFailure)(nil),         // 26: troupe.marathon.TaskFailure
-	(*Abort)(nil),               // 27: troupe.marathon.Abort
-	(*App)(nil),                 // 28: troupe.marathon.App
+	(GatedDeployment_Gate)(0),   // 3: troupe.marathon.GatedDeployment.Gate
+	(Hold_Kind)(0),              // 4: troupe.marathon.Hold.Kind
+	(Failure_Kind)(0),           // 5: troupe.marathon.Failure.Kind
+	(Target_Goal)(0),            // 6: troupe.marathon.Target.Goal
+	(Target_Reason)(0),          // 7: troupe.marathon.Target.Reason
+	(*StartOperation)(nil),      // 8: troupe.marathon.StartOperation
+	(*FindOperations)(nil),      // 9: troupe.marathon.FindOperations
+	(*CancelOperation)(nil),     // 10: troupe.marathon.CancelOperation
+	(*ResumeOperation)(nil),     // 11: troupe.marathon.ResumeOperation
+	(*OperationsFound)(nil),     // 12: troupe.marathon.OperationsFound
+	(*OperationsDue)(nil),       // 13: troupe.marathon.OperationsDue
+	(*Operation)(nil),           // 14: troupe.marathon.Operation
+	(*Note)(nil),                // 15: troupe.marathon.Note
+	(*Part)(nil),                // 16: troupe.marathon.Part
+	(*GatedDeployment)(nil),     // 17: troupe.marathon.GatedDeployment
+	(*Hold)(nil),                // 18: troupe.marathon.Hold
+	(*Failure)(nil),             // 19: troupe.marathon.Failure
+	(*Target)(nil),              // 20: troupe.marathon.Target
+	(*Before)(nil),              // 21: troupe.marathon.Before
+	(*AppChange)(nil),           // 22: troupe.marathon.AppChange
+	(*durationpb.Duration)(nil), // 23: google.protobuf.Duration
+	(*ChangeApps)(nil),          // 24: troupe.marathon.ChangeApps
+	(*local.Caller)(nil),        // 25: troupe.local.Caller
+	(*Refused)(nil),             // 26: troupe.marathon.Refused
+	(*TaskFailure)(nil),         // 27: troupe.marathon.TaskFailure
+	(*Abort)(nil),               // 28: troupe.marathon.Abort
+	(*App)(nil),                 // 29: troupe.marathon.App
 }
 var file_marathon_operation_proto_depIdxs = []int32{
 	0,  // 0: troupe.marathon.StartOperation.kind:type_name -> troupe.marathon.StartOperation.Kind
-	20, // 1: troupe.marathon.StartOperation.changes:type_name -> troupe.marathon.AppChange
-	21, // 2: troupe.marathon.StartOperation.timeout:type_name -> google.protobuf.Duration
-	22, // 3: troupe.marathon.StartOperation.settings:type_name -> troupe.marathon.ChangeApps
-	23, // 4: troupe.marathon.StartOperation.caller:type_name -> troupe.local.Caller
-	23, // 5: troupe.marathon.FindOperations.caller:type_name -> troupe.local.Caller
-	23, // 6: troupe.marathon.CancelOperation.caller:type_name -> troupe.local.Caller
-	23, // 7: troupe.marathon.ResumeOperation.caller:type_name -> troupe.local.Caller
-	13, // 8: troupe.marathon.OperationsFound.operations:type_name -> troupe.marathon.Operation
-	7,  // 9: troupe.marathon.Operation.request:type_name -> troupe.marathon.StartOperation
-	15, // 10: troupe.marathon.Operation.parts:type_name -> troupe.marathon.Part
-	14, // 11: troupe.marathon.Operation.notes:type_name -> troupe.marathon.Note
+	22, // 1: troupe.marathon.StartOperation.changes:type_name -> troupe.marathon.AppChange
+	23, // 2: troupe.marathon.StartOperation.timeout:type_name -> google.protobuf.Duration
+	24, // 3: troupe.marathon.StartOperation.settings:type_name -> troupe.marathon.ChangeApps
+	25, // 4: troupe.marathon.StartOperation.caller:type_name -> troupe.local.Caller
+	25, // 5: troupe.marathon.FindOperations.caller:type_name -> troupe.local.Caller
+	25, // 6: troupe.marathon.CancelOperation.caller:type_name -> troupe.local.Caller
+	25, // 7: troupe.marathon.ResumeOperation.caller:type_name -> troupe.local.Caller
+	14, // 8: troupe.marathon.OperationsFound.operations:type_name -> troupe.marathon.Operation
+	8,  // 9: troupe.marathon.Operation.request:type_name -> troupe.marathon.StartOperation
+	16, // 10: troupe.marathon.Operation.parts:type_name -> troupe.marathon.Part
+	15, // 11: troupe.marathon.Operation.notes:type_name -> troupe.marathon.Note
 	1,  // 12: troupe.marathon.Note.kind:type_name -> troupe.marathon.Note.Kind
 	2,  // 13: troupe.marathon.Part.state:type_name -> troupe.marathon.Part.State
-	18, // 14: troupe.marathon.Part.targets:type_name -> troupe.marathon.Target
-	24, // 15: troupe.marathon.Part.aborts:type_name -> troupe.marathon.Deployment
-	16, // 16: troupe.marathon.Part.hold:type_name -> troupe.marathon.Hold
-	17, // 17: troupe.marathon.Part.failure:type_name -> troupe.marathon.Failure
-	25, // 18: troupe.marathon.Part.refusal:type_name -> troupe.marathon.Refused
-	3,  // 19: troupe.marathon.Hold.kind:type_name -> troupe.marathon.Hold.Kind
-	4,  // 20: troupe.marathon.Failure.kind:type_name -> troupe.marathon.Failure.Kind
-	26, // 21: troupe.marathon.Failure.task:type_name -> troupe.marathon.TaskFailure
-	27, // 22: troupe.marathon.Failure.abort:type_name -> troupe.marathon.Abort
-	5,  // 23: troupe.marathon.Target.goal:type_name -> troupe.marathon.Target.Goal
-	20, // 24: troupe.marathon.Target.change:type_name -> troupe.marathon.AppChange
-	28, // 25: troupe.marathon.Target.definition:type_name -> troupe.marathon.App
-	6,  // 26: troupe.marathon.Target.reason:type_name -> troupe.marathon.Target.Reason
-	19, // 27: troupe.marathon.Target.before:type_name -> troupe.marathon.Before
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	20, // 14: troupe.marathon.Part.targets:type_name -> troupe.marathon.Target
+	17, // 15: troupe.marathon.Part.aborts:type_name -> troupe.marathon.GatedDeployment
+	18, // 16: troupe.marathon.Part.hold:type_name -> troupe.marathon.Hold
+	19, // 17: troupe.marathon.Part.failure:type_name -> troupe.marathon.Failure
+	26, // 18: troupe.marathon.Part.refusal:type_name -> troupe.marathon.Refused
+	3,  // 19: troupe.marathon.GatedDeployment.gate:type_name -> troupe.marathon.GatedDeployment.Gate
+	4,  // 20: troupe.marathon.Hold.kind:type_name -> troupe.marathon.Hold.Kind
+	5,  // 21: troupe.marathon.Failure.kind:type_name -> troupe.marathon.Failure.Kind
+	27, // 22: troupe.marathon.Failure.task:type_name -> troupe.marathon.TaskFailure
+	28, // 23: troupe.marathon.Failure.abort:type_name -> troupe.marathon.Abort
+	6,  // 24: troupe.marathon.Target.goal:type_name -> troupe.marathon.Target.Goal
+	22, // 25: troupe.marathon.Target.change:type_name -> troupe.marathon.AppChange
+	29, // 26: troupe.marathon.Target.definition:type_name -> troupe.marathon.App
+	7,  // 27: troupe.marathon.Target.reason:type_name -> troupe.marathon.Target.Reason
+	21, // 28: troupe.marathon.Target.before:type_name -> troupe.marathon.Before
+	29, // [29:29] is the sub-list for method output_type
+	29, // [29:29] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_marathon_operation_proto_init() }
@@ -1867,8 +1996,8 @@ func file_marathon_operation_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_operation_proto_rawDesc), len(file_marathon_operation_proto_rawDesc)),
-			NumEnums:      7,
-			NumMessages:   13,
+			NumEnums:      8,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
