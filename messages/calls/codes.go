@@ -20,6 +20,8 @@ const (
 	CodeTokenExpired = "token_expired"
 	// CodeVolumeInUse means that a task uses the volume.
 	CodeVolumeInUse = "volume_in_use"
+	// CodeNotService means that the endpoint is only for the principals in --service_principals.
+	CodeNotService = "not_a_service"
 )
 
 // NotLoaded is the error with which an actor of a new leading master refuses requests until it has read its entries in the

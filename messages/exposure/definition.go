@@ -8,23 +8,24 @@ import (
 
 	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // A deployer can stop the tasks of any app or job in the group, and start them again, so definitions count like tasks.
 
-// draft contains the parts of a definition's tasks that HostAccess and InputsOf read.
+// draft contains the parts of a definition's tasks that HostAccess reads, and its references.
 type draft struct {
-	name, group, image                string
+	kind, id, group, image            string
 	confined, privileged, hostNetwork bool
 	secrets                           []string
 	parameters                        []*mesos.Parameter
 	hostPaths                         []*mesos.Volume
-	volumes                           []Input
-	writes                            []Change
+	volumes                           []*references.Volume
 }
 
 // mount adds a path of the host, or a named volume.
@@ -33,27 +34,39 @@ func (d *draft) mount(hostPath, name, mode string) {
 		d.hostPaths = append(d.hostPaths, &mesos.Volume{HostPath: &hostPath, Mode: mesos.Volume_Mode(mesos.Volume_Mode_value[mode]).Enum()})
 		return
 	}
-	volume := Input{Volume, appid.Under(d.group, name)}
-	if d.volumes = append(d.volumes, volume); mode != "RO" {
-		d.writes = append(d.writes, Change{volume, d.name})
-	}
+	d.volumes = append(d.volumes, &references.Volume{Name: appid.Under(d.group, name), Writable: mode != "RO"})
 }
 
-func (d *draft) workload() Workload {
+func (d *draft) references() *references.Definition {
+	found := &references.Definition{Kind: d.kind, Id: d.id, Secrets: secrets.UsedBy(secrets.Scope{Sources: d.secrets}.AddTo(nil)), Volumes: d.volumes}
+	if images.IsPushed(d.image) {
+		found.Images = []string{d.image}
+	}
 	docker := &mesos.ContainerInfo_DockerInfo{Image: &d.image, Privileged: &d.privileged, Parameters: d.parameters}
 	if !d.hostNetwork {
 		docker.Network = mesos.ContainerInfo_DockerInfo_BRIDGE.Enum()
 	}
-	labels := secrets.Scope{Group: d.group, Sources: d.secrets}.AddTo(nil)
-	w := OfTask(d.name, &mesos.Task{Labels: labels, Container: &mesos.ContainerInfo{Docker: docker, Volumes: d.hostPaths}}, nil)
-	if w.Inputs, w.Writes = append(w.Inputs, d.volumes...), d.writes; d.confined {
-		w.Access = ""
+	if !d.confined {
+		found.HostAccess = HostAccess(&mesos.Task{Container: &mesos.ContainerInfo{Docker: docker, Volumes: d.hostPaths}})
+	}
+	return found
+}
+
+// OfDefinition describes a definition in a group.
+func OfDefinition(group string, definition *references.Definition) Workload {
+	w := Workload{Name: cmp.Or(definition.Name, definition.Kind+" "+definition.Id), Group: group, Access: definition.HostAccess}
+	w.Inputs = append(secretInputs(definition.Secrets), imageInputs(definition.Images...)...)
+	for _, volume := range definition.Volumes {
+		input := Input{Volume, volume.Name}
+		if w.Inputs = append(w.Inputs, input); volume.Writable {
+			w.Writes = append(w.Writes, Change{input, w.Name})
+		}
 	}
 	return w
 }
 
 func draftOfService(id string, networks []*marathon.Network, sources map[string]*marathon.SecretSource) *draft {
-	d := &draft{name: "app " + id, group: appid.Parent(id), hostNetwork: len(networks) == 0 || networks[0].GetMode() == "host"}
+	d := &draft{kind: images.App, id: id, group: appid.Parent(id), hostNetwork: len(networks) == 0 || networks[0].GetMode() == "host"}
 	for _, secret := range sources {
 		d.secrets = append(d.secrets, secret.GetSource())
 	}
@@ -64,6 +77,16 @@ func draftOfService(id string, networks []*marathon.Network, sources map[string]
 func OfApp(app *marathon.App) Workload { return ofAppIn("/", app) }
 
 func ofAppIn(group string, app *marathon.App) Workload {
+	d := draftOfApp(group, app)
+	return OfDefinition(d.group, d.references())
+}
+
+// ReferencesOfApp returns those of an app with an absolute ID.
+func ReferencesOfApp(app *marathon.App) *references.Definition {
+	return draftOfApp("/", app).references()
+}
+
+func draftOfApp(group string, app *marathon.App) *draft {
 	d, docker := draftOfService(appid.Under(group, app.GetId()), app.GetNetworks(), app.GetSecrets()), app.GetContainer().GetDocker()
 	d.image, d.privileged, d.confined = docker.GetImage(), docker.GetPrivileged(), app.GetConfined()
 	for _, parameter := range docker.GetParameters() {
@@ -72,28 +95,37 @@ func ofAppIn(group string, app *marathon.App) Workload {
 	for _, volume := range app.GetContainer().GetVolumes() {
 		d.mount(volume.GetHostPath(), volume.GetPersistent().GetName(), volume.GetMode())
 	}
-	return d.workload()
+	return d
 }
 
-// OfPod describes a pod. Its containers share their access.
+// OfPod describes a pod.
 func OfPod(pod *marathon.Pod) Workload {
+	return OfDefinition(appid.Parent(pod.GetId()), ReferencesOfPod(pod))
+}
+
+// ReferencesOfPod returns those of a pod. Its containers share their access.
+func ReferencesOfPod(pod *marathon.Pod) *references.Definition {
 	d := draftOfService(pod.GetId(), pod.GetNetworks(), pod.GetSecrets())
 	for _, volume := range pod.GetVolumes() {
 		d.mount(volume.GetHost(), volume.GetPersistent().GetName(), "RW")
 	}
-	all := Workload{Name: d.name, Group: d.group}
+	all := d.references()
+	all.HostAccess = ""
 	for _, container := range pod.GetContainers() {
 		d.image = container.GetImage().GetId()
-		one := d.workload()
-		all.Access, all.Inputs = cmp.Or(all.Access, one.Access), append(all.Inputs, one.Inputs...)
+		one := d.references()
+		all.HostAccess, all.Images = cmp.Or(all.HostAccess, one.HostAccess), append(all.Images, one.Images...)
 	}
 	return all
 }
 
 // OfJob describes a job.
-func OfJob(job *chronos.Job) Workload {
+func OfJob(job *chronos.Job) Workload { return OfDefinition(job.Group(), ReferencesOfJob(job)) }
+
+// ReferencesOfJob returns those of a job.
+func ReferencesOfJob(job *chronos.Job) *references.Definition {
 	container := job.GetContainer()
-	d := &draft{name: "job " + job.GetName(), group: job.Group(), image: container.GetImage(), confined: job.GetConfined()}
+	d := &draft{kind: images.Job, id: job.GetName(), group: job.Group(), image: container.GetImage(), confined: job.GetConfined()}
 	isBridged := container.GetType() == "DOCKER" && container.GetNetwork() != "HOST"
 	d.hostNetwork = !isBridged && container.GetNetworkName() == "" && len(container.GetNetworkInfos()) == 0
 	for _, use := range job.Secrets() {
@@ -105,13 +137,20 @@ func OfJob(job *chronos.Job) Workload {
 	for _, volume := range container.GetVolumes() {
 		d.mount(volume.GetHostPath(), volume.GetPersistent().GetName(), volume.GetMode())
 	}
-	return d.workload()
+	return d.references()
 }
 
-// OfBatchJob describes a batch job. One with an image never uses the network of its host.
+// OfBatchJob describes a batch job.
 func OfBatchJob(status *batch.Status) Workload {
+	return OfDefinition(status.GetJob().GetGroup(), ReferencesOfBatchJob(status))
+}
+
+// ReferencesOfBatchJob returns those of a batch job. One with an image never uses the network of its host.
+func ReferencesOfBatchJob(status *batch.Status) *references.Definition {
 	job := status.GetJob()
-	d := &draft{name: fmt.Sprint("batch job ", status.GetId()), group: job.GetGroup(), image: job.GetImage(), confined: status.GetConfined()}
+	d := &draft{kind: images.Job, id: fmt.Sprint("batch-", status.GetId()), image: job.GetImage(), confined: status.GetConfined()}
 	d.secrets = slices.Sorted(maps.Values(job.GetSecretEnv()))
-	return d.workload()
+	found := d.references()
+	found.Name = fmt.Sprint("batch job ", status.GetId())
+	return found
 }

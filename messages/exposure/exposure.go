@@ -63,18 +63,29 @@ func OfTask(name string, task *mesos.Task, volumeNames map[string]string) Worklo
 
 // InputsOf returns the inputs of a task.
 func InputsOf(task *mesos.Task, volumeNames map[string]string) (inputs []Input) {
-	for _, name := range secrets.UsedBy(task.Labels) {
-		if secrets.Owner(name) != "/" { // Only admins can change a secret without a group.
-			inputs = append(inputs, Input{Secret, name})
-		}
-	}
+	inputs = secretInputs(secrets.UsedBy(task.Labels))
 	for _, volume := range task.GetContainer().GetVolumes() {
 		if mount, isMount := namedvolume.MountOf(volume); isMount && volumeNames[mount.ID] != "" {
 			inputs = append(inputs, Input{Volume, volumeNames[mount.ID]})
 		}
 	}
-	if image, err := images.Parse(imageOfTask(task)); err == nil && images.IsPushed(imageOfTask(task)) {
-		inputs = append(inputs, Input{Image, image.Repository + ":" + image.Reference()})
+	return append(inputs, imageInputs(imageOfTask(task))...)
+}
+
+func secretInputs(names []string) (inputs []Input) {
+	for _, name := range names {
+		if secrets.Owner(name) != "/" { // Only admins can change a secret without a group.
+			inputs = append(inputs, Input{Secret, name})
+		}
+	}
+	return inputs
+}
+
+func imageInputs(names ...string) (inputs []Input) {
+	for _, name := range names {
+		if image, err := images.Parse(name); err == nil && images.IsPushed(name) {
+			inputs = append(inputs, Input{Image, image.Repository + ":" + image.Reference()})
+		}
 	}
 	return inputs
 }

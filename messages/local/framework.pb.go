@@ -9,6 +9,7 @@ package local
 import (
 	v1 "github.com/troupe-project/troupe/messages/mesos/v1"
 	scheduler "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	wire "github.com/troupe-project/troupe/messages/wire"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -444,11 +445,109 @@ func (*FinalReconciliationDue) Descriptor() ([]byte, []int) {
 	return file_local_framework_proto_rawDescGZIP(), []int{7}
 }
 
+// Publish the references again, because the last request has failed or got no response.
+type ReferencesDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReferencesDue) Reset() {
+	*x = ReferencesDue{}
+	mi := &file_local_framework_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReferencesDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReferencesDue) ProtoMessage() {}
+
+func (x *ReferencesDue) ProtoReflect() protoreflect.Message {
+	mi := &file_local_framework_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReferencesDue.ProtoReflect.Descriptor instead.
+func (*ReferencesDue) Descriptor() ([]byte, []int) {
+	return file_local_framework_proto_rawDescGZIP(), []int{8}
+}
+
+// A wire.PublishReferences that has arrived at the master over HTTP. Response: wire.ReferencesPublished.
+type HandlePublishReferences struct {
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	Request       *wire.PublishReferences `protobuf:"bytes,1,opt,name=request" json:"request,omitempty"`
+	Principal     string                  `protobuf:"bytes,2,opt,name=principal" json:"principal,omitempty"`
+	StreamId      string                  `protobuf:"bytes,3,opt,name=stream_id,json=streamId" json:"stream_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandlePublishReferences) Reset() {
+	*x = HandlePublishReferences{}
+	mi := &file_local_framework_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandlePublishReferences) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandlePublishReferences) ProtoMessage() {}
+
+func (x *HandlePublishReferences) ProtoReflect() protoreflect.Message {
+	mi := &file_local_framework_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandlePublishReferences.ProtoReflect.Descriptor instead.
+func (*HandlePublishReferences) Descriptor() ([]byte, []int) {
+	return file_local_framework_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *HandlePublishReferences) GetRequest() *wire.PublishReferences {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *HandlePublishReferences) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *HandlePublishReferences) GetStreamId() string {
+	if x != nil {
+		return x.StreamId
+	}
+	return ""
+}
+
 var File_local_framework_proto protoreflect.FileDescriptor
 
 const file_local_framework_proto_rawDesc = "" +
 	"\n" +
-	"\x15local/framework.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\"mesos/v1/scheduler/scheduler.proto\"\x9c\x03\n" +
+	"\x15local/framework.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a\x15wire/frameworks.proto\"\x9c\x03\n" +
 	"\x0fFrameworkConfig\x12+\n" +
 	"\x04info\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\x04info\x12)\n" +
 	"\x10suppressed_roles\x18\x02 \x03(\tR\x0fsuppressedRoles\x12Q\n" +
@@ -473,7 +572,12 @@ const file_local_framework_proto_rawDesc = "" +
 	"\x0fSubscriptionDue\"\x13\n" +
 	"\x11HeartbeatCheckDue\"\x13\n" +
 	"\x11ReconciliationDue\"\x18\n" +
-	"\x16FinalReconciliationDueB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\x16FinalReconciliationDue\"\x0f\n" +
+	"\rReferencesDue\"\x8e\x01\n" +
+	"\x17HandlePublishReferences\x128\n" +
+	"\arequest\x18\x01 \x01(\v2\x1e.troupe.wire.PublishReferencesR\arequest\x12\x1c\n" +
+	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1b\n" +
+	"\tstream_id\x18\x03 \x01(\tR\bstreamIdB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_local_framework_proto_rawDescOnce sync.Once
@@ -487,7 +591,7 @@ func file_local_framework_proto_rawDescGZIP() []byte {
 	return file_local_framework_proto_rawDescData
 }
 
-var file_local_framework_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_local_framework_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_local_framework_proto_goTypes = []any{
 	(*FrameworkConfig)(nil),            // 0: troupe.local.FrameworkConfig
 	(*FrameworkWaiting)(nil),           // 1: troupe.local.FrameworkWaiting
@@ -497,17 +601,21 @@ var file_local_framework_proto_goTypes = []any{
 	(*HeartbeatCheckDue)(nil),          // 5: troupe.local.HeartbeatCheckDue
 	(*ReconciliationDue)(nil),          // 6: troupe.local.ReconciliationDue
 	(*FinalReconciliationDue)(nil),     // 7: troupe.local.FinalReconciliationDue
-	(*v1.FrameworkInfo)(nil),           // 8: mesos.v1.FrameworkInfo
-	(*scheduler.OfferConstraints)(nil), // 9: mesos.v1.scheduler.OfferConstraints
+	(*ReferencesDue)(nil),              // 8: troupe.local.ReferencesDue
+	(*HandlePublishReferences)(nil),    // 9: troupe.local.HandlePublishReferences
+	(*v1.FrameworkInfo)(nil),           // 10: mesos.v1.FrameworkInfo
+	(*scheduler.OfferConstraints)(nil), // 11: mesos.v1.scheduler.OfferConstraints
+	(*wire.PublishReferences)(nil),     // 12: troupe.wire.PublishReferences
 }
 var file_local_framework_proto_depIdxs = []int32{
-	8, // 0: troupe.local.FrameworkConfig.info:type_name -> mesos.v1.FrameworkInfo
-	9, // 1: troupe.local.FrameworkConfig.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	10, // 0: troupe.local.FrameworkConfig.info:type_name -> mesos.v1.FrameworkInfo
+	11, // 1: troupe.local.FrameworkConfig.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	12, // 2: troupe.local.HandlePublishReferences.request:type_name -> troupe.wire.PublishReferences
+	3,  // [3:3] is the sub-list for method output_type
+	3,  // [3:3] is the sub-list for method input_type
+	3,  // [3:3] is the sub-list for extension type_name
+	3,  // [3:3] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_local_framework_proto_init() }
@@ -521,7 +629,7 @@ func file_local_framework_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_framework_proto_rawDesc), len(file_local_framework_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1233,6 +1233,7 @@ type InstanceCall struct {
 	//	*InstanceCall_Versions
 	//	*InstanceCall_Volumes
 	//	*InstanceCall_SyncVolumes
+	//	*InstanceCall_PublishReferences
 	Call          isInstanceCall_Call `protobuf_oneof:"call"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1329,6 +1330,15 @@ func (x *InstanceCall) GetSyncVolumes() *wire.SyncVolumes {
 	return nil
 }
 
+func (x *InstanceCall) GetPublishReferences() *wire.PublishReferences {
+	if x != nil {
+		if x, ok := x.Call.(*InstanceCall_PublishReferences); ok {
+			return x.PublishReferences
+		}
+	}
+	return nil
+}
+
 type isInstanceCall_Call interface {
 	isInstanceCall_Call()
 }
@@ -1357,6 +1367,10 @@ type InstanceCall_SyncVolumes struct {
 	SyncVolumes *wire.SyncVolumes `protobuf:"bytes,71,opt,name=sync_volumes,json=syncVolumes,oneof"`
 }
 
+type InstanceCall_PublishReferences struct {
+	PublishReferences *wire.PublishReferences `protobuf:"bytes,72,opt,name=publish_references,json=publishReferences,oneof"`
+}
+
 func (*InstanceCall_Stand) isInstanceCall_Call() {}
 
 func (*InstanceCall_Read) isInstanceCall_Call() {}
@@ -1369,6 +1383,8 @@ func (*InstanceCall_Volumes) isInstanceCall_Call() {}
 
 func (*InstanceCall_SyncVolumes) isInstanceCall_Call() {}
 
+func (*InstanceCall_PublishReferences) isInstanceCall_Call() {}
+
 type InstanceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Answer:
@@ -1379,6 +1395,7 @@ type InstanceResponse struct {
 	//	*InstanceResponse_Versions
 	//	*InstanceResponse_Volumes
 	//	*InstanceResponse_VolumesSynced
+	//	*InstanceResponse_ReferencesPublished
 	Answer        isInstanceResponse_Answer `protobuf_oneof:"answer"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1475,6 +1492,15 @@ func (x *InstanceResponse) GetVolumesSynced() *wire.VolumesSynced {
 	return nil
 }
 
+func (x *InstanceResponse) GetReferencesPublished() *wire.ReferencesPublished {
+	if x != nil {
+		if x, ok := x.Answer.(*InstanceResponse_ReferencesPublished); ok {
+			return x.ReferencesPublished
+		}
+	}
+	return nil
+}
+
 type isInstanceResponse_Answer interface {
 	isInstanceResponse_Answer()
 }
@@ -1503,6 +1529,10 @@ type InstanceResponse_VolumesSynced struct {
 	VolumesSynced *wire.VolumesSynced `protobuf:"bytes,71,opt,name=volumes_synced,json=volumesSynced,oneof"`
 }
 
+type InstanceResponse_ReferencesPublished struct {
+	ReferencesPublished *wire.ReferencesPublished `protobuf:"bytes,72,opt,name=references_published,json=referencesPublished,oneof"`
+}
+
 func (*InstanceResponse_Standing) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_Fetched) isInstanceResponse_Answer() {}
@@ -1515,10 +1545,12 @@ func (*InstanceResponse_Volumes) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_VolumesSynced) isInstanceResponse_Answer() {}
 
+func (*InstanceResponse_ReferencesPublished) isInstanceResponse_Answer() {}
+
 // Asks the leading master for ClusterVersions.
 type ListVersions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A framework whose instances count in addition to those that are named like Marathon or Chronos.
+	// A framework whose instances count in addition to those of Marathon, Chronos and the batch queue.
 	Framework     string `protobuf:"bytes,1,opt,name=framework" json:"framework,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3153,7 +3185,7 @@ var File_local_quorum_proto protoreflect.FileDescriptor
 
 const file_local_quorum_proto_rawDesc = "" +
 	"\n" +
-	"\x12local/quorum.proto\x12\ftroupe.local\x1a\x15local/registrar.proto\x1a\x13local/volumes.proto\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/quorum.proto\x1a\x12wire/volumes.proto\"\x88\x02\n" +
+	"\x12local/quorum.proto\x12\ftroupe.local\x1a\x15local/registrar.proto\x1a\x13local/volumes.proto\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/quorum.proto\x1a\x15wire/frameworks.proto\x1a\x12wire/volumes.proto\"\x88\x02\n" +
 	"\fQuorumConfig\x12\x18\n" +
 	"\amembers\x18\x01 \x03(\tR\amembers\x12\x12\n" +
 	"\x04self\x18\x02 \x01(\tR\x04self\x12\x17\n" +
@@ -3241,22 +3273,24 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12\x1c\n" +
 	"\telsewhere\x18\x04 \x01(\bR\telsewhere\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12!\n" +
-	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\xe6\x02\n" +
+	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\xb7\x03\n" +
 	"\fInstanceCall\x126\n" +
 	"\x05stand\x18\x01 \x01(\v2\x1e.troupe.local.RegisterInstanceH\x00R\x05stand\x12/\n" +
 	"\x04read\x18\x02 \x01(\v2\x19.troupe.local.ReadEntriesH\x00R\x04read\x125\n" +
 	"\x06change\x18\x03 \x01(\v2\x1b.troupe.local.ChangeEntriesH\x00R\x06change\x128\n" +
 	"\bversions\x18\x04 \x01(\v2\x1a.troupe.local.ListVersionsH\x00R\bversions\x125\n" +
 	"\avolumes\x18F \x01(\v2\x19.troupe.local.ListVolumesH\x00R\avolumes\x12=\n" +
-	"\fsync_volumes\x18G \x01(\v2\x18.troupe.wire.SyncVolumesH\x00R\vsyncVolumesB\x06\n" +
-	"\x04call\"\x89\x03\n" +
+	"\fsync_volumes\x18G \x01(\v2\x18.troupe.wire.SyncVolumesH\x00R\vsyncVolumes\x12O\n" +
+	"\x12publish_references\x18H \x01(\v2\x1e.troupe.wire.PublishReferencesH\x00R\x11publishReferencesB\x06\n" +
+	"\x04call\"\xe0\x03\n" +
 	"\x10InstanceResponse\x12>\n" +
 	"\bstanding\x18\x01 \x01(\v2 .troupe.local.InstanceRegisteredH\x00R\bstanding\x128\n" +
 	"\afetched\x18\x02 \x01(\v2\x1c.troupe.local.EntriesFetchedH\x00R\afetched\x125\n" +
 	"\x06stored\x18\x03 \x01(\v2\x1b.troupe.local.EntriesStoredH\x00R\x06stored\x12;\n" +
 	"\bversions\x18\x04 \x01(\v2\x1d.troupe.local.ClusterVersionsH\x00R\bversions\x128\n" +
 	"\avolumes\x18F \x01(\v2\x1c.troupe.local.ClusterVolumesH\x00R\avolumes\x12C\n" +
-	"\x0evolumes_synced\x18G \x01(\v2\x1a.troupe.wire.VolumesSyncedH\x00R\rvolumesSyncedB\b\n" +
+	"\x0evolumes_synced\x18G \x01(\v2\x1a.troupe.wire.VolumesSyncedH\x00R\rvolumesSynced\x12U\n" +
+	"\x14references_published\x18H \x01(\v2 .troupe.wire.ReferencesPublishedH\x00R\x13referencesPublishedB\b\n" +
 	"\x06answer\",\n" +
 	"\fListVersions\x12\x1c\n" +
 	"\tframework\x18\x01 \x01(\tR\tframework\"\xbd\x03\n" +
@@ -3400,64 +3434,66 @@ func file_local_quorum_proto_rawDescGZIP() []byte {
 var file_local_quorum_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_local_quorum_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_local_quorum_proto_goTypes = []any{
-	(ChangeMember_Kind)(0),      // 0: troupe.local.ChangeMember.Kind
-	(*QuorumConfig)(nil),        // 1: troupe.local.QuorumConfig
-	(*ReadQuorumLog)(nil),       // 2: troupe.local.ReadQuorumLog
-	(*QuorumLogRead)(nil),       // 3: troupe.local.QuorumLogRead
-	(*WriteQuorumLog)(nil),      // 4: troupe.local.WriteQuorumLog
-	(*QuorumLogWritten)(nil),    // 5: troupe.local.QuorumLogWritten
-	(*CheckQuorumDisk)(nil),     // 6: troupe.local.CheckQuorumDisk
-	(*QuorumDiskChecked)(nil),   // 7: troupe.local.QuorumDiskChecked
-	(*JoinElection)(nil),        // 8: troupe.local.JoinElection
-	(*LeaveElection)(nil),       // 9: troupe.local.LeaveElection
-	(*LeadershipChanged)(nil),   // 10: troupe.local.LeadershipChanged
-	(*ReadEntries)(nil),         // 11: troupe.local.ReadEntries
-	(*ChangeEntries)(nil),       // 12: troupe.local.ChangeEntries
-	(*ReleaseFramework)(nil),    // 13: troupe.local.ReleaseFramework
-	(*RegisterInstance)(nil),    // 14: troupe.local.RegisterInstance
-	(*InstanceRegistered)(nil),  // 15: troupe.local.InstanceRegistered
-	(*InstanceCall)(nil),        // 16: troupe.local.InstanceCall
-	(*InstanceResponse)(nil),    // 17: troupe.local.InstanceResponse
-	(*ListVersions)(nil),        // 18: troupe.local.ListVersions
-	(*ClusterVersions)(nil),     // 19: troupe.local.ClusterVersions
-	(*HostFirewall)(nil),        // 20: troupe.local.HostFirewall
-	(*RoleQuota)(nil),           // 21: troupe.local.RoleQuota
-	(*ServerVersion)(nil),       // 22: troupe.local.ServerVersion
-	(*QuorumCommand)(nil),       // 23: troupe.local.QuorumCommand
-	(*RecordMembers)(nil),       // 24: troupe.local.RecordMembers
-	(*MemberRecord)(nil),        // 25: troupe.local.MemberRecord
-	(*ChangeMember)(nil),        // 26: troupe.local.ChangeMember
-	(*ChangeMasters)(nil),       // 27: troupe.local.ChangeMasters
-	(*MastersChanged)(nil),      // 28: troupe.local.MastersChanged
-	(*BeginEpoch)(nil),          // 29: troupe.local.BeginEpoch
-	(*CopyFrameworkData)(nil),   // 30: troupe.local.CopyFrameworkData
-	(*FrameworkDataCopied)(nil), // 31: troupe.local.FrameworkDataCopied
-	(*FrameworkData)(nil),       // 32: troupe.local.FrameworkData
-	(*QuorumState)(nil),         // 33: troupe.local.QuorumState
-	(*RefuseMember)(nil),        // 34: troupe.local.RefuseMember
-	(*ShowQuorum)(nil),          // 35: troupe.local.ShowQuorum
-	(*QuorumShown)(nil),         // 36: troupe.local.QuorumShown
-	(*QuorumMember)(nil),        // 37: troupe.local.QuorumMember
-	(*InitQuorum)(nil),          // 38: troupe.local.InitQuorum
-	(*RestoreQuorum)(nil),       // 39: troupe.local.RestoreQuorum
-	(*QuorumHeartbeatDue)(nil),  // 40: troupe.local.QuorumHeartbeatDue
-	(*CampaignDue)(nil),         // 41: troupe.local.CampaignDue
-	(*QuorumRetryDue)(nil),      // 42: troupe.local.QuorumRetryDue
-	nil,                         // 43: troupe.local.ClusterVersions.OtherAgentsEntry
-	nil,                         // 44: troupe.local.RoleQuota.LimitsEntry
-	(*wire.LogSnapshot)(nil),    // 45: troupe.wire.LogSnapshot
-	(*wire.LogEntry)(nil),       // 46: troupe.wire.LogEntry
-	(*wire.QuorumIdentity)(nil), // 47: troupe.wire.QuorumIdentity
-	(*v1.MasterInfo)(nil),       // 48: mesos.v1.MasterInfo
-	(*trouble.Trouble)(nil),     // 49: troupe.trouble.Trouble
-	(*Entry)(nil),               // 50: troupe.local.Entry
-	(*ListVolumes)(nil),         // 51: troupe.local.ListVolumes
-	(*wire.SyncVolumes)(nil),    // 52: troupe.wire.SyncVolumes
-	(*EntriesFetched)(nil),      // 53: troupe.local.EntriesFetched
-	(*EntriesStored)(nil),       // 54: troupe.local.EntriesStored
-	(*ClusterVolumes)(nil),      // 55: troupe.local.ClusterVolumes
-	(*wire.VolumesSynced)(nil),  // 56: troupe.wire.VolumesSynced
-	(*v1.Value_Scalar)(nil),     // 57: mesos.v1.Value.Scalar
+	(ChangeMember_Kind)(0),           // 0: troupe.local.ChangeMember.Kind
+	(*QuorumConfig)(nil),             // 1: troupe.local.QuorumConfig
+	(*ReadQuorumLog)(nil),            // 2: troupe.local.ReadQuorumLog
+	(*QuorumLogRead)(nil),            // 3: troupe.local.QuorumLogRead
+	(*WriteQuorumLog)(nil),           // 4: troupe.local.WriteQuorumLog
+	(*QuorumLogWritten)(nil),         // 5: troupe.local.QuorumLogWritten
+	(*CheckQuorumDisk)(nil),          // 6: troupe.local.CheckQuorumDisk
+	(*QuorumDiskChecked)(nil),        // 7: troupe.local.QuorumDiskChecked
+	(*JoinElection)(nil),             // 8: troupe.local.JoinElection
+	(*LeaveElection)(nil),            // 9: troupe.local.LeaveElection
+	(*LeadershipChanged)(nil),        // 10: troupe.local.LeadershipChanged
+	(*ReadEntries)(nil),              // 11: troupe.local.ReadEntries
+	(*ChangeEntries)(nil),            // 12: troupe.local.ChangeEntries
+	(*ReleaseFramework)(nil),         // 13: troupe.local.ReleaseFramework
+	(*RegisterInstance)(nil),         // 14: troupe.local.RegisterInstance
+	(*InstanceRegistered)(nil),       // 15: troupe.local.InstanceRegistered
+	(*InstanceCall)(nil),             // 16: troupe.local.InstanceCall
+	(*InstanceResponse)(nil),         // 17: troupe.local.InstanceResponse
+	(*ListVersions)(nil),             // 18: troupe.local.ListVersions
+	(*ClusterVersions)(nil),          // 19: troupe.local.ClusterVersions
+	(*HostFirewall)(nil),             // 20: troupe.local.HostFirewall
+	(*RoleQuota)(nil),                // 21: troupe.local.RoleQuota
+	(*ServerVersion)(nil),            // 22: troupe.local.ServerVersion
+	(*QuorumCommand)(nil),            // 23: troupe.local.QuorumCommand
+	(*RecordMembers)(nil),            // 24: troupe.local.RecordMembers
+	(*MemberRecord)(nil),             // 25: troupe.local.MemberRecord
+	(*ChangeMember)(nil),             // 26: troupe.local.ChangeMember
+	(*ChangeMasters)(nil),            // 27: troupe.local.ChangeMasters
+	(*MastersChanged)(nil),           // 28: troupe.local.MastersChanged
+	(*BeginEpoch)(nil),               // 29: troupe.local.BeginEpoch
+	(*CopyFrameworkData)(nil),        // 30: troupe.local.CopyFrameworkData
+	(*FrameworkDataCopied)(nil),      // 31: troupe.local.FrameworkDataCopied
+	(*FrameworkData)(nil),            // 32: troupe.local.FrameworkData
+	(*QuorumState)(nil),              // 33: troupe.local.QuorumState
+	(*RefuseMember)(nil),             // 34: troupe.local.RefuseMember
+	(*ShowQuorum)(nil),               // 35: troupe.local.ShowQuorum
+	(*QuorumShown)(nil),              // 36: troupe.local.QuorumShown
+	(*QuorumMember)(nil),             // 37: troupe.local.QuorumMember
+	(*InitQuorum)(nil),               // 38: troupe.local.InitQuorum
+	(*RestoreQuorum)(nil),            // 39: troupe.local.RestoreQuorum
+	(*QuorumHeartbeatDue)(nil),       // 40: troupe.local.QuorumHeartbeatDue
+	(*CampaignDue)(nil),              // 41: troupe.local.CampaignDue
+	(*QuorumRetryDue)(nil),           // 42: troupe.local.QuorumRetryDue
+	nil,                              // 43: troupe.local.ClusterVersions.OtherAgentsEntry
+	nil,                              // 44: troupe.local.RoleQuota.LimitsEntry
+	(*wire.LogSnapshot)(nil),         // 45: troupe.wire.LogSnapshot
+	(*wire.LogEntry)(nil),            // 46: troupe.wire.LogEntry
+	(*wire.QuorumIdentity)(nil),      // 47: troupe.wire.QuorumIdentity
+	(*v1.MasterInfo)(nil),            // 48: mesos.v1.MasterInfo
+	(*trouble.Trouble)(nil),          // 49: troupe.trouble.Trouble
+	(*Entry)(nil),                    // 50: troupe.local.Entry
+	(*ListVolumes)(nil),              // 51: troupe.local.ListVolumes
+	(*wire.SyncVolumes)(nil),         // 52: troupe.wire.SyncVolumes
+	(*wire.PublishReferences)(nil),   // 53: troupe.wire.PublishReferences
+	(*EntriesFetched)(nil),           // 54: troupe.local.EntriesFetched
+	(*EntriesStored)(nil),            // 55: troupe.local.EntriesStored
+	(*ClusterVolumes)(nil),           // 56: troupe.local.ClusterVolumes
+	(*wire.VolumesSynced)(nil),       // 57: troupe.wire.VolumesSynced
+	(*wire.ReferencesPublished)(nil), // 58: troupe.wire.ReferencesPublished
+	(*v1.Value_Scalar)(nil),          // 59: mesos.v1.Value.Scalar
 }
 var file_local_quorum_proto_depIdxs = []int32{
 	45, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
@@ -3479,39 +3515,41 @@ var file_local_quorum_proto_depIdxs = []int32{
 	18, // 16: troupe.local.InstanceCall.versions:type_name -> troupe.local.ListVersions
 	51, // 17: troupe.local.InstanceCall.volumes:type_name -> troupe.local.ListVolumes
 	52, // 18: troupe.local.InstanceCall.sync_volumes:type_name -> troupe.wire.SyncVolumes
-	15, // 19: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
-	53, // 20: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
-	54, // 21: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
-	19, // 22: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
-	55, // 23: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
-	56, // 24: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
-	22, // 25: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
-	43, // 26: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
-	21, // 27: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
-	20, // 28: troupe.local.ClusterVersions.firewalls:type_name -> troupe.local.HostFirewall
-	44, // 29: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
-	29, // 30: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
-	12, // 31: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
-	26, // 32: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
-	24, // 33: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
-	25, // 34: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
-	0,  // 35: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
-	48, // 36: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
-	32, // 37: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
-	48, // 38: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
-	50, // 39: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
-	48, // 40: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
-	50, // 41: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
-	32, // 42: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
-	25, // 43: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
-	37, // 44: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
-	33, // 45: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
-	57, // 46: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	53, // 19: troupe.local.InstanceCall.publish_references:type_name -> troupe.wire.PublishReferences
+	15, // 20: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
+	54, // 21: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
+	55, // 22: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
+	19, // 23: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
+	56, // 24: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
+	57, // 25: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
+	58, // 26: troupe.local.InstanceResponse.references_published:type_name -> troupe.wire.ReferencesPublished
+	22, // 27: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
+	43, // 28: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
+	21, // 29: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
+	20, // 30: troupe.local.ClusterVersions.firewalls:type_name -> troupe.local.HostFirewall
+	44, // 31: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
+	29, // 32: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
+	12, // 33: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
+	26, // 34: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
+	24, // 35: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
+	25, // 36: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
+	0,  // 37: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
+	48, // 38: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
+	32, // 39: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
+	48, // 40: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
+	50, // 41: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
+	48, // 42: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
+	50, // 43: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
+	32, // 44: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
+	25, // 45: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
+	37, // 46: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
+	33, // 47: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
+	59, // 48: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	49, // [49:49] is the sub-list for method output_type
+	49, // [49:49] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_local_quorum_proto_init() }
@@ -3528,6 +3566,7 @@ func file_local_quorum_proto_init() {
 		(*InstanceCall_Versions)(nil),
 		(*InstanceCall_Volumes)(nil),
 		(*InstanceCall_SyncVolumes)(nil),
+		(*InstanceCall_PublishReferences)(nil),
 	}
 	file_local_quorum_proto_msgTypes[16].OneofWrappers = []any{
 		(*InstanceResponse_Standing)(nil),
@@ -3536,6 +3575,7 @@ func file_local_quorum_proto_init() {
 		(*InstanceResponse_Versions)(nil),
 		(*InstanceResponse_Volumes)(nil),
 		(*InstanceResponse_VolumesSynced)(nil),
+		(*InstanceResponse_ReferencesPublished)(nil),
 	}
 	file_local_quorum_proto_msgTypes[22].OneofWrappers = []any{
 		(*QuorumCommand_BeginEpoch)(nil),

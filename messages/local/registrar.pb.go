@@ -10,6 +10,7 @@ import (
 	v1 "github.com/troupe-project/troupe/messages/mesos/v1"
 	maintenance "github.com/troupe-project/troupe/messages/mesos/v1/maintenance"
 	quota "github.com/troupe-project/troupe/messages/mesos/v1/quota"
+	references "github.com/troupe-project/troupe/messages/references"
 	routing "github.com/troupe-project/troupe/messages/routing"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -205,7 +206,8 @@ type Registry struct {
 	Weights     []*v1.WeightInfo        `protobuf:"bytes,8,rep,name=weights" json:"weights,omitempty"`
 	Frameworks  []*RegisteredFramework  `protobuf:"bytes,9,rep,name=frameworks" json:"frameworks,omitempty"`
 	// Unset until the network "troupe" is first used.
-	Network       *routing.Allocation `protobuf:"bytes,56,opt,name=network" json:"network,omitempty"`
+	Network       *routing.Allocation  `protobuf:"bytes,56,opt,name=network" json:"network,omitempty"`
+	References    []*references.Stored `protobuf:"bytes,57,rep,name=references" json:"references,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -306,6 +308,13 @@ func (x *Registry) GetFrameworks() []*RegisteredFramework {
 func (x *Registry) GetNetwork() *routing.Allocation {
 	if x != nil {
 		return x.Network
+	}
+	return nil
+}
+
+func (x *Registry) GetReferences() []*references.Stored {
+	if x != nil {
+		return x.References
 	}
 	return nil
 }
@@ -472,7 +481,9 @@ type RegisteredFramework struct {
 	// The time when the framework was removed, after which it can't subscribe again; unset: it still exists.
 	UnregisteredTime *v1.TimeInfo `protobuf:"bytes,3,opt,name=unregistered_time,json=unregisteredTime" json:"unregistered_time,omitempty"`
 	// Its scheduler uses libmesos, which finds a new leader only through ZooKeeper.
-	Libprocess    bool `protobuf:"varint,4,opt,name=libprocess" json:"libprocess,omitempty"`
+	Libprocess bool `protobuf:"varint,4,opt,name=libprocess" json:"libprocess,omitempty"`
+	// COMPLETE if the registry has all its references. A master of version 0.2.0 drops this field when the framework subscribes.
+	References    references.State `protobuf:"varint,5,opt,name=references,enum=troupe.references.State" json:"references,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -533,6 +544,13 @@ func (x *RegisteredFramework) GetLibprocess() bool {
 		return x.Libprocess
 	}
 	return false
+}
+
+func (x *RegisteredFramework) GetReferences() references.State {
+	if x != nil {
+		return x.References
+	}
+	return references.State(0)
 }
 
 type GoneAgent struct {
@@ -612,6 +630,7 @@ type ApplyRegistryOperation struct {
 	//	*ApplyRegistryOperation_SetJoinedHosts
 	//	*ApplyRegistryOperation_SetAlertEntries
 	//	*ApplyRegistryOperation_SetSnapshotRecord
+	//	*ApplyRegistryOperation_ChangeReferences
 	//	*ApplyRegistryOperation_AllocateNetwork
 	Operation     isApplyRegistryOperation_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
@@ -833,6 +852,15 @@ func (x *ApplyRegistryOperation) GetSetSnapshotRecord() *SetSnapshotRecord {
 	return nil
 }
 
+func (x *ApplyRegistryOperation) GetChangeReferences() *ChangeReferences {
+	if x != nil {
+		if x, ok := x.Operation.(*ApplyRegistryOperation_ChangeReferences); ok {
+			return x.ChangeReferences
+		}
+	}
+	return nil
+}
+
 func (x *ApplyRegistryOperation) GetAllocateNetwork() *routing.Allocation {
 	if x != nil {
 		if x, ok := x.Operation.(*ApplyRegistryOperation_AllocateNetwork); ok {
@@ -922,6 +950,10 @@ type ApplyRegistryOperation_SetSnapshotRecord struct {
 	SetSnapshotRecord *SetSnapshotRecord `protobuf:"bytes,33,opt,name=set_snapshot_record,json=setSnapshotRecord,oneof"`
 }
 
+type ApplyRegistryOperation_ChangeReferences struct {
+	ChangeReferences *ChangeReferences `protobuf:"bytes,34,opt,name=change_references,json=changeReferences,oneof"`
+}
+
 type ApplyRegistryOperation_AllocateNetwork struct {
 	AllocateNetwork *routing.Allocation `protobuf:"bytes,56,opt,name=allocate_network,json=allocateNetwork,oneof"`
 }
@@ -963,6 +995,8 @@ func (*ApplyRegistryOperation_SetJoinedHosts) isApplyRegistryOperation_Operation
 func (*ApplyRegistryOperation_SetAlertEntries) isApplyRegistryOperation_Operation() {}
 
 func (*ApplyRegistryOperation_SetSnapshotRecord) isApplyRegistryOperation_Operation() {}
+
+func (*ApplyRegistryOperation_ChangeReferences) isApplyRegistryOperation_Operation() {}
 
 func (*ApplyRegistryOperation_AllocateNetwork) isApplyRegistryOperation_Operation() {}
 
@@ -1585,6 +1619,59 @@ func (x *RememberFramework) GetFramework() *RegisteredFramework {
 	return nil
 }
 
+type ChangeReferences struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Put   []*references.Stored   `protobuf:"bytes,1,rep,name=put" json:"put,omitempty"`
+	// Values of Stored.key.
+	Delete        []string `protobuf:"bytes,2,rep,name=delete" json:"delete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeReferences) Reset() {
+	*x = ChangeReferences{}
+	mi := &file_local_registrar_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeReferences) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeReferences) ProtoMessage() {}
+
+func (x *ChangeReferences) ProtoReflect() protoreflect.Message {
+	mi := &file_local_registrar_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeReferences.ProtoReflect.Descriptor instead.
+func (*ChangeReferences) Descriptor() ([]byte, []int) {
+	return file_local_registrar_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ChangeReferences) GetPut() []*references.Stored {
+	if x != nil {
+		return x.Put
+	}
+	return nil
+}
+
+func (x *ChangeReferences) GetDelete() []string {
+	if x != nil {
+		return x.Delete
+	}
+	return nil
+}
+
 type CompleteFramework struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unset: no completed framework is added.
@@ -1597,7 +1684,7 @@ type CompleteFramework struct {
 
 func (x *CompleteFramework) Reset() {
 	*x = CompleteFramework{}
-	mi := &file_local_registrar_proto_msgTypes[21]
+	mi := &file_local_registrar_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1609,7 +1696,7 @@ func (x *CompleteFramework) String() string {
 func (*CompleteFramework) ProtoMessage() {}
 
 func (x *CompleteFramework) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[21]
+	mi := &file_local_registrar_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1622,7 +1709,7 @@ func (x *CompleteFramework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteFramework.ProtoReflect.Descriptor instead.
 func (*CompleteFramework) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{21}
+	return file_local_registrar_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CompleteFramework) GetFramework() *RegisteredFramework {
@@ -1653,7 +1740,7 @@ type KnownServices struct {
 
 func (x *KnownServices) Reset() {
 	*x = KnownServices{}
-	mi := &file_local_registrar_proto_msgTypes[22]
+	mi := &file_local_registrar_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1665,7 +1752,7 @@ func (x *KnownServices) String() string {
 func (*KnownServices) ProtoMessage() {}
 
 func (x *KnownServices) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[22]
+	mi := &file_local_registrar_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1678,7 +1765,7 @@ func (x *KnownServices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownServices.ProtoReflect.Descriptor instead.
 func (*KnownServices) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{22}
+	return file_local_registrar_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *KnownServices) GetServices() []*KnownService {
@@ -1708,7 +1795,7 @@ type KnownService struct {
 
 func (x *KnownService) Reset() {
 	*x = KnownService{}
-	mi := &file_local_registrar_proto_msgTypes[23]
+	mi := &file_local_registrar_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1807,7 @@ func (x *KnownService) String() string {
 func (*KnownService) ProtoMessage() {}
 
 func (x *KnownService) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[23]
+	mi := &file_local_registrar_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1820,7 @@ func (x *KnownService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownService.ProtoReflect.Descriptor instead.
 func (*KnownService) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{23}
+	return file_local_registrar_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *KnownService) GetName() string {
@@ -1766,7 +1853,7 @@ type ListServices struct {
 
 func (x *ListServices) Reset() {
 	*x = ListServices{}
-	mi := &file_local_registrar_proto_msgTypes[24]
+	mi := &file_local_registrar_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +1865,7 @@ func (x *ListServices) String() string {
 func (*ListServices) ProtoMessage() {}
 
 func (x *ListServices) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[24]
+	mi := &file_local_registrar_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +1878,7 @@ func (x *ListServices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServices.ProtoReflect.Descriptor instead.
 func (*ListServices) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{24}
+	return file_local_registrar_proto_rawDescGZIP(), []int{25}
 }
 
 // Changes the state of the alerter. The values are troupe.alerts.Record.
@@ -1805,7 +1892,7 @@ type SetAlertEntries struct {
 
 func (x *SetAlertEntries) Reset() {
 	*x = SetAlertEntries{}
-	mi := &file_local_registrar_proto_msgTypes[25]
+	mi := &file_local_registrar_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1817,7 +1904,7 @@ func (x *SetAlertEntries) String() string {
 func (*SetAlertEntries) ProtoMessage() {}
 
 func (x *SetAlertEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[25]
+	mi := &file_local_registrar_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1830,7 +1917,7 @@ func (x *SetAlertEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAlertEntries.ProtoReflect.Descriptor instead.
 func (*SetAlertEntries) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{25}
+	return file_local_registrar_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SetAlertEntries) GetPut() []*Entry {
@@ -1856,7 +1943,7 @@ type ListAlertEntries struct {
 
 func (x *ListAlertEntries) Reset() {
 	*x = ListAlertEntries{}
-	mi := &file_local_registrar_proto_msgTypes[26]
+	mi := &file_local_registrar_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1868,7 +1955,7 @@ func (x *ListAlertEntries) String() string {
 func (*ListAlertEntries) ProtoMessage() {}
 
 func (x *ListAlertEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[26]
+	mi := &file_local_registrar_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1881,7 +1968,7 @@ func (x *ListAlertEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAlertEntries.ProtoReflect.Descriptor instead.
 func (*ListAlertEntries) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{26}
+	return file_local_registrar_proto_rawDescGZIP(), []int{27}
 }
 
 // Replaces the state of the snapshotter.
@@ -1895,7 +1982,7 @@ type SetSnapshotRecord struct {
 
 func (x *SetSnapshotRecord) Reset() {
 	*x = SetSnapshotRecord{}
-	mi := &file_local_registrar_proto_msgTypes[27]
+	mi := &file_local_registrar_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1907,7 +1994,7 @@ func (x *SetSnapshotRecord) String() string {
 func (*SetSnapshotRecord) ProtoMessage() {}
 
 func (x *SetSnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[27]
+	mi := &file_local_registrar_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1920,7 +2007,7 @@ func (x *SetSnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SetSnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{27}
+	return file_local_registrar_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SetSnapshotRecord) GetValue() []byte {
@@ -1939,7 +2026,7 @@ type GetSnapshotRecord struct {
 
 func (x *GetSnapshotRecord) Reset() {
 	*x = GetSnapshotRecord{}
-	mi := &file_local_registrar_proto_msgTypes[28]
+	mi := &file_local_registrar_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1951,7 +2038,7 @@ func (x *GetSnapshotRecord) String() string {
 func (*GetSnapshotRecord) ProtoMessage() {}
 
 func (x *GetSnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[28]
+	mi := &file_local_registrar_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1964,7 +2051,7 @@ func (x *GetSnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSnapshotRecord.ProtoReflect.Descriptor instead.
 func (*GetSnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{28}
+	return file_local_registrar_proto_rawDescGZIP(), []int{29}
 }
 
 // Sent after the change is durable. `changed` is false if the operation had no effect, such as admitting an admitted
@@ -1980,7 +2067,7 @@ type RegistryOperationApplied struct {
 
 func (x *RegistryOperationApplied) Reset() {
 	*x = RegistryOperationApplied{}
-	mi := &file_local_registrar_proto_msgTypes[29]
+	mi := &file_local_registrar_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2079,7 @@ func (x *RegistryOperationApplied) String() string {
 func (*RegistryOperationApplied) ProtoMessage() {}
 
 func (x *RegistryOperationApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[29]
+	mi := &file_local_registrar_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2092,7 @@ func (x *RegistryOperationApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryOperationApplied.ProtoReflect.Descriptor instead.
 func (*RegistryOperationApplied) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{29}
+	return file_local_registrar_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RegistryOperationApplied) GetCorrelation() uint64 {
@@ -2039,7 +2126,7 @@ type FetchEntries struct {
 
 func (x *FetchEntries) Reset() {
 	*x = FetchEntries{}
-	mi := &file_local_registrar_proto_msgTypes[30]
+	mi := &file_local_registrar_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2051,7 +2138,7 @@ func (x *FetchEntries) String() string {
 func (*FetchEntries) ProtoMessage() {}
 
 func (x *FetchEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[30]
+	mi := &file_local_registrar_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2064,7 +2151,7 @@ func (x *FetchEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchEntries.ProtoReflect.Descriptor instead.
 func (*FetchEntries) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{30}
+	return file_local_registrar_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FetchEntries) GetCorrelation() uint64 {
@@ -2085,7 +2172,7 @@ type EntriesFetched struct {
 
 func (x *EntriesFetched) Reset() {
 	*x = EntriesFetched{}
-	mi := &file_local_registrar_proto_msgTypes[31]
+	mi := &file_local_registrar_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2097,7 +2184,7 @@ func (x *EntriesFetched) String() string {
 func (*EntriesFetched) ProtoMessage() {}
 
 func (x *EntriesFetched) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[31]
+	mi := &file_local_registrar_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2110,7 +2197,7 @@ func (x *EntriesFetched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesFetched.ProtoReflect.Descriptor instead.
 func (*EntriesFetched) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{31}
+	return file_local_registrar_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *EntriesFetched) GetCorrelation() uint64 {
@@ -2144,7 +2231,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_local_registrar_proto_msgTypes[32]
+	mi := &file_local_registrar_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2156,7 +2243,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[32]
+	mi := &file_local_registrar_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2169,7 +2256,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{32}
+	return file_local_registrar_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Entry) GetKey() string {
@@ -2198,7 +2285,7 @@ type StoreEntries struct {
 
 func (x *StoreEntries) Reset() {
 	*x = StoreEntries{}
-	mi := &file_local_registrar_proto_msgTypes[33]
+	mi := &file_local_registrar_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2297,7 @@ func (x *StoreEntries) String() string {
 func (*StoreEntries) ProtoMessage() {}
 
 func (x *StoreEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[33]
+	mi := &file_local_registrar_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2310,7 @@ func (x *StoreEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreEntries.ProtoReflect.Descriptor instead.
 func (*StoreEntries) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{33}
+	return file_local_registrar_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StoreEntries) GetCorrelation() uint64 {
@@ -2257,7 +2344,7 @@ type EntriesStored struct {
 
 func (x *EntriesStored) Reset() {
 	*x = EntriesStored{}
-	mi := &file_local_registrar_proto_msgTypes[34]
+	mi := &file_local_registrar_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2269,7 +2356,7 @@ func (x *EntriesStored) String() string {
 func (*EntriesStored) ProtoMessage() {}
 
 func (x *EntriesStored) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[34]
+	mi := &file_local_registrar_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2282,7 +2369,7 @@ func (x *EntriesStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesStored.ProtoReflect.Descriptor instead.
 func (*EntriesStored) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{34}
+	return file_local_registrar_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *EntriesStored) GetCorrelation() uint64 {
@@ -2308,7 +2395,7 @@ type CopyRegistry struct {
 
 func (x *CopyRegistry) Reset() {
 	*x = CopyRegistry{}
-	mi := &file_local_registrar_proto_msgTypes[35]
+	mi := &file_local_registrar_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2320,7 +2407,7 @@ func (x *CopyRegistry) String() string {
 func (*CopyRegistry) ProtoMessage() {}
 
 func (x *CopyRegistry) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[35]
+	mi := &file_local_registrar_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2333,7 +2420,7 @@ func (x *CopyRegistry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRegistry.ProtoReflect.Descriptor instead.
 func (*CopyRegistry) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{35}
+	return file_local_registrar_proto_rawDescGZIP(), []int{36}
 }
 
 type RegistryCopied struct {
@@ -2347,7 +2434,7 @@ type RegistryCopied struct {
 
 func (x *RegistryCopied) Reset() {
 	*x = RegistryCopied{}
-	mi := &file_local_registrar_proto_msgTypes[36]
+	mi := &file_local_registrar_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2359,7 +2446,7 @@ func (x *RegistryCopied) String() string {
 func (*RegistryCopied) ProtoMessage() {}
 
 func (x *RegistryCopied) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[36]
+	mi := &file_local_registrar_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2372,7 +2459,7 @@ func (x *RegistryCopied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryCopied.ProtoReflect.Descriptor instead.
 func (*RegistryCopied) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{36}
+	return file_local_registrar_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RegistryCopied) GetEntries() []*Entry {
@@ -2398,7 +2485,7 @@ type ShowRegistry struct {
 
 func (x *ShowRegistry) Reset() {
 	*x = ShowRegistry{}
-	mi := &file_local_registrar_proto_msgTypes[37]
+	mi := &file_local_registrar_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2410,7 +2497,7 @@ func (x *ShowRegistry) String() string {
 func (*ShowRegistry) ProtoMessage() {}
 
 func (x *ShowRegistry) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[37]
+	mi := &file_local_registrar_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2423,7 +2510,7 @@ func (x *ShowRegistry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRegistry.ProtoReflect.Descriptor instead.
 func (*ShowRegistry) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{37}
+	return file_local_registrar_proto_rawDescGZIP(), []int{38}
 }
 
 type RegistryShown struct {
@@ -2437,7 +2524,7 @@ type RegistryShown struct {
 
 func (x *RegistryShown) Reset() {
 	*x = RegistryShown{}
-	mi := &file_local_registrar_proto_msgTypes[38]
+	mi := &file_local_registrar_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2449,7 +2536,7 @@ func (x *RegistryShown) String() string {
 func (*RegistryShown) ProtoMessage() {}
 
 func (x *RegistryShown) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[38]
+	mi := &file_local_registrar_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2462,7 +2549,7 @@ func (x *RegistryShown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryShown.ProtoReflect.Descriptor instead.
 func (*RegistryShown) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{38}
+	return file_local_registrar_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RegistryShown) GetRegistry() *Registry {
@@ -2488,7 +2575,7 @@ type RegistryTimeoutDue struct {
 
 func (x *RegistryTimeoutDue) Reset() {
 	*x = RegistryTimeoutDue{}
-	mi := &file_local_registrar_proto_msgTypes[39]
+	mi := &file_local_registrar_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2500,7 +2587,7 @@ func (x *RegistryTimeoutDue) String() string {
 func (*RegistryTimeoutDue) ProtoMessage() {}
 
 func (x *RegistryTimeoutDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[39]
+	mi := &file_local_registrar_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2513,7 +2600,7 @@ func (x *RegistryTimeoutDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryTimeoutDue.ProtoReflect.Descriptor instead.
 func (*RegistryTimeoutDue) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{39}
+	return file_local_registrar_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RegistryTimeoutDue) GetCorrelation() uint64 {
@@ -2527,7 +2614,7 @@ var File_local_registrar_proto protoreflect.FileDescriptor
 
 const file_local_registrar_proto_rawDesc = "" +
 	"\n" +
-	"\x15local/registrar.proto\x12\ftroupe.local\x1a\x17local/joinedhosts.proto\x1a\x12local/rights.proto\x1a\x13local/secrets.proto\x1a\x14mesos/v1/mesos.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\x15routing/routing.proto\"\x8e\x01\n" +
+	"\x15local/registrar.proto\x12\ftroupe.local\x1a\x17local/joinedhosts.proto\x1a\x12local/rights.proto\x1a\x13local/secrets.proto\x1a\x14mesos/v1/mesos.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\x1breferences/references.proto\x1a\x15routing/routing.proto\"\x8e\x01\n" +
 	"\x0fRegistrarConfig\x12\x1b\n" +
 	"\tstore_pid\x18\x01 \x01(\tR\bstorePid\x12.\n" +
 	"\x13fetch_timeout_nanos\x18\x02 \x01(\x03R\x11fetchTimeoutNanos\x12.\n" +
@@ -2539,7 +2626,7 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\bregistry\x18\x01 \x01(\v2\x16.troupe.local.RegistryR\bregistry\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x03 \x01(\tR\tclusterId\"\xb6\x04\n" +
+	"cluster_id\x18\x03 \x01(\tR\tclusterId\"\xf1\x04\n" +
 	"\bRegistry\x125\n" +
 	"\vlast_master\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\n" +
 	"lastMaster\x125\n" +
@@ -2553,7 +2640,10 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\n" +
 	"frameworks\x18\t \x03(\v2!.troupe.local.RegisteredFrameworkR\n" +
 	"frameworks\x124\n" +
-	"\anetwork\x188 \x01(\v2\x1a.troupe.routing.AllocationR\anetwork\"\xb0\x01\n" +
+	"\anetwork\x188 \x01(\v2\x1a.troupe.routing.AllocationR\anetwork\x129\n" +
+	"\n" +
+	"references\x189 \x03(\v2\x19.troupe.references.StoredR\n" +
+	"references\"\xb0\x01\n" +
 	"\x0fRegisteredAgent\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x122\n" +
 	"\n" +
@@ -2571,17 +2661,20 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\bhostname\x18\x05 \x01(\tR\bhostname\x12\x1e\n" +
 	"\n" +
 	"libprocess\x18\x06 \x01(\bR\n" +
-	"libprocess\"\xe0\x01\n" +
+	"libprocess\"\x9a\x02\n" +
 	"\x13RegisteredFramework\x12+\n" +
 	"\x04info\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\x04info\x12;\n" +
 	"\x0fregistered_time\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\x0eregisteredTime\x12?\n" +
 	"\x11unregistered_time\x18\x03 \x01(\v2\x12.mesos.v1.TimeInfoR\x10unregisteredTime\x12\x1e\n" +
 	"\n" +
 	"libprocess\x18\x04 \x01(\bR\n" +
-	"libprocess\"`\n" +
+	"libprocess\x128\n" +
+	"\n" +
+	"references\x18\x05 \x01(\x0e2\x18.troupe.references.StateR\n" +
+	"references\"`\n" +
 	"\tGoneAgent\x12!\n" +
 	"\x02id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\x02id\x120\n" +
-	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xae\v\n" +
+	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xfd\v\n" +
 	"\x16ApplyRegistryOperation\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12>\n" +
 	"\fset_grantees\x18\x1e \x01(\v2\x19.troupe.local.SetGranteesH\x00R\vsetGrantees\x12;\n" +
@@ -2606,7 +2699,8 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\fset_services\x18\x0f \x01(\v2\x1b.troupe.local.KnownServicesH\x00R\vsetServices\x12H\n" +
 	"\x10set_joined_hosts\x18\x1f \x01(\v2\x1c.troupe.local.SetJoinedHostsH\x00R\x0esetJoinedHosts\x12K\n" +
 	"\x11set_alert_entries\x18  \x01(\v2\x1d.troupe.local.SetAlertEntriesH\x00R\x0fsetAlertEntries\x12Q\n" +
-	"\x13set_snapshot_record\x18! \x01(\v2\x1f.troupe.local.SetSnapshotRecordH\x00R\x11setSnapshotRecord\x12G\n" +
+	"\x13set_snapshot_record\x18! \x01(\v2\x1f.troupe.local.SetSnapshotRecordH\x00R\x11setSnapshotRecord\x12M\n" +
+	"\x11change_references\x18\" \x01(\v2\x1e.troupe.local.ChangeReferencesH\x00R\x10changeReferences\x12G\n" +
 	"\x10allocate_network\x188 \x01(\v2\x1a.troupe.routing.AllocationH\x00R\x0fallocateNetworkB\v\n" +
 	"\toperation\"W\n" +
 	"\n" +
@@ -2654,7 +2748,10 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\tschedules\x18\x01 \x03(\v2\x1e.mesos.v1.maintenance.ScheduleR\tschedules\x121\n" +
 	"\bmachines\x18\x02 \x03(\v2\x15.mesos.v1.MachineInfoR\bmachines\"T\n" +
 	"\x11RememberFramework\x12?\n" +
-	"\tframework\x18\x01 \x01(\v2!.troupe.local.RegisteredFrameworkR\tframework\"\x89\x01\n" +
+	"\tframework\x18\x01 \x01(\v2!.troupe.local.RegisteredFrameworkR\tframework\"W\n" +
+	"\x10ChangeReferences\x12+\n" +
+	"\x03put\x18\x01 \x03(\v2\x19.troupe.references.StoredR\x03put\x12\x16\n" +
+	"\x06delete\x18\x02 \x03(\tR\x06delete\"\x89\x01\n" +
 	"\x11CompleteFramework\x12?\n" +
 	"\tframework\x18\x01 \x01(\v2!.troupe.local.RegisteredFrameworkR\tframework\x123\n" +
 	"\tforgotten\x18\x02 \x01(\v2\x15.mesos.v1.FrameworkIDR\tforgotten\"h\n" +
@@ -2718,7 +2815,7 @@ func file_local_registrar_proto_rawDescGZIP() []byte {
 	return file_local_registrar_proto_rawDescData
 }
 
-var file_local_registrar_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_local_registrar_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_local_registrar_proto_goTypes = []any{
 	(*RegistrarConfig)(nil),          // 0: troupe.local.RegistrarConfig
 	(*RecoverRegistry)(nil),          // 1: troupe.local.RecoverRegistry
@@ -2741,114 +2838,121 @@ var file_local_registrar_proto_goTypes = []any{
 	(*SetQuotas)(nil),                // 18: troupe.local.SetQuotas
 	(*SetMaintenance)(nil),           // 19: troupe.local.SetMaintenance
 	(*RememberFramework)(nil),        // 20: troupe.local.RememberFramework
-	(*CompleteFramework)(nil),        // 21: troupe.local.CompleteFramework
-	(*KnownServices)(nil),            // 22: troupe.local.KnownServices
-	(*KnownService)(nil),             // 23: troupe.local.KnownService
-	(*ListServices)(nil),             // 24: troupe.local.ListServices
-	(*SetAlertEntries)(nil),          // 25: troupe.local.SetAlertEntries
-	(*ListAlertEntries)(nil),         // 26: troupe.local.ListAlertEntries
-	(*SetSnapshotRecord)(nil),        // 27: troupe.local.SetSnapshotRecord
-	(*GetSnapshotRecord)(nil),        // 28: troupe.local.GetSnapshotRecord
-	(*RegistryOperationApplied)(nil), // 29: troupe.local.RegistryOperationApplied
-	(*FetchEntries)(nil),             // 30: troupe.local.FetchEntries
-	(*EntriesFetched)(nil),           // 31: troupe.local.EntriesFetched
-	(*Entry)(nil),                    // 32: troupe.local.Entry
-	(*StoreEntries)(nil),             // 33: troupe.local.StoreEntries
-	(*EntriesStored)(nil),            // 34: troupe.local.EntriesStored
-	(*CopyRegistry)(nil),             // 35: troupe.local.CopyRegistry
-	(*RegistryCopied)(nil),           // 36: troupe.local.RegistryCopied
-	(*ShowRegistry)(nil),             // 37: troupe.local.ShowRegistry
-	(*RegistryShown)(nil),            // 38: troupe.local.RegistryShown
-	(*RegistryTimeoutDue)(nil),       // 39: troupe.local.RegistryTimeoutDue
-	(*v1.MasterInfo)(nil),            // 40: mesos.v1.MasterInfo
-	(*maintenance.Schedule)(nil),     // 41: mesos.v1.maintenance.Schedule
-	(*v1.MachineInfo)(nil),           // 42: mesos.v1.MachineInfo
-	(*quota.QuotaConfig)(nil),        // 43: mesos.v1.quota.QuotaConfig
-	(*v1.WeightInfo)(nil),            // 44: mesos.v1.WeightInfo
-	(*routing.Allocation)(nil),       // 45: troupe.routing.Allocation
-	(*v1.AgentInfo)(nil),             // 46: mesos.v1.AgentInfo
-	(*v1.DrainInfo)(nil),             // 47: mesos.v1.DrainInfo
-	(*v1.AgentID)(nil),               // 48: mesos.v1.AgentID
-	(*v1.TimeInfo)(nil),              // 49: mesos.v1.TimeInfo
-	(*v1.FrameworkInfo)(nil),         // 50: mesos.v1.FrameworkInfo
-	(*SetGrantees)(nil),              // 51: troupe.local.SetGrantees
-	(*ChangeSecrets)(nil),            // 52: troupe.local.ChangeSecrets
-	(*SetJoinedHosts)(nil),           // 53: troupe.local.SetJoinedHosts
-	(*v1.FrameworkID)(nil),           // 54: mesos.v1.FrameworkID
+	(*ChangeReferences)(nil),         // 21: troupe.local.ChangeReferences
+	(*CompleteFramework)(nil),        // 22: troupe.local.CompleteFramework
+	(*KnownServices)(nil),            // 23: troupe.local.KnownServices
+	(*KnownService)(nil),             // 24: troupe.local.KnownService
+	(*ListServices)(nil),             // 25: troupe.local.ListServices
+	(*SetAlertEntries)(nil),          // 26: troupe.local.SetAlertEntries
+	(*ListAlertEntries)(nil),         // 27: troupe.local.ListAlertEntries
+	(*SetSnapshotRecord)(nil),        // 28: troupe.local.SetSnapshotRecord
+	(*GetSnapshotRecord)(nil),        // 29: troupe.local.GetSnapshotRecord
+	(*RegistryOperationApplied)(nil), // 30: troupe.local.RegistryOperationApplied
+	(*FetchEntries)(nil),             // 31: troupe.local.FetchEntries
+	(*EntriesFetched)(nil),           // 32: troupe.local.EntriesFetched
+	(*Entry)(nil),                    // 33: troupe.local.Entry
+	(*StoreEntries)(nil),             // 34: troupe.local.StoreEntries
+	(*EntriesStored)(nil),            // 35: troupe.local.EntriesStored
+	(*CopyRegistry)(nil),             // 36: troupe.local.CopyRegistry
+	(*RegistryCopied)(nil),           // 37: troupe.local.RegistryCopied
+	(*ShowRegistry)(nil),             // 38: troupe.local.ShowRegistry
+	(*RegistryShown)(nil),            // 39: troupe.local.RegistryShown
+	(*RegistryTimeoutDue)(nil),       // 40: troupe.local.RegistryTimeoutDue
+	(*v1.MasterInfo)(nil),            // 41: mesos.v1.MasterInfo
+	(*maintenance.Schedule)(nil),     // 42: mesos.v1.maintenance.Schedule
+	(*v1.MachineInfo)(nil),           // 43: mesos.v1.MachineInfo
+	(*quota.QuotaConfig)(nil),        // 44: mesos.v1.quota.QuotaConfig
+	(*v1.WeightInfo)(nil),            // 45: mesos.v1.WeightInfo
+	(*routing.Allocation)(nil),       // 46: troupe.routing.Allocation
+	(*references.Stored)(nil),        // 47: troupe.references.Stored
+	(*v1.AgentInfo)(nil),             // 48: mesos.v1.AgentInfo
+	(*v1.DrainInfo)(nil),             // 49: mesos.v1.DrainInfo
+	(*v1.AgentID)(nil),               // 50: mesos.v1.AgentID
+	(*v1.TimeInfo)(nil),              // 51: mesos.v1.TimeInfo
+	(*v1.FrameworkInfo)(nil),         // 52: mesos.v1.FrameworkInfo
+	(references.State)(0),            // 53: troupe.references.State
+	(*SetGrantees)(nil),              // 54: troupe.local.SetGrantees
+	(*ChangeSecrets)(nil),            // 55: troupe.local.ChangeSecrets
+	(*SetJoinedHosts)(nil),           // 56: troupe.local.SetJoinedHosts
+	(*v1.FrameworkID)(nil),           // 57: mesos.v1.FrameworkID
 }
 var file_local_registrar_proto_depIdxs = []int32{
-	40, // 0: troupe.local.RecoverRegistry.master_info:type_name -> mesos.v1.MasterInfo
+	41, // 0: troupe.local.RecoverRegistry.master_info:type_name -> mesos.v1.MasterInfo
 	3,  // 1: troupe.local.RegistryRecovered.registry:type_name -> troupe.local.Registry
-	40, // 2: troupe.local.Registry.last_master:type_name -> mesos.v1.MasterInfo
+	41, // 2: troupe.local.Registry.last_master:type_name -> mesos.v1.MasterInfo
 	4,  // 3: troupe.local.Registry.agents:type_name -> troupe.local.RegisteredAgent
 	5,  // 4: troupe.local.Registry.unreachable:type_name -> troupe.local.UnreachableAgent
 	7,  // 5: troupe.local.Registry.gone:type_name -> troupe.local.GoneAgent
-	41, // 6: troupe.local.Registry.schedules:type_name -> mesos.v1.maintenance.Schedule
-	42, // 7: troupe.local.Registry.machines:type_name -> mesos.v1.MachineInfo
-	43, // 8: troupe.local.Registry.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	44, // 9: troupe.local.Registry.weights:type_name -> mesos.v1.WeightInfo
+	42, // 6: troupe.local.Registry.schedules:type_name -> mesos.v1.maintenance.Schedule
+	43, // 7: troupe.local.Registry.machines:type_name -> mesos.v1.MachineInfo
+	44, // 8: troupe.local.Registry.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	45, // 9: troupe.local.Registry.weights:type_name -> mesos.v1.WeightInfo
 	6,  // 10: troupe.local.Registry.frameworks:type_name -> troupe.local.RegisteredFramework
-	45, // 11: troupe.local.Registry.network:type_name -> troupe.routing.Allocation
-	46, // 12: troupe.local.RegisteredAgent.info:type_name -> mesos.v1.AgentInfo
-	47, // 13: troupe.local.RegisteredAgent.drain_info:type_name -> mesos.v1.DrainInfo
-	48, // 14: troupe.local.UnreachableAgent.id:type_name -> mesos.v1.AgentID
-	49, // 15: troupe.local.UnreachableAgent.timestamp:type_name -> mesos.v1.TimeInfo
-	47, // 16: troupe.local.UnreachableAgent.drain_info:type_name -> mesos.v1.DrainInfo
-	50, // 17: troupe.local.RegisteredFramework.info:type_name -> mesos.v1.FrameworkInfo
-	49, // 18: troupe.local.RegisteredFramework.registered_time:type_name -> mesos.v1.TimeInfo
-	49, // 19: troupe.local.RegisteredFramework.unregistered_time:type_name -> mesos.v1.TimeInfo
-	48, // 20: troupe.local.GoneAgent.id:type_name -> mesos.v1.AgentID
-	49, // 21: troupe.local.GoneAgent.timestamp:type_name -> mesos.v1.TimeInfo
-	51, // 22: troupe.local.ApplyRegistryOperation.set_grantees:type_name -> troupe.local.SetGrantees
-	9,  // 23: troupe.local.ApplyRegistryOperation.admit_agent:type_name -> troupe.local.AdmitAgent
-	10, // 24: troupe.local.ApplyRegistryOperation.update_agent:type_name -> troupe.local.UpdateAgentInfo
-	11, // 25: troupe.local.ApplyRegistryOperation.mark_unreachable:type_name -> troupe.local.MarkAgentUnreachable
-	12, // 26: troupe.local.ApplyRegistryOperation.mark_reachable:type_name -> troupe.local.MarkAgentReachable
-	13, // 27: troupe.local.ApplyRegistryOperation.mark_gone:type_name -> troupe.local.MarkAgentGone
-	14, // 28: troupe.local.ApplyRegistryOperation.forget_agent:type_name -> troupe.local.ForgetAgent
-	15, // 29: troupe.local.ApplyRegistryOperation.prune:type_name -> troupe.local.PruneAgents
-	16, // 30: troupe.local.ApplyRegistryOperation.set_drain:type_name -> troupe.local.SetAgentDrain
-	17, // 31: troupe.local.ApplyRegistryOperation.set_weights:type_name -> troupe.local.SetWeights
-	18, // 32: troupe.local.ApplyRegistryOperation.set_quotas:type_name -> troupe.local.SetQuotas
-	19, // 33: troupe.local.ApplyRegistryOperation.set_maintenance:type_name -> troupe.local.SetMaintenance
-	20, // 34: troupe.local.ApplyRegistryOperation.remember_framework:type_name -> troupe.local.RememberFramework
-	21, // 35: troupe.local.ApplyRegistryOperation.complete_framework:type_name -> troupe.local.CompleteFramework
-	52, // 36: troupe.local.ApplyRegistryOperation.change_secrets:type_name -> troupe.local.ChangeSecrets
-	22, // 37: troupe.local.ApplyRegistryOperation.set_services:type_name -> troupe.local.KnownServices
-	53, // 38: troupe.local.ApplyRegistryOperation.set_joined_hosts:type_name -> troupe.local.SetJoinedHosts
-	25, // 39: troupe.local.ApplyRegistryOperation.set_alert_entries:type_name -> troupe.local.SetAlertEntries
-	27, // 40: troupe.local.ApplyRegistryOperation.set_snapshot_record:type_name -> troupe.local.SetSnapshotRecord
-	45, // 41: troupe.local.ApplyRegistryOperation.allocate_network:type_name -> troupe.routing.Allocation
-	46, // 42: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
-	46, // 43: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
-	48, // 44: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
-	49, // 45: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
-	46, // 46: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
-	48, // 47: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
-	49, // 48: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
-	48, // 49: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
-	48, // 50: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
-	48, // 51: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
-	48, // 52: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
-	47, // 53: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
-	44, // 54: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
-	43, // 55: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	41, // 56: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
-	42, // 57: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
-	6,  // 58: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
-	6,  // 59: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
-	54, // 60: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
-	23, // 61: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
-	32, // 62: troupe.local.SetAlertEntries.put:type_name -> troupe.local.Entry
-	32, // 63: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
-	32, // 64: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
-	32, // 65: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
-	3,  // 66: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
-	67, // [67:67] is the sub-list for method output_type
-	67, // [67:67] is the sub-list for method input_type
-	67, // [67:67] is the sub-list for extension type_name
-	67, // [67:67] is the sub-list for extension extendee
-	0,  // [0:67] is the sub-list for field type_name
+	46, // 11: troupe.local.Registry.network:type_name -> troupe.routing.Allocation
+	47, // 12: troupe.local.Registry.references:type_name -> troupe.references.Stored
+	48, // 13: troupe.local.RegisteredAgent.info:type_name -> mesos.v1.AgentInfo
+	49, // 14: troupe.local.RegisteredAgent.drain_info:type_name -> mesos.v1.DrainInfo
+	50, // 15: troupe.local.UnreachableAgent.id:type_name -> mesos.v1.AgentID
+	51, // 16: troupe.local.UnreachableAgent.timestamp:type_name -> mesos.v1.TimeInfo
+	49, // 17: troupe.local.UnreachableAgent.drain_info:type_name -> mesos.v1.DrainInfo
+	52, // 18: troupe.local.RegisteredFramework.info:type_name -> mesos.v1.FrameworkInfo
+	51, // 19: troupe.local.RegisteredFramework.registered_time:type_name -> mesos.v1.TimeInfo
+	51, // 20: troupe.local.RegisteredFramework.unregistered_time:type_name -> mesos.v1.TimeInfo
+	53, // 21: troupe.local.RegisteredFramework.references:type_name -> troupe.references.State
+	50, // 22: troupe.local.GoneAgent.id:type_name -> mesos.v1.AgentID
+	51, // 23: troupe.local.GoneAgent.timestamp:type_name -> mesos.v1.TimeInfo
+	54, // 24: troupe.local.ApplyRegistryOperation.set_grantees:type_name -> troupe.local.SetGrantees
+	9,  // 25: troupe.local.ApplyRegistryOperation.admit_agent:type_name -> troupe.local.AdmitAgent
+	10, // 26: troupe.local.ApplyRegistryOperation.update_agent:type_name -> troupe.local.UpdateAgentInfo
+	11, // 27: troupe.local.ApplyRegistryOperation.mark_unreachable:type_name -> troupe.local.MarkAgentUnreachable
+	12, // 28: troupe.local.ApplyRegistryOperation.mark_reachable:type_name -> troupe.local.MarkAgentReachable
+	13, // 29: troupe.local.ApplyRegistryOperation.mark_gone:type_name -> troupe.local.MarkAgentGone
+	14, // 30: troupe.local.ApplyRegistryOperation.forget_agent:type_name -> troupe.local.ForgetAgent
+	15, // 31: troupe.local.ApplyRegistryOperation.prune:type_name -> troupe.local.PruneAgents
+	16, // 32: troupe.local.ApplyRegistryOperation.set_drain:type_name -> troupe.local.SetAgentDrain
+	17, // 33: troupe.local.ApplyRegistryOperation.set_weights:type_name -> troupe.local.SetWeights
+	18, // 34: troupe.local.ApplyRegistryOperation.set_quotas:type_name -> troupe.local.SetQuotas
+	19, // 35: troupe.local.ApplyRegistryOperation.set_maintenance:type_name -> troupe.local.SetMaintenance
+	20, // 36: troupe.local.ApplyRegistryOperation.remember_framework:type_name -> troupe.local.RememberFramework
+	22, // 37: troupe.local.ApplyRegistryOperation.complete_framework:type_name -> troupe.local.CompleteFramework
+	55, // 38: troupe.local.ApplyRegistryOperation.change_secrets:type_name -> troupe.local.ChangeSecrets
+	23, // 39: troupe.local.ApplyRegistryOperation.set_services:type_name -> troupe.local.KnownServices
+	56, // 40: troupe.local.ApplyRegistryOperation.set_joined_hosts:type_name -> troupe.local.SetJoinedHosts
+	26, // 41: troupe.local.ApplyRegistryOperation.set_alert_entries:type_name -> troupe.local.SetAlertEntries
+	28, // 42: troupe.local.ApplyRegistryOperation.set_snapshot_record:type_name -> troupe.local.SetSnapshotRecord
+	21, // 43: troupe.local.ApplyRegistryOperation.change_references:type_name -> troupe.local.ChangeReferences
+	46, // 44: troupe.local.ApplyRegistryOperation.allocate_network:type_name -> troupe.routing.Allocation
+	48, // 45: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
+	48, // 46: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
+	50, // 47: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
+	51, // 48: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
+	48, // 49: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
+	50, // 50: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
+	51, // 51: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
+	50, // 52: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
+	50, // 53: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
+	50, // 54: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
+	50, // 55: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
+	49, // 56: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
+	45, // 57: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
+	44, // 58: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	42, // 59: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
+	43, // 60: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
+	6,  // 61: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
+	47, // 62: troupe.local.ChangeReferences.put:type_name -> troupe.references.Stored
+	6,  // 63: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
+	57, // 64: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
+	24, // 65: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
+	33, // 66: troupe.local.SetAlertEntries.put:type_name -> troupe.local.Entry
+	33, // 67: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
+	33, // 68: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
+	33, // 69: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
+	3,  // 70: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
+	71, // [71:71] is the sub-list for method output_type
+	71, // [71:71] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_local_registrar_proto_init() }
@@ -2879,6 +2983,7 @@ func file_local_registrar_proto_init() {
 		(*ApplyRegistryOperation_SetJoinedHosts)(nil),
 		(*ApplyRegistryOperation_SetAlertEntries)(nil),
 		(*ApplyRegistryOperation_SetSnapshotRecord)(nil),
+		(*ApplyRegistryOperation_ChangeReferences)(nil),
 		(*ApplyRegistryOperation_AllocateNetwork)(nil),
 	}
 	type x struct{}
@@ -2887,7 +2992,7 @@ func file_local_registrar_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_registrar_proto_rawDesc), len(file_local_registrar_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -12,6 +12,7 @@ import (
 	maintenance "github.com/troupe-project/troupe/messages/mesos/v1/maintenance"
 	quota "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 	scheduler "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	references "github.com/troupe-project/troupe/messages/references"
 	trouble "github.com/troupe-project/troupe/messages/trouble"
 	wire "github.com/troupe-project/troupe/messages/wire"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -126,7 +127,7 @@ func (x TaskChanged_Shelf) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskChanged_Shelf.Descriptor instead.
 func (TaskChanged_Shelf) EnumDescriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{9, 0}
+	return file_local_view_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type LocalTaskChanged_Shelf int32
@@ -182,7 +183,7 @@ func (x LocalTaskChanged_Shelf) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LocalTaskChanged_Shelf.Descriptor instead.
 func (LocalTaskChanged_Shelf) EnumDescriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{24, 0}
+	return file_local_view_proto_rawDescGZIP(), []int{25, 0}
 }
 
 type MasterViewChanged struct {
@@ -250,6 +251,7 @@ type MasterFact struct {
 	//	*MasterFact_LotDivided
 	//	*MasterFact_Operation
 	//	*MasterFact_OperationForgotten
+	//	*MasterFact_References
 	Fact          isMasterFact_Fact `protobuf_oneof:"fact"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -445,6 +447,15 @@ func (x *MasterFact) GetOperationForgotten() *OperationForgotten {
 	return nil
 }
 
+func (x *MasterFact) GetReferences() *ReferencesChanged {
+	if x != nil {
+		if x, ok := x.Fact.(*MasterFact_References); ok {
+			return x.References
+		}
+	}
+	return nil
+}
+
 type isMasterFact_Fact interface {
 	isMasterFact_Fact()
 }
@@ -517,6 +528,10 @@ type MasterFact_OperationForgotten struct {
 	OperationForgotten *OperationForgotten `protobuf:"bytes,18,opt,name=operation_forgotten,json=operationForgotten,oneof"`
 }
 
+type MasterFact_References struct {
+	References *ReferencesChanged `protobuf:"bytes,22,opt,name=references,oneof"`
+}
+
 func (*MasterFact_Master) isMasterFact_Fact() {}
 
 func (*MasterFact_Agent) isMasterFact_Fact() {}
@@ -550,6 +565,8 @@ func (*MasterFact_LotDivided) isMasterFact_Fact() {}
 func (*MasterFact_Operation) isMasterFact_Fact() {}
 
 func (*MasterFact_OperationForgotten) isMasterFact_Fact() {}
+
+func (*MasterFact_References) isMasterFact_Fact() {}
 
 type MasterChanged struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1025,8 +1042,11 @@ type FrameworkChanged struct {
 	// It is recovered, and its scheduler uses libmesos.
 	Libprocess     bool             `protobuf:"varint,14,opt,name=libprocess" json:"libprocess,omitempty"`
 	AwaitedVolumes []*AwaitedVolume `protobuf:"bytes,15,rep,name=awaited_volumes,json=awaitedVolumes" json:"awaited_volumes,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	References     references.State `protobuf:"varint,16,opt,name=references,enum=troupe.references.State" json:"references,omitempty"`
+	// Why the master has rejected its last references; empty if it hasn't.
+	ReferencesRejection string `protobuf:"bytes,17,opt,name=references_rejection,json=referencesRejection" json:"references_rejection,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *FrameworkChanged) Reset() {
@@ -1164,6 +1184,73 @@ func (x *FrameworkChanged) GetAwaitedVolumes() []*AwaitedVolume {
 	return nil
 }
 
+func (x *FrameworkChanged) GetReferences() references.State {
+	if x != nil {
+		return x.References
+	}
+	return references.State(0)
+}
+
+func (x *FrameworkChanged) GetReferencesRejection() string {
+	if x != nil {
+		return x.ReferencesRejection
+	}
+	return ""
+}
+
+// Replaces the references of a framework in one group.
+type ReferencesChanged struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId   string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
+	Group         *references.Group      `protobuf:"bytes,2,opt,name=group" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReferencesChanged) Reset() {
+	*x = ReferencesChanged{}
+	mi := &file_local_view_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReferencesChanged) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReferencesChanged) ProtoMessage() {}
+
+func (x *ReferencesChanged) ProtoReflect() protoreflect.Message {
+	mi := &file_local_view_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReferencesChanged.ProtoReflect.Descriptor instead.
+func (*ReferencesChanged) Descriptor() ([]byte, []int) {
+	return file_local_view_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ReferencesChanged) GetFrameworkId() string {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return ""
+}
+
+func (x *ReferencesChanged) GetGroup() *references.Group {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
 // A named volume whose host a framework keeps asking for without getting one.
 type AwaitedVolume struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1177,7 +1264,7 @@ type AwaitedVolume struct {
 
 func (x *AwaitedVolume) Reset() {
 	*x = AwaitedVolume{}
-	mi := &file_local_view_proto_msgTypes[7]
+	mi := &file_local_view_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1189,7 +1276,7 @@ func (x *AwaitedVolume) String() string {
 func (*AwaitedVolume) ProtoMessage() {}
 
 func (x *AwaitedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[7]
+	mi := &file_local_view_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1202,7 +1289,7 @@ func (x *AwaitedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitedVolume.ProtoReflect.Descriptor instead.
 func (*AwaitedVolume) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{7}
+	return file_local_view_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AwaitedVolume) GetName() string {
@@ -1236,7 +1323,7 @@ type FrameworkForgotten struct {
 
 func (x *FrameworkForgotten) Reset() {
 	*x = FrameworkForgotten{}
-	mi := &file_local_view_proto_msgTypes[8]
+	mi := &file_local_view_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1248,7 +1335,7 @@ func (x *FrameworkForgotten) String() string {
 func (*FrameworkForgotten) ProtoMessage() {}
 
 func (x *FrameworkForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[8]
+	mi := &file_local_view_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,7 +1348,7 @@ func (x *FrameworkForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkForgotten.ProtoReflect.Descriptor instead.
 func (*FrameworkForgotten) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{8}
+	return file_local_view_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FrameworkForgotten) GetFrameworkId() *v1.FrameworkID {
@@ -1284,7 +1371,7 @@ type TaskChanged struct {
 
 func (x *TaskChanged) Reset() {
 	*x = TaskChanged{}
-	mi := &file_local_view_proto_msgTypes[9]
+	mi := &file_local_view_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1383,7 @@ func (x *TaskChanged) String() string {
 func (*TaskChanged) ProtoMessage() {}
 
 func (x *TaskChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[9]
+	mi := &file_local_view_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1396,7 @@ func (x *TaskChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskChanged.ProtoReflect.Descriptor instead.
 func (*TaskChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{9}
+	return file_local_view_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TaskChanged) GetTask() *v1.Task {
@@ -1347,7 +1434,7 @@ type TaskForgotten struct {
 
 func (x *TaskForgotten) Reset() {
 	*x = TaskForgotten{}
-	mi := &file_local_view_proto_msgTypes[10]
+	mi := &file_local_view_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1359,7 +1446,7 @@ func (x *TaskForgotten) String() string {
 func (*TaskForgotten) ProtoMessage() {}
 
 func (x *TaskForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[10]
+	mi := &file_local_view_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1372,7 +1459,7 @@ func (x *TaskForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskForgotten.ProtoReflect.Descriptor instead.
 func (*TaskForgotten) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{10}
+	return file_local_view_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TaskForgotten) GetFrameworkId() *v1.FrameworkID {
@@ -1413,7 +1500,7 @@ type ExecutorAdded struct {
 
 func (x *ExecutorAdded) Reset() {
 	*x = ExecutorAdded{}
-	mi := &file_local_view_proto_msgTypes[11]
+	mi := &file_local_view_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1425,7 +1512,7 @@ func (x *ExecutorAdded) String() string {
 func (*ExecutorAdded) ProtoMessage() {}
 
 func (x *ExecutorAdded) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[11]
+	mi := &file_local_view_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1438,7 +1525,7 @@ func (x *ExecutorAdded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorAdded.ProtoReflect.Descriptor instead.
 func (*ExecutorAdded) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{11}
+	return file_local_view_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ExecutorAdded) GetAgentId() *v1.AgentID {
@@ -1466,7 +1553,7 @@ type ExecutorRemoved struct {
 
 func (x *ExecutorRemoved) Reset() {
 	*x = ExecutorRemoved{}
-	mi := &file_local_view_proto_msgTypes[12]
+	mi := &file_local_view_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1565,7 @@ func (x *ExecutorRemoved) String() string {
 func (*ExecutorRemoved) ProtoMessage() {}
 
 func (x *ExecutorRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[12]
+	mi := &file_local_view_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1578,7 @@ func (x *ExecutorRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorRemoved.ProtoReflect.Descriptor instead.
 func (*ExecutorRemoved) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{12}
+	return file_local_view_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExecutorRemoved) GetAgentId() *v1.AgentID {
@@ -1528,7 +1615,7 @@ type OffersEnded struct {
 
 func (x *OffersEnded) Reset() {
 	*x = OffersEnded{}
-	mi := &file_local_view_proto_msgTypes[13]
+	mi := &file_local_view_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1540,7 +1627,7 @@ func (x *OffersEnded) String() string {
 func (*OffersEnded) ProtoMessage() {}
 
 func (x *OffersEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[13]
+	mi := &file_local_view_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1553,7 +1640,7 @@ func (x *OffersEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffersEnded.ProtoReflect.Descriptor instead.
 func (*OffersEnded) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{13}
+	return file_local_view_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OffersEnded) GetFirst() uint64 {
@@ -1581,7 +1668,7 @@ type OfferBatchSplit struct {
 
 func (x *OfferBatchSplit) Reset() {
 	*x = OfferBatchSplit{}
-	mi := &file_local_view_proto_msgTypes[14]
+	mi := &file_local_view_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1593,7 +1680,7 @@ func (x *OfferBatchSplit) String() string {
 func (*OfferBatchSplit) ProtoMessage() {}
 
 func (x *OfferBatchSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[14]
+	mi := &file_local_view_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1606,7 +1693,7 @@ func (x *OfferBatchSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferBatchSplit.ProtoReflect.Descriptor instead.
 func (*OfferBatchSplit) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{14}
+	return file_local_view_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *OfferBatchSplit) GetFirst() uint64 {
@@ -1626,7 +1713,7 @@ type OperationChanged struct {
 
 func (x *OperationChanged) Reset() {
 	*x = OperationChanged{}
-	mi := &file_local_view_proto_msgTypes[15]
+	mi := &file_local_view_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1638,7 +1725,7 @@ func (x *OperationChanged) String() string {
 func (*OperationChanged) ProtoMessage() {}
 
 func (x *OperationChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[15]
+	mi := &file_local_view_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1651,7 +1738,7 @@ func (x *OperationChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationChanged.ProtoReflect.Descriptor instead.
 func (*OperationChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{15}
+	return file_local_view_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *OperationChanged) GetOperation() *v1.Operation {
@@ -1671,7 +1758,7 @@ type OperationForgotten struct {
 
 func (x *OperationForgotten) Reset() {
 	*x = OperationForgotten{}
-	mi := &file_local_view_proto_msgTypes[16]
+	mi := &file_local_view_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1683,7 +1770,7 @@ func (x *OperationForgotten) String() string {
 func (*OperationForgotten) ProtoMessage() {}
 
 func (x *OperationForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[16]
+	mi := &file_local_view_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1696,7 +1783,7 @@ func (x *OperationForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationForgotten.ProtoReflect.Descriptor instead.
 func (*OperationForgotten) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{16}
+	return file_local_view_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *OperationForgotten) GetUuid() *v1.UUID {
@@ -1719,7 +1806,7 @@ type RolesChanged struct {
 
 func (x *RolesChanged) Reset() {
 	*x = RolesChanged{}
-	mi := &file_local_view_proto_msgTypes[17]
+	mi := &file_local_view_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1731,7 +1818,7 @@ func (x *RolesChanged) String() string {
 func (*RolesChanged) ProtoMessage() {}
 
 func (x *RolesChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[17]
+	mi := &file_local_view_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1744,7 +1831,7 @@ func (x *RolesChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolesChanged.ProtoReflect.Descriptor instead.
 func (*RolesChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{17}
+	return file_local_view_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RolesChanged) GetWeights() []*v1.WeightInfo {
@@ -1778,7 +1865,7 @@ type MaintenanceChanged struct {
 
 func (x *MaintenanceChanged) Reset() {
 	*x = MaintenanceChanged{}
-	mi := &file_local_view_proto_msgTypes[18]
+	mi := &file_local_view_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1790,7 +1877,7 @@ func (x *MaintenanceChanged) String() string {
 func (*MaintenanceChanged) ProtoMessage() {}
 
 func (x *MaintenanceChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[18]
+	mi := &file_local_view_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1803,7 +1890,7 @@ func (x *MaintenanceChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceChanged.ProtoReflect.Descriptor instead.
 func (*MaintenanceChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{18}
+	return file_local_view_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MaintenanceChanged) GetSchedules() []*maintenance.Schedule {
@@ -1829,7 +1916,7 @@ type AgentViewChanged struct {
 
 func (x *AgentViewChanged) Reset() {
 	*x = AgentViewChanged{}
-	mi := &file_local_view_proto_msgTypes[19]
+	mi := &file_local_view_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1841,7 +1928,7 @@ func (x *AgentViewChanged) String() string {
 func (*AgentViewChanged) ProtoMessage() {}
 
 func (x *AgentViewChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[19]
+	mi := &file_local_view_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1854,7 +1941,7 @@ func (x *AgentViewChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentViewChanged.ProtoReflect.Descriptor instead.
 func (*AgentViewChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{19}
+	return file_local_view_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AgentViewChanged) GetFacts() []*AgentFact {
@@ -1884,7 +1971,7 @@ type AgentFact struct {
 
 func (x *AgentFact) Reset() {
 	*x = AgentFact{}
-	mi := &file_local_view_proto_msgTypes[20]
+	mi := &file_local_view_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1896,7 +1983,7 @@ func (x *AgentFact) String() string {
 func (*AgentFact) ProtoMessage() {}
 
 func (x *AgentFact) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[20]
+	mi := &file_local_view_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1909,7 +1996,7 @@ func (x *AgentFact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentFact.ProtoReflect.Descriptor instead.
 func (*AgentFact) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{20}
+	return file_local_view_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AgentFact) GetFact() isAgentFact_Fact {
@@ -2081,7 +2168,7 @@ type AgentSelfChanged struct {
 
 func (x *AgentSelfChanged) Reset() {
 	*x = AgentSelfChanged{}
-	mi := &file_local_view_proto_msgTypes[21]
+	mi := &file_local_view_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2180,7 @@ func (x *AgentSelfChanged) String() string {
 func (*AgentSelfChanged) ProtoMessage() {}
 
 func (x *AgentSelfChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[21]
+	mi := &file_local_view_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2193,7 @@ func (x *AgentSelfChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentSelfChanged.ProtoReflect.Descriptor instead.
 func (*AgentSelfChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{21}
+	return file_local_view_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AgentSelfChanged) GetAgent() *v1.AgentInfo {
@@ -2203,7 +2290,7 @@ type LocalFrameworkChanged struct {
 
 func (x *LocalFrameworkChanged) Reset() {
 	*x = LocalFrameworkChanged{}
-	mi := &file_local_view_proto_msgTypes[22]
+	mi := &file_local_view_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2302,7 @@ func (x *LocalFrameworkChanged) String() string {
 func (*LocalFrameworkChanged) ProtoMessage() {}
 
 func (x *LocalFrameworkChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[22]
+	mi := &file_local_view_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2315,7 @@ func (x *LocalFrameworkChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalFrameworkChanged.ProtoReflect.Descriptor instead.
 func (*LocalFrameworkChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{22}
+	return file_local_view_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LocalFrameworkChanged) GetFramework() *v1.FrameworkInfo {
@@ -2266,7 +2353,7 @@ type LocalExecutorChanged struct {
 
 func (x *LocalExecutorChanged) Reset() {
 	*x = LocalExecutorChanged{}
-	mi := &file_local_view_proto_msgTypes[23]
+	mi := &file_local_view_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2278,7 +2365,7 @@ func (x *LocalExecutorChanged) String() string {
 func (*LocalExecutorChanged) ProtoMessage() {}
 
 func (x *LocalExecutorChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[23]
+	mi := &file_local_view_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2291,7 +2378,7 @@ func (x *LocalExecutorChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalExecutorChanged.ProtoReflect.Descriptor instead.
 func (*LocalExecutorChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{23}
+	return file_local_view_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LocalExecutorChanged) GetExecutor() *v1.ExecutorInfo {
@@ -2370,7 +2457,7 @@ type LocalTaskChanged struct {
 
 func (x *LocalTaskChanged) Reset() {
 	*x = LocalTaskChanged{}
-	mi := &file_local_view_proto_msgTypes[24]
+	mi := &file_local_view_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2382,7 +2469,7 @@ func (x *LocalTaskChanged) String() string {
 func (*LocalTaskChanged) ProtoMessage() {}
 
 func (x *LocalTaskChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[24]
+	mi := &file_local_view_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2395,7 +2482,7 @@ func (x *LocalTaskChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalTaskChanged.ProtoReflect.Descriptor instead.
 func (*LocalTaskChanged) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{24}
+	return file_local_view_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LocalTaskChanged) GetTask() *v1.Task {
@@ -2435,7 +2522,7 @@ type LocalFrameworkForgotten struct {
 
 func (x *LocalFrameworkForgotten) Reset() {
 	*x = LocalFrameworkForgotten{}
-	mi := &file_local_view_proto_msgTypes[25]
+	mi := &file_local_view_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2447,7 +2534,7 @@ func (x *LocalFrameworkForgotten) String() string {
 func (*LocalFrameworkForgotten) ProtoMessage() {}
 
 func (x *LocalFrameworkForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[25]
+	mi := &file_local_view_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2460,7 +2547,7 @@ func (x *LocalFrameworkForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalFrameworkForgotten.ProtoReflect.Descriptor instead.
 func (*LocalFrameworkForgotten) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{25}
+	return file_local_view_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LocalFrameworkForgotten) GetFrameworkId() *v1.FrameworkID {
@@ -2481,7 +2568,7 @@ type LocalExecutorForgotten struct {
 
 func (x *LocalExecutorForgotten) Reset() {
 	*x = LocalExecutorForgotten{}
-	mi := &file_local_view_proto_msgTypes[26]
+	mi := &file_local_view_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2493,7 +2580,7 @@ func (x *LocalExecutorForgotten) String() string {
 func (*LocalExecutorForgotten) ProtoMessage() {}
 
 func (x *LocalExecutorForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[26]
+	mi := &file_local_view_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2506,7 +2593,7 @@ func (x *LocalExecutorForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalExecutorForgotten.ProtoReflect.Descriptor instead.
 func (*LocalExecutorForgotten) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{26}
+	return file_local_view_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *LocalExecutorForgotten) GetFrameworkId() *v1.FrameworkID {
@@ -2541,7 +2628,7 @@ type LocalTaskForgotten struct {
 
 func (x *LocalTaskForgotten) Reset() {
 	*x = LocalTaskForgotten{}
-	mi := &file_local_view_proto_msgTypes[27]
+	mi := &file_local_view_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +2640,7 @@ func (x *LocalTaskForgotten) String() string {
 func (*LocalTaskForgotten) ProtoMessage() {}
 
 func (x *LocalTaskForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_local_view_proto_msgTypes[27]
+	mi := &file_local_view_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2653,7 @@ func (x *LocalTaskForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalTaskForgotten.ProtoReflect.Descriptor instead.
 func (*LocalTaskForgotten) Descriptor() ([]byte, []int) {
-	return file_local_view_proto_rawDescGZIP(), []int{27}
+	return file_local_view_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LocalTaskForgotten) GetFrameworkId() *v1.FrameworkID {
@@ -2594,9 +2681,9 @@ var File_local_view_proto protoreflect.FileDescriptor
 
 const file_local_view_proto_rawDesc = "" +
 	"\n" +
-	"\x10local/view.proto\x12\ftroupe.local\x1a\"mesos/v1/allocator/allocator.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x11local/offer.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"C\n" +
+	"\x10local/view.proto\x12\ftroupe.local\x1a\"mesos/v1/allocator/allocator.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x11local/offer.proto\x1a\x1breferences/references.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"C\n" +
 	"\x11MasterViewChanged\x12.\n" +
-	"\x05facts\x18\x01 \x03(\v2\x18.troupe.local.MasterFactR\x05facts\"\x98\t\n" +
+	"\x05facts\x18\x01 \x03(\v2\x18.troupe.local.MasterFactR\x05facts\"\xdb\t\n" +
 	"\n" +
 	"MasterFact\x125\n" +
 	"\x06master\x18\x01 \x01(\v2\x1b.troupe.local.MasterChangedH\x00R\x06master\x122\n" +
@@ -2617,7 +2704,10 @@ const file_local_view_proto_rawDesc = "" +
 	"\vlot_divided\x18\x15 \x01(\v2\x1d.troupe.local.OfferBatchSplitH\x00R\n" +
 	"lotDivided\x12>\n" +
 	"\toperation\x18\x11 \x01(\v2\x1e.troupe.local.OperationChangedH\x00R\toperation\x12S\n" +
-	"\x13operation_forgotten\x18\x12 \x01(\v2 .troupe.local.OperationForgottenH\x00R\x12operationForgottenB\x06\n" +
+	"\x13operation_forgotten\x18\x12 \x01(\v2 .troupe.local.OperationForgottenH\x00R\x12operationForgotten\x12A\n" +
+	"\n" +
+	"references\x18\x16 \x01(\v2\x1f.troupe.local.ReferencesChangedH\x00R\n" +
+	"referencesB\x06\n" +
 	"\x04factJ\x04\b\n" +
 	"\x10\vJ\x04\b\v\x10\fJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11\"\x89\x02\n" +
 	"\rMasterChanged\x12,\n" +
@@ -2676,7 +2766,7 @@ const file_local_view_proto_rawDesc = "" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vUNREACHABLE\x10\x01\x12\v\n" +
 	"\aREMOVED\x10\x02\x12\b\n" +
-	"\x04GONE\x10\x03\"\x83\x05\n" +
+	"\x04GONE\x10\x03\"\xf0\x05\n" +
 	"\x10FrameworkChanged\x125\n" +
 	"\tframework\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\tframework\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12\x16\n" +
@@ -2695,7 +2785,14 @@ const file_local_view_proto_rawDesc = "" +
 	"\n" +
 	"libprocess\x18\x0e \x01(\bR\n" +
 	"libprocess\x12D\n" +
-	"\x0fawaited_volumes\x18\x0f \x03(\v2\x1b.troupe.local.AwaitedVolumeR\x0eawaitedVolumes\"S\n" +
+	"\x0fawaited_volumes\x18\x0f \x03(\v2\x1b.troupe.local.AwaitedVolumeR\x0eawaitedVolumes\x128\n" +
+	"\n" +
+	"references\x18\x10 \x01(\x0e2\x18.troupe.references.StateR\n" +
+	"references\x121\n" +
+	"\x14references_rejection\x18\x11 \x01(\tR\x13referencesRejection\"f\n" +
+	"\x11ReferencesChanged\x12!\n" +
+	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12.\n" +
+	"\x05group\x18\x02 \x01(\v2\x18.troupe.references.GroupR\x05group\"S\n" +
 	"\rAwaitedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x14\n" +
@@ -2827,7 +2924,7 @@ func file_local_view_proto_rawDescGZIP() []byte {
 }
 
 var file_local_view_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_local_view_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_local_view_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_local_view_proto_goTypes = []any{
 	(AgentForgotten_Reason)(0),           // 0: troupe.local.AgentForgotten.Reason
 	(TaskChanged_Shelf)(0),               // 1: troupe.local.TaskChanged.Shelf
@@ -2839,54 +2936,57 @@ var file_local_view_proto_goTypes = []any{
 	(*AgentRecovering)(nil),              // 7: troupe.local.AgentRecovering
 	(*AgentForgotten)(nil),               // 8: troupe.local.AgentForgotten
 	(*FrameworkChanged)(nil),             // 9: troupe.local.FrameworkChanged
-	(*AwaitedVolume)(nil),                // 10: troupe.local.AwaitedVolume
-	(*FrameworkForgotten)(nil),           // 11: troupe.local.FrameworkForgotten
-	(*TaskChanged)(nil),                  // 12: troupe.local.TaskChanged
-	(*TaskForgotten)(nil),                // 13: troupe.local.TaskForgotten
-	(*ExecutorAdded)(nil),                // 14: troupe.local.ExecutorAdded
-	(*ExecutorRemoved)(nil),              // 15: troupe.local.ExecutorRemoved
-	(*OffersEnded)(nil),                  // 16: troupe.local.OffersEnded
-	(*OfferBatchSplit)(nil),              // 17: troupe.local.OfferBatchSplit
-	(*OperationChanged)(nil),             // 18: troupe.local.OperationChanged
-	(*OperationForgotten)(nil),           // 19: troupe.local.OperationForgotten
-	(*RolesChanged)(nil),                 // 20: troupe.local.RolesChanged
-	(*MaintenanceChanged)(nil),           // 21: troupe.local.MaintenanceChanged
-	(*AgentViewChanged)(nil),             // 22: troupe.local.AgentViewChanged
-	(*AgentFact)(nil),                    // 23: troupe.local.AgentFact
-	(*AgentSelfChanged)(nil),             // 24: troupe.local.AgentSelfChanged
-	(*LocalFrameworkChanged)(nil),        // 25: troupe.local.LocalFrameworkChanged
-	(*LocalExecutorChanged)(nil),         // 26: troupe.local.LocalExecutorChanged
-	(*LocalTaskChanged)(nil),             // 27: troupe.local.LocalTaskChanged
-	(*LocalFrameworkForgotten)(nil),      // 28: troupe.local.LocalFrameworkForgotten
-	(*LocalExecutorForgotten)(nil),       // 29: troupe.local.LocalExecutorForgotten
-	(*LocalTaskForgotten)(nil),           // 30: troupe.local.LocalTaskForgotten
-	(*OfferBatch)(nil),                   // 31: troupe.local.OfferBatch
-	(*v1.MasterInfo)(nil),                // 32: mesos.v1.MasterInfo
-	(*v1.AgentInfo)(nil),                 // 33: mesos.v1.AgentInfo
-	(*v1.AgentInfo_Capability)(nil),      // 34: mesos.v1.AgentInfo.Capability
-	(*v1.Resource)(nil),                  // 35: mesos.v1.Resource
-	(*v1.DrainInfo)(nil),                 // 36: mesos.v1.DrainInfo
-	(*OfferedAgent)(nil),                 // 37: troupe.local.OfferedAgent
-	(*allocator.InverseOfferStatus)(nil), // 38: mesos.v1.allocator.InverseOfferStatus
-	(*trouble.Trouble)(nil),              // 39: troupe.trouble.Trouble
-	(*wire.SecretAccess)(nil),            // 40: troupe.wire.SecretAccess
-	(*v1.AgentID)(nil),                   // 41: mesos.v1.AgentID
-	(*v1.FrameworkInfo)(nil),             // 42: mesos.v1.FrameworkInfo
-	(*scheduler.OfferConstraints)(nil),   // 43: mesos.v1.scheduler.OfferConstraints
-	(*v1.FrameworkID)(nil),               // 44: mesos.v1.FrameworkID
-	(*v1.Task)(nil),                      // 45: mesos.v1.Task
-	(*v1.TaskStatus)(nil),                // 46: mesos.v1.TaskStatus
-	(*v1.TaskID)(nil),                    // 47: mesos.v1.TaskID
-	(*v1.ExecutorInfo)(nil),              // 48: mesos.v1.ExecutorInfo
-	(*v1.ExecutorID)(nil),                // 49: mesos.v1.ExecutorID
-	(*v1.Operation)(nil),                 // 50: mesos.v1.Operation
-	(*v1.UUID)(nil),                      // 51: mesos.v1.UUID
-	(*v1.WeightInfo)(nil),                // 52: mesos.v1.WeightInfo
-	(*quota.QuotaConfig)(nil),            // 53: mesos.v1.quota.QuotaConfig
-	(*maintenance.Schedule)(nil),         // 54: mesos.v1.maintenance.Schedule
-	(*v1.MachineInfo)(nil),               // 55: mesos.v1.MachineInfo
-	(*v1.DrainConfig)(nil),               // 56: mesos.v1.DrainConfig
-	(*v1.ContainerID)(nil),               // 57: mesos.v1.ContainerID
+	(*ReferencesChanged)(nil),            // 10: troupe.local.ReferencesChanged
+	(*AwaitedVolume)(nil),                // 11: troupe.local.AwaitedVolume
+	(*FrameworkForgotten)(nil),           // 12: troupe.local.FrameworkForgotten
+	(*TaskChanged)(nil),                  // 13: troupe.local.TaskChanged
+	(*TaskForgotten)(nil),                // 14: troupe.local.TaskForgotten
+	(*ExecutorAdded)(nil),                // 15: troupe.local.ExecutorAdded
+	(*ExecutorRemoved)(nil),              // 16: troupe.local.ExecutorRemoved
+	(*OffersEnded)(nil),                  // 17: troupe.local.OffersEnded
+	(*OfferBatchSplit)(nil),              // 18: troupe.local.OfferBatchSplit
+	(*OperationChanged)(nil),             // 19: troupe.local.OperationChanged
+	(*OperationForgotten)(nil),           // 20: troupe.local.OperationForgotten
+	(*RolesChanged)(nil),                 // 21: troupe.local.RolesChanged
+	(*MaintenanceChanged)(nil),           // 22: troupe.local.MaintenanceChanged
+	(*AgentViewChanged)(nil),             // 23: troupe.local.AgentViewChanged
+	(*AgentFact)(nil),                    // 24: troupe.local.AgentFact
+	(*AgentSelfChanged)(nil),             // 25: troupe.local.AgentSelfChanged
+	(*LocalFrameworkChanged)(nil),        // 26: troupe.local.LocalFrameworkChanged
+	(*LocalExecutorChanged)(nil),         // 27: troupe.local.LocalExecutorChanged
+	(*LocalTaskChanged)(nil),             // 28: troupe.local.LocalTaskChanged
+	(*LocalFrameworkForgotten)(nil),      // 29: troupe.local.LocalFrameworkForgotten
+	(*LocalExecutorForgotten)(nil),       // 30: troupe.local.LocalExecutorForgotten
+	(*LocalTaskForgotten)(nil),           // 31: troupe.local.LocalTaskForgotten
+	(*OfferBatch)(nil),                   // 32: troupe.local.OfferBatch
+	(*v1.MasterInfo)(nil),                // 33: mesos.v1.MasterInfo
+	(*v1.AgentInfo)(nil),                 // 34: mesos.v1.AgentInfo
+	(*v1.AgentInfo_Capability)(nil),      // 35: mesos.v1.AgentInfo.Capability
+	(*v1.Resource)(nil),                  // 36: mesos.v1.Resource
+	(*v1.DrainInfo)(nil),                 // 37: mesos.v1.DrainInfo
+	(*OfferedAgent)(nil),                 // 38: troupe.local.OfferedAgent
+	(*allocator.InverseOfferStatus)(nil), // 39: mesos.v1.allocator.InverseOfferStatus
+	(*trouble.Trouble)(nil),              // 40: troupe.trouble.Trouble
+	(*wire.SecretAccess)(nil),            // 41: troupe.wire.SecretAccess
+	(*v1.AgentID)(nil),                   // 42: mesos.v1.AgentID
+	(*v1.FrameworkInfo)(nil),             // 43: mesos.v1.FrameworkInfo
+	(*scheduler.OfferConstraints)(nil),   // 44: mesos.v1.scheduler.OfferConstraints
+	(references.State)(0),                // 45: troupe.references.State
+	(*references.Group)(nil),             // 46: troupe.references.Group
+	(*v1.FrameworkID)(nil),               // 47: mesos.v1.FrameworkID
+	(*v1.Task)(nil),                      // 48: mesos.v1.Task
+	(*v1.TaskStatus)(nil),                // 49: mesos.v1.TaskStatus
+	(*v1.TaskID)(nil),                    // 50: mesos.v1.TaskID
+	(*v1.ExecutorInfo)(nil),              // 51: mesos.v1.ExecutorInfo
+	(*v1.ExecutorID)(nil),                // 52: mesos.v1.ExecutorID
+	(*v1.Operation)(nil),                 // 53: mesos.v1.Operation
+	(*v1.UUID)(nil),                      // 54: mesos.v1.UUID
+	(*v1.WeightInfo)(nil),                // 55: mesos.v1.WeightInfo
+	(*quota.QuotaConfig)(nil),            // 56: mesos.v1.quota.QuotaConfig
+	(*maintenance.Schedule)(nil),         // 57: mesos.v1.maintenance.Schedule
+	(*v1.MachineInfo)(nil),               // 58: mesos.v1.MachineInfo
+	(*v1.DrainConfig)(nil),               // 59: mesos.v1.DrainConfig
+	(*v1.ContainerID)(nil),               // 60: mesos.v1.ContainerID
 }
 var file_local_view_proto_depIdxs = []int32{
 	4,  // 0: troupe.local.MasterViewChanged.facts:type_name -> troupe.local.MasterFact
@@ -2894,89 +2994,92 @@ var file_local_view_proto_depIdxs = []int32{
 	6,  // 2: troupe.local.MasterFact.agent:type_name -> troupe.local.AgentChanged
 	8,  // 3: troupe.local.MasterFact.agent_forgotten:type_name -> troupe.local.AgentForgotten
 	9,  // 4: troupe.local.MasterFact.framework:type_name -> troupe.local.FrameworkChanged
-	11, // 5: troupe.local.MasterFact.framework_forgotten:type_name -> troupe.local.FrameworkForgotten
-	12, // 6: troupe.local.MasterFact.task:type_name -> troupe.local.TaskChanged
-	13, // 7: troupe.local.MasterFact.task_forgotten:type_name -> troupe.local.TaskForgotten
-	14, // 8: troupe.local.MasterFact.executor_added:type_name -> troupe.local.ExecutorAdded
-	15, // 9: troupe.local.MasterFact.executor_removed:type_name -> troupe.local.ExecutorRemoved
-	20, // 10: troupe.local.MasterFact.roles:type_name -> troupe.local.RolesChanged
+	12, // 5: troupe.local.MasterFact.framework_forgotten:type_name -> troupe.local.FrameworkForgotten
+	13, // 6: troupe.local.MasterFact.task:type_name -> troupe.local.TaskChanged
+	14, // 7: troupe.local.MasterFact.task_forgotten:type_name -> troupe.local.TaskForgotten
+	15, // 8: troupe.local.MasterFact.executor_added:type_name -> troupe.local.ExecutorAdded
+	16, // 9: troupe.local.MasterFact.executor_removed:type_name -> troupe.local.ExecutorRemoved
+	21, // 10: troupe.local.MasterFact.roles:type_name -> troupe.local.RolesChanged
 	7,  // 11: troupe.local.MasterFact.agent_recovering:type_name -> troupe.local.AgentRecovering
-	21, // 12: troupe.local.MasterFact.maintenance:type_name -> troupe.local.MaintenanceChanged
-	31, // 13: troupe.local.MasterFact.offers_made:type_name -> troupe.local.OfferBatch
-	16, // 14: troupe.local.MasterFact.offers_ended:type_name -> troupe.local.OffersEnded
-	17, // 15: troupe.local.MasterFact.lot_divided:type_name -> troupe.local.OfferBatchSplit
-	18, // 16: troupe.local.MasterFact.operation:type_name -> troupe.local.OperationChanged
-	19, // 17: troupe.local.MasterFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
-	32, // 18: troupe.local.MasterChanged.master:type_name -> mesos.v1.MasterInfo
-	32, // 19: troupe.local.MasterChanged.leader:type_name -> mesos.v1.MasterInfo
-	33, // 20: troupe.local.AgentChanged.agent:type_name -> mesos.v1.AgentInfo
-	34, // 21: troupe.local.AgentChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	35, // 22: troupe.local.AgentChanged.total:type_name -> mesos.v1.Resource
-	36, // 23: troupe.local.AgentChanged.drain_info:type_name -> mesos.v1.DrainInfo
-	37, // 24: troupe.local.AgentChanged.offered:type_name -> troupe.local.OfferedAgent
-	38, // 25: troupe.local.AgentChanged.inverse_offers:type_name -> mesos.v1.allocator.InverseOfferStatus
-	39, // 26: troupe.local.AgentChanged.troubles:type_name -> troupe.trouble.Trouble
-	40, // 27: troupe.local.AgentChanged.secret_access:type_name -> troupe.wire.SecretAccess
-	33, // 28: troupe.local.AgentRecovering.agent:type_name -> mesos.v1.AgentInfo
-	36, // 29: troupe.local.AgentRecovering.drain_info:type_name -> mesos.v1.DrainInfo
-	41, // 30: troupe.local.AgentForgotten.agent_id:type_name -> mesos.v1.AgentID
-	0,  // 31: troupe.local.AgentForgotten.reason:type_name -> troupe.local.AgentForgotten.Reason
-	42, // 32: troupe.local.FrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
-	43, // 33: troupe.local.FrameworkChanged.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	39, // 34: troupe.local.FrameworkChanged.troubles:type_name -> troupe.trouble.Trouble
-	10, // 35: troupe.local.FrameworkChanged.awaited_volumes:type_name -> troupe.local.AwaitedVolume
-	44, // 36: troupe.local.FrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	45, // 37: troupe.local.TaskChanged.task:type_name -> mesos.v1.Task
-	1,  // 38: troupe.local.TaskChanged.shelf:type_name -> troupe.local.TaskChanged.Shelf
-	46, // 39: troupe.local.TaskChanged.status:type_name -> mesos.v1.TaskStatus
-	44, // 40: troupe.local.TaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	47, // 41: troupe.local.TaskForgotten.task_id:type_name -> mesos.v1.TaskID
-	41, // 42: troupe.local.TaskForgotten.agent_id:type_name -> mesos.v1.AgentID
-	1,  // 43: troupe.local.TaskForgotten.shelf:type_name -> troupe.local.TaskChanged.Shelf
-	41, // 44: troupe.local.ExecutorAdded.agent_id:type_name -> mesos.v1.AgentID
-	48, // 45: troupe.local.ExecutorAdded.executor:type_name -> mesos.v1.ExecutorInfo
-	41, // 46: troupe.local.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
-	44, // 47: troupe.local.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	49, // 48: troupe.local.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
-	50, // 49: troupe.local.OperationChanged.operation:type_name -> mesos.v1.Operation
-	51, // 50: troupe.local.OperationForgotten.uuid:type_name -> mesos.v1.UUID
-	52, // 51: troupe.local.RolesChanged.weights:type_name -> mesos.v1.WeightInfo
-	53, // 52: troupe.local.RolesChanged.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	54, // 53: troupe.local.MaintenanceChanged.schedules:type_name -> mesos.v1.maintenance.Schedule
-	55, // 54: troupe.local.MaintenanceChanged.machines:type_name -> mesos.v1.MachineInfo
-	23, // 55: troupe.local.AgentViewChanged.facts:type_name -> troupe.local.AgentFact
-	24, // 56: troupe.local.AgentFact.agent:type_name -> troupe.local.AgentSelfChanged
-	25, // 57: troupe.local.AgentFact.framework:type_name -> troupe.local.LocalFrameworkChanged
-	26, // 58: troupe.local.AgentFact.executor:type_name -> troupe.local.LocalExecutorChanged
-	27, // 59: troupe.local.AgentFact.task:type_name -> troupe.local.LocalTaskChanged
-	28, // 60: troupe.local.AgentFact.framework_forgotten:type_name -> troupe.local.LocalFrameworkForgotten
-	29, // 61: troupe.local.AgentFact.executor_forgotten:type_name -> troupe.local.LocalExecutorForgotten
-	30, // 62: troupe.local.AgentFact.task_forgotten:type_name -> troupe.local.LocalTaskForgotten
-	18, // 63: troupe.local.AgentFact.operation:type_name -> troupe.local.OperationChanged
-	19, // 64: troupe.local.AgentFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
-	33, // 65: troupe.local.AgentSelfChanged.agent:type_name -> mesos.v1.AgentInfo
-	35, // 66: troupe.local.AgentSelfChanged.total:type_name -> mesos.v1.Resource
-	56, // 67: troupe.local.AgentSelfChanged.drain_config:type_name -> mesos.v1.DrainConfig
-	34, // 68: troupe.local.AgentSelfChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	42, // 69: troupe.local.LocalFrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
-	48, // 70: troupe.local.LocalExecutorChanged.executor:type_name -> mesos.v1.ExecutorInfo
-	57, // 71: troupe.local.LocalExecutorChanged.container_id:type_name -> mesos.v1.ContainerID
-	35, // 72: troupe.local.LocalExecutorChanged.resources:type_name -> mesos.v1.Resource
-	45, // 73: troupe.local.LocalTaskChanged.task:type_name -> mesos.v1.Task
-	2,  // 74: troupe.local.LocalTaskChanged.shelf:type_name -> troupe.local.LocalTaskChanged.Shelf
-	57, // 75: troupe.local.LocalTaskChanged.container_id:type_name -> mesos.v1.ContainerID
-	44, // 76: troupe.local.LocalFrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	44, // 77: troupe.local.LocalExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	49, // 78: troupe.local.LocalExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	57, // 79: troupe.local.LocalExecutorForgotten.container_id:type_name -> mesos.v1.ContainerID
-	44, // 80: troupe.local.LocalTaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	49, // 81: troupe.local.LocalTaskForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	47, // 82: troupe.local.LocalTaskForgotten.task_id:type_name -> mesos.v1.TaskID
-	83, // [83:83] is the sub-list for method output_type
-	83, // [83:83] is the sub-list for method input_type
-	83, // [83:83] is the sub-list for extension type_name
-	83, // [83:83] is the sub-list for extension extendee
-	0,  // [0:83] is the sub-list for field type_name
+	22, // 12: troupe.local.MasterFact.maintenance:type_name -> troupe.local.MaintenanceChanged
+	32, // 13: troupe.local.MasterFact.offers_made:type_name -> troupe.local.OfferBatch
+	17, // 14: troupe.local.MasterFact.offers_ended:type_name -> troupe.local.OffersEnded
+	18, // 15: troupe.local.MasterFact.lot_divided:type_name -> troupe.local.OfferBatchSplit
+	19, // 16: troupe.local.MasterFact.operation:type_name -> troupe.local.OperationChanged
+	20, // 17: troupe.local.MasterFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
+	10, // 18: troupe.local.MasterFact.references:type_name -> troupe.local.ReferencesChanged
+	33, // 19: troupe.local.MasterChanged.master:type_name -> mesos.v1.MasterInfo
+	33, // 20: troupe.local.MasterChanged.leader:type_name -> mesos.v1.MasterInfo
+	34, // 21: troupe.local.AgentChanged.agent:type_name -> mesos.v1.AgentInfo
+	35, // 22: troupe.local.AgentChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	36, // 23: troupe.local.AgentChanged.total:type_name -> mesos.v1.Resource
+	37, // 24: troupe.local.AgentChanged.drain_info:type_name -> mesos.v1.DrainInfo
+	38, // 25: troupe.local.AgentChanged.offered:type_name -> troupe.local.OfferedAgent
+	39, // 26: troupe.local.AgentChanged.inverse_offers:type_name -> mesos.v1.allocator.InverseOfferStatus
+	40, // 27: troupe.local.AgentChanged.troubles:type_name -> troupe.trouble.Trouble
+	41, // 28: troupe.local.AgentChanged.secret_access:type_name -> troupe.wire.SecretAccess
+	34, // 29: troupe.local.AgentRecovering.agent:type_name -> mesos.v1.AgentInfo
+	37, // 30: troupe.local.AgentRecovering.drain_info:type_name -> mesos.v1.DrainInfo
+	42, // 31: troupe.local.AgentForgotten.agent_id:type_name -> mesos.v1.AgentID
+	0,  // 32: troupe.local.AgentForgotten.reason:type_name -> troupe.local.AgentForgotten.Reason
+	43, // 33: troupe.local.FrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
+	44, // 34: troupe.local.FrameworkChanged.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	40, // 35: troupe.local.FrameworkChanged.troubles:type_name -> troupe.trouble.Trouble
+	11, // 36: troupe.local.FrameworkChanged.awaited_volumes:type_name -> troupe.local.AwaitedVolume
+	45, // 37: troupe.local.FrameworkChanged.references:type_name -> troupe.references.State
+	46, // 38: troupe.local.ReferencesChanged.group:type_name -> troupe.references.Group
+	47, // 39: troupe.local.FrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	48, // 40: troupe.local.TaskChanged.task:type_name -> mesos.v1.Task
+	1,  // 41: troupe.local.TaskChanged.shelf:type_name -> troupe.local.TaskChanged.Shelf
+	49, // 42: troupe.local.TaskChanged.status:type_name -> mesos.v1.TaskStatus
+	47, // 43: troupe.local.TaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	50, // 44: troupe.local.TaskForgotten.task_id:type_name -> mesos.v1.TaskID
+	42, // 45: troupe.local.TaskForgotten.agent_id:type_name -> mesos.v1.AgentID
+	1,  // 46: troupe.local.TaskForgotten.shelf:type_name -> troupe.local.TaskChanged.Shelf
+	42, // 47: troupe.local.ExecutorAdded.agent_id:type_name -> mesos.v1.AgentID
+	51, // 48: troupe.local.ExecutorAdded.executor:type_name -> mesos.v1.ExecutorInfo
+	42, // 49: troupe.local.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
+	47, // 50: troupe.local.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	52, // 51: troupe.local.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
+	53, // 52: troupe.local.OperationChanged.operation:type_name -> mesos.v1.Operation
+	54, // 53: troupe.local.OperationForgotten.uuid:type_name -> mesos.v1.UUID
+	55, // 54: troupe.local.RolesChanged.weights:type_name -> mesos.v1.WeightInfo
+	56, // 55: troupe.local.RolesChanged.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	57, // 56: troupe.local.MaintenanceChanged.schedules:type_name -> mesos.v1.maintenance.Schedule
+	58, // 57: troupe.local.MaintenanceChanged.machines:type_name -> mesos.v1.MachineInfo
+	24, // 58: troupe.local.AgentViewChanged.facts:type_name -> troupe.local.AgentFact
+	25, // 59: troupe.local.AgentFact.agent:type_name -> troupe.local.AgentSelfChanged
+	26, // 60: troupe.local.AgentFact.framework:type_name -> troupe.local.LocalFrameworkChanged
+	27, // 61: troupe.local.AgentFact.executor:type_name -> troupe.local.LocalExecutorChanged
+	28, // 62: troupe.local.AgentFact.task:type_name -> troupe.local.LocalTaskChanged
+	29, // 63: troupe.local.AgentFact.framework_forgotten:type_name -> troupe.local.LocalFrameworkForgotten
+	30, // 64: troupe.local.AgentFact.executor_forgotten:type_name -> troupe.local.LocalExecutorForgotten
+	31, // 65: troupe.local.AgentFact.task_forgotten:type_name -> troupe.local.LocalTaskForgotten
+	19, // 66: troupe.local.AgentFact.operation:type_name -> troupe.local.OperationChanged
+	20, // 67: troupe.local.AgentFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
+	34, // 68: troupe.local.AgentSelfChanged.agent:type_name -> mesos.v1.AgentInfo
+	36, // 69: troupe.local.AgentSelfChanged.total:type_name -> mesos.v1.Resource
+	59, // 70: troupe.local.AgentSelfChanged.drain_config:type_name -> mesos.v1.DrainConfig
+	35, // 71: troupe.local.AgentSelfChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	43, // 72: troupe.local.LocalFrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
+	51, // 73: troupe.local.LocalExecutorChanged.executor:type_name -> mesos.v1.ExecutorInfo
+	60, // 74: troupe.local.LocalExecutorChanged.container_id:type_name -> mesos.v1.ContainerID
+	36, // 75: troupe.local.LocalExecutorChanged.resources:type_name -> mesos.v1.Resource
+	48, // 76: troupe.local.LocalTaskChanged.task:type_name -> mesos.v1.Task
+	2,  // 77: troupe.local.LocalTaskChanged.shelf:type_name -> troupe.local.LocalTaskChanged.Shelf
+	60, // 78: troupe.local.LocalTaskChanged.container_id:type_name -> mesos.v1.ContainerID
+	47, // 79: troupe.local.LocalFrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	47, // 80: troupe.local.LocalExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	52, // 81: troupe.local.LocalExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	60, // 82: troupe.local.LocalExecutorForgotten.container_id:type_name -> mesos.v1.ContainerID
+	47, // 83: troupe.local.LocalTaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	52, // 84: troupe.local.LocalTaskForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	50, // 85: troupe.local.LocalTaskForgotten.task_id:type_name -> mesos.v1.TaskID
+	86, // [86:86] is the sub-list for method output_type
+	86, // [86:86] is the sub-list for method input_type
+	86, // [86:86] is the sub-list for extension type_name
+	86, // [86:86] is the sub-list for extension extendee
+	0,  // [0:86] is the sub-list for field type_name
 }
 
 func init() { file_local_view_proto_init() }
@@ -3003,8 +3106,9 @@ func file_local_view_proto_init() {
 		(*MasterFact_LotDivided)(nil),
 		(*MasterFact_Operation)(nil),
 		(*MasterFact_OperationForgotten)(nil),
+		(*MasterFact_References)(nil),
 	}
-	file_local_view_proto_msgTypes[20].OneofWrappers = []any{
+	file_local_view_proto_msgTypes[21].OneofWrappers = []any{
 		(*AgentFact_Agent)(nil),
 		(*AgentFact_Framework)(nil),
 		(*AgentFact_Executor)(nil),
@@ -3021,7 +3125,7 @@ func file_local_view_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_view_proto_rawDesc), len(file_local_view_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

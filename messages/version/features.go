@@ -48,7 +48,12 @@ var Features = []Feature{
 	{3, "records of volumes", "", Agents},
 	HostTasks,
 	{4, "one-off commands with input", "env.TROUPE_STDIN", Servers | Agents},
+	References,
 }
+
+// References are the registry's entries with the references of frameworks. Until they can be stored, the leading master keeps
+// them only in memory.
+var References = Feature{5, "stored references of frameworks", "", Servers}
 
 // HostTasks are the tasks of package hosttask.
 var HostTasks = Feature{4, "batch jobs on the hosts' file system", "", Agents}

@@ -63,6 +63,7 @@ var table = []Kind{
 	{"framework_cut_off", critical, critical, Services, Separate, usual, "A scheduler with libmesos can't follow a failover of the built-in quorum."},
 	{"framework_restarts", warning, warning, Services, Separate, 10 * time.Minute, "Marathon, Chronos or the batch queue has lost its connection five times within ten minutes."},
 	{"framework_waits", warning, warning, Services, Separate, usual, "A framework gets no host for the named volumes of its tasks."},
+	{"references_missing", warning, warning, Services, Separate, usual, "The master doesn't know which images, secrets and volumes a framework needs. It removes no images that the framework may need, and refuses some changes of deployers."},
 	{"group_framework", notice, warning, Services, Separate, usual, "A deployer's framework reports a problem."},
 	{"no_standby", warning, warning, Services, Separate, usual, "The masters survive the loss of a host, but Marathon, Chronos or the batch queue doesn't."},
 	{"restless_leaders", warning, warning, Services, Cluster, 10 * time.Minute, "Five masters have begun to lead within ten minutes."},

@@ -1,0 +1,73 @@
+// Package references describes the images, secrets and volumes that the stored definitions of a framework need. A scheduler
+// publishes them for each of its groups:
+//
+//	s.PublishReferences("/lab", &references.Definition{Kind: "job", Id: "train", Images: []string{"troupe.internal/lab/train:3"}})
+//
+// The master then keeps these images, and lets no deployer change what a definition with access to its host uses.
+package references
+
+import "slices"
+
+// KeyPrefix begins the keys of the registry's entries of the type Stored.
+const KeyPrefix = "reference/"
+
+// IsEmpty reports whether a definition refers to nothing.
+func (d *Definition) IsEmpty() bool {
+	return len(d.GetImages())+len(d.GetSecrets())+len(d.GetVolumes())+len(d.GetEarlierVersions()) == 0
+}
+
+// AllImages returns the images of a definition and of its earlier versions.
+func (d *Definition) AllImages() []string {
+	all := slices.Clone(d.GetImages())
+	for _, version := range d.GetEarlierVersions() {
+		all = append(all, version.Images...)
+	}
+	return all
+}
+
+// NeedConfirmation reports whether the master must know a new list before its definitions are stored. This is the case if it has
+// another image, which the master could remove, or another input of a definition with access to its host.
+func NeedConfirmation(before, after []*Definition) bool {
+	old := make(map[*Definition]bool, len(before))
+	for _, d := range before {
+		old[d] = true
+	}
+	var added []protection
+	for _, d := range after {
+		if !old[d] {
+			added = append(added, protectionsOf(d)...)
+		}
+	}
+	if len(added) == 0 {
+		return false
+	}
+	known := map[protection]bool{}
+	for _, d := range before {
+		for _, p := range protectionsOf(d) {
+			known[p] = true
+		}
+	}
+	return slices.ContainsFunc(added, func(p protection) bool { return !known[p] })
+}
+
+// protection is something that the master refuses because of a definition.
+type protection struct{ from, name string }
+
+func protectionsOf(d *Definition) (list []protection) {
+	for _, image := range d.AllImages() {
+		list = append(list, protection{"removal of the image", image})
+	}
+	if d.GetHostAccess() == "" {
+		return list
+	}
+	for _, image := range d.Images {
+		list = append(list, protection{"change of the image", image})
+	}
+	for _, secret := range d.Secrets {
+		list = append(list, protection{"change of the secret", secret})
+	}
+	for _, volume := range d.Volumes {
+		list = append(list, protection{"change of the volume", volume.GetName()})
+	}
+	return list
+}
