@@ -24,9 +24,10 @@ type Framework struct {
 	// changes is the number of changes that the scheduler has stored.
 	changes uint64
 	// troubles are the problems that the scheduler reported last; nil if it has never reported any.
-	troubles *wire.ReportTroubles
-	outbox   outbox
-	waits    waits
+	troubles   *wire.ReportTroubles
+	outbox     outbox
+	references publisher
+	waits      waits
 	// volumeRequests is the number of requests that all VolumeLocators have sent.
 	volumeRequests uint64
 	// outcome is set when the framework is about to end, and ended when it has ended.
@@ -52,10 +53,13 @@ func (f *Framework) Receive(ctx actors.Context, msg actors.Message) {
 	} else if f.awaitsTeardown(ctx) {
 		f.receiveWhileFinishing(ctx, msg)
 	}
+	if f.publishReferences(ctx); f.outcome != nil {
+		f.abandonHeld()
+	}
 	if f.outcome != nil && !f.ended && !f.storing(ctx) && !f.awaitsTeardown(ctx) {
 		f.tearDown(ctx)
 	}
-	f.outbox.endTurn(ctx, f.changes)
+	f.outbox.endTurn(ctx, f.changes, &f.references)
 }
 
 func (f *Framework) receive(ctx actors.Context, msg actors.Message) {
@@ -82,6 +86,10 @@ func (f *Framework) receive(ctx actors.Context, msg actors.Message) {
 		f.findTasks(ctx)
 	case *local.WaitingCheckDue:
 		f.waitsDue(ctx)
+	case *wire.ReferencesPublished:
+		f.referencesPublished(ctx, msg)
+	case *local.ReferencesDue:
+		f.references.due(ctx)
 	case *wire.SchedulerCallRefused:
 		f.callRefused(ctx, msg)
 	case *schedulerv1.Event:
@@ -160,6 +168,7 @@ func (f *Framework) end(ctx actors.Context, reason string) {
 	if f.ended {
 		return
 	}
+	f.references.held, f.references.delays = nil, nil
 	f.outbox.giveUp(f.changes)
 	if scheduler, ok := f.scheduler.(Ending); ok {
 		scheduler.Ended(f.session(ctx), reason)
@@ -170,7 +179,7 @@ func (f *Framework) end(ctx actors.Context, reason string) {
 // finish reports the outcome and stops the actor. The report comes last because its receiver may end the process.
 func (f *Framework) finish(ctx actors.Context, outcome *local.FrameworkFinished) {
 	f.ended = true
-	f.outbox.endTurn(ctx, f.changes)
+	f.outbox.endTurn(ctx, f.changes, &f.references)
 	if report := parsePID(f.config.ReportPid); !report.IsZero() {
 		ctx.Send(report, outcome)
 	}

@@ -34,12 +34,12 @@ func (f *Framework) send(ctx actors.Context, to actors.PID, msg actors.Message) 
 }
 
 // endTurn sends all messages that don't have to wait.
-func (o *outbox) endTurn(ctx actors.Context, changes uint64) {
+func (o *outbox) endTurn(ctx actors.Context, changes uint64, references *publisher) {
 	for i := len(o.letters) - 1; i >= 0 && o.letters[i].change == 0; i-- {
 		o.letters[i].change = changes
 	}
 	left := 0
-	for left < len(o.letters) && o.letters[left].change <= o.durable {
+	for left < len(o.letters) && o.letters[left].change <= o.durable && !references.delaysChange(o.letters[left].change) {
 		ctx.Send(o.letters[left].to, o.letters[left].message)
 		left++
 	}
@@ -82,12 +82,16 @@ type Storing interface {
 func (s *Session) Store(put []*local.Entry, remove []string) (change uint64) {
 	f := s.framework
 	f.changes++
-	if f.config.StorePid == "" {
-		s.Send(s.Self(), &local.EntriesStored{Correlation: f.changes})
-	} else {
-		s.Context.Send(parsePID(f.config.StorePid), &local.StoreEntries{Correlation: f.changes, Put: put, Delete: remove})
-	}
+	f.store(s.Context, &local.StoreEntries{Correlation: f.changes, Put: put, Delete: remove})
 	return f.changes
+}
+
+func (f *Framework) write(ctx actors.Context, request *local.StoreEntries) {
+	if f.config.StorePid == "" {
+		ctx.Send(ctx.Self(), &local.EntriesStored{Correlation: request.Correlation})
+	} else {
+		ctx.Send(parsePID(f.config.StorePid), request)
+	}
 }
 
 // restore passes the stored entries to the scheduler.

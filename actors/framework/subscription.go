@@ -104,6 +104,8 @@ func (f *Framework) subscribed(ctx actors.Context, event *schedulerv1.Event_Subs
 		ctx.Watch(f.link.master)
 	}
 	f.link.subscribed, f.link.used = true, false
+	f.references.reset(ctx)
+	f.references.unsupported = false
 	f.link.backoff = 0
 	ctx.Cancel(f.link.retry)
 	f.link.heartbeat = time.Duration(event.GetHeartbeatIntervalSeconds() * float64(time.Second))
@@ -197,6 +199,7 @@ func (f *Framework) disconnected(ctx actors.Context, reason string) {
 	}
 	f.link.subscribed = false
 	f.outbox.withdraw(f.link.master)
+	f.references.reset(ctx)
 	ctx.Cancel(f.link.check)
 	f.stopReconciling(ctx)
 	ctx.Log().Warn().Str("reason", reason).Msg("disconnected from the master")
