@@ -33,6 +33,7 @@ var finders = []func(s *snapshot, now time.Time) []*trouble.Trouble{
 	downMachines,
 	reportedByAgents,
 	missingFrameworks,
+	missingReferences,
 	crashingFrameworks,
 	waitingFrameworks,
 	tasksOutsideQuota,
