@@ -56,6 +56,8 @@ func ChangesOf(request proto.Message) []Change {
 	switch request := request.(type) {
 	case *marathon.ChangeApps:
 		return writesIn("/", &marathon.GroupChange{Apps: request.Changes})
+	case *marathon.StartOperation:
+		return writesIn("/", &marathon.GroupChange{Apps: request.Changes})
 	case *marathon.ChangeGroup:
 		return writesIn("/", request.Group)
 	case *chronos.PutJob:

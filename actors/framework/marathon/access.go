@@ -52,6 +52,18 @@ func (m *Marathon) authorize(msg actors.Message) *pb.Refused {
 			return m.requireFor(viewer, requestedApps(msg)...)
 		}
 		return m.requireFor(deployer, requestedApps(msg)...)
+	case *pb.StartOperation:
+		named := slices.Concat(requestedApps(&pb.ChangeApps{Changes: msg.Changes}), msg.Remove, msg.Apps)
+		return cmp.Or(m.requireFor(deployer, named...), m.require(deployer, optional(msg.Group)...))
+	case *pb.FindOperations:
+		if msg.Id == "" {
+			return nil
+		}
+		return m.requireForOperation(msg.Id)
+	case *pb.CancelOperation:
+		return m.requireForOperation(msg.Id)
+	case *pb.ResumeOperation:
+		return m.requireForOperation(msg.Id)
 	case *pb.ChangeGroup:
 		if msg.Kind == pb.AppChange_UPDATE { // It changes enforceRole.
 			return m.require(admin, "/")

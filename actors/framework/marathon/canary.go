@@ -224,15 +224,23 @@ func (m *Marathon) promotionDue(s *framework.Session, msg *pb.PromotionDue) {
 }
 
 func (m *Marathon) promoteDeployment(s *framework.Session, msg *pb.PromoteDeployment) {
-	switch d := m.deployments.Get(msg.Id); {
-	case !d.isInCanaryStep():
-		s.Reply(refuse(conflict, "The deployment %s has no canaries that wait for promotion", msg.Id))
-	case d.record.CanariesReadyAt == nil && !msg.Force:
-		s.Reply(refuse(conflict, "The canaries of the deployment %s aren't ready yet; wait, or promote them with force", msg.Id))
-	default:
-		m.promote(s, d)
-		m.journal.Answer(s, &pb.AppsChanged{DeploymentId: d.id(), Version: d.record.GetDeployment().GetVersion()})
+	if promoted, refused := m.promoteOnRequest(s, msg); refused != nil {
+		s.Reply(refused)
+	} else {
+		m.journal.Answer(s, promoted)
 	}
+}
+
+func (m *Marathon) promoteOnRequest(s *framework.Session, msg *pb.PromoteDeployment) (*pb.AppsChanged, *pb.Refused) {
+	d := m.deployments.Get(msg.Id)
+	switch {
+	case !d.isInCanaryStep():
+		return nil, refuse(conflict, "The deployment %s has no canaries that wait for promotion", msg.Id)
+	case d.record.CanariesReadyAt == nil && !msg.Force:
+		return nil, refuse(conflict, "The canaries of the deployment %s aren't ready yet; wait, or promote them with force", msg.Id)
+	}
+	m.promote(s, d)
+	return &pb.AppsChanged{DeploymentId: d.id(), Version: d.record.GetDeployment().GetVersion()}, nil
 }
 
 func (m *Marathon) promote(s *framework.Session, d *deployment) {

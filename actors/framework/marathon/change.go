@@ -170,12 +170,15 @@ func (m *Marathon) change(asked *pb.AppChange) (change, *pb.Refused) {
 	switch kind := map[bool]string{true: "A pod", false: "An app"}[isPod(c.before)]; {
 	case c.before != nil && (asked.Kind == pb.AppChange_CREATE || asked.Kind == pb.AppChange_PUT && isPod(c.before) != pod):
 		return c, refuse(conflict, "%s with id [%s] already exists.", kind, c.id)
-	case asked.Kind == pb.AppChange_CREATE || asked.Kind == pb.AppChange_PUT:
+	case asked.Kind == pb.AppChange_CREATE || asked.Kind == pb.AppChange_PUT || asked.Kind == pb.AppChange_RESTORE:
 	case c.before == nil || isPod(c.before) != pod:
 		return c, noSuch(c.id, pod)
 	}
 	switch asked.Kind {
 	case pb.AppChange_DELETE:
+		return c, nil
+	case pb.AppChange_RESTORE:
+		c.after = proto.CloneOf(asked.App)
 		return c, nil
 	case pb.AppChange_RESTART:
 		c.after, c.restart = proto.CloneOf(c.before), true

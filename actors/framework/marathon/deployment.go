@@ -387,6 +387,7 @@ func (m *Marathon) awaitsReadiness(id string) bool {
 // end removes a deployment, and stops its releases and canaries.
 func (m *Marathon) end(s *framework.Session, ended *deployment) {
 	m.deployments.Delete(ended.id())
+	m.operations.isUrgent = true
 	for _, id := range affected(ended.record) {
 		if m.locks[id] == ended {
 			delete(m.locks, id)
@@ -481,11 +482,11 @@ func (m *Marathon) findDeployments(s *framework.Session, msg *pb.FindDeployments
 func (m *Marathon) cancelDeployment(s *framework.Session, msg *pb.CancelDeployment) {
 	canceled := m.deployments.Get(msg.Id)
 	if msg.Force {
-		if refused := m.authorizeDismissal([]*deployment{canceled}, nil); refused != nil {
+		if refused := m.dismissByForce(s, canceled); refused != nil {
 			s.Reply(refused)
 			return
 		}
-		m.giveUp(s, []*deployment{canceled}, nil)
+		m.cancelOperationsOf(msg.Id)
 		m.journal.Answer(s, &pb.AppsChanged{})
 		return
 	}
@@ -501,6 +502,16 @@ func (m *Marathon) cancelDeployment(s *framework.Session, msg *pb.CancelDeployme
 		s.Reply(refused)
 		return
 	}
+	m.cancelOperationsOf(msg.Id)
 	m.giveUp(s, []*deployment{canceled}, back)
 	m.deployAndReply(s, back, "/", msg.MinRunningTime)
+}
+
+// dismissByForce ends a deployment without restoring its apps, unless their versions are untried.
+func (m *Marathon) dismissByForce(s *framework.Session, d *deployment) *pb.Refused {
+	refused := m.authorizeDismissal([]*deployment{d}, nil)
+	if refused == nil {
+		m.giveUp(s, []*deployment{d}, nil)
+	}
+	return refused
 }

@@ -58,8 +58,9 @@ type Marathon struct {
 	volumes     namedVolumes
 	past        ordered.Map[string, *pb.AppRecord] // deleted apps, oldest deletion first
 	deployments ordered.Map[string, *deployment]   // by ID
-	runs        ordered.Map[string, *run]          // by ID
-	pulling     ordered.Map[string, *pull]         // active pulls by task ID
+	operations  operations
+	runs        ordered.Map[string, *run]  // by ID
+	pulling     ordered.Map[string, *pull] // active pulls by task ID
 	// freedPorts is indexed by the number of the port; see takePorts.
 	freedPorts map[int32]freedPort
 	// locks contains the deployments by the IDs of the apps that they are changing.
@@ -250,6 +251,16 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.findGroups(s, msg)
 	case *pb.KillTasks:
 		m.killTasks(s, msg)
+	case *pb.StartOperation:
+		m.startOperation(s, msg)
+	case *pb.FindOperations:
+		m.findOperations(s, msg)
+	case *pb.CancelOperation:
+		m.cancelOperation(s, msg)
+	case *pb.ResumeOperation:
+		m.resumeOperation(s, msg)
+	case *pb.OperationsDue:
+		m.operationsDue(s)
 	case *pb.FindDeployments:
 		m.findDeployments(s, msg)
 	case *pb.CancelDeployment:
@@ -367,6 +378,7 @@ func (m *Marathon) settle(s *framework.Session) {
 		}
 		m.advance(s)
 	}
+	m.watchOperations(s)
 	m.ingress.Settle(s, &m.journal, routedApps{m})
 	m.journal.Write(s)
 	m.sendServices(s)

@@ -122,6 +122,10 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 		m.drill, m.ingress.ReadOnly = string(entry.Value), true
 	case strings.HasPrefix(entry.Key, snapshots.DrillKey+"/"):
 		m.startedInDrill.Set(strings.TrimPrefix(entry.Key, snapshots.DrillKey), true)
+	case strings.HasPrefix(entry.Key, keyOperation):
+		if op := (&pb.Operation{}); decodes(op) {
+			return m.restoreOperation(s, op)
+		}
 	case strings.HasPrefix(entry.Key, ingress.KeyPrefix):
 		return m.ingress.Restore(s.Now(), &m.journal, entry)
 	case strings.HasPrefix(entry.Key, keyRelease):
@@ -148,6 +152,8 @@ const (
 	keyVolume     = "marathon/volume/"
 	keyRun        = "marathon/run/"
 	keyLevel      = "marathon/level"
+	// Earlier versions delete these entries, so an operation doesn't continue long after a return to one of them.
+	keyOperation = ingress.KeyPrefix + "operation/"
 )
 
 // Stored carries out actions that waited for this change.

@@ -1,11 +1,13 @@
 package marathon
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -115,21 +117,27 @@ func (m *Marathon) findVersions(s *framework.Session, msg *pb.FindVersions) {
 		s.Reply(noSuch(appid.Absolute(msg.Id), msg.Pod))
 		return
 	}
-	newestFirst := slices.DeleteFunc(slices.Clone(a.record.GetVersions()), absent)
-	slices.Reverse(newestFirst)
-	images := map[string]*pb.Images{}
-	for _, definition := range newestFirst {
-		if names := m.imagesOf(definition); names != nil {
-			images[definition.GetVersion()] = &pb.Images{Names: names}
-		}
-	}
-	found := &pb.VersionsFound{Versions: newestFirst, Images: images, Failed: slices.Clone(a.record.GetFailed()), Authors: maps.Clone(a.record.GetAuthors())}
-	for _, definition := range a.record.GetVersions() {
-		if absent(definition) {
-			found.DeletedAt = definition.GetVersion()
-		}
+	h := m.historyOf(a)
+	found := &pb.VersionsFound{Versions: h.Versions, Images: map[string]*pb.Images{}, Failed: h.Failed, DeletedAt: h.DeletedAt, Authors: maps.Clone(a.record.GetAuthors())}
+	for version, names := range h.Images { // any order: the result is a map
+		found.Images[version] = &pb.Images{Names: names}
 	}
 	s.Reply(found)
+}
+
+func (m *Marathon) historyOf(a *app) operation.History {
+	h := operation.History{Failed: slices.Clone(a.record.GetFailed()), Images: map[string][]string{}}
+	for _, definition := range slices.Backward(a.record.GetVersions()) {
+		if absent(definition) {
+			h.DeletedAt = cmp.Or(h.DeletedAt, definition.GetVersion())
+			continue
+		}
+		h.Versions = append(h.Versions, definition)
+		if names := m.imagesOf(definition); names != nil {
+			h.Images[definition.GetVersion()] = names
+		}
+	}
+	return h
 }
 
 // count increments a counter. The name is that of the metric in Marathon without its prefix.

@@ -144,17 +144,22 @@ func (g *Gateway) changeSeveral(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPatch {
 		kind = pb.AppChange_UPDATE
 	}
-	var changes []*pb.AppChange
+	if changes, ok := decodeChanges(w, r, list, kind); ok {
+		g.change(w, r, http.StatusOK, changes...)
+	}
+}
+
+func decodeChanges(w http.ResponseWriter, r *http.Request, list []json.RawMessage, kind pb.AppChange_Kind) (changes []*pb.AppChange, ok bool) {
 	for i, text := range list {
 		change := &pb.AppChange{App: &pb.App{}, Kind: kind, Whole: !flag(r, "partialUpdate", true)}
 		var err error
 		if change.Fields, err = decode(text, change.App); err != nil {
 			sendFailure(w, placed(fmt.Sprintf("(%d)", i), err))
-			return
+			return nil, false
 		}
 		changes = append(changes, change)
 	}
-	g.change(w, r, http.StatusOK, changes...)
+	return changes, true
 }
 
 // change changes apps, and responds with the deployment, or with the app if it was created by POST.
@@ -178,15 +183,22 @@ func (g *Gateway) change(w http.ResponseWriter, r *http.Request, whenCreated int
 
 // deploy sends changes to the scheduler, which applies them in one deployment.
 func (g *Gateway) deploy(w http.ResponseWriter, r *http.Request, force bool, changes ...*pb.AppChange) (*pb.AppsChanged, bool) {
-	minimum, ok := minRunningTime(w, r)
+	request, ok := deploymentSettings(w, r, force)
 	if !ok {
 		return nil, false
 	}
 	access.Note(r, web.Convert(changes, func(change *pb.AppChange) string { return change.App.GetId() })...)
-	return gateway.Ask[*pb.AppsChanged](g.API, w, r, &pb.ChangeApps{
-		Changes: changes, Force: flag(r, "force", force), ClientIp: clientIP(r), Uri: r.URL.Path, MinRunningTime: minimum,
+	request.Changes = changes
+	return gateway.Ask[*pb.AppsChanged](g.API, w, r, request)
+}
+
+// deploymentSettings reads the parameters of a change. force is the default of that parameter.
+func deploymentSettings(w http.ResponseWriter, r *http.Request, force bool) (*pb.ChangeApps, bool) {
+	minimum, ok := minRunningTime(w, r)
+	return &pb.ChangeApps{
+		Force: flag(r, "force", force), ClientIp: clientIP(r), Uri: r.URL.Path, MinRunningTime: minimum,
 		Images: r.URL.Query()["image"], KeepImages: flag(r, "keepImages", false),
-	})
+	}, ok
 }
 
 const deploymentHeader = "Marathon-Deployment-Id"

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -105,33 +104,6 @@ func (g *Gateway) apply(w http.ResponseWriter, r *http.Request, _ []string) {
 	}
 }
 
-// replaceApps is like apply, but first removes the apps in the parameters remove=FORMER:SUCCESSOR, in the same deployment.
-func (g *Gateway) replaceApps(w http.ResponseWriter, r *http.Request) {
-	changes, ok := g.readDeclared(w, r)
-	if !ok {
-		return
-	}
-	successors := map[string][]string{}
-	for _, pair := range r.URL.Query()["remove"] {
-		former, successor, found := strings.Cut(pair, ":")
-		if !found {
-			sendError(w, http.StatusBadRequest, "Expected two IDs in the parameter remove, such as /shop/db:/shop/postgres")
-			return
-		}
-		successors[appid.Absolute(former)] = append(successors[appid.Absolute(former)], appid.Absolute(successor))
-	}
-	removed := slices.Sorted(maps.Keys(successors))
-	for _, change := range changes {
-		change.AcceptedWriters = slices.Concat(change.AcceptedWriters, removed)
-	}
-	for _, id := range removed {
-		changes = append(changes, &pb.AppChange{App: &pb.App{Id: &id}, Kind: pb.AppChange_DELETE, Successors: successors[id]})
-	}
-	if changed, ok := g.deploy(w, r, false, changes...); ok {
-		sendDeployment(w, http.StatusOK, changed)
-	}
-}
-
 func declaredJSON(app *pb.App) object {
 	if app.Pod == nil {
 		return definitionJSON(app)
@@ -149,6 +121,11 @@ func (g *Gateway) readDeclared(w http.ResponseWriter, r *http.Request) (changes 
 		sendError(w, http.StatusBadRequest, "Expected a list of apps and pods; got an empty one")
 		return nil, false
 	}
+	return decodeAllDeclared(w, r, list)
+}
+
+// decodeAllDeclared decodes definitions, with the parameters of their request.
+func decodeAllDeclared(w http.ResponseWriter, r *http.Request, list []json.RawMessage) (changes []*pb.AppChange, ok bool) {
 	var all typeErrors
 	query := r.URL.Query()
 	files := strings.Split(query.Get("files"), ".")

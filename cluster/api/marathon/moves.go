@@ -9,7 +9,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// moves handles /v2/moves, /v2/moves/restart, /v2/moves/replace and /v2/moves/rebalance/ID, which Marathon doesn't have.
+// moves handles /v2/moves, /v2/moves/restart and /v2/moves/rebalance/ID, which Marathon doesn't have.
 func (g *Gateway) moves(w http.ResponseWriter, r *http.Request, path []string) {
 	switch {
 	case len(path) == 0:
@@ -18,8 +18,6 @@ func (g *Gateway) moves(w http.ResponseWriter, r *http.Request, path []string) {
 		}
 	case len(path) == 1 && path[0] == "restart":
 		g.restartListed(w, r)
-	case len(path) == 1 && path[0] == "replace":
-		g.replaceApps(w, r)
 	case path[0] != "rebalance":
 		sendFailure(w, errUnknownPath)
 	case g.Allowed(w, r, http.MethodPost):

@@ -1,0 +1,312 @@
+package operation
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/images"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// This file divides the changes from files into deployments, so that an app whose instances fail doesn't block unrelated ones.
+
+// service is the change of an app or a pod.
+type service struct {
+	*pb.PlannedChange
+	target *pb.Target
+	// steps are the release steps that run before it. needs are the apps and groups on which it depends, also through these steps
+	// and through other services of Compose.
+	steps, needs []string
+	predecessors []*pb.Target
+}
+
+// project contains the changes of a request.
+type project struct {
+	*operation
+	services []*service
+	byID     map[string]*service
+	stored   map[string]*pb.App // the definitions of other apps, as far as they were read
+}
+
+func (o *operation) planApply(changes []*pb.AppChange, planned []*pb.PlannedChange) {
+	p := &project{operation: o, byID: map[string]*service{}, stored: map[string]*pb.App{}}
+	var releases []string
+	for i, change := range planned {
+		t := &pb.Target{
+			Id: change.After.GetId(), Pod: change.After.Pod != nil, Change: changes[i], Same: change.Same, Retry: usesSecret(change.After, o.Request.Secrets),
+		}
+		if isComposeService(change.After) {
+			t.Ports = fixedPorts(change.After)
+		}
+		p.services = append(p.services, &service{PlannedChange: change, target: t})
+		p.byID[t.Id] = p.services[i]
+		releases = append(releases, without(change.Releases, []string{t.Id})...)
+	}
+	for _, s := range p.services {
+		p.findNeeds(s, s.After, releases)
+	}
+	removed := p.linkPredecessors()
+	groups := p.connect()
+	partOf, workers := map[*service]int32{}, map[int]*service{}
+	for i, group := range groups {
+		if workers[i] = p.serviceOfWorkers(group); workers[i] == nil {
+			n := o.add(p.partOf(group))
+			for _, s := range group {
+				partOf[s] = n
+			}
+		}
+	}
+	for i, group := range groups {
+		if workers[i] != nil {
+			o.Parts[o.add(p.partOf(group))].After = []int32{partOf[workers[i]]}
+		}
+	}
+	if removed != nil {
+		last := &pb.Part{Targets: removed}
+		for n := range o.Parts {
+			last.After = append(last.After, int32(n))
+		}
+		o.add(last)
+	}
+}
+
+// definition returns that of an app after the change; nil if it doesn't exist.
+func (p *project) definition(id string) *pb.App {
+	if s := p.byID[id]; s != nil {
+		return s.After
+	}
+	if _, isRead := p.stored[id]; !isRead {
+		p.stored[id] = p.cluster.App(id).GetApp()
+	}
+	return p.stored[id]
+}
+
+// findNeeds adds the dependencies of a definition to a service. releases are the steps that the change runs.
+func (p *project) findNeeds(s *service, definition *pb.App, releases []string) {
+	for _, needed := range definition.GetDependencies() {
+		if slices.Contains(s.needs, needed) {
+			continue
+		}
+		s.needs = append(s.needs, needed)
+		for _, step := range releases {
+			if isWithin(step, needed) && !slices.Contains(s.steps, step) {
+				s.steps = append(s.steps, step)
+				p.findNeeds(s, p.definition(step), releases)
+			}
+		}
+		if isComposeService(s.After) && isComposeService(p.definition(needed)) {
+			p.findNeeds(s, p.definition(needed), releases)
+		}
+	}
+}
+
+func isWithin(id, appOrGroup string) bool { return id == appOrGroup || appid.Inside(id, appOrGroup) }
+
+// linkPredecessors gives each service the removed apps that it replaces, and returns the other removed ones.
+func (p *project) linkPredecessors() (others []*pb.Target) {
+	before, after := map[string]*pb.App{}, map[string]*pb.App{}
+	for _, s := range p.services {
+		before[s.target.Id], after[s.target.Id] = s.Before, s.After
+	}
+	for _, id := range distinct(p.Request.Remove) {
+		former := p.definition(id)
+		if former == nil || p.byID[id] != nil {
+			continue
+		}
+		t := removal(id, former.Pod != nil)
+		for _, successor := range Successors(former, before, after) {
+			s := p.byID[successor.ID]
+			s.predecessors, s.target.Change.AcceptedWriters = append(s.predecessors, t), append(s.target.Change.AcceptedWriters, id)
+			t.Change.Successors = append(t.Change.Successors, successor.ID)
+		}
+		if t.Change.Successors == nil {
+			others = append(others, t)
+			continue
+		}
+		t.Definition = former
+		for _, other := range p.cluster.Apps("/" + strings.Split(id, "/")[1]) {
+			if definition := p.cluster.App(other).GetApp(); other != id && takeover(former, nil, definition) != None {
+				t.Partners = append(t.Partners, other)
+			}
+		}
+	}
+	return others
+}
+
+func removal(id string, pod bool) *pb.Target {
+	return &pb.Target{Id: id, Pod: pod, Goal: pb.Target_REMOVED, Change: &pb.AppChange{App: reference(id, pod), Kind: pb.AppChange_DELETE}}
+}
+
+// reference returns the definition that only names an app or a pod.
+func reference(id string, pod bool) *pb.App {
+	if pod {
+		return &pb.App{Id: &id, Pod: &pb.Pod{}}
+	}
+	return &pb.App{Id: &id}
+}
+
+// connect groups the services that depend on each other or have a tie in common, directly or through others.
+func (p *project) connect() (groups [][]*service) {
+	leader := make([]int, len(p.services)) // index of another service in the same group, or of itself
+	var find func(i int) int
+	find = func(i int) int {
+		if leader[i] != i {
+			leader[i] = find(leader[i])
+		}
+		return leader[i]
+	}
+	join := func(i, j int) { leader[max(find(i), find(j))] = min(find(i), find(j)) }
+	within := map[string][]int{} // the change of an app, or those of all apps in a group
+	for i, s := range p.services {
+		leader[i] = i
+		for id := s.target.Id; ; id = appid.Parent(id) {
+			if within[id] = append(within[id], i); id == appid.Parent(id) {
+				break
+			}
+		}
+	}
+	holders := map[string]int{}
+	for i, s := range p.services {
+		for _, needed := range s.needs {
+			for _, j := range within[needed] {
+				join(i, j)
+				within[needed] = within[needed][:1] // They are connected now, so the first one stands for all.
+			}
+		}
+		for _, tie := range p.tiesOf(s) {
+			if j, isShared := holders[tie]; isShared {
+				join(i, j)
+			}
+			holders[tie] = i
+		}
+	}
+	position := map[int]int{}
+	for i, s := range p.services {
+		if find(i) == i {
+			position[i], groups = len(groups), append(groups, nil)
+		}
+		groups[position[find(i)]] = append(groups[position[find(i)]], s)
+	}
+	return groups
+}
+
+// tiesOf names what makes other services part of the same deployment if they have it, too.
+func (p *project) tiesOf(s *service) (ties []string) {
+	add := func(kind string, names ...string) {
+		for _, name := range names {
+			ties = append(ties, kind+" "+name)
+		}
+	}
+	// Marathon chooses the host of a new volume for all apps that it knows, and lets an app wait for one that leaves a volume.
+	add("volume", writtenVolumes(s.Before, false)...)
+	for _, volume := range s.After.GetContainer().GetVolumes() {
+		if name := volume.GetPersistent().GetName(); name != "" {
+			add("volume", appid.Volume(s.target.Id, name))
+		}
+	}
+	add("app", s.steps...)
+	for _, former := range s.predecessors {
+		add("app", former.Id)
+	}
+	// A rollback of a secret must reach all its users.
+	isRotated := s.Before != nil && s.Before.GetLabels()[pb.SecretsLabel] != s.After.GetLabels()[pb.SecretsLabel] || s.Unfinished && isComposeService(s.After)
+	for _, name := range secretsOf(s.After) {
+		if isRotated || slices.Contains(p.Request.Revocable, name) {
+			add("secret", name)
+		}
+	}
+	if isComposeService(s.After) { // If a release step fails, no service gets the image.
+		add("image", s.NewImages...)
+		for _, port := range append(without(fixedPorts(s.After), fixedPorts(s.Before)), without(fixedPorts(s.Before), fixedPorts(s.After))...) {
+			add("port", fmt.Sprint(port))
+		}
+	}
+	return ties
+}
+
+// partOf returns the part that deploys connected services.
+func (p *project) partOf(group []*service) *pb.Part {
+	part := &pb.Part{}
+	for _, s := range group {
+		part.Targets, part.Awaited = append(part.Targets, s.target), append(part.Awaited, p.awaitedBy(s)...)
+		part.Secrets = append(part.Secrets, slices.DeleteFunc(secretsOf(s.After), func(name string) bool { return !slices.Contains(p.Request.Revocable, name) })...)
+	}
+	for _, s := range group {
+		part.Targets = append(part.Targets, without(s.predecessors, part.Targets)...)
+	}
+	part.Awaited, part.Secrets = distinct(part.Awaited), distinct(part.Secrets)
+	return part
+}
+
+// launches reports whether the change starts instances of an app.
+func (p *project) launches(id string) bool {
+	s := p.byID[id]
+	return s != nil && (s.Before == nil || s.Restart || s.After.GetInstances() > s.Before.GetInstances())
+}
+
+// awaitedBy returns the services of Compose that must be healthy before another one or its release steps start, and that its
+// deployment doesn't wait for. It omits those whose health may depend on another change.
+func (p *project) awaitedBy(s *service) (ids []string) {
+	id := s.target.Id
+	if !isComposeService(s.After) || !p.launches(id) && !slices.Contains(s.Releases, id) {
+		return nil
+	}
+	for _, dependent := range append([]string{id}, s.steps...) {
+		definition := p.definition(dependent)
+		for _, other := range definition.GetDependencies() {
+			needed := &service{PlannedChange: &pb.PlannedChange{After: p.definition(other)}}
+			p.findNeeds(needed, needed.After, nil)
+			if isComposeService(needed.After) && len(needed.After.HealthChecks) > 0 && !slices.Contains(splitList(definition.Labels[pb.StartAfterLabel]), path.Base(other)) &&
+				!p.launches(other) && !slices.ContainsFunc(needed.needs, p.launches) {
+				ids = append(ids, other)
+			}
+		}
+	}
+	return ids
+}
+
+// serviceOfWorkers returns the service with a release whose new code a deployment without a release gets; nil if there is none. The
+// workers of an app use its data, so they must not get its new code if its migration fails. In a Compose file, only depends_on orders
+// services.
+func (p *project) serviceOfWorkers(group []*service) *service {
+	if slices.ContainsFunc(group, (*service).hasRelease) {
+		return nil
+	}
+	for _, worker := range group {
+		if isComposeService(worker.After) || !worker.getsNewCode() {
+			continue
+		}
+		for _, s := range p.services {
+			if s.hasRelease() && haveCommon(worker.code(), s.code()) {
+				return s
+			}
+		}
+	}
+	return nil
+}
+
+func (s *service) hasRelease() bool { return s.After.Release != nil || len(s.steps) > 0 }
+
+// getsNewCode reports whether an existing service gets another image that was built or pushed. Unrelated apps can share other images.
+func (s *service) getsNewCode() bool {
+	isOwn := func(image string) bool { return images.IsPushed(image) || strings.Contains(image, "@") }
+	return s.Before != nil && slices.ContainsFunc(imagesOf(s.After), isOwn) && (len(s.NewImages) > 0 || !slices.Equal(imagesOf(s.Before), imagesOf(s.After)))
+}
+
+// code identifies the images of a service, by digest if possible: one build is pushed to several repositories.
+func (s *service) code() (keys []string) {
+	for _, image := range slices.Concat(imagesOf(s.After), s.NewImages) {
+		keys = append(keys, contentOf(image))
+	}
+	return keys
+}
+
+func imagesOf(a *pb.App) (names []string) {
+	for _, container := range a.GetPod().GetContainers() {
+		names = append(names, container.GetImage().GetId())
+	}
+	return without(append(names, imageOf(a)), []string{""})
+}

@@ -1,0 +1,166 @@
+package operation
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/secrets"
+)
+
+// This file reads definitions, tasks and deployments.
+
+func configurationOf(a *pb.App) string { return a.GetVersionInfo().GetLastConfigChangeAt() }
+
+func imageOf(a *pb.App) string { return a.GetContainer().GetDocker().GetImage() }
+
+func isComposeService(a *pb.App) bool { return a.GetLabels()[pb.ComposeLabel] != "" }
+
+// isComputed reports whether Marathon sets the number of instances.
+func isComputed(a *pb.App) bool { return a.GetEveryAgent() || a.GetAutoscale() != nil }
+
+// isReleaseStep reports whether an app only runs as a release.
+func isReleaseStep(a *pb.App) bool {
+	return a.GetRelease() != nil && a.Release.Cmd == nil && len(a.Release.Args) == 0
+}
+
+// isStopped reports whether an app runs nothing until somebody scales it.
+func isStopped(a *pb.App) bool { return a.GetInstances() == 0 && !isComputed(a) && !isReleaseStep(a) }
+
+// isChecked reports whether an app certainly has a health check. An image may have none, and is then healthy as soon as it runs.
+func isChecked(a *pb.App) bool {
+	return slices.ContainsFunc(a.GetHealthChecks(), func(check *pb.HealthCheck) bool { return check.GetProtocol() != "IMAGE" })
+}
+
+// fixedPorts returns the host ports that a definition chooses.
+func fixedPorts(a *pb.App) (ports []int32) {
+	for _, mapping := range a.GetContainer().GetPortMappings() {
+		ports = append(ports, mapping.GetHostPort())
+	}
+	for _, definition := range a.GetPortDefinitions() {
+		if a.GetRequirePorts() {
+			ports = append(ports, definition.GetPort())
+		}
+	}
+	return without(ports, []int32{0})
+}
+
+// secretsOf returns the names of the secrets that an app or a pod refers to, sorted.
+func secretsOf(a *pb.App) (names []string) {
+	for _, secret := range a.GetSecrets() { // any order: the result is sorted
+		names = append(names, secrets.Name(secret.GetSource()))
+	}
+	for _, secret := range a.GetPod().GetSecrets() { // any order: the result is sorted
+		names = append(names, secrets.Name(secret.GetSource()))
+	}
+	return distinct(names)
+}
+
+func usesSecret(a *pb.App, names []string) bool {
+	return len(names) > 0 && haveCommon(secretsOf(a), names)
+}
+
+// isLive reports whether a task is on a reachable host, and hasn't ended.
+func isLive(task *pb.Task) bool {
+	return slices.Contains([]string{"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLING"}, task.GetState())
+}
+
+// countRunning counts the running tasks of a version, or of all others.
+func countRunning(app *pb.AppStatus, version string, same bool) (count int32) {
+	for _, task := range app.GetTasks() {
+		if task.GetState() == "TASK_RUNNING" && (task.GetVersion() == version) == same {
+			count++
+		}
+	}
+	return count
+}
+
+// isInterrupted reports whether an app has outdated instances that no deployment replaces. Updates of an app with everyAgent leave
+// some on deactivated agents.
+func isInterrupted(app *pb.AppStatus) bool {
+	return len(app.Deployments) == 0 && app.App.GetInstances() > 0 && !app.App.GetEveryAgent() && slices.ContainsFunc(app.Tasks, func(task *pb.Task) bool {
+		return task.GetState() == "TASK_RUNNING" && task.GetVersion() < configurationOf(app.App) // Versions are times.
+	})
+}
+
+// isFailing reports whether the app's new instances fail, or a release or canary has halted its deployment.
+func isFailing(app *pb.AppStatus) bool {
+	rollout := app.GetRollout()
+	return rollout.GetAbort() != nil && slices.Contains(app.Deployments, rollout.Abort.GetDeploymentId()) || rollout.GetFailures() > 0 && !isAtGate(rollout)
+}
+
+// isAtGate reports whether a deployment waits for a release or canaries. Ready and Failures then refer to old instances.
+func isAtGate(r *pb.Rollout) bool { return len(r.GetReleases())+len(r.GetCanaries()) > 0 }
+
+// awaitsPromotion reports whether only a request continues the deployment.
+func awaitsPromotion(r *pb.Rollout) bool {
+	return len(r.GetCanaries()) > 0 && r.PromotionAt == "" && !slices.ContainsFunc(r.Canaries, func(c *pb.CanaryStatus) bool { return c.Ready < c.Instances })
+}
+
+// endsByItself reports whether Marathon ends the current wait, so that no timeout applies.
+func endsByItself(r *pb.Rollout) bool {
+	return r.GetPromotionAt() != "" || slices.ContainsFunc(r.GetReleases(), func(release *pb.Run) bool { return release.State != "waiting" })
+}
+
+// The actions of deployments that try a new version.
+const releaseAction, canaryAction = "ReleaseApplication", "CanaryApplication"
+
+func affected(d *pb.Deployment) []string {
+	return slices.Concat(d.GetAffectedApps(), d.GetAffectedPods())
+}
+
+// isUpdate reports whether an action does more than store a new app.
+func isUpdate(action string) bool { return !strings.HasPrefix(action, "Start") }
+
+// stepOf returns the number of the first step with a matching action for an app or a pod, counted like CurrentStep; 0 if there is none.
+func stepOf(d *pb.Deployment, id string, matches func(action string) bool) int32 {
+	return int32(1 + slices.IndexFunc(d.GetSteps(), func(step *pb.Step) bool {
+		return slices.ContainsFunc(step.Actions, func(a *pb.Action) bool { return cmp.Or(a.GetApp(), a.GetPod()) == id && matches(a.GetAction()) })
+	}))
+}
+
+// awaits reports whether the current step of a deployment or a later one has an action for an app, or for any app if the ID is empty.
+func awaits(d *pb.Deployment, action, id string) bool {
+	return slices.ContainsFunc(d.Steps[min(max(int(d.GetCurrentStep())-1, 0), len(d.Steps)):], func(step *pb.Step) bool {
+		return slices.ContainsFunc(step.Actions, func(a *pb.Action) bool { return a.GetAction() == action && (id == "" || a.GetApp() == id) })
+	})
+}
+
+// The statuses of refusals.
+const notFound, conflict, invalid = 404, 409, 422
+
+func refuse(status int32, format string, args ...any) *pb.Refused {
+	return &pb.Refused{Status: status, Message: fmt.Sprintf(format, args...)}
+}
+
+func first(all []string) string {
+	if len(all) == 0 {
+		return ""
+	}
+	return all[0]
+}
+
+func distinct(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
+
+func setOf(all []string) map[string]bool {
+	set := map[string]bool{}
+	for _, one := range all {
+		set[one] = true
+	}
+	return set
+}
+
+func without[T comparable](all, others []T) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return slices.Contains(others, one) })
+}
+
+func haveCommon[T comparable](a, b []T) bool {
+	return slices.ContainsFunc(a, func(one T) bool { return slices.Contains(b, one) })
+}
+
+// splitList returns the items of a label, which commas separate.
+func splitList(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
+}

@@ -1,0 +1,223 @@
+package operation
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// This file decides when and how a part begins.
+
+// isReady reports whether a waiting part can begin. It skips one that never can.
+func (o *operation) isReady(part *pb.Part) bool {
+	ready, removes := true, slices.ContainsFunc(part.Targets, isRemoved)
+	for _, n := range part.After {
+		switch earlier := o.Parts[n]; {
+		case IsOpen(earlier):
+			ready = false
+		case !hasSucceeded(earlier), earlier.State == pb.Part_PAUSED && removes: // The old version may still need the removed apps.
+			failure := &pb.Failure{Kind: pb.Failure_HELD_BACK}
+			if len(earlier.Targets) > 0 {
+				failure.AppId = earlier.Targets[0].Id
+			}
+			skip(part, failure)
+			return false
+		}
+	}
+	if !ready {
+		return false
+	}
+	for _, id := range part.Awaited {
+		if !o.awaitHealth(part, id) {
+			return false
+		}
+	}
+	return true
+}
+
+// awaitHealth reports whether an app has a healthy instance, or has finished after it was healthy. It skips the part if that
+// won't happen.
+func (o *operation) awaitHealth(part *pb.Part, id string) bool {
+	part.Since = cmp.Or(part.Since, o.now())
+	app := o.cluster.App(id)
+	switch rollout := app.GetRollout(); {
+	case app.GetHealthy() > 0, rollout.GetReady() > 0 && !rollout.GetNeverHealthy(), app.GetApp().GetInstances() == 0:
+		return true
+	case rollout.GetNeverHealthy() && len(app.Tasks) == 0:
+		skip(part, &pb.Failure{Kind: pb.Failure_NEVER_HEALTHY, AppId: id})
+	case rollout.GetFailures() >= Tolerated:
+		skip(part, crashOf(app, rollout.GetFailures()))
+	case o.hasTimedOut(part):
+		skip(part, &pb.Failure{Kind: pb.Failure_STALLED, AppId: id})
+	}
+	return false
+}
+
+func skip(part *pb.Part, why *pb.Failure) {
+	part.State, part.Failure = pb.Part_SKIPPED, why
+	dropDefinitions(part)
+}
+
+// dropDefinitions keeps only the kinds of the changes, because an operation is stored several times.
+func dropDefinitions(part *pb.Part) {
+	for _, t := range part.Targets {
+		if t.Change != nil {
+			t.Change = &pb.AppChange{Kind: t.Change.Kind}
+		}
+	}
+}
+
+// begin returns the step that begins a part; nil if it is skipped.
+func (o *operation) begin(part *pb.Part) *Step {
+	step := &Step{IsAutomatic: part.Undoes != nil}
+	for _, d := range part.Aborts {
+		if o.cluster.Deployment(d.Id) != nil {
+			step.Cancel = append(step.Cancel, &pb.CancelDeployment{Id: d.Id, Force: true})
+		}
+	}
+	change := cmp.Or(proto.CloneOf(o.Request.Settings), &pb.ChangeApps{})
+	var changed []string
+	for _, t := range part.Targets {
+		app := o.cluster.App(t.Id)
+		isOther := app != nil && t.Before != nil && configurationOf(app.App) != t.Before.Configuration
+		switch {
+		case isRemoved(t) && isOther && part.Undoes == nil:
+			skip(part, &pb.Failure{Kind: pb.Failure_REPLACED, AppId: t.Id})
+			return nil
+		case app == nil && (isRemoved(t) || t.Goal == pb.Target_STOPPED):
+			t.Change = nil
+		case isOther && o.Request.Kind == pb.StartOperation_RESTART && t.Change.GetKind() == pb.AppChange_RESTART: // Its instances are new.
+			t.Change, t.Goal = nil, pb.Target_NONE
+		}
+		t.Before = beforeOf(app)
+		if t.Retry && app != nil && !t.Pod {
+			step.Retry = append(step.Retry, t.Id)
+		}
+		if app != nil && usesSecret(app.App, o.Request.Secrets) || part.SecretsRestored && app != nil {
+			for _, task := range app.Tasks { // They have another value.
+				t.Before.Tasks = append(t.Before.Tasks, task.GetId())
+			}
+		}
+		if t.Change != nil {
+			change.Changes = append(change.Changes, t.Change)
+			if !t.Same && t.Goal != pb.Target_NONE {
+				changed = append(changed, t.Id)
+			}
+		}
+	}
+	switch {
+	case part.Undoes != nil:
+		change.Force, change.Images, change.KeepImages = true, nil, false
+		step.Change = change
+	case change.Changes != nil:
+		if !change.Force {
+			blocking, failing := o.inTheWay(changed)
+			change.Force = blocking == nil && failing != nil
+			part.ReplacedFailing = change.Force && !slices.ContainsFunc(part.Targets, isRemoved)
+		}
+		step.Change = change
+	case o.Request.Kind == pb.StartOperation_PROMOTE:
+		step.Promote = &pb.PromoteDeployment{Id: part.Targets[0].DeploymentId, Force: change.Force}
+	}
+	return step
+}
+
+// record notes the response to the step of a part. begun is nil if the step has no deployment.
+func (o *operation) record(part *pb.Part, begun *pb.AppsChanged, refused *pb.Refused) {
+	part.State, part.Since = pb.Part_DEPLOYING, o.now()
+	part.DeploymentId, part.Version = begun.GetDeploymentId(), begun.GetVersion()
+	dropDefinitions(part)
+	if refused != nil {
+		part.State, part.Refusal = pb.Part_REFUSED, refused
+		o.returnPredecessors(part) // An earlier Marathon deletes them by requests of their own.
+		return
+	}
+	for _, t := range part.Targets {
+		t.DeploymentId, t.Version = part.DeploymentId, part.Version
+		if t.Change == nil && o.Request.Kind != pb.StartOperation_PROMOTE {
+			t.DeploymentId, t.Version = "", afterAllVersions
+		}
+	}
+}
+
+// afterAllVersions makes a target wait like one whose change has created no version.
+const afterAllVersions = "~"
+
+func beforeOf(app *pb.AppStatus) *pb.Before {
+	if app == nil {
+		return nil
+	}
+	version := app.App.GetVersion()
+	return &pb.Before{
+		Version: version, Configuration: configurationOf(app.App), Instances: app.App.GetInstances(), Ports: fixedPorts(app.App),
+		Running: app.Running, Current: countRunning(app, version, true), Deploying: len(app.Deployments) > 0,
+		Failures: app.Rollout.GetFailures(), FailedTask: app.LastFailure.GetTaskId(),
+	}
+}
+
+// Check returns the refusal that a request would get because of deployments in progress, if it changed some of these apps.
+func Check(request *pb.StartOperation, c Cluster, changed, all []string) *pb.Refused {
+	part := &pb.Part{}
+	for _, id := range all {
+		part.Targets = append(part.Targets, &pb.Target{Id: id})
+	}
+	return (&operation{&pb.Operation{Request: request, Parts: []*pb.Part{part}}, c}).checkUnlocked(changed)
+}
+
+// checkUnlocked refuses an operation before its first step if Marathon would refuse a later one.
+func (o *operation) checkUnlocked(changed []string) *pb.Refused {
+	blocking, _ := o.inTheWay(changed)
+	if blocking == nil || o.Request.Settings.GetForce() {
+		return nil
+	}
+	refused := refuse(conflict, "Another deployment is in progress; wait for it, or use force")
+	refused.Deployments = blocking
+	return refused
+}
+
+// inTheWay returns the deployments of the changed apps: those that only force replaces, and those that the operation replaces.
+func (o *operation) inTheWay(changed []string) (blocking, replaced []string) {
+	for _, id := range changed {
+		for _, deploymentID := range o.cluster.App(id).GetDeployments() {
+			switch d := o.cluster.Deployment(deploymentID); {
+			case d == nil || slices.Contains(blocking, deploymentID) || slices.Contains(replaced, deploymentID):
+			case o.replaces(d):
+				replaced = append(replaced, deploymentID)
+			default:
+				blocking = append(blocking, deploymentID)
+			}
+		}
+	}
+	return blocking, replaced
+}
+
+// replaces reports whether the operation replaces a deployment without force. That is so if it removes all apps of the deployment,
+// or if the deployment waits for failing instances of one of its apps, and no other app is left behind.
+func (o *operation) replaces(d *pb.Deployment) bool {
+	targets := map[string]*pb.Target{}
+	for _, part := range o.Parts {
+		for _, t := range part.Targets {
+			targets[t.Id] = t
+		}
+	}
+	removesAll, hasAll, fails := true, true, false
+	for _, id := range affected(d) {
+		t := targets[id]
+		removesAll, hasAll = removesAll && isRemoved(t), hasAll && t != nil
+		fails = fails || t != nil && isFailing(o.cluster.App(id))
+	}
+	switch o.Request.Kind {
+	case pb.StartOperation_APPLY: // Marathon continues the changes of the other apps.
+		return removesAll || fails
+	case pb.StartOperation_ROLLBACK: // It includes the other apps that need it. Pods can't be rolled back.
+		return fails && len(d.AffectedPods) == 0
+	case pb.StartOperation_STOP:
+		return fails && hasAll && !awaits(d, releaseAction, "")
+	}
+	return fails && (hasAll || len(o.Request.Secrets) > 0)
+}
+
+func isRemoved(t *pb.Target) bool { return t.GetGoal() == pb.Target_REMOVED }

@@ -1,0 +1,322 @@
+package operation
+
+import (
+	"slices"
+	"strings"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// This file plans the operations that stop, start and restart apps, and those with a single deployment.
+
+// addChanges adds a part that deploys changes together, and returns its index. An app for which the request has only the ID, and no
+// image, is there for its dependencies.
+func (o *operation) addChanges(changes []*pb.AppChange) int32 {
+	part := &pb.Part{}
+	for _, change := range changes {
+		t := &pb.Target{Id: appid.Absolute(change.App.GetId()), Change: change}
+		t.Retry = change.Kind == pb.AppChange_UPDATE && len(without(change.Fields, []string{"id", "instances"})) == 0
+		tag := imageOf(o.cluster.App(t.Id).GetApp()) + "@"
+		if t.Retry && !slices.Contains(change.Fields, "instances") &&
+			!slices.ContainsFunc(o.Request.Settings.GetImages(), func(image string) bool { return strings.HasPrefix(image, tag) }) {
+			t.Goal, t.Retry = pb.Target_NONE, false
+		}
+		part.Targets = append(part.Targets, t)
+	}
+	return o.add(part)
+}
+
+func (o *operation) planPromotion() *pb.Refused {
+	app, refused := o.onlyApp()
+	if refused != nil {
+		return refused
+	}
+	if len(app.Rollout.GetCanaries()) == 0 {
+		return refuse(conflict, "%s has no canaries to promote", app.App.GetId())
+	}
+	o.add(&pb.Part{Targets: []*pb.Target{{Id: app.App.GetId(), DeploymentId: first(app.Deployments)}}})
+	return nil
+}
+
+// onlyApp returns the app of a request that is for one app.
+func (o *operation) onlyApp() (*pb.AppStatus, *pb.Refused) {
+	if len(o.Request.Apps) != 1 || o.Request.Group != "" {
+		return nil, refuse(invalid, "Expected the ID of one app")
+	}
+	members, refused := o.members()
+	if refused != nil {
+		return nil, refused
+	}
+	return members[0], nil
+}
+
+// members returns the apps of the request, each after those on which it depends.
+func (o *operation) members() (members []*pb.AppStatus, refused *pb.Refused) {
+	ids := o.Request.Apps
+	switch group := o.Request.Group; {
+	case (group == "") == (len(ids) == 0):
+		return nil, refuse(invalid, "Expected either the IDs of apps or that of a group")
+	case group != "":
+		if ids = o.cluster.Apps(appid.Absolute(group)); len(ids) == 0 {
+			return nil, refuse(notFound, "No apps in the group %s", appid.Absolute(group))
+		}
+	}
+	for _, id := range ids {
+		app := o.cluster.App(appid.Absolute(id))
+		if app == nil || app.App.Pod != nil && o.Request.Kind != pb.StartOperation_RESTART {
+			return nil, refuse(notFound, "App '%s' does not exist", appid.Absolute(id))
+		}
+		members = append(members, app)
+	}
+	return dependenciesFirst(members), nil
+}
+
+func dependsOn(app, other *pb.AppStatus) bool {
+	return slices.ContainsFunc(app.App.Dependencies, func(id string) bool { return isWithin(other.App.GetId(), id) })
+}
+
+// dependenciesFirst sorts apps so that each one comes after those on which it depends. It drops duplicates.
+func dependenciesFirst(all []*pb.AppStatus) (sorted []*pb.AppStatus) {
+	seen := map[string]bool{}
+	var add func(app *pb.AppStatus)
+	add = func(app *pb.AppStatus) {
+		if seen[app.App.GetId()] {
+			return
+		}
+		seen[app.App.GetId()] = true
+		for _, other := range all {
+			if dependsOn(app, other) {
+				add(other)
+			}
+		}
+		sorted = append(sorted, app)
+	}
+	for _, app := range all {
+		add(app)
+	}
+	return sorted
+}
+
+func scaling(id string, instances int32) *pb.AppChange {
+	return &pb.AppChange{App: &pb.App{Id: &id, Instances: &instances}, Kind: pb.AppChange_UPDATE, Fields: []string{"id", "instances"}}
+}
+
+// planStop stops each app after those that depend on it. With force, it first aborts the deployments whose gates would delay that.
+func (o *operation) planStop() *pb.Refused {
+	members, refused := o.members()
+	if refused != nil {
+		return refused
+	}
+	slices.Reverse(members)
+	var prepared []int32
+	if gated := o.gatedDeployments(members); gated != nil && o.Request.Settings.GetForce() {
+		prepared = []int32{o.add(&pb.Part{Aborts: gated})}
+	}
+	var changed []string
+	for i, app := range members {
+		id := app.App.GetId()
+		t := &pb.Target{Id: id, Goal: pb.Target_STOPPED}
+		switch {
+		case isComputed(app.App):
+			t.Goal = pb.Target_NONE
+			o.note(pb.Note_COMPUTED, id)
+		case isFinishedTool(app): // Scaling would make Marathon forget that it has run.
+			t.Goal = pb.Target_NONE
+		case app.App.GetInstances() > 0 || prepared != nil: // An abort can restore its instances.
+			t.Change, changed = scaling(id, 0), append(changed, id)
+		}
+		part := &pb.Part{Targets: []*pb.Target{t}, After: slices.Clone(prepared)}
+		for j, other := range members[:i] {
+			if dependsOn(other, app) {
+				part.After = append(part.After, int32(len(prepared)+j))
+			}
+		}
+		o.add(part)
+	}
+	if refused := o.checkUnlocked(changed); refused != nil || prepared != nil {
+		return refused
+	}
+	for _, d := range o.cluster.Deployments() { // Marathon would accept the stop of a release step, because it changes nothing.
+		if at := slices.IndexFunc(members, func(app *pb.AppStatus) bool { return awaits(d, releaseAction, app.App.GetId()) }); at >= 0 {
+			return refuse(conflict, "%s was not stopped, because the deployment %s runs its release; wait for it, or abort it with --force", members[at].App.GetId(), d.GetId())
+		}
+	}
+	return nil
+}
+
+// gatedDeployments returns the deployments that still have to run a release before these apps, or to try their canaries.
+func (o *operation) gatedDeployments(members []*pb.AppStatus) (gated []*pb.GatedDeployment) {
+	for _, d := range o.cluster.Deployments() {
+		if !slices.ContainsFunc(members, func(app *pb.AppStatus) bool {
+			id := app.App.GetId()
+			return awaits(d, releaseAction, "") && stepOf(d, id, isUpdate) > 0 || awaits(d, canaryAction, id)
+		}) {
+			continue
+		}
+		one := &pb.GatedDeployment{Id: d.GetId(), Apps: slices.Clone(d.AffectedApps)}
+		if o.cluster.HasActiveRelease(one.Id) {
+			one.Gate = pb.GatedDeployment_RUNNING_RELEASE
+		} else if awaits(d, releaseAction, "") {
+			one.Gate = pb.GatedDeployment_RELEASE
+		}
+		gated = append(gated, one)
+	}
+	return gated
+}
+
+// isFinishedTool reports whether an app is a service with profiles whose instances have all finished. It is often a tool that runs on
+// request, such as one that resets a database, and runs again only if a request names it or its profile.
+func isFinishedTool(app *pb.AppStatus) bool {
+	return app.App.GetLabels()[pb.ProfilesLabel] != "" && app.Finished >= max(app.App.GetInstances(), 1)
+}
+
+// IsInactiveTool reports whether an app is a finished service of Compose, none of whose profiles is active.
+func IsInactiveTool(app *pb.AppStatus, profiles []string) bool {
+	return isFinishedTool(app) && !slices.Contains(profiles, "*") && !haveCommon(splitList(app.App.Labels[pb.ProfilesLabel]), profiles)
+}
+
+// activeMembers is like members, without the inactive tools of a group.
+func (o *operation) activeMembers() ([]*pb.AppStatus, *pb.Refused) {
+	members, refused := o.members()
+	return slices.DeleteFunc(members, func(app *pb.AppStatus) bool {
+		isInactive := o.Request.Group != "" && IsInactiveTool(app, o.Request.Profiles)
+		if isInactive {
+			o.note(pb.Note_INACTIVE, app.App.GetId())
+		}
+		return isInactive
+	}), refused
+}
+
+// planStart scales the stopped apps in one deployment. Then it restarts the finished ones, and gives those that fail another try.
+func (o *operation) planStart() *pb.Refused {
+	members, refused := o.activeMembers()
+	if refused != nil {
+		return refused
+	}
+	started, refused := o.addStart(members)
+	if refused != nil {
+		return refused
+	}
+	o.Request.Settings = withKeptImages(o.Request.Settings)
+	for _, app := range members {
+		id, version := app.App.GetId(), app.App.GetVersion()
+		t := &pb.Target{Id: id}
+		mayFail := app.LastFailure.GetVersion() == version && countRunning(app, version, false) == 0 // It may run only for a moment.
+		switch {
+		case app.App.GetInstances() == 0:
+			continue
+		case app.Finished > 0:
+			t.Change = &pb.AppChange{App: reference(id, false), Kind: pb.AppChange_RESTART}
+		case app.Running == 0 || mayFail:
+			t.Retry = true
+		default:
+			t.Goal = pb.Target_NONE
+		}
+		started = []int32{o.add(&pb.Part{Targets: []*pb.Target{t}, After: started})}
+	}
+	return nil
+}
+
+func withKeptImages(settings *pb.ChangeApps) *pb.ChangeApps {
+	if settings == nil {
+		settings = &pb.ChangeApps{}
+	}
+	settings.KeepImages = true
+	return settings
+}
+
+// addStart adds a part that gives stopped apps their last numbers of instances, and returns its index if there are any. For apps that
+// the request names, it includes the stopped ones of their groups on which they depend. Other apps stay stopped if they never had
+// instances, or have none in their Compose file.
+func (o *operation) addStart(members []*pb.AppStatus) (added []int32, refused *pb.Refused) {
+	part, starts := &pb.Part{}, false
+	for _, app := range o.withDependencies(members) {
+		definition, id := app.App, app.App.GetId()
+		if definition.GetInstances() > 0 || isComputed(definition) {
+			continue
+		}
+		isNamed, instances := o.Request.Group == "" && slices.Contains(members, app), o.cluster.History(id).LastInstances()
+		hasNoReplicas := isComposeService(definition) && definition.GetVersionInfo().AppliedInstances != nil && definition.VersionInfo.GetAppliedInstances() == 0
+		switch {
+		case instances > 0 && (isNamed || !hasNoReplicas):
+			part.Targets, starts = append(part.Targets, &pb.Target{Id: id, Change: scaling(id, instances), Retry: true}), true
+		case isNamed && isReleaseStep(definition):
+			return nil, refuseReleaseStep(id)
+		case isNamed:
+			return nil, refuse(invalid, "no stored version of %s has instances; use `troupe app scale %[1]s 1`", id)
+		case isReleaseStep(definition):
+			part.Targets = append(part.Targets, &pb.Target{Id: id, Goal: pb.Target_NONE, Change: scaling(id, 0)})
+		default:
+			o.note(pb.Note_STOPPED, id)
+		}
+	}
+	if !starts {
+		return nil, nil
+	}
+	return []int32{o.add(part)}, nil
+}
+
+// withDependencies adds the apps in the same groups on which the named apps depend, directly or through others.
+func (o *operation) withDependencies(members []*pb.AppStatus) []*pb.AppStatus {
+	all := slices.Clone(members)
+	for i := 0; i < len(all) && o.Request.Group == ""; i++ {
+		if len(all[i].App.Dependencies) == 0 {
+			continue
+		}
+		for _, id := range o.cluster.Apps(appid.Parent(members[0].App.GetId())) {
+			isKnown := slices.ContainsFunc(all, func(app *pb.AppStatus) bool { return app.App.GetId() == id })
+			if !isKnown && slices.ContainsFunc(all[i].App.Dependencies, func(needed string) bool { return isWithin(id, needed) }) {
+				if other := o.cluster.App(id); other != nil {
+					all = append(all, other)
+				}
+			}
+		}
+	}
+	return dependenciesFirst(all)
+}
+
+func refuseReleaseStep(id string) *pb.Refused {
+	return refuse(invalid, "%s is a release step, which runs before changes of the apps that depend on it; to run it now, use `troupe execute --app=%[1]s -- COMMAND`", id)
+}
+
+// planRestart deploys the changes, starts the stopped services of Compose, and restarts the other apps one after the other, so that a
+// failure reaches only one of them.
+func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
+	members, refused := o.activeMembers()
+	if refused != nil {
+		return refused
+	}
+	var previous []int32
+	if len(changes) > 0 {
+		previous = []int32{o.addChanges(changes)}
+	}
+	var stopped []*pb.AppStatus
+	for _, app := range members {
+		switch definition := app.App; {
+		case definition.GetInstances() > 0 || isComputed(definition):
+		case isReleaseStep(definition) && o.Request.Group == "":
+			return refuseReleaseStep(definition.GetId())
+		case isComposeService(definition):
+			stopped = append(stopped, app)
+		default:
+			o.note(pb.Note_STOPPED, definition.GetId())
+		}
+	}
+	started, refused := o.addStart(stopped)
+	if refused != nil {
+		return refused
+	}
+	if started != nil {
+		o.Parts[started[0]].After, previous = previous, started
+	}
+	var ids []string // A release step has no instances, but needs those of the others.
+	for _, app := range members {
+		id, pod := app.App.GetId(), app.App.Pod != nil
+		if ids = append(ids, id); app.App.GetInstances() > 0 || isComputed(app.App) || o.Request.Group == "" && !slices.Contains(stopped, app) {
+			change := &pb.AppChange{App: reference(id, pod), Kind: pb.AppChange_RESTART}
+			previous = []int32{o.add(&pb.Part{Targets: []*pb.Target{{Id: id, Pod: pod, Change: change}}, After: previous})}
+		}
+	}
+	return o.checkUnlocked(ids)
+}

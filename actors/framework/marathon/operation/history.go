@@ -1,0 +1,114 @@
+package operation
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// History contains the versions of an app.
+type History struct {
+	// Versions are the definitions, newest first.
+	Versions []*pb.App
+	// Failed contains the versions whose deployment was not completed.
+	Failed []string
+	// DeletedAt is when an earlier app with this ID was deleted; empty if there is none.
+	DeletedAt string
+	// Images contains NAME@DIGEST by version, as far as they are known.
+	Images map[string][]string
+}
+
+// LastWorking returns the newest version before the current one that worked and differs from it; empty if there is none. Versions
+// of a deleted app with the same ID don't count, because they may use other data. Versions without instances count only for an app
+// that is stopped, and not if they were never started although another one was.
+func (h History) LastWorking(stopped bool) string {
+	var untried string
+	for i, definition := range h.Versions {
+		switch {
+		case i == 0 || !h.IsComplete(i) || h.haveSameConfiguration(i, 0) && (isComputed(definition) || definition.GetInstances() == h.Versions[0].GetInstances()):
+		case !h.isStopped(i), stopped && h.wasStarted(i):
+			return definition.GetVersion()
+		case stopped:
+			untried = cmp.Or(untried, definition.GetVersion())
+		}
+	}
+	return untried
+}
+
+// BeforeScaling returns the newest working version with another configuration, if the given one differs from the current one only
+// in its number of instances; empty otherwise.
+func (h History) BeforeScaling(version string) string {
+	at := h.index(version)
+	for i := at; i >= 0 && i < len(h.Versions); i++ {
+		switch same := h.haveSameConfiguration(0, i); {
+		case !same && i == at:
+			return ""
+		case !same && h.IsComplete(i) && !h.isStopped(i):
+			return h.Versions[i].GetVersion()
+		}
+	}
+	return ""
+}
+
+// LastInstances returns the number of instances in the newest version that has any. It is 0 for a release step.
+func (h History) LastInstances() int32 {
+	for _, definition := range h.Versions {
+		if isReleaseStep(definition) {
+			break
+		}
+		if definition.GetInstances() > 0 && !isComputed(definition) {
+			return definition.GetInstances()
+		}
+	}
+	return 0
+}
+
+// IsComplete reports whether the ith version belongs to the existing app, and its deployment hasn't failed.
+func (h History) IsComplete(i int) bool {
+	version := h.Versions[i].GetVersion()
+	return version > h.DeletedAt && !slices.Contains(h.Failed, version)
+}
+
+// HasOtherImages reports whether the ith version is known to have other images than the jth.
+func (h History) HasOtherImages(i, j int) bool {
+	own := h.Images[h.Versions[i].GetVersion()]
+	return own != nil && !slices.Equal(own, h.Images[h.Versions[j].GetVersion()])
+}
+
+func (h History) index(version string) int {
+	return slices.IndexFunc(h.Versions, func(definition *pb.App) bool { return definition.GetVersion() == version })
+}
+
+// until omits the versions after one. An abort adds one to the apps that it undoes.
+func (h History) until(version string) History {
+	for len(h.Versions) > 1 && h.Versions[0].GetVersion() > version { // Versions are times.
+		h.Versions = h.Versions[1:]
+	}
+	return h
+}
+
+// haveSameConfiguration reports whether two versions differ at most in their numbers of instances.
+func (h History) haveSameConfiguration(i, j int) bool {
+	bare := func(definition *pb.App) *pb.App {
+		definition = proto.CloneOf(definition)
+		definition.Version, definition.VersionInfo, definition.Instances, definition.Rules = nil, nil, nil, nil
+		return definition
+	}
+	return proto.Equal(bare(h.Versions[i]), bare(h.Versions[j])) && !h.HasOtherImages(i, j)
+}
+
+// isStopped reports whether the ith version runs nothing.
+func (h History) isStopped(i int) bool { return i < len(h.Versions) && isStopped(h.Versions[i]) }
+
+// wasStarted reports whether an earlier version had instances with the configuration of the ith one.
+func (h History) wasStarted(i int) bool {
+	for j := i + 1; j < len(h.Versions); j++ {
+		if h.IsComplete(j) && !h.isStopped(j) && h.haveSameConfiguration(i, j) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,220 @@
+// Package operation contains the rules for changes of apps that take several steps: applying files, stopping, starting and
+// restarting a group, and rolling back. It is not meant for use outside Troupe.
+//
+// Marathon stores an operation, and advances it until it has ended. A command does the same with a Marathon that has no operations:
+//
+//	op, refused := operation.New(request, planned, cluster)
+//	for refused == nil && op.EndedAt == "" {
+//		operation.Advance(op, cluster, send)
+//	}
+//
+// An operation consists of parts, each of which is one deployment. The next step of a part is a function of the operation and of the
+// state of the apps. These invariants hold:
+//
+//   - A part begins after all parts in its list `after` have succeeded, and these precede it in the operation.
+//   - An app is deleted in the deployment of the apps that take over its data or addresses, and otherwise after all other parts.
+//     It returns if its successors are undone.
+//   - A failed part is rolled back at most once, by a part of its own, and only if the request says so. A rollback changes no app
+//     that somebody else has changed since.
+//   - A lost host causes no rollback, and none interrupts a new instance that is starting on a writable volume.
+//   - A later operation takes over its apps from the parts of earlier ones that haven't begun.
+package operation
+
+import (
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// Format is the number of the format of stored operations.
+const Format = 1
+
+// Cluster is the state of the apps, as the sender of an operation may see it.
+type Cluster interface {
+	Now() time.Time
+	// App returns an app or a pod with its tasks and its rollout; nil if it doesn't exist.
+	App(id string) *pb.AppStatus
+	// Apps returns the IDs of the apps in a group and its subgroups, sorted.
+	Apps(group string) []string
+	// History returns the versions of an app.
+	History(id string) History
+	Deployments() []*pb.Deployment
+	// Deployment returns nil if the deployment has ended.
+	Deployment(id string) *pb.Deployment
+	// Abort returns why a deployment that has created apps was undone; nil if it wasn't.
+	Abort(deploymentID string) *pb.Abort
+	// HasActiveRelease reports whether the task of a deployment's release may still run.
+	HasActiveRelease(deploymentID string) bool
+}
+
+// Step contains the requests with which a part begins. At most one of the first three fields is set.
+type Step struct {
+	Change  *pb.ChangeApps
+	Promote *pb.PromoteDeployment
+	Cancel  []*pb.CancelDeployment
+	// Retry lists the apps whose launch delays end afterward.
+	Retry []string
+	// IsAutomatic means that a failure has caused the step. It must not lift restrictions, because any deployer can cause a failure.
+	IsAutomatic bool
+}
+
+// New returns the operation for a request, in which no part has begun. planned contains the effects of the changes of APPLY.
+func New(request *pb.StartOperation, planned []*pb.PlannedChange, c Cluster) (*pb.Operation, *pb.Refused) {
+	o := &operation{&pb.Operation{Format: Format, Request: proto.CloneOf(request)}, c}
+	changes := o.Request.Changes
+	o.Request.Changes = nil
+	var refused *pb.Refused
+	switch request.Kind {
+	case pb.StartOperation_APPLY:
+		o.planApply(changes, planned)
+	case pb.StartOperation_CHANGE:
+		o.addChanges(changes)
+	case pb.StartOperation_STOP:
+		refused = o.planStop()
+	case pb.StartOperation_START:
+		refused = o.planStart()
+	case pb.StartOperation_RESTART:
+		refused = o.planRestart(changes)
+	case pb.StartOperation_ROLLBACK:
+		refused = o.planRestore()
+	case pb.StartOperation_PROMOTE:
+		refused = o.planPromotion()
+	default:
+		refused = refuse(invalid, "Unknown kind of operation: %v", request.Kind)
+	}
+	if refused != nil {
+		return nil, refused
+	}
+	for _, part := range o.Parts {
+		for _, t := range part.Targets {
+			t.Before = beforeOf(c.App(t.Id))
+		}
+	}
+	return o.Operation, nil
+}
+
+// Advance takes the steps that are possible now, by calling send. It reports whether the operation must be stored again. That isn't
+// necessary after a part has succeeded, because the state of its apps shows that.
+func Advance(op *pb.Operation, c Cluster, send func(Step) (*pb.AppsChanged, *pb.Refused)) (changed bool) {
+	o := &operation{op, c}
+	for n := 0; n < len(op.Parts); n++ { // A failed part can add its rollback.
+		part := op.Parts[n]
+		before := part.State
+		if step := o.next(n); step != nil {
+			begun, refused := send(*step)
+			o.record(part, begun, refused)
+		}
+		changed = changed || part.State != before && !hasSucceeded(part)
+	}
+	if op.EndedAt == "" && !slices.ContainsFunc(op.Parts, IsOpen) {
+		op.EndedAt, changed = o.now(), true
+	}
+	return changed
+}
+
+// Supersede drops the waiting parts of an earlier operation that contain apps of a later one. It reports whether there were any.
+func Supersede(earlier, later *pb.Operation) (changed bool) {
+	taken := setOf(Apps(later))
+	for _, part := range earlier.Parts {
+		at := slices.IndexFunc(part.Targets, func(t *pb.Target) bool { return taken[t.Id] && t.Goal != pb.Target_NONE })
+		if at >= 0 && part.State == pb.Part_WAITING {
+			skip(part, &pb.Failure{Kind: pb.Failure_REPLACED, AppId: part.Targets[at].Id})
+			changed = true
+		}
+	}
+	return changed
+}
+
+// Cancel drops the parts and rollbacks that haven't begun.
+func Cancel(op *pb.Operation) {
+	for _, part := range op.Parts {
+		switch part.State {
+		case pb.Part_WAITING:
+			skip(part, &pb.Failure{Kind: pb.Failure_CANCELED})
+		case pb.Part_FAILING:
+			part.State, part.Hold = pb.Part_FAILED, nil
+		}
+	}
+}
+
+// Reload prepares a stored operation for a new leader. The time without a leader doesn't count as a lack of progress.
+func Reload(op *pb.Operation, now time.Time) {
+	for _, part := range op.Parts {
+		if IsOpen(part) && part.Since != "" {
+			part.Since = timeText(now)
+		}
+	}
+}
+
+// Apps returns the IDs of the apps and pods that an operation names, sorted.
+func Apps(op *pb.Operation) (ids []string) {
+	for _, part := range op.Parts {
+		for _, t := range part.Targets {
+			ids = append(ids, t.Id)
+		}
+	}
+	for _, note := range op.Notes {
+		ids = append(ids, note.AppId)
+	}
+	return distinct(ids)
+}
+
+// IsOpen reports whether a part hasn't ended.
+func IsOpen(part *pb.Part) bool { return part.State < pb.Part_SUCCEEDED }
+
+func hasSucceeded(part *pb.Part) bool {
+	return part.State == pb.Part_SUCCEEDED || part.State == pb.Part_PAUSED
+}
+
+// operation is an operation with the state by which it decides.
+type operation struct {
+	*pb.Operation
+	cluster Cluster
+}
+
+// add appends a part, and returns its index.
+func (o *operation) add(part *pb.Part) int32 {
+	o.Parts = append(o.Parts, part)
+	return int32(len(o.Parts) - 1)
+}
+
+func (o *operation) note(kind pb.Note_Kind, id string) {
+	o.Notes = append(o.Notes, &pb.Note{Kind: kind, AppId: id})
+}
+
+// next updates the state of a part, and returns its next step; nil if it needs none.
+func (o *operation) next(n int) *Step {
+	part := o.Parts[n]
+	if part.State == pb.Part_WAITING && o.isReady(part) {
+		return o.begin(part)
+	}
+	if part.State == pb.Part_DEPLOYING {
+		o.judge(part)
+	}
+	if part.State == pb.Part_FAILING {
+		o.undo(n)
+	}
+	return nil
+}
+
+const timeFormat = "2006-01-02T15:04:05.000Z"
+
+// timeText returns a time in the format of versions. Such texts sort chronologically.
+func timeText(t time.Time) string { return t.UTC().Format(timeFormat) }
+
+func (o *operation) now() string { return timeText(o.cluster.Now()) }
+
+// elapsed returns the time that has passed since a timeText.
+func (o *operation) elapsed(since string) time.Duration {
+	then, _ := time.Parse(timeFormat, since)
+	return o.cluster.Now().Sub(then)
+}
+
+// hasTimedOut reports whether a part has been waiting for longer than the request allows.
+func (o *operation) hasTimedOut(part *pb.Part) bool {
+	timeout := o.Request.GetTimeout().AsDuration()
+	return timeout > 0 && o.elapsed(part.Since) > timeout
+}

@@ -1,0 +1,336 @@
+package operation
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// This file decides what a rollback restores. Apps whose update is complete keep their new versions, which may have changed their
+// data, unless they belong together with a restored one.
+
+// secretsWait is how long a rollback waits for the client to restore secrets. The versions of apps don't contain their values.
+const secretsWait = 10 * time.Second
+
+// fail ends a part, or lets it wait for its rollback.
+func (o *operation) fail(part *pb.Part, failure *pb.Failure) {
+	part.State, part.Failure, part.Since, part.Hold = pb.Part_FAILED, failure, o.now(), nil
+	for _, t := range part.Targets {
+		app := o.cluster.App(t.Id)
+		t.Complete = t.Id != failure.AppId && app != nil && !wasUndone(t, app) && o.isComplete(app)
+	}
+	switch {
+	case part.Undoes != nil || !o.isFaultOfVersion(failure):
+	case o.Request.Rollback:
+		part.State = pb.Part_FAILING
+	default:
+		for _, t := range portPartners(part) {
+			o.note(pb.Note_MOVED_PORT, t.Id)
+		}
+		o.returnPredecessors(part)
+	}
+}
+
+// isFaultOfVersion reports whether a failure has its cause in the new version, and not in another request. A halted deployment
+// doesn't count, because only a request may end it.
+func (o *operation) isFaultOfVersion(failure *pb.Failure) bool {
+	if failure.Kind == pb.Failure_ABORTED {
+		return failure.Abort.GetAppId() != "" && o.cluster.Deployment(failure.Abort.GetDeploymentId()) == nil
+	}
+	return failure.Kind == pb.Failure_CRASHED || failure.Kind == pb.Failure_STALLED
+}
+
+// isComplete reports whether all instances of an app are ready, and its deployment has reached it.
+func (o *operation) isComplete(app *pb.AppStatus) bool {
+	d := o.cluster.Deployment(first(app.Deployments))
+	return app.Rollout.GetReady() >= app.App.GetInstances() && stepOf(d, app.App.GetId(), isUpdate) <= d.GetCurrentStep()
+}
+
+// wasUndone reports whether the abort of its deployment has given an app its previous definition.
+func wasUndone(t *pb.Target, app *pb.AppStatus) bool {
+	return app.Rollout.GetAbort() != nil && app.Rollout.Abort.GetDeploymentId() == t.DeploymentId
+}
+
+// undo adds the rollback of a failing part, unless that has to wait.
+func (o *operation) undo(n int) {
+	part := o.Parts[n]
+	if len(part.Secrets) > 0 && !part.SecretsRestored && o.elapsed(part.Since) < secretsWait {
+		return
+	}
+	reasons := o.toRestore(part)
+	for _, t := range part.Targets {
+		if _, isRestored := reasons[t.Id]; isRestored && o.isStartingOnVolume(t) && (t.Id != part.Failure.AppId || part.Failure.Kind != pb.Failure_CRASHED) {
+			part.Hold = &pb.Hold{Kind: pb.Hold_STARTING_ON_VOLUME, AppId: t.Id}
+			return
+		}
+	}
+	part.State, part.Hold = pb.Part_FAILED, nil
+	rollback := &pb.Part{Undoes: new(int32(n)), SecretsRestored: part.SecretsRestored}
+	withdrawn := o.withdrawnVersions(part)
+	var deleted []string
+	for _, t := range part.Targets {
+		reason, isRestored := reasons[t.Id]
+		if isRestored && t.Before == nil {
+			deleted = append(deleted, t.Id)
+		} else if restored := o.restoring(part, t, reason, withdrawn); isRestored && restored != nil {
+			rollback.Targets = append(rollback.Targets, restored)
+		}
+	}
+	rollback.Targets = append(rollback.Targets, o.returning(part, deleted)...)
+	for _, id := range deleted {
+		rollback.Targets = append(rollback.Targets, removal(id, false))
+	}
+	if rollback.Targets != nil {
+		o.add(rollback)
+	}
+}
+
+// holdOf returns why the lack of progress of an app is no reason for a rollback; nil if it is one.
+func (o *operation) holdOf(t *pb.Target) *pb.Hold {
+	app := o.cluster.App(t.Id)
+	isUnreachable := func(task *pb.Task) bool { return task.GetState() == "TASK_UNREACHABLE" }
+	last := app.GetLastFailure()
+	hasLostTask := last.GetTaskId() != t.Before.GetFailedTask() && slices.Contains(lostStates, last.GetState()) && !hasStartingTask(t, app)
+	switch {
+	case hasLostTask || slices.ContainsFunc(app.GetTasks(), isUnreachable):
+		return &pb.Hold{Kind: pb.Hold_LOST_HOST, AppId: t.Id}
+	case o.isStartingOnVolume(t):
+		return &pb.Hold{Kind: pb.Hold_STARTING_ON_VOLUME, AppId: t.Id}
+	}
+	return nil
+}
+
+// lostStates are those of tasks whose host has been lost.
+var lostStates = []string{"TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_GONE_BY_OPERATOR", "TASK_UNKNOWN"}
+
+func (o *operation) isStartingOnVolume(t *pb.Target) bool {
+	app := o.cluster.App(t.Id)
+	return hasStartingTask(t, app) && writesData(app.App) && app.Rollout.GetFailures() < Tolerated
+}
+
+// hasStartingTask reports whether a task of the awaited configuration runs, and isn't ready.
+func hasStartingTask(t *pb.Target, app *pb.AppStatus) bool {
+	var started int32
+	for _, task := range app.GetTasks() {
+		if isLive(task) && task.GetState() != "TASK_STAGING" && task.GetVersion() >= configurationOf(app.App) {
+			started++
+		}
+	}
+	return started > 0 && app.App.GetVersion() == t.Version && started+app.Finished > app.Rollout.GetReady()
+}
+
+// toRestore returns the apps that the rollback of a part includes, with the reasons.
+func (o *operation) toRestore(part *pb.Part) map[string]pb.Target_Reason {
+	reasons := map[string]pb.Target_Reason{}
+	definitions := map[string]*pb.App{}
+	var restored, kept, steps []*pb.Target
+	for _, t := range part.Targets {
+		app := o.cluster.App(t.Id)
+		definitions[t.Id] = app.GetApp()
+		isUndone := app == nil || wasUndone(t, app)
+		switch {
+		case t.Goal != pb.Target_DEPLOYED || t.Pod, !isUndone && app.App.GetVersion() > t.Version:
+		case usesSecret(app.GetApp(), part.Secrets) && (t.Complete || isUndone):
+			reasons[t.Id], restored = pb.Target_USES_SECRET, append(restored, t)
+		case isUndone:
+			restored = append(restored, t)
+		case !t.Complete:
+			reasons[t.Id], restored = pb.Target_INCOMPLETE, append(restored, t)
+		case isReleaseStep(app.App):
+			steps = append(steps, t)
+		default:
+			kept = append(kept, t)
+		}
+	}
+	// An abort undoes only untried versions. Their images haven't run, so the complete ones needn't follow.
+	sharesImage := func(a, b *pb.Target) bool {
+		return a.Before != nil && b.Before != nil && part.Failure.Kind != pb.Failure_ABORTED && contentOf(imageOf(definitions[a.Id])) == contentOf(imageOf(definitions[b.Id]))
+	}
+	for i := 0; i < len(restored); i++ {
+		other := restored[i]
+		kept = slices.DeleteFunc(kept, func(t *pb.Target) bool {
+			follows := isComposeService(definitions[t.Id]) && (isComposeService(definitions[other.Id]) && sharesImage(t, other) || tradePorts(t, other))
+			if follows {
+				reasons[t.Id], restored = pb.Target_RELATED, append(restored, t)
+			}
+			return follows
+		})
+	}
+	for _, step := range steps {
+		if step.Before != nil && part.Failure.Kind != pb.Failure_ABORTED && !slices.ContainsFunc(kept, func(t *pb.Target) bool {
+			return isComposeService(definitions[t.Id]) && sharesImage(step, t)
+		}) {
+			reasons[step.Id] = pb.Target_RELATED
+		}
+	}
+	return reasons
+}
+
+// withdrawnVersions returns the versions that a rollback skips: that of the part, and those of earlier attempts of the failed app. The
+// apps of a deployment share its version, so they are skipped for all apps.
+func (o *operation) withdrawnVersions(part *pb.Part) []string {
+	withdrawn := []string{part.Version}
+	failed := part.Targets[slices.IndexFunc(part.Targets, func(t *pb.Target) bool { return t.Id == part.Failure.AppId })]
+	h := o.cluster.History(failed.Id).until(failed.Version)
+	working := h.LastWorking(failed.Before.GetInstances() == 0)
+	for i, definition := range h.Versions {
+		if working != "" && definition.GetVersion() > working && (i == 0 || !h.IsComplete(i)) {
+			withdrawn = append(withdrawn, definition.GetVersion())
+		}
+	}
+	return withdrawn
+}
+
+// restoring returns the target that restores an app of a failed part; nil if no earlier version has worked.
+func (o *operation) restoring(part *pb.Part, t *pb.Target, reason pb.Target_Reason, withdrawn []string) *pb.Target {
+	h := o.cluster.History(t.Id).until(t.Version)
+	h.Failed = slices.Concat(h.Failed, withdrawn)
+	version := h.LastWorking(t.Before.GetInstances() == 0)
+	hasOtherSecrets := part.SecretsRestored && len(h.Versions) > 0 && usesSecret(h.Versions[0], part.Secrets)
+	if hasOtherSecrets && !t.Before.GetDeploying() && !slices.Contains(withdrawn, t.Before.GetVersion()) { // Its failures were those of the secret.
+		version = t.Before.GetVersion()
+	}
+	at := h.index(version)
+	if at < 0 {
+		return nil
+	}
+	restored := restoration(t.Id, version, reason)
+	restored.Retry = hasOtherSecrets
+	if step := h.Versions[at]; hasOtherSecrets && isReleaseStep(step) && isComposeService(step) { // It may have passed on the new values.
+		step = proto.CloneOf(step)
+		step.Version, step.VersionInfo, step.Labels[pb.SecretsLabel] = nil, nil, o.now()
+		restored.Change, restored.Reason = &pb.AppChange{App: step, Kind: pb.AppChange_RESTORE}, pb.Target_REPEATED
+	}
+	return restored
+}
+
+func restoration(id, version string, reason pb.Target_Reason) *pb.Target {
+	change := &pb.AppChange{App: &pb.App{Id: &id, Version: &version}, Fields: []string{"id", "version"}}
+	return &pb.Target{Id: id, Change: change, Reason: reason, RestoredVersion: version}
+}
+
+// returnPredecessors adds a part that creates the apps again which a part has deleted, if their successors don't exist.
+func (o *operation) returnPredecessors(part *pb.Part) {
+	if targets := o.returning(part, nil); targets != nil {
+		o.add(&pb.Part{Undoes: new(int32(slices.Index(o.Parts, part))), Targets: targets})
+	}
+}
+
+// returning returns the targets for the predecessors in a part that have no successor once these apps are deleted.
+func (o *operation) returning(part *pb.Part, deleted []string) (targets []*pb.Target) {
+	for _, former := range part.Targets {
+		if former.Definition == nil || o.cluster.App(former.Id) != nil {
+			continue
+		}
+		isReplaced := slices.ContainsFunc(part.Targets, func(t *pb.Target) bool {
+			app := o.cluster.App(t.Id)
+			return app != nil && !slices.Contains(deleted, t.Id) && !slices.Contains(former.Partners, t.Id) && takeover(former.Definition, nil, app.App) != None
+		})
+		if !isReplaced {
+			change := &pb.AppChange{App: former.Definition, Kind: pb.AppChange_RESTORE, AcceptedWriters: slices.Concat(former.Partners, deleted)}
+			targets = append(targets, &pb.Target{Id: former.Id, Change: change, Reason: pb.Target_PREDECESSOR})
+		}
+	}
+	return targets
+}
+
+// portPartners returns the complete services that have exchanged a published port with one whose update has failed or was undone.
+func portPartners(part *pb.Part) (partners []*pb.Target) {
+	for _, t := range part.Targets {
+		if t.Complete && slices.ContainsFunc(part.Targets, func(other *pb.Target) bool {
+			return !other.Complete && !isRemoved(other) && tradePorts(t, other)
+		}) {
+			partners = append(partners, t)
+		}
+	}
+	return partners
+}
+
+// tradePorts reports whether one of two changes adds a fixed port that the other one removes.
+func tradePorts(a, b *pb.Target) bool {
+	takes := func(taker, giver *pb.Target) bool {
+		return haveCommon(without(taker.Ports, taker.Before.GetPorts()), without(giver.Before.GetPorts(), giver.Ports))
+	}
+	return takes(a, b) || takes(b, a)
+}
+
+// contentOf returns the digest in the name of an image, or else the name. One build has a repository for each of its services.
+func contentOf(image string) string { return image[strings.IndexByte(image, '@')+1:] }
+
+// planRestore plans a rollback that a user has requested. If the app's new instances fail, it also restores the apps whose updates
+// its deployment leaves incomplete.
+func (o *operation) planRestore() *pb.Refused {
+	app, refused := o.onlyApp()
+	if refused != nil {
+		return refused
+	}
+	id, version := app.App.GetId(), o.Request.Version
+	h := o.cluster.History(id)
+	if version == "" {
+		if version = h.LastWorking(h.isStopped(0)); version == "" {
+			return refuse(invalid, "%s has no earlier version that worked", id)
+		}
+	}
+	part := &pb.Part{Targets: []*pb.Target{restoration(id, version, pb.Target_REQUESTED)}}
+	o.add(part)
+	if at := h.index(version); at >= 0 { // Otherwise Marathon refuses the change.
+		o.addPortPartners(part, app.App, h.Versions[at])
+	}
+	if !isFailing(app) || isAtGate(app.Rollout) {
+		return nil
+	}
+	planned := setOf(Apps(o.Operation))
+	for _, other := range o.cluster.Deployment(first(app.Deployments)).GetAffectedApps() {
+		status, h := o.cluster.App(other), o.cluster.History(other)
+		if earlier := h.LastWorking(h.isStopped(0)); !planned[other] && status != nil && earlier != "" && !o.isComplete(status) {
+			part.Targets = append(part.Targets, restoration(other, earlier, pb.Target_INCOMPLETE))
+		}
+	}
+	return nil
+}
+
+// addPortPartners includes the services whose last update has moved a published port to or from one that returns to a former
+// definition. Those without an earlier version are stopped.
+func (o *operation) addPortPartners(part *pb.Part, latest, former *pb.App) {
+	own := &pb.Target{Before: &pb.Before{Ports: fixedPorts(latest)}, Ports: fixedPorts(former)}
+	if !isComposeService(latest) || slices.Equal(own.Ports, own.Before.Ports) {
+		return
+	}
+	project := appid.Parent(latest.GetId())
+	var others []*pb.App
+	for _, id := range o.cluster.Apps(project) {
+		if other := o.cluster.App(id).GetApp(); id != latest.GetId() && appid.Parent(id) == project && isComposeService(other) && other.GetInstances() > 0 {
+			others = append(others, other)
+		}
+	}
+	for open := []*pb.Target{own}; len(open) > 0; open = open[1:] {
+		others = slices.DeleteFunc(others, func(other *pb.App) bool {
+			h := o.cluster.History(other.GetId())
+			earlier := h.LastWorking(false)
+			back, at := &pb.Target{Before: &pb.Before{Ports: fixedPorts(other)}}, h.index(earlier)
+			if at >= 0 {
+				back.Ports = fixedPorts(h.Versions[at])
+			}
+			// An update before the restored version is not part of what the rollback undoes. Versions are times.
+			if configurationOf(other) <= former.GetVersion() || at > 0 && h.Versions[at-1].GetVersion() <= former.GetVersion() || !tradePorts(back, open[0]) {
+				return false
+			}
+			if open = append(open, back); at >= 0 {
+				part.Targets = append(part.Targets, restoration(other.GetId(), earlier, pb.Target_RELATED))
+			} else {
+				o.add(&pb.Part{Targets: []*pb.Target{{Id: other.GetId(), Goal: pb.Target_STOPPED, Change: scaling(other.GetId(), 0), Reason: pb.Target_RELATED}}})
+			}
+			return true
+		})
+	}
+	for _, other := range others {
+		if tradePorts(own, &pb.Target{Before: &pb.Before{Ports: fixedPorts(other)}}) {
+			o.note(pb.Note_HOLDS_PORT, other.GetId())
+		}
+	}
+}

@@ -1,0 +1,202 @@
+package operation
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// This file decides whether a deployment has succeeded or failed. Marathon itself keeps trying, and a deployment is complete as soon
+// as the instances are ready, even if they exit a moment later.
+
+const (
+	// Tolerated is the number of consecutive failures of new tasks after which a part has failed.
+	Tolerated = 3
+	// FirstMoments is how long the tasks of a new app without checks are watched. Marathon makes new instances wait only if there are
+	// old ones to protect.
+	FirstMoments = 3 * time.Second
+	// releaseStopTime limits the wait for the end of an aborted release, whose host may be lost.
+	releaseStopTime = time.Minute
+)
+
+// judge ends a deploying part if all its apps are done, or one has failed.
+func (o *operation) judge(part *pb.Part) {
+	if slices.ContainsFunc(part.Aborts, func(d *pb.GatedDeployment) bool { return o.cluster.HasActiveRelease(d.Id) }) && o.elapsed(part.Since) < releaseStopTime {
+		return // The release may still use other apps.
+	}
+	var open []*pb.Target
+	for _, t := range part.Targets {
+		if t.Done {
+			continue
+		}
+		app := o.cluster.App(t.Id)
+		var failure *pb.Failure
+		if t.Done, failure = o.outcome(t, app); failure != nil {
+			failure.AppId = t.Id
+			o.fail(part, failure)
+			return
+		}
+		if ready, old := app.GetRollout().GetReady(), countRunning(app, t.Version, false); ready != t.Ready || old != t.Old || endsByItself(app.GetRollout()) {
+			t.Ready, t.Old, part.Since, part.Hold = ready, old, o.now(), nil
+		}
+		if !t.Done {
+			open = append(open, t)
+		}
+	}
+	switch {
+	case open == nil && slices.ContainsFunc(part.Targets, o.isPaused):
+		part.State = pb.Part_PAUSED
+	case open == nil:
+		part.State = pb.Part_SUCCEEDED
+	case o.hasTimedOut(part):
+		o.stall(part, open)
+	}
+}
+
+func (o *operation) isPaused(t *pb.Target) bool {
+	return t.Goal == pb.Target_DEPLOYED && awaitsPromotion(o.cluster.App(t.Id).GetRollout())
+}
+
+// stall fails a part without progress. If a rollback would follow, the part continues while a hold applies.
+func (o *operation) stall(part *pb.Part, open []*pb.Target) {
+	if o.Request.Rollback && part.Undoes == nil {
+		for _, t := range open {
+			if part.Hold = o.holdOf(t); part.Hold != nil {
+				return
+			}
+		}
+	}
+	d := o.cluster.Deployment(part.DeploymentId)
+	at := slices.IndexFunc(open, func(t *pb.Target) bool { return stepOf(d, t.Id, isUpdate) <= d.GetCurrentStep() }) // The others wait for it.
+	o.fail(part, &pb.Failure{Kind: pb.Failure_STALLED, AppId: open[max(at, 0)].Id})
+}
+
+// outcome reports whether an app has reached its goal, or why it won't.
+func (o *operation) outcome(t *pb.Target, app *pb.AppStatus) (done bool, failure *pb.Failure) {
+	d := o.cluster.Deployment(t.DeploymentId)
+	switch t.Goal {
+	case pb.Target_NONE:
+		return true, nil
+	case pb.Target_REMOVED:
+		if app != nil {
+			return false, &pb.Failure{Kind: pb.Failure_REPLACED}
+		}
+		return d == nil || d.GetCurrentStep() > 1, nil // Deletions are the first step.
+	case pb.Target_STOPPED:
+		if app.GetApp().GetInstances() > 0 {
+			return false, &pb.Failure{Kind: pb.Failure_REPLACED}
+		}
+		return !slices.ContainsFunc(app.GetTasks(), isLive) && len(affected(d)) != 1, nil
+	}
+	abort := app.GetRollout().GetAbort()
+	if app == nil {
+		abort = o.cluster.Abort(t.DeploymentId)
+	}
+	switch {
+	case abort != nil && abort.GetDeploymentId() == t.DeploymentId:
+		return false, &pb.Failure{Kind: pb.Failure_ABORTED, Abort: abort}
+	case app == nil:
+		return false, &pb.Failure{Kind: pb.Failure_DELETED}
+	case !t.Pod || isAtGate(app.Rollout):
+		return o.outcomeOfApp(t, app)
+	case len(app.Deployments) > 0 && app.Rollout.GetFailures() >= Tolerated:
+		return false, crashOf(app, app.Rollout.GetFailures())
+	}
+	return len(app.Deployments) == 0, nil
+}
+
+// outcomeOfApp is outcome for an existing app that is being deployed. Versions are times.
+func (o *operation) outcomeOfApp(t *pb.Target, app *pb.AppStatus) (done bool, failure *pb.Failure) {
+	definition := app.App
+	if !slices.Contains(app.Deployments, t.DeploymentId) && definition.GetVersion() < t.Version { // An identical definition makes no new version.
+		t.Repeated, t.Version, t.DeploymentId = true, definition.GetVersion(), cmp.Or(first(app.Deployments), t.DeploymentId)
+		t.Retry = t.Retry || t.Before.GetFailures() > 0 && t.Before.GetCurrent() > 0
+	}
+	deploying := slices.Contains(app.Deployments, t.DeploymentId)
+	failures, hasCrashed := failuresOf(t, app, deploying)
+	isNew := t.Before.GetRunning() == 0
+	switch {
+	case deploying && isAtGate(app.Rollout): // Marathon aborts the deployment if the gate fails.
+		return awaitsPromotion(app.Rollout), nil
+	case !deploying && definition.GetVersion() > t.Version:
+		return o.outcomeOfReplaced(t, app)
+	case !deploying && len(app.Deployments) > 0: // Another deployment continues the change.
+		t.DeploymentId = app.Deployments[0]
+		return false, nil
+	case !t.Repeated && isInterrupted(app):
+		return false, &pb.Failure{Kind: pb.Failure_INTERRUPTED}
+	case launchesNothing(t, definition):
+		return !deploying, nil
+	case !deploying && t.Repeated && failures > 0 && app.Rollout.GetReady() == 0:
+		return false, crashOf(app, failures)
+	case !deploying && t.Repeated && app.LastFailure.GetVersion() != t.Version, !deploying && !t.Repeated && !isNew:
+		return true, nil
+	case failures >= Tolerated, hasCrashed && (isNew || t.Repeated && !deploying):
+		return false, crashOf(app, failures)
+	case deploying:
+		return false, nil
+	}
+	return o.hasSettled(t, app), nil
+}
+
+// launchesNothing reports whether a change only stops instances, so that no failure counts against it.
+func launchesNothing(t *pb.Target, definition *pb.App) bool {
+	if isComputed(definition) || isReleaseStep(definition) {
+		return false
+	}
+	return definition.GetInstances() == 0 || definition.GetInstances() < t.Before.GetInstances() && configurationOf(definition) == t.Before.Configuration
+}
+
+// failuresOf returns the number of consecutive failures that count against a change, and whether one of its tasks has crashed since it
+// began.
+func failuresOf(t *pb.Target, app *pb.AppStatus, deploying bool) (count int32, hasCrashed bool) {
+	last := app.LastFailure
+	isKnown := last.GetTaskId() == t.Before.GetFailedTask()
+	// While an app waits for its step, its previous configuration may still be failing.
+	isFormer := deploying && configurationOf(app.App) != t.Before.GetConfiguration() && last.GetVersion() != "" && last.GetVersion() < t.Version
+	if isFormer || t.Retry && (isKnown || slices.Contains(t.Before.GetTasks(), last.GetTaskId())) {
+		return 0, false
+	}
+	return app.Rollout.GetFailures(), !isKnown && last.GetVersion() == t.Version && (last.GetState() == "TASK_FAILED" || last.GetState() == "TASK_ERROR")
+}
+
+// hasSettled reports whether the instances of an app without a deployment have shown that they work.
+func (o *operation) hasSettled(t *pb.Target, app *pb.AppStatus) bool {
+	running, wanted := countRunning(app, t.Version, true), app.App.GetInstances()
+	if isComputed(app.App) { // The change doesn't fail if some instances lack resources.
+		wanted = min(wanted, running)
+	}
+	switch {
+	case isChecked(app.App): // A repeated change has no deployment that waits for the checks.
+		return !t.Retry || !t.Repeated || app.Rollout.GetReady() >= wanted
+	case app.Finished >= wanted, app.LastFailure.GetVersion() == t.Version && app.LastFailure.GetState() == "TASK_FINISHED":
+		return true
+	case t.Repeated && app.Running+app.Finished >= wanted:
+	case running+app.Finished < wanted:
+		t.RunningSince = ""
+		return false
+	}
+	t.RunningSince = cmp.Or(t.RunningSince, o.now())
+	return o.elapsed(t.RunningSince) >= FirstMoments
+}
+
+// outcomeOfReplaced is outcome for an app that has a later version. If that only scales or restarts the awaited one, it is awaited
+// instead.
+func (o *operation) outcomeOfReplaced(t *pb.Target, app *pb.AppStatus) (done bool, failure *pb.Failure) {
+	h := o.cluster.History(t.Id)
+	if !slices.Contains(h.Failed, t.Version) {
+		return true, nil
+	}
+	own, latest := h.index(t.Version), h.index(app.App.GetVersion())
+	if own < 0 || latest < 0 || !h.IsComplete(latest) || h.isStopped(latest) || !h.haveSameConfiguration(own, latest) || configurationOf(app.App) < t.Version {
+		return false, &pb.Failure{Kind: pb.Failure_REPLACED}
+	}
+	t.Version, t.DeploymentId = app.App.GetVersion(), cmp.Or(first(app.Deployments), t.DeploymentId)
+	return false, nil
+}
+
+func crashOf(app *pb.AppStatus, count int32) *pb.Failure {
+	return &pb.Failure{Kind: pb.Failure_CRASHED, AppId: app.App.GetId(), Task: app.LastFailure, Count: count}
+}

@@ -1,0 +1,379 @@
+package marathon
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// This file stores operations and carries out their steps, with the permissions that their senders had. Package operation decides.
+
+const (
+	// operationInterval is how often open operations are advanced, besides at the end of each deployment.
+	operationInterval = 250 * time.Millisecond
+	// operationMemory is how long clients can read the result of an operation.
+	operationMemory = 10 * time.Minute
+	// The limits of a top-level group, for users other than the admins of /. Ended operations are forgotten to stay within them.
+	maxOperations, maxOperationBytes = 500, 32 << 20
+)
+
+// operations contains the open operations, oldest first, and those that have ended recently, in the order of their ends.
+type operations struct {
+	open, ended ordered.Map[string, *pb.Operation]
+	timer       actors.Timer
+	due         time.Time // of the timer
+	isUrgent    bool      // A deployment has ended in this turn.
+}
+
+func (o *operations) get(id string) *pb.Operation { return cmp.Or(o.open.Get(id), o.ended.Get(id)) }
+
+func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) {
+	op, refused := m.newOperation(s, msg)
+	if refused == nil {
+		refused = m.makeRoomFor(op)
+	}
+	if refused != nil {
+		m.refuseChange(s, groupOf(msg.Changes), refused)
+		return
+	}
+	op.Id = s.NewID()
+	m.stepThrough(s, op)
+	if refused := onlyRefusal(op); refused != nil {
+		m.refuseChange(s, groupOf(msg.Changes), refused)
+		return
+	}
+	for earlier := range m.operations.open.Values() {
+		if operation.Supersede(earlier, op) {
+			m.keepOperation(earlier)
+		}
+	}
+	m.keepOperation(op)
+	m.answerWithOperations(s, op)
+}
+
+func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) (*pb.Operation, *pb.Refused) {
+	var planned []*pb.PlannedChange
+	if msg.Kind == pb.StartOperation_APPLY && len(msg.Changes) > 0 {
+		trial := &pb.ChangeApps{DryRun: true, Images: msg.Settings.GetImages()}
+		for _, asked := range msg.Changes {
+			asked = proto.CloneOf(asked)
+			asked.AcceptedWriters = append(asked.AcceptedWriters, msg.Remove...)
+			trial.Changes = append(trial.Changes, asked)
+		}
+		changes, refused := m.changesOf(trial)
+		if refused == nil {
+			refused = m.check(&problems{}, changes, m.groups, msg.Settings.GetForce())
+		}
+		if refused != nil {
+			return nil, refused
+		}
+		planned = m.planned(s, changes).Changes
+	}
+	return operation.New(msg, planned, appsView{m, s})
+}
+
+// onlyRefusal returns the refusal of an operation that has changed nothing because of it; nil for other operations.
+func onlyRefusal(op *pb.Operation) *pb.Refused {
+	if len(op.Parts) == 0 || slices.ContainsFunc(op.Parts[1:], func(part *pb.Part) bool { return part.State != pb.Part_SKIPPED }) {
+		return nil
+	}
+	return op.Parts[0].Refusal
+}
+
+// makeRoomFor refuses an operation if the open ones of its group have reached their limits.
+func (m *Marathon) makeRoomFor(op *pb.Operation) *pb.Refused {
+	ids := operation.Apps(op)
+	if len(ids) == 0 {
+		return refuse(invalid, "The operation has no apps")
+	}
+	for _, share := range m.rights().Shares(rights.Deployer, appid.Parent(ids[0])) {
+		count, size := 1, proto.Size(op)
+		fits := func(other *pb.Operation) bool {
+			if share.Contains(operation.Apps(other)[0]) {
+				count, size = count+1, size+proto.Size(other)
+				return count <= share.Limit(maxOperations) && size <= share.Limit(maxOperationBytes)
+			}
+			return true
+		}
+		for other := range m.operations.open.Values() {
+			if !fits(other) {
+				return refuse(conflict, "The operations in progress in %s exceed the limit of %d operations or %d MB; wait for them, or cancel their deployments",
+					share.Group, share.Limit(maxOperations), share.Limit(maxOperationBytes)>>20)
+			}
+		}
+		for _, other := range slices.Backward(slices.Collect(m.operations.ended.Values())) {
+			if !fits(other) {
+				m.forgetOperation(other)
+			}
+		}
+	}
+	return nil
+}
+
+// stepThrough takes the steps of an operation that are possible now. It reports whether the operation must be stored.
+func (m *Marathon) stepThrough(s *framework.Session, op *pb.Operation) bool {
+	caller := m.caller
+	m.caller = op.Request.Caller
+	changed := operation.Advance(op, appsView{m, s}, func(step operation.Step) (*pb.AppsChanged, *pb.Refused) { return m.takeStep(s, step) })
+	m.caller = caller
+	return changed
+}
+
+func (m *Marathon) takeStep(s *framework.Session, step operation.Step) (begun *pb.AppsChanged, refused *pb.Refused) {
+	switch {
+	case step.Change != nil:
+		begun, refused = m.deployStep(s, step)
+	case step.Promote != nil:
+		if refused = m.authorize(step.Promote); refused == nil {
+			begun, refused = m.promoteOnRequest(s, step.Promote)
+		}
+	}
+	for _, cancel := range step.Cancel {
+		if refused = m.authorize(cancel); refused == nil {
+			refused = m.dismissByForce(s, m.deployments.Get(cancel.Id))
+		}
+		if refused != nil {
+			break
+		}
+	}
+	for _, id := range step.Retry {
+		if a := m.apps.Get(id); refused == nil && a.queue.missing > 0 {
+			m.resumeQueue(a)
+		}
+	}
+	return begun, refused
+}
+
+func (m *Marathon) deployStep(s *framework.Session, step operation.Step) (*pb.AppsChanged, *pb.Refused) {
+	msg := step.Change
+	changes, refused := m.changesOf(msg)
+	if refused == nil && step.IsAutomatic {
+		refused = m.checkRestrictionsStay(changes)
+	}
+	if refused == nil {
+		refused = m.admit(&problems{}, changes, m.groups, msg.Force)
+	}
+	if refused != nil {
+		return nil, refused
+	}
+	m.sendChangeEvents(s, changes, msg.ClientIp, msg.Uri)
+	d := m.deploy(s, changes, groupOf(msg.Changes), msg.MinRunningTime)
+	return &pb.AppsChanged{DeploymentId: d.GetId(), Version: d.GetVersion()}, nil
+}
+
+// checkRestrictionsStay refuses a rollback by the rule of halt. A predecessor that returns is compared with the apps that are deleted.
+func (m *Marathon) checkRestrictionsStay(changes []change) *pb.Refused {
+	for _, restored := range changes {
+		for _, c := range changes {
+			isReplaced := c.id == restored.id || restored.before == nil && c.after == nil
+			if restored.after != nil && c.before != nil && isReplaced && (liftsRestrictions(c.before, restored.after) || opensDomains(c.before, restored.after)) {
+				return refuse(conflict, "the previous definition of %s is less restricted. Apply a corrected definition. "+
+					"To give up the new restrictions instead, such as a password: troupe app cancel %s", restored.id, c.id)
+			}
+		}
+	}
+	return nil
+}
+
+func (m *Marathon) keepOperation(op *pb.Operation) {
+	if op.EndedAt == "" {
+		m.operations.open.Set(op.Id, op)
+	} else {
+		m.operations.open.Delete(op.Id)
+		m.operations.ended.Set(op.Id, op)
+	}
+	m.journal.Keep(keyOperation+op.Id, op)
+}
+
+func (m *Marathon) forgetOperation(op *pb.Operation) {
+	m.operations.ended.Delete(op.Id)
+	m.journal.Forget(keyOperation + op.Id)
+}
+
+func (m *Marathon) restoreOperation(s *framework.Session, op *pb.Operation) error {
+	if op.Format > operation.Format {
+		return fmt.Errorf("the operation has the format %d of a newer version; upgrade this instance", op.Format)
+	}
+	if operation.Reload(op, s.Now()); op.EndedAt == "" {
+		m.operations.open.Set(op.Id, op)
+	} else {
+		m.operations.ended.Set(op.Id, op)
+	}
+	return nil
+}
+
+// watchOperations sets the timer at the end of a turn.
+func (m *Marathon) watchOperations(s *framework.Session) {
+	o := &m.operations
+	wait := operationMemory
+	switch {
+	case o.open.Len() > 0 && o.isUrgent:
+		wait = 0
+	case o.open.Len() > 0:
+		wait = operationInterval
+	}
+	if o.isUrgent = false; o.open.Len()+o.ended.Len() == 0 || o.timer != 0 && !s.Now().Add(wait).Before(o.due) {
+		return
+	}
+	if o.timer != 0 {
+		s.Cancel(o.timer)
+	}
+	o.timer, o.due = s.After(wait, &pb.OperationsDue{}), s.Now().Add(wait)
+}
+
+func (m *Marathon) operationsDue(s *framework.Session) {
+	m.operations.timer = 0
+	for _, op := range slices.Collect(m.operations.open.Values()) {
+		if !m.connected { // The state of the tasks is unknown, and none can start.
+			operation.Reload(op, s.Now())
+		} else if m.stepThrough(s, op) {
+			m.keepOperation(op)
+		}
+	}
+	for _, op := range slices.Collect(m.operations.ended.Values()) {
+		if s.Now().Sub(parseMoment(op.EndedAt).time()) >= operationMemory {
+			m.forgetOperation(op)
+		}
+	}
+}
+
+// requireForOperation treats an operation with an app that the sender may not deploy like one that doesn't exist.
+func (m *Marathon) requireForOperation(id string) *pb.Refused {
+	if op := m.operations.get(id); op == nil || m.requireFor(rights.Deployer, operation.Apps(op)...) != nil {
+		return refuse(notFound, "Operation '%s' does not exist", id)
+	}
+	return nil
+}
+
+func (m *Marathon) findOperations(s *framework.Session, msg *pb.FindOperations) {
+	if msg.Id != "" {
+		m.answerWithOperations(s, m.operations.get(msg.Id))
+		return
+	}
+	all := slices.AppendSeq(slices.Collect(m.operations.ended.Values()), m.operations.open.Values())
+	m.answerWithOperations(s, slices.DeleteFunc(all, func(op *pb.Operation) bool { return m.requireForOperation(op.Id) != nil })...)
+}
+
+// answerWithOperations sends copies without definitions.
+func (m *Marathon) answerWithOperations(s *framework.Session, all ...*pb.Operation) {
+	found := &pb.OperationsFound{}
+	for _, op := range all {
+		op = proto.CloneOf(op)
+		op.Request.Caller, op.Request.Settings = nil, nil
+		for _, part := range op.Parts {
+			for _, t := range part.Targets {
+				if t.Definition = nil; t.Change != nil {
+					t.Change = &pb.AppChange{Kind: t.Change.Kind}
+				}
+			}
+		}
+		found.Operations = append(found.Operations, op)
+	}
+	m.journal.Answer(s, found)
+}
+
+func (m *Marathon) cancelOperation(s *framework.Session, msg *pb.CancelOperation) {
+	op := m.operations.get(msg.Id)
+	operation.Cancel(op)
+	m.stepThrough(s, op)
+	m.keepOperation(op)
+	m.answerWithOperations(s, op)
+}
+
+// cancelOperationsOf cancels the operations that wait for a deployment.
+func (m *Marathon) cancelOperationsOf(deploymentID string) {
+	for op := range m.operations.open.Values() {
+		if slices.ContainsFunc(op.Parts, func(part *pb.Part) bool { return operation.IsOpen(part) && part.DeploymentId == deploymentID }) {
+			operation.Cancel(op)
+			m.keepOperation(op)
+		}
+	}
+}
+
+func (m *Marathon) resumeOperation(s *framework.Session, msg *pb.ResumeOperation) {
+	op := m.operations.get(msg.Id)
+	if msg.Part < 0 || int(msg.Part) >= len(op.Parts) {
+		s.Reply(refuse(notFound, "The operation has no part %d", msg.Part))
+		return
+	}
+	if part := op.Parts[msg.Part]; part.State == pb.Part_FAILING {
+		part.SecretsRestored = true
+		m.stepThrough(s, op)
+		m.keepOperation(op)
+	}
+	m.answerWithOperations(s, op)
+}
+
+// appsView implements operation.Cluster for the sender of the current request.
+type appsView struct {
+	m *Marathon
+	s *framework.Session
+}
+
+func (v appsView) Now() time.Time { return v.s.Now() }
+
+func (v appsView) find(id string) *app {
+	if a := v.m.apps.Get(id); a.definition() != nil && v.m.sees(id) {
+		return a
+	}
+	return nil
+}
+
+func (v appsView) App(id string) *pb.AppStatus {
+	a := v.find(id)
+	if a == nil {
+		return nil
+	}
+	status := v.m.status(a, !isPod(a.definition()))
+	status.Rollout = v.m.rollout(v.s, a)
+	return status
+}
+
+func (v appsView) Apps(group string) (ids []string) {
+	for a := range v.m.visibleApps(group) {
+		if a.definition() != nil && !isPod(a.definition()) {
+			ids = append(ids, a.id())
+		}
+	}
+	return ids
+}
+
+func (v appsView) History(id string) operation.History {
+	if a := v.find(id); a != nil {
+		return v.m.historyOf(a)
+	}
+	return operation.History{}
+}
+
+func (v appsView) Deployments() (all []*pb.Deployment) {
+	for d := range v.m.deployments.Values() {
+		all = append(all, d.record.GetDeployment())
+	}
+	return all
+}
+
+func (v appsView) Deployment(id string) *pb.Deployment {
+	if d := v.m.deployments.Get(id); d != nil {
+		return d.record.GetDeployment()
+	}
+	return nil
+}
+
+func (v appsView) Abort(deploymentID string) *pb.Abort {
+	return ordered.First(v.m.aborts(), func(abort *pb.Abort) bool { return abort.GetDeploymentId() == deploymentID })
+}
+
+func (v appsView) HasActiveRelease(deploymentID string) bool {
+	return slices.ContainsFunc(v.m.sortedRuns(), func(r *run) bool { return r.record.Run.DeploymentId == deploymentID && r.record.Run.Active })
+}

@@ -1,0 +1,108 @@
+package marathon
+
+import (
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/gateway"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// operations handles /v2/operations, /v2/operations/ID and /v2/operations/ID/parts/N/resume, which Marathon doesn't have.
+func (g *Gateway) operations(w http.ResponseWriter, r *http.Request, path []string) {
+	switch {
+	case len(path) == 0 && r.Method == http.MethodPost:
+		g.startOperation(w, r)
+	case len(path) == 0:
+		if !g.Allowed(w, r, http.MethodGet, http.MethodPost) {
+			return
+		}
+		if found, ok := gateway.Ask[*pb.OperationsFound](g.API, w, r, &pb.FindOperations{}); ok {
+			web.Value(w, http.StatusOK, object{"operations": objectsOf(found.Operations)})
+		}
+	case len(path) == 1 && r.Method == http.MethodDelete:
+		g.sendOperation(w, r, http.StatusOK, &pb.CancelOperation{Id: strings.ToValidUTF8(path[0], "?")})
+	case len(path) == 1:
+		if g.Allowed(w, r, http.MethodGet, http.MethodDelete) {
+			g.sendOperation(w, r, http.StatusOK, &pb.FindOperations{Id: strings.ToValidUTF8(path[0], "?")})
+		}
+	case len(path) == 4 && path[1] == "parts" && path[3] == "resume":
+		if part, err := strconv.ParseUint(path[2], 10, 31); err != nil {
+			sendFailure(w, errUnknownPath)
+		} else if g.Allowed(w, r, http.MethodPost) {
+			g.sendOperation(w, r, http.StatusOK, &pb.ResumeOperation{Id: strings.ToValidUTF8(path[0], "?"), Part: int32(part)})
+		}
+	default:
+		sendFailure(w, errUnknownPath)
+	}
+}
+
+// operationKinds contains the values of the member kind.
+var operationKinds = map[string]pb.StartOperation_Kind{
+	"apply": pb.StartOperation_APPLY, "put": pb.StartOperation_CHANGE, "update": pb.StartOperation_CHANGE, "stop": pb.StartOperation_STOP,
+	"start": pb.StartOperation_START, "restart": pb.StartOperation_RESTART, "rollback": pb.StartOperation_ROLLBACK, "promote": pb.StartOperation_PROMOTE,
+}
+
+// maxTimeoutSeconds keeps the timeout of an operation within the range of durations.
+const maxTimeoutSeconds = 1e9
+
+func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
+	var body struct {
+		Kind, Group, Version                       string
+		Definitions                                []json.RawMessage
+		Apps, Remove, Profiles, Secrets, Revocable []string
+		Rollback                                   bool
+		TimeoutSeconds                             float64
+	}
+	if !g.readInto(w, r, &body) {
+		return
+	}
+	kind, isKnown := operationKinds[body.Kind]
+	switch hasChanges := kind == pb.StartOperation_APPLY || kind == pb.StartOperation_CHANGE || kind == pb.StartOperation_RESTART; {
+	case !isKnown:
+		sendError(w, http.StatusUnprocessableEntity, "kind: expected one of "+strings.Join(slices.Sorted(maps.Keys(operationKinds)), ", "))
+		return
+	case body.Definitions != nil && !hasChanges, body.Remove != nil && kind != pb.StartOperation_APPLY:
+		sendError(w, http.StatusUnprocessableEntity, "An operation of the kind "+body.Kind+" can't have definitions or remove")
+		return
+	}
+	request := &pb.StartOperation{
+		Kind: kind, Apps: web.Convert(body.Apps, appid.Absolute), Remove: web.Convert(body.Remove, appid.Absolute), Group: body.Group, Version: body.Version,
+		Profiles: body.Profiles, Secrets: body.Secrets, Revocable: body.Revocable, Rollback: body.Rollback,
+		Timeout: durationpb.New(time.Duration(min(max(body.TimeoutSeconds, 0), maxTimeoutSeconds) * float64(time.Second))),
+	}
+	var ok bool
+	switch body.Kind {
+	case "apply":
+		request.Changes, ok = decodeAllDeclared(w, r, body.Definitions)
+	case "put":
+		request.Changes, ok = decodeChanges(w, r, body.Definitions, pb.AppChange_PUT)
+	default:
+		request.Changes, ok = decodeChanges(w, r, body.Definitions, pb.AppChange_UPDATE)
+	}
+	if ok {
+		request.Settings, ok = deploymentSettings(w, r, false)
+	}
+	if ok {
+		named := slices.Concat(web.Convert(request.Changes, func(change *pb.AppChange) string { return change.App.GetId() }), request.Apps, request.Remove)
+		access.Note(r, slices.DeleteFunc(append(named, body.Group), func(id string) bool { return id == "" })...)
+		g.sendOperation(w, r, http.StatusCreated, request)
+	}
+}
+
+func (g *Gateway) sendOperation(w http.ResponseWriter, r *http.Request, status int, call proto.Message) {
+	if found, ok := gateway.Ask[*pb.OperationsFound](g.API, w, r, call); ok {
+		web.Value(w, status, objectOf(found.Operations[0]))
+	}
+}
