@@ -26,8 +26,9 @@ type change struct {
 	// them or by a rollback, even if its definition stays the same. See image.go.
 	images                  []string
 	otherImage, keepsImages bool
-	// predecessors are the apps that the client will remove first. Only a dry run has them.
-	predecessors []string
+	// isPlanned marks a dry run. removed are the apps that its client will remove.
+	isPlanned bool
+	removed   []string
 	// resumes means that instances of an earlier configuration are replaced, even if the definition stays the same.
 	resumes bool
 }
@@ -36,6 +37,14 @@ type change struct {
 // deployment.
 func (c change) unchanged() bool {
 	return c.before != nil && c.after != nil && !c.restart && !c.resumes && !c.otherImage && c.before.GetInstances() == c.after.GetInstances() && sameDefinition(c.before, c.after)
+}
+
+// predecessors returns the apps that the client of a dry run may remove first. Commands up to 0.2.0 name them as accepted writers.
+func (c change) predecessors() []string {
+	if !c.isPlanned {
+		return nil
+	}
+	return slices.Concat(c.asked.AcceptedWriters, c.removed)
 }
 
 // changeApps handles all client requests that change one or several apps. Each request starts one deployment.
@@ -54,7 +63,7 @@ func (m *Marathon) changeApps(s *framework.Session, msg *pb.ChangeApps) {
 	case refused != nil:
 		m.refuseChange(s, groupOf(msg.Changes), refused)
 	case msg.DryRun:
-		s.Reply(m.planned(s, changes))
+		m.replyWithPlan(s, changes, msg)
 	default:
 		m.sendChangeEvents(s, changes, msg.ClientIp, msg.Uri)
 		m.deployAndReply(s, changes, groupOf(msg.Changes), msg.MinRunningTime)
@@ -82,7 +91,7 @@ func (m *Marathon) changesOf(msg *pb.ChangeApps) ([]change, *pb.Refused) {
 			c.at = fmt.Sprintf("(%d)", i)
 		}
 		if msg.DryRun {
-			c.predecessors = asked.AcceptedWriters
+			c.removed, c.isPlanned = msg.Remove, true
 		}
 		seen[c.id] = true
 		changes = append(changes, m.withImages(c, msg))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
@@ -52,7 +53,7 @@ func pathIn(a *pb.App, variable string) string {
 // dataPaths returns the absolute paths at which an app writes to a volume that may have data, or to a folder of its host.
 func (m *Marathon) dataPaths(a *pb.App) (paths []string) {
 	for _, mount := range m.mountsWithData(a) {
-		paths = append(paths, mount.path)
+		paths = append(paths, mount.Path)
 	}
 	for _, volume := range a.GetContainer().GetVolumes() {
 		if !isNamed(volume) && volume.GetMode() != "RO" && (writtenHostPath(volume) != "" || volume.Persistent != nil || volume.External != nil) {
@@ -65,13 +66,13 @@ func (m *Marathon) dataPaths(a *pb.App) (paths []string) {
 // layoutOf returns a checksum of the paths at which an app writes to a volume, and of those that its variables name in it.
 func layoutOf(a *pb.App, volume string) string {
 	var paths []string
-	for _, mount := range writableMounts(a) {
-		if mount.name != volume {
+	for _, mount := range appdata.Mounts(a) {
+		if mount.Name != volume {
 			continue
 		}
-		paths = append(paths, mount.path)
+		paths = append(paths, mount.Path)
 		for _, name := range sortedKeys(a.GetEnv()) {
-			if at := pathIn(a, name); strings.HasPrefix(at, mount.path+"/") {
+			if at := pathIn(a, name); strings.HasPrefix(at, mount.Path+"/") {
 				paths = append(paths, at)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/effects"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -112,6 +113,26 @@ func (m *Marathon) inheritedChanges(replaced []*deployment, changes []change) (i
 		}
 	}
 	return inherited
+}
+
+// replyWithPlan answers a dry run of valid changes.
+func (m *Marathon) replyWithPlan(s *framework.Session, changes []change, msg *pb.ChangeApps) {
+	var visible []*pb.App
+	for _, a := range m.apps {
+		if a.definition() != nil && m.sees(a.id()) {
+			visible = append(visible, a.definition())
+		}
+	}
+	planned, p := m.planned(s, changes), &problems{}
+	for _, refusal := range effects.Add(planned, visible, msg.Remove, msg.Unlisted) {
+		p.at = changes[refusal.Index].at
+		p.add(refusal.Path, "%s", refusal.Text)
+	}
+	if refused := p.refusal(); refused != nil {
+		s.Reply(refused)
+		return
+	}
+	s.Reply(planned)
 }
 
 // planned returns the effect of changes.

@@ -211,7 +211,7 @@ func (m *Marathon) checkDomains(p *problems, changes []change) {
 	changed, hasDomains := map[string]bool{}, false
 	for _, c := range changes {
 		changed[c.id], hasDomains = true, hasDomains || c.after.GetLabels()[pb.DomainLabel] != ""
-		for _, id := range c.predecessors {
+		for _, id := range c.predecessors() {
 			changed[id] = changed[id] || m.rights().Level(id) >= rights.Deployer
 		}
 	}

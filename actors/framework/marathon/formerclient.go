@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -49,9 +50,9 @@ func droppedLaterMount(before, after *pb.App) string {
 	if before.GetLabels()[pb.ComposeLabel] == firstComposeRules {
 		return ""
 	}
-	for _, mount := range writableMounts(before) {
-		if _, stays := writableMountOf(after, mount.name); !stays && !mount.anonymous {
-			return mount.path
+	for _, mount := range appdata.Mounts(before) {
+		if _, stays := appdata.MountOf(after, mount.Name); !stays && !isAnonymousMount(before, mount) {
+			return mount.Path
 		}
 	}
 	return ""

@@ -474,6 +474,7 @@ func (w *world) change(t *testing.T, d *datadriven.TestData) {
 		}
 	}
 	change := &pb.ChangeApps{Force: d.HasArg("force"), DryRun: d.HasArg("plan"), Images: imageArgument(t, d), KeepImages: d.HasArg("keep")}
+	change.Remove, change.Unlisted = strings.Fields(argument(t, d, "remove")), strings.Fields(argument(t, d, "unlisted"))
 	if text := argument(t, d, "minimum"); text != "" {
 		minimum, err := time.ParseDuration(text)
 		if err != nil {
@@ -652,6 +653,12 @@ func (w *world) see(effects actortest.Effects) {
 				for _, effect := range change.Volumes {
 					fmt.Fprintf(&w.out, "  %s (warning: %t)\n", effect.Text, effect.Warning)
 				}
+				for _, effect := range change.Warnings {
+					fmt.Fprintln(&w.out, "  !", effect.Text)
+				}
+			}
+			for _, app := range msg.Unlisted {
+				fmt.Fprintln(&w.out, codec.Describe(app))
 			}
 		case *pb.VolumesFound:
 			w.showVolumes(msg.Volumes...)

@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -35,28 +36,28 @@ func (m *Marathon) deletedDefinition(id string) (last *pb.App) {
 }
 
 // mountsWithData returns the writable mounts of the volumes that have data, and that the sender may see.
-func (m *Marathon) mountsWithData(a *pb.App) []writableMount {
-	return slices.DeleteFunc(writableMounts(a), func(mount writableMount) bool {
-		return !m.volumes.Current(mount.name).GetUsed() || !m.sees(mount.name)
+func (m *Marathon) mountsWithData(a *pb.App) []appdata.Mount {
+	return slices.DeleteFunc(appdata.Mounts(a), func(mount appdata.Mount) bool {
+		return !m.volumes.Current(mount.Name).GetUsed() || !m.sees(mount.Name)
 	})
 }
 
 // predecessorOn returns the app from which a new one takes over a volume; nil if there is none. That app is deleted, or is removed first.
-func (m *Marathon) predecessorOn(mount writableMount, c change, all []change) *pb.App {
+func (m *Marathon) predecessorOn(mount appdata.Mount, c change, all []change) *pb.App {
 	candidates := []*pb.App{m.deletedDefinition(c.id)}
-	for _, id := range c.asked.GetAcceptedWriters() {
+	for _, id := range c.predecessors() {
 		if m.sees(id) {
 			candidates = append(candidates, m.apps.Get(id).definition())
 		}
 	}
-	candidates = append(candidates, m.deletedDefinition(m.volumes.Current(mount.name).GetSeen().GetWriter()))
+	candidates = append(candidates, m.deletedDefinition(m.volumes.Current(mount.Name).GetSeen().GetWriter()))
 	var possible *pb.App
 	for _, former := range candidates {
-		before, wrote := writableMountOf(former, mount.name)
-		hasItsPath := func(other change) bool { return hasMount(writableMounts(other.after), before) }
+		before, wrote := appdata.MountOf(former, mount.Name)
+		hasItsPath := func(other change) bool { return hasMount(appdata.Mounts(other.after), before) }
 		switch {
 		case !wrote:
-		case former.GetId() == c.id, hasItsPath(c) && sameRepository(former, c.after):
+		case former.GetId() == c.id, hasItsPath(c) && appdata.Command(former).Name() == appdata.Command(c.after).Name():
 			return former
 		case hasItsPath(c), !slices.ContainsFunc(all, hasItsPath):
 			possible = cmp.Or(possible, former)
@@ -76,8 +77,8 @@ func (m *Marathon) recreationEffects(c change, all []change) (effects volumeWarn
 	}
 	former = m.deletedDefinition(c.id)
 	for _, mount := range m.mountsWithData(former) { // A record names only the last writer, and none after a restore.
-		if writer := m.volumes.Current(mount.name).GetSeen().GetWriter(); m.apps.Get(writer) == nil && !slices.Contains(written, mount.name) {
-			written = append(written, mount.name)
+		if writer := m.volumes.Current(mount.Name).GetSeen().GetWriter(); m.apps.Get(writer) == nil && !slices.Contains(written, mount.Name) {
+			written = append(written, mount.Name)
 		}
 	}
 	for _, name := range written {
@@ -92,15 +93,15 @@ func (m *Marathon) recreationEffects(c change, all []change) (effects volumeWarn
 	for _, after := range mounts {
 		owner := m.predecessorOn(after, c, all)
 		former = cmp.Or(former, owner)
-		switch before, wrote := writableMountOf(owner, after.name); {
+		switch before, wrote := appdata.MountOf(owner, after.Name); {
 		case !wrote:
 		case !hasMount(mounts, before):
-			effects.add(after.name, "gets the data of the volume %s at %s, but %s had it at %s", after.name, after.path, owner.GetId(), before.path)
-		case after.shared && !before.shared:
-			effects.add(after.name, sharingWarning, after.name)
+			effects.add(after.Name, "gets the data of the volume %s at %s, but %s had it at %s", after.Name, after.Path, owner.GetId(), before.Path)
+		case after.Shared && !before.Shared:
+			effects.add(after.Name, sharingWarning, after.Name)
 		}
 	}
-	if len(writableMounts(former)) > 0 && len(m.mountsWithData(former)) == 0 { // Its volumes were deleted too, so only paths of the host remain.
+	if len(appdata.Mounts(former)) > 0 && len(m.mountsWithData(former)) == 0 { // Its volumes were deleted too, so only paths of the host remain.
 		return append(effects, slices.DeleteFunc(hostPathEffects(former, c.after, ""), func(e *pb.VolumeEffect) bool { return !path.IsAbs(e.Name) })...), nil
 	}
 	return slices.Concat(effects, hostPathEffects(former, c.after, ""), hidingEffects(former, c.after), m.variableEffects(former, c.after)), former
@@ -114,11 +115,11 @@ func (m *Marathon) renameEffects(created *pb.App) (effects volumeWarnings) {
 		if former == nil || g.State != pb.VolumeRecord_CURRENT || appid.Parent(former.GetId()) != appid.Parent(created.GetId()) || !m.sees(g.Name) {
 			continue
 		}
-		left, wrote := writableMountOf(former, g.Name)
-		replaces := func(mount writableMount) bool { return mount.path == left.path }
-		if wrote && containerCommand(former).Program() == containerCommand(created).Program() && !slices.Contains(volumeNames(created), g.Name) && !slices.ContainsFunc(m.mountsWithData(created), replaces) {
+		left, wrote := appdata.MountOf(former, g.Name)
+		replaces := func(mount appdata.Mount) bool { return mount.Path == left.Path }
+		if wrote && appdata.Command(former).Program() == appdata.Command(created).Program() && !slices.Contains(volumeNames(created), g.Name) && !slices.ContainsFunc(m.mountsWithData(created), replaces) {
 			effects.add(g.Name, "starts without the data of the deleted app %s, which stays in the volume %s; to continue with it, mount that volume at %s, "+
-				"or first copy it with `troupe volume backup` and `troupe volume restore`", former.GetId(), g.Name, left.path)
+				"or first copy it with `troupe volume backup` and `troupe volume restore`", former.GetId(), g.Name, left.Path)
 		}
 	}
 	return effects

@@ -6,50 +6,28 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
 // This file describes for plans what a change of apps means for their data.
 
-// writableMount is a named volume to which an app can write.
-type writableMount struct {
-	name, path string
-	shared     bool
-	anonymous  bool
-	index      int // in the volumes of the definition
-}
-
-func writableMounts(a *pb.App) (mounts []writableMount) {
-	for i, volume := range a.GetContainer().GetVolumes() {
-		if isNamed(volume) && volume.GetMode() != "RO" {
-			name := appid.Volume(a.GetId(), volume.Persistent.GetName())
-			mounts = append(mounts, writableMount{name, path.Clean(volume.GetContainerPath()), volume.Persistent.GetShared(), isAnonymous(a, volume), i})
-		}
-	}
-	return mounts
-}
-
-// writableMountOf returns the first mount with which an app can write to a volume.
-func writableMountOf(a *pb.App, name string) (mount writableMount, found bool) {
-	mounts := writableMounts(a)
-	if i := slices.IndexFunc(mounts, func(m writableMount) bool { return m.name == name }); i >= 0 {
-		return mounts[i], true
-	}
-	return mount, false
+// isAnonymousMount reports whether Marathon has added a mount of an app.
+func isAnonymousMount(a *pb.App, mount appdata.Mount) bool {
+	return isAnonymous(a, a.Container.Volumes[mount.Index])
 }
 
 // hasMount reports whether one of the mounts has the volume of another one at the same path.
-func hasMount(mounts []writableMount, other writableMount) bool {
-	return slices.ContainsFunc(mounts, func(m writableMount) bool { return m.name == other.name && m.path == other.path })
+func hasMount(mounts []appdata.Mount, other appdata.Mount) bool {
+	return slices.ContainsFunc(mounts, func(m appdata.Mount) bool { return m.Name == other.Name && m.Path == other.Path })
 }
 
 // addedMounts returns the volumes to which an app can write only after a change, each of them once.
-func addedMounts(c change) []writableMount {
-	return slices.DeleteFunc(writableMounts(c.after), func(mount writableMount) bool {
-		first, _ := writableMountOf(c.after, mount.name)
-		_, existed := writableMountOf(c.before, mount.name)
+func addedMounts(c change) []appdata.Mount {
+	return slices.DeleteFunc(appdata.Mounts(c.after), func(mount appdata.Mount) bool {
+		first, _ := appdata.MountOf(c.after, mount.Name)
+		_, existed := appdata.MountOf(c.before, mount.Name)
 		return existed || mount != first
 	})
 }
@@ -76,52 +54,52 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 		planned[n].Volumes = slices.Concat(planned[n].Volumes, m.unusedVolumeEffects(c), m.scalingEffects(c), m.hostEffects(c),
 			m.variableEffects(c.before, c.after), inherited, copies[n], m.overlapEffects(c, planned[n].Restart))
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(volumeNames(c.before)))) {
-			if _, wrote := writableMountOf(c.before, name); !wrote && c.after != nil && m.volumes.Current(name).GetUsed() && !slices.Contains(volumeNames(c.after), name) {
+			if _, wrote := appdata.MountOf(c.before, name); !wrote && c.after != nil && m.volumes.Current(name).GetUsed() && !slices.Contains(volumeNames(c.after), name) {
 				add(&pb.VolumeEffect{Name: name, Warning: true}, "leaves the volume %s, whose data it reads", name)
 			}
 		}
-		kept := writableMounts(c.after)
-		for _, before := range writableMounts(c.before) {
-			effect := &pb.VolumeEffect{Name: before.name, Warning: true}
-			switch after, writes := writableMountOf(c.after, before.name); {
-			case !m.volumes.Current(before.name).GetUsed():
-			case before.anonymous && !writes && c.after.GetInstances() > 1:
-				add(effect, "leaves the volume %s until it has one instance again; its instances start without the files in %s, and lose them at each restart", before.name, before.path)
-			case !slices.Contains(volumeNames(c.after), before.name):
-				add(effect, "leaves the volume %s, which has data", before.name)
+		kept := appdata.Mounts(c.after)
+		for _, before := range appdata.Mounts(c.before) {
+			effect := &pb.VolumeEffect{Name: before.Name, Warning: true}
+			switch after, writes := appdata.MountOf(c.after, before.Name); {
+			case !m.volumes.Current(before.Name).GetUsed():
+			case isAnonymousMount(c.before, before) && !writes && c.after.GetInstances() > 1:
+				add(effect, "leaves the volume %s until it has one instance again; its instances start without the files in %s, and lose them at each restart", before.Name, before.Path)
+			case !slices.Contains(volumeNames(c.after), before.Name):
+				add(effect, "leaves the volume %s, which has data", before.Name)
 			case writes && !hasMount(kept, before):
-				add(effect, "gets the data of the volume %s at %s instead of %s", before.name, after.path, before.path)
-			case writes && after.shared && !before.shared:
-				add(effect, sharingWarning, before.name)
+				add(effect, "gets the data of the volume %s at %s instead of %s", before.Name, after.Path, before.Path)
+			case writes && after.Shared && !before.Shared:
+				add(effect, sharingWarning, before.Name)
 			}
 		}
 		for _, mount := range addedMounts(c) {
-			if g := m.volumes.Current(mount.name); !g.GetUsed() && !slices.Contains(volumeNames(c.before), mount.name) {
-				effect := &pb.VolumeEffect{Name: mount.name, Empty: true, Warning: c.before != nil || m.extendsDeleted(c.id, mount.name)}
-				switch kept := m.volumes.Kept(mount.name); {
-				case m.awaitsRestore(mount.name) && m.sees(mount.name):
+			if g := m.volumes.Current(mount.Name); !g.GetUsed() && !slices.Contains(volumeNames(c.before), mount.Name) {
+				effect := &pb.VolumeEffect{Name: mount.Name, Empty: true, Warning: c.before != nil || m.extendsDeleted(c.id, mount.Name)}
+				switch kept := m.volumes.Kept(mount.Name); {
+				case m.awaitsRestore(mount.Name) && m.sees(mount.Name):
 					effect.Empty = false
-					add(effect, "waits until the restore of the volume %s is complete", mount.name)
-				case kept != nil && m.sees(mount.name):
+					add(effect, "waits until the restore of the volume %s is complete", mount.Name)
+				case kept != nil && m.sees(mount.Name):
 					effect.Warning = true
 					add(effect, "doesn't get the data of the %s volume %s on %s, unless `troupe volume use` chooses it", m.volumes.State(kept), m.volumes.ID(kept), kept.Host)
-				case mount.anonymous && c.before.GetInstances() > 0:
-					add(effect, "gets the new, empty volume %s instead of its files in %s; docs/compose.md shows how to copy them first", mount.name, mount.path)
+				case isAnonymousMount(c.after, mount) && c.before.GetInstances() > 0:
+					add(effect, "gets the new, empty volume %s instead of its files in %s; docs/compose.md shows how to copy them first", mount.Name, mount.Path)
 				default:
-					add(effect, "gets the new, empty volume %s", mount.name)
+					add(effect, "gets the new, empty volume %s", mount.Name)
 				}
 			}
-			switch g := m.volumes.Current(mount.name); {
-			case !g.GetUsed() || slices.Contains(volumeNames(c.before), mount.name) || !m.sees(mount.name):
-			case mount.anonymous && c.before.GetInstances() > 0:
-				add(&pb.VolumeEffect{Name: mount.name, Warning: true}, "gets the earlier files of the volume %s instead of its present ones in %s", mount.name, mount.path)
-			case c.before == nil && slices.Contains(volumeNames(m.deletedDefinition(c.id)), mount.name): // It returns to its own volume.
+			switch g := m.volumes.Current(mount.Name); {
+			case !g.GetUsed() || slices.Contains(volumeNames(c.before), mount.Name) || !m.sees(mount.Name):
+			case isAnonymousMount(c.after, mount) && c.before.GetInstances() > 0:
+				add(&pb.VolumeEffect{Name: mount.Name, Warning: true}, "gets the earlier files of the volume %s instead of its present ones in %s", mount.Name, mount.Path)
+			case c.before == nil && slices.Contains(volumeNames(m.deletedDefinition(c.id)), mount.Name): // It returns to its own volume.
 			case g.Seen.GetWriter() != "" && g.Seen.Writer != c.id && m.apps.Get(g.Seen.Writer) == nil && m.sees(g.Seen.Writer):
-				add(&pb.VolumeEffect{Name: mount.name}, "gets the data of the deleted app %s in the volume %s", g.Seen.Writer, mount.name)
+				add(&pb.VolumeEffect{Name: mount.Name}, "gets the data of the deleted app %s in the volume %s", g.Seen.Writer, mount.Name)
 			}
 			for _, other := range writers(c, mount) {
 				if m.sees(other.GetId()) {
-					add(&pb.VolumeEffect{Name: mount.name, Warning: true}, "writes to the volume %s at the same time as %s", mount.name, other.GetId())
+					add(&pb.VolumeEffect{Name: mount.Name, Warning: true}, "writes to the volume %s at the same time as %s", mount.Name, other.GetId())
 				}
 			}
 		}
@@ -198,9 +176,9 @@ func runsOnOneHost(a *pb.App) bool {
 
 // hidingEffects warns of new mounts that hide a folder of a volume.
 func hidingEffects(from, to *pb.App) (effects volumeWarnings) {
-	before, after, written := volumesByPath(from), volumesByPath(to), writableMounts(from)
+	before, after, written := volumesByPath(from), volumesByPath(to), appdata.Mounts(from)
 	covers := func(at string) bool {
-		return slices.ContainsFunc(written, func(outer writableMount) bool { return strings.HasPrefix(at+"/", outer.path+"/") })
+		return slices.ContainsFunc(written, func(outer appdata.Mount) bool { return strings.HasPrefix(at+"/", outer.Path+"/") })
 	}
 	for _, at := range sortedKeys(after) {
 		if source := after[at].GetHostPath(); source != "" && before[at] == nil && covers(at) {

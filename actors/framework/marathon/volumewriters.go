@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -18,10 +19,10 @@ import (
 
 // outsideWriters returns a function that finds the apps outside the file of a change that write to a volume, unless both sides
 // share it. A deleted app counts until its instances have ended. Of two apps that join in one request, only the later finds the other.
-func (m *Marathon) outsideWriters(changes []change) func(change, writableMount) []*pb.App {
+func (m *Marathon) outsideWriters(changes []change) func(change, appdata.Mount) []*pb.App {
 	var users map[string][]*app // read on first use, because most requests add no volume
 	position, declared := map[string]int{}, map[string][]change{}
-	return func(c change, mount writableMount) (writers []*pb.App) {
+	return func(c change, mount appdata.Mount) (writers []*pb.App) {
 		if users == nil {
 			users = m.usersByVolume()
 			for n, other := range changes {
@@ -34,23 +35,23 @@ func (m *Marathon) outsideWriters(changes []change) func(change, writableMount) 
 				}
 			}
 		}
-		for _, a := range users[mount.name] {
+		for _, a := range users[mount.Name] {
 			definition := a.definition()
 			if definition == nil && len(a.instances) > 0 {
 				definition = a.at(a.instances[0].made.version)
 			}
-			if _, isRequested := position[a.id()]; !isRequested && !slices.Contains(c.asked.GetAcceptedWriters(), a.id()) {
+			if _, isRequested := position[a.id()]; !isRequested && !slices.Contains(c.asked.GetAcceptedWriters(), a.id()) && !slices.Contains(c.removed, a.id()) {
 				writers = append(writers, definition)
 			}
 		}
-		for _, other := range declared[mount.name] {
-			if _, wrote := writableMountOf(other.before, mount.name); other.asked.GetFile() != c.asked.GetFile() && (wrote || position[other.id] < position[c.id]) {
+		for _, other := range declared[mount.Name] {
+			if _, wrote := appdata.MountOf(other.before, mount.Name); other.asked.GetFile() != c.asked.GetFile() && (wrote || position[other.id] < position[c.id]) {
 				writers = append(writers, other.after)
 			}
 		}
 		return slices.DeleteFunc(writers, func(definition *pb.App) bool {
-			other, writes := writableMountOf(definition, mount.name)
-			return !writes || other.shared && mount.shared
+			other, writes := appdata.MountOf(definition, mount.Name)
+			return !writes || other.Shared && mount.Shared
 		})
 	}
 }
@@ -60,11 +61,11 @@ func (m *Marathon) checkWriters(p *problems, changes []change) {
 	writers := m.outsideWriters(changes)
 	for _, c := range changes {
 		for _, mount := range addedMounts(c) {
-			if m.rights().Level(appid.Parent(mount.name)) < rights.Deployer {
+			if m.rights().Level(appid.Parent(mount.Name)) < rights.Deployer {
 				continue // The sender may not learn about the volume's other apps.
 			}
 			for _, other := range writers(c, mount) {
-				if theirs, _ := writableMountOf(other, mount.name); !writerOf(c.after, mount).Copies(writerOf(other, theirs)) {
+				if theirs, _ := appdata.MountOf(other, mount.Name); !writerOf(c.after, mount).Copies(writerOf(other, theirs)) {
 					continue
 				}
 				who, advice := other.GetId()+" already", "delete "+other.GetId()+" first, or apply the file of its group with --prune; the volume keeps its data. To run both, declare them in one file"
@@ -74,8 +75,8 @@ func (m *Marathon) checkWriters(p *problems, changes []change) {
 					advice = "it was deleted, so wait until its instances have ended"
 				}
 				p.at = c.at
-				p.add(fmt.Sprintf("/container/volumes(%d)/persistent/name", mount.index),
-					"%s writes to the volume %s with the same program, and a second copy can destroy the data; %s", who, mount.name, advice)
+				p.add(fmt.Sprintf("/container/volumes(%d)/persistent/name", mount.Index),
+					"%s writes to the volume %s with the same program, and a second copy can destroy the data; %s", who, mount.Name, advice)
 			}
 		}
 	}
@@ -88,23 +89,23 @@ func (m *Marathon) formerWriter(d *demand) string {
 		return ""
 	}
 	a := d.app
-	for _, mount := range writableMounts(a.current()) {
-		g := m.volumes.Current(mount.name)
+	for _, mount := range appdata.Mounts(a.current()) {
+		g := m.volumes.Current(mount.Name)
 		if !m.volumes.Usable(g) {
 			return ""
 		}
 		for _, other := range m.apps {
-			if _, stays := writableMountOf(other.definition(), mount.name); other == a || stays && other.definition().GetInstances() > 0 {
+			if _, stays := appdata.MountOf(other.definition(), mount.Name); other == a || stays && other.definition().GetInstances() > 0 {
 				continue
 			}
 			for _, i := range other.instances {
 				if i.agent.id.GetValue() != g.AgentId {
 					continue
 				}
-				theirs, writes := writableMountOf(other.at(i.made.version), mount.name)
+				theirs, writes := appdata.MountOf(other.at(i.made.version), mount.Name)
 				then := definitionAt(a.record, i.made.version)
-				if _, wasPair := writableMountOf(then, mount.name); writes && !(theirs.shared && mount.shared) && !(wasPair && then.GetInstances() > 0) {
-					return fmt.Sprintf("volume %s is still in use by an old instance of %s, which must stop first; see `troupe why %[2]s`", mount.name, other.id())
+				if _, wasPair := appdata.MountOf(then, mount.Name); writes && !(theirs.Shared && mount.Shared) && !(wasPair && then.GetInstances() > 0) {
+					return fmt.Sprintf("volume %s is still in use by an old instance of %s, which must stop first; see `troupe why %[2]s`", mount.Name, other.id())
 				}
 			}
 		}
@@ -113,8 +114,8 @@ func (m *Marathon) formerWriter(d *demand) string {
 }
 
 // writerOf describes an app as a writer of one of its volumes. The data is expected in those that its user has chosen.
-func writerOf(a *pb.App, mount writableMount) volumes.Writer {
-	w := volumes.Writer{Command: containerCommand(a), Volume: volumes.Mount{Source: "volume " + mount.name, Path: mount.path}}
+func writerOf(a *pb.App, mount appdata.Mount) volumes.Writer {
+	w := volumes.Writer{Command: appdata.Command(a), Volume: volumes.Mount{Source: "volume " + mount.Name, Path: mount.Path}}
 	for _, name := range sortedKeys(a.GetEnv()) {
 		w.Variables = append(w.Variables, volumes.Variable{Name: name, Value: fmt.Sprint(a.Env[name].AsInterface())})
 	}
@@ -132,37 +133,22 @@ func writerOf(a *pb.App, mount writableMount) volumes.Writer {
 	return w
 }
 
-func sameRepository(a, b *pb.App) bool {
-	return volumes.Repository(a.GetContainer().GetDocker().GetImage()) == volumes.Repository(b.GetContainer().GetDocker().GetImage())
-}
-
 // checkSecondCopy rejects a one-off command that would be a second copy of an app on a volume that it doesn't share.
 func checkSecondCopy(p *problems, of, run *pb.App, request *pb.StartRun) {
 	const danger = "a second copy of the program of %s can destroy the data in its volume %s"
-	for _, mount := range writableMounts(of) {
+	for _, mount := range appdata.Mounts(of) {
 		own, running := writerOf(run, mount), writerOf(of, mount)
 		own.IsRun = true
 		switch {
-		case mount.shared:
+		case mount.Shared:
 		case request.Cmd == "" && len(request.Args) == 0:
-			p.add("/cmd", "expected a command, because "+danger, of.GetId(), mount.name)
+			p.add("/cmd", "expected a command, because "+danger, of.GetId(), mount.Name)
 			return
 		case of.GetInstances() > 0 && (len(request.Env) == 0 && own.Copies(running) || own.ServesDataOf(running)):
-			p.add("/cmd", "expected another command, or a stopped app, because "+danger+"; stop the app first with `troupe app scale %[1]s 0`", of.GetId(), mount.name)
+			p.add("/cmd", "expected another command, or a stopped app, because "+danger+"; stop the app first with `troupe app scale %[1]s 0`", of.GetId(), mount.Name)
 			return
 		}
 	}
-}
-
-func containerCommand(a *pb.App) volumes.Command {
-	docker := a.GetContainer().GetDocker()
-	command := volumes.Command{Image: docker.GetImage(), Shell: a.GetCmd(), Args: a.GetArgs()}
-	for _, parameter := range docker.GetParameters() {
-		if parameter.GetKey() == "entrypoint" {
-			command.Entrypoint = parameter.GetValue()
-		}
-	}
-	return command
 }
 
 // programOnVolume is equal for apps of one file that run the same program on the same files, with any variables.
@@ -196,13 +182,13 @@ func declaredCopies(changes []change) []volumeWarnings {
 	warnings := make([]volumeWarnings, len(changes))
 	for _, isAdded := range []bool{false, true} { // The existing writers come first.
 		for n, c := range changes {
-			for _, mount := range writableMounts(c.after) {
-				key := programOnVolume{c.asked.GetFile(), containerCommand(c.after).Program(), mount.name, mount.path}
-				if existed := hasMount(writableMounts(c.before), mount) && containerCommand(c.before).Program() == key.program; existed == isAdded {
+			for _, mount := range appdata.Mounts(c.after) {
+				key := programOnVolume{c.asked.GetFile(), appdata.Command(c.after).Program(), mount.Name, mount.Path}
+				if existed := hasMount(appdata.Mounts(c.before), mount) && appdata.Command(c.before).Program() == key.program; existed == isAdded {
 					continue
 				}
-				if other := writers.add(key, c.id, mount.shared); isAdded && other != "" {
-					warnings[n].add(mount.name, "runs the program of %s on the same files; if it is a database, give it another volume than %s", other, mount.name)
+				if other := writers.add(key, c.id, mount.Shared); isAdded && other != "" {
+					warnings[n].add(mount.Name, "runs the program of %s on the same files; if it is a database, give it another volume than %s", other, mount.Name)
 				}
 			}
 		}
@@ -218,16 +204,16 @@ func (m *Marathon) copyTroubles() (found []*trouble.Trouble) {
 	}
 	writers := programWriters{}
 	for _, a := range m.apps {
-		for _, mount := range writableMounts(a.current()) {
+		for _, mount := range appdata.Mounts(a.current()) {
 			if len(active(a.instances)) == 0 {
 				break
 			}
-			if other := writers.add(programOnVolume{"", containerCommand(a.current()).Program(), mount.name, mount.path}, a.id(), mount.shared); other != "" {
+			if other := writers.add(programOnVolume{"", appdata.Command(a.current()).Program(), mount.Name, mount.Path}, a.id(), mount.Shared); other != "" {
 				found = append(found, &trouble.Trouble{
 					Kind: "volume_writers", Severity: trouble.Severity_NOTICE, Next: "troupe volume list",
-					Affected: []string{"volume " + mount.name, "app " + other, "app " + a.id()}, AffectedCount: 3,
+					Affected: []string{"volume " + mount.Name, "app " + other, "app " + a.id()}, AffectedCount: 3,
 					Text: fmt.Sprintf("apps %s and %s run the same program on the volume %s; if it is a database, stop one of them, and check its data",
-						other, a.id(), mount.name),
+						other, a.id(), mount.Name),
 				})
 			}
 		}

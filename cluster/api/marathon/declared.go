@@ -39,7 +39,11 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 			}
 		}
 	}
-	planned, ok := gateway.Ask[*pb.AppsPlanned](g.API, w, r, &pb.ChangeApps{Changes: changes, DryRun: true, Images: r.URL.Query()["image"]})
+	query := r.URL.Query()
+	planned, ok := gateway.Ask[*pb.AppsPlanned](g.API, w, r, &pb.ChangeApps{
+		Changes: changes, DryRun: true, Images: query["image"],
+		Remove: web.Convert(query["remove"], appid.Absolute), Unlisted: web.Convert(query["unlisted"], appid.Absolute),
+	})
 	if !ok {
 		return
 	}
@@ -58,6 +62,9 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 		if len(change.Volumes) > 0 {
 			list[i]["volumes"] = effectsJSON(change.Volumes)
 		}
+		if len(change.Warnings) > 0 {
+			list[i]["warnings"] = effectsJSON(change.Warnings)
+		}
 		if len(change.BalancerPorts) > 0 {
 			list[i]["balancerPorts"] = change.BalancerPorts
 		}
@@ -65,7 +72,12 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 			list[i]["before"], list[i]["versionInfo"] = declaredJSON(change.Before), objectOf(change.Before.GetVersionInfo())
 		}
 	}
-	web.Value(w, http.StatusOK, object{"changes": list})
+	web.Value(w, http.StatusOK, object{"changes": list, "unlisted": web.Convert(planned.Unlisted, unlistedJSON)})
+}
+
+func unlistedJSON(app *pb.UnlistedApp) object {
+	successors := web.Convert(app.Successors, func(s *pb.Successor) object { return object{"id": s.Id, "resource": s.Resource.String()} })
+	return object{"id": app.Id, "successors": successors, "leftVolumes": append([]string{}, app.LeftVolumes...)}
 }
 
 func effectsJSON(effects []*pb.VolumeEffect) (list []object) {

@@ -62,23 +62,24 @@ function shown(value, other) {
 export const changeList = (all) => h('ul', {class: 'changes'}, all.map(({path, before, after}) => h('li', null,
   h('strong', null, path), ' ', h('del', null, shown(before, after)), ' → ', h('ins', null, shown(after, before)), before === hidden && after === hidden && ' (changed)')));
 
-/** Describes what a definition of a job would change. @param {any} definition */
+/** Describes what a job's definition would change. @param {any} definition */
 export async function planJob(definition) {
   const {changes: [{before, after}]} = await query('/v1/scheduler/plan', [definition]);
   const all = differences(before, after);
   return all.length === 0 ? h('p', null, 'Nothing to change.') : changeList(all);
 }
 
-/** Describes what happens to the data in volumes. Risks need their own confirmation. @param {{text: string, warning: boolean}[]} effects */
-const volumeEffects = (effects) => effects.map(({text, warning}, index) =>
+/** Describes effects on data. Risks need a confirmation. @param {{text: string, warning: boolean}[]} effects */
+const dataEffects = (list) => list.map(({text, warning}, index) =>
   warning ? field(`effect${index}`, `I understand that the app ${text}`, {type: 'checkbox', required: true}) : h('p', null, `The app ${text}.`));
 
-/** Describes what a definition of an app would change. @param {any} definition */
+/** Describes what an app's definition would change. @param {any} definition */
 export async function plan(definition) {
-  const {changes: [{before, after, same, replaced, volumes = []}]} = await query('/v2/plan?instances=force&files=0', [definition]);
+  const {changes: [{before, after, same, replaced, volumes = [], warnings = []}]} = await query('/v2/plan?instances=force&files=0', [definition]);
+  volumes.push(...warnings);
   const all = differences(before, after);
-  if (!before) return h('div', null, h('p', null, `Creates the app with ${after.instances} ${after.instances === 1 ? 'instance' : 'instances'}.`), volumeEffects(volumes));
+  if (!before) return h('div', null, h('p', null, `Creates the app with ${after.instances} ${after.instances === 1 ? 'instance' : 'instances'}.`), dataEffects(volumes));
   if (same || all.length === 0) return h('p', null, 'Nothing to change.');
   return h('div', null, h('p', null, replaced === 0 ? 'No instance is replaced.' : replaced === 1 ? '1 instance is replaced.' : `${replaced} instances are replaced.`),
-    changeList(all), volumeEffects(volumes));
+    changeList(all), dataEffects(volumes));
 }

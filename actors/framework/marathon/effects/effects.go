@@ -1,0 +1,121 @@
+// Package effects derives what a plan means for the data of the apps outside it: those that the files no longer list, as after a
+// rename, and those of other files. It is not meant for use outside Troupe.
+//
+// Marathon calls Add for each plan. The command calls it only for the plan of a Marathon of version 0.2.0, so the rules here use
+// nothing but definitions and what that version answers. All other rules of plans are in Marathon's volumeuse.go.
+//
+// No rule decides which new app is the renamed form of which former one. Each warning states facts about the two.
+package effects
+
+import (
+	"slices"
+
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
+	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// Refusal is the reason why a change of a plan must not be made.
+type Refusal struct {
+	Index      int // of the change
+	Path, Text string
+}
+
+// Add sets the unlisted apps of a plan, and the warnings of its changes. existing contains the present definitions, sorted by ID.
+// remove and unlisted are as in pb.ChangeApps. IDs that don't exist, or that the plan contains, are ignored.
+func Add(plan *pb.AppsPlanned, existing []*pb.App, remove, unlisted []string) (refusals []Refusal) {
+	formers, others := divide(plan, existing, remove, unlisted)
+	plan.Unlisted = nil
+	for _, f := range formers {
+		plan.Unlisted = append(plan.Unlisted, f.UnlistedApp)
+	}
+	formers = slices.DeleteFunc(formers, func(f former) bool { return len(appdata.Mounts(f.app))+len(f.hostPaths) == 0 })
+	writers := writersByHostPath(others)
+	for i, c := range plan.Changes {
+		c.Warnings = writers.warnings(c)
+		if c.Before != nil || c.After.GetPod() != nil {
+			continue
+		}
+		c.Warnings = slices.Concat(leftDataWarnings(c, formers), takeoverWarnings(c.After, formers), c.Warnings)
+		if path, text := secondWriter(c.After, formers); text != "" {
+			refusals = append(refusals, Refusal{i, path, text})
+		}
+	}
+	return refusals
+}
+
+// former is an app that the files no longer list.
+type former struct {
+	*pb.UnlistedApp
+	app       *pb.App
+	removed   bool
+	program   string
+	hostPaths []string
+}
+
+// divide returns the existing apps that the files no longer list, and the other ones that the plan doesn't change.
+func divide(plan *pb.AppsPlanned, existing []*pb.App, remove, unlisted []string) (formers []former, others []*pb.App) {
+	isRemoved := map[string]bool{} // It has a key for each former app.
+	for _, id := range unlisted {
+		isRemoved[id] = false
+	}
+	for _, id := range remove {
+		isRemoved[id] = true
+	}
+	before, after := map[string]*pb.App{}, map[string]*pb.App{}
+	isChanged, isWritten := map[string]bool{}, map[string]bool{}
+	for _, c := range plan.Changes {
+		id := c.After.GetId()
+		before[id], after[id], isChanged[id] = c.Before, c.After, !c.Same
+		delete(isRemoved, id)
+		for _, mount := range appdata.Mounts(c.After) {
+			isWritten[mount.Name] = true
+		}
+	}
+	for _, a := range existing {
+		removed, isFormer := isRemoved[a.GetId()]
+		switch {
+		case a.Pod != nil || isChanged[a.GetId()]:
+		case !isFormer:
+			others = append(others, a)
+		default:
+			f := former{&pb.UnlistedApp{Id: a.GetId()}, a, removed, appdata.Command(a).Name(), appdata.HostPaths(a)}
+			f.Successors = successors(a, before, after)
+			for _, mount := range appdata.Mounts(a) {
+				if !isWritten[mount.Name] && !slices.Contains(f.LeftVolumes, mount.Name) {
+					f.LeftVolumes = append(f.LeftVolumes, mount.Name)
+				}
+			}
+			formers = append(formers, f)
+		}
+	}
+	return formers, others
+}
+
+var resources = map[operation.Takeover]pb.Successor_Resource{operation.Port: pb.Successor_PORT, operation.Domain: pb.Successor_DOMAIN}
+
+// successors returns the apps that an operation starts only after it has removed a former one.
+func successors(former *pb.App, before, after map[string]*pb.App) (found []*pb.Successor) {
+	for _, successor := range operation.Successors(former, before, after) {
+		resource, isAddress := resources[successor.Takes]
+		if !isAddress && commonVolume(former, after[successor.ID]) == "" {
+			resource = pb.Successor_HOST_PATH
+		}
+		found = append(found, &pb.Successor{Id: successor.ID, Resource: resource})
+	}
+	return found
+}
+
+// commonVolume returns a named volume to which both apps write; empty if there is none.
+func commonVolume(a, b *pb.App) string {
+	for _, mount := range appdata.Mounts(a) {
+		if _, writes := appdata.MountOf(b, mount.Name); writes {
+			return mount.Name
+		}
+	}
+	return ""
+}
+
+func warning(name, text string) *pb.VolumeEffect {
+	return &pb.VolumeEffect{Name: name, Text: text, Warning: true}
+}

@@ -1,0 +1,114 @@
+package effects
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// This file compares a new app with the apps that the files no longer list.
+
+// maxNamed limits the number of former apps or volumes that one rule names for a new app.
+const maxNamed = 3
+
+// leftDataWarnings warns if a new app gets an empty volume, or has none, while the data of a former app stays behind.
+func leftDataWarnings(c *pb.PlannedChange, formers []former) (warnings []*pb.VolumeEffect) {
+	program := appdata.Command(c.After).Name()
+	if len(appdata.Mounts(c.After)) == 0 {
+		left := describeLeft(formers, "of %s, because it lacks the volume %s", func(f former, _ appdata.Mount) bool { return f.removed && f.program == program })
+		if left != "" {
+			warnings = append(warnings, warning("", "starts without the data "+left))
+		}
+	}
+	for _, effect := range c.Volumes {
+		if !effect.Empty {
+			continue
+		}
+		empty, _ := appdata.MountOf(c.After, effect.Name)
+		// An app that stays still uses its data, so it only matters if the new one would have used that data, too.
+		left := describeLeft(formers, "of %s, which stays in the volume %s", func(f former, mount appdata.Mount) bool {
+			return f.removed || f.program == program && mount.Path == empty.Path
+		})
+		if left != "" {
+			warnings = append(warnings, &pb.VolumeEffect{Name: empty.Name, Warning: true, Empty: true, Text: "starts without the data " + left +
+				"; to continue with it, first copy it to " + empty.Name + " with `troupe volume backup` and `troupe volume restore`"})
+		}
+	}
+	return warnings
+}
+
+// describeLeft lists the left volumes that a function selects; empty if there are none. The format gets the app and the volume.
+func describeLeft(formers []former, format string, selects func(former, appdata.Mount) bool) string {
+	var items []string
+	for _, f := range formers {
+		for _, name := range f.LeftVolumes {
+			switch mount, _ := appdata.MountOf(f.app, name); {
+			case !selects(f, mount):
+			case len(items) == maxNamed:
+				return strings.Join(items, ", ") + ", and of further volumes"
+			default:
+				items = append(items, fmt.Sprintf(format, f.Id, name))
+			}
+		}
+	}
+	return strings.Join(items, ", and ")
+}
+
+// takeoverWarnings warns if a new app gets the files of a former one too early, or under another host name.
+func takeoverWarnings(created *pb.App, formers []former) (warnings []*pb.VolumeEffect) {
+	hostPaths := appdata.HostPaths(created)
+	for _, f := range formers {
+		for _, at := range hostPaths {
+			if stopsFirst := f.removed && len(f.Successors) > 0; !stopsFirst && slices.Contains(f.hostPaths, at) {
+				warnings = append(warnings, warning(at, "writes to "+at+" at the same time as "+f.Id+"; if that is its former name, delete that app first"))
+			}
+		}
+		if taken := commonVolume(created, f.app); f.removed && taken != "" && hasStableHostname(f.app) && hasStableHostname(created) && !setsHostname(created) {
+			warnings = append(warnings, warning(taken, fmt.Sprintf("gets another host name than %s; if it finds its files by that name, "+
+				"as RabbitMQ does, set hostname to the output of `troupe exec %[1]s -- hostname`", f.Id)))
+		}
+		if len(warnings) >= maxNamed {
+			break
+		}
+	}
+	return warnings
+}
+
+// hasStableHostname reports whether an app with a named volume has a host name of its own that restarts keep.
+func hasStableHostname(a *pb.App) bool {
+	return a.GetInstances() <= 1 && slices.ContainsFunc(a.Networks, func(network *pb.Network) bool { return network.GetMode() != "host" })
+}
+
+func setsHostname(a *pb.App) bool {
+	for _, parameter := range a.GetContainer().GetDocker().GetParameters() {
+		if parameter.GetKey() == "hostname" {
+			return true
+		}
+	}
+	return false
+}
+
+// secondWriter returns the field and the reason if a new app would run the program of a former one that stays, on the same files.
+// Unlike for two apps of different files, other arguments and variables don't excuse that, because one file can declare both.
+func secondWriter(created *pb.App, formers []former) (path, text string) {
+	program := appdata.Command(created).Name()
+	for _, own := range appdata.Mounts(created) {
+		if first, _ := appdata.MountOf(created, own.Name); own != first {
+			continue
+		}
+		for _, f := range formers {
+			if f.removed || f.program != program {
+				continue
+			}
+			if theirs, writes := appdata.MountOf(f.app, own.Name); writes && theirs.Path == own.Path && !(theirs.Shared && own.Shared) {
+				return fmt.Sprintf("/container/volumes(%d)/persistent/name", own.Index),
+					fmt.Sprintf("%s already writes to the volume %s, and a second copy of its program can destroy the data. If you have renamed it, "+
+						"add --prune or delete %[1]s first; the volume keeps its data. To run both, declare them in one file", f.Id, own.Name)
+			}
+		}
+	}
+	return "", ""
+}
