@@ -47,6 +47,13 @@ var rules = []rule{
 		"only actors/live and cluster/transport may use protoactor, so that it can be replaced"},
 }
 
+// translation lists the package that translates Compose files, and the packages of the command troupe that it may import. They may
+// import no others, so the rule also covers indirect imports.
+var translation = []string{module + "cmd/troupe/internal/compose", module + "cmd/troupe/internal/document", module + "cmd/troupe/internal/diff"}
+
+// commandLine contains the packages of the command troupe, and the parsers of its arguments.
+var commandLine = []string{module + "cmd/troupe", "github.com/spf13"}
+
 // daemonSide lists the packages that clients must not import, and that may import each other. Every other package of
 // cluster/ and of the command troupe is part of the client, so the rule also covers indirect imports.
 var daemonSide = []string{
@@ -136,6 +143,9 @@ func Forbidden(from, to string, isTest bool) string {
 			continue
 		}
 		return rule.reason
+	}
+	if anyBelow(from, translation) && anyBelow(to, commandLine) && !anyBelow(to, translation) {
+		return "the translation of Compose doesn't depend on the command line; pass in data, or extend compose.Cluster"
 	}
 	if !isTest && inClient(from) && from != bothSides && (DaemonSide(to) || below(to, module+"cmd") && !inClient(to)) {
 		return "client commands also run on macOS and Windows, so their packages must not depend on daemons; a package that only daemons use belongs in `daemonSide` of cmd/lint/imports"

@@ -39,6 +39,11 @@ func TestForbidden(t *testing.T) {
 		{"cmd/troupe/apply", "cluster/api/marathon", false, false},
 		{"cmd/troupe/operator", "cluster/quorum", false, true},
 		{"cmd/troupe/operator", "cmd/troupe/daemon", false, true},
+		{"cmd/troupe/internal/compose", "cmd/troupe/cli", false, true},
+		{"cmd/troupe/internal/compose", "cmd/troupe/internal/apps", true, true},
+		{"cmd/troupe/internal/compose", "cmd/troupe/internal/document", false, false},
+		{"cmd/troupe/internal/document", "cmd/troupe/flags", false, true},
+		{"cmd/troupe/apply", "cmd/troupe/internal/compose", false, false},
 		{"cmd/driver", "isolation/host", false, true},
 		{"cluster/client", "cluster/quorum", false, true},
 		{"cluster/api", "cluster/quorum", false, false},
@@ -53,6 +58,9 @@ func TestForbidden(t *testing.T) {
 		if (got != "") != tc.forbidden {
 			t.Errorf("%s -> %s (test: %v): %q, want forbidden: %v", tc.from, tc.to, tc.test, got, tc.forbidden)
 		}
+	}
+	if Forbidden(module+"cmd/troupe/internal/compose", "github.com/spf13/cobra", false) == "" {
+		t.Error("the translation of Compose must not import cobra")
 	}
 	if Forbidden(module+"actors/live", protoactor+"/actor", false) != "" {
 		t.Error("actors/live may import protoactor")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -21,19 +22,19 @@ import (
 const groupAccess = "access"
 
 // readAccess reads the levels in a group by principal.
-func (r *reader) readAccess(from source, group string, node *yaml.Node) error {
+func (r *reader) readAccess(from document.Source, group string, node *yaml.Node) error {
 	if node.Kind != yaml.MappingNode {
-		return from.errorf(node, "access: expected principals with their levels, such as {ann: admin, \"group:dev\": deployer}, or {} for none")
+		return from.Errorf(node, "access: expected principals with their levels, such as {ann: admin, \"group:dev\": deployer}, or {} for none")
 	}
 	fields := map[string]any{}
-	for principal, value := range pairs(node) {
-		level, err := r.value(from, resolved(value), nil)
+	for principal, value := range document.Pairs(node) {
+		level, err := r.value(from, document.Resolved(value), nil)
 		if err != nil {
 			return err
 		}
 		_, err = rights.ParseLevel(fmt.Sprint(level))
 		if err := errors.Join(rights.CheckGrant(principal.Value, group), err); err != nil {
-			return from.errorf(principal, "access: %w", err)
+			return from.Errorf(principal, "access: %w", err)
 		}
 		fields[principal.Value] = level
 	}

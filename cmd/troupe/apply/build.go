@@ -18,6 +18,8 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -47,7 +49,7 @@ func (d definition) imageSlots() (all []imageSlot) {
 	case app:
 		add(field(d.fields, "container", "docker"), "image", "/container/docker", d.id)
 	case job:
-		add(d.fields["container"], "image", "/container", path.Join(groupOfJob(d.fields), appName(d.id)+"_job"))
+		add(d.fields["container"], "image", "/container", path.Join(groupOfJob(d.fields), compose.ValidName(d.id)+"_job"))
 	case pod:
 		for i, container := range listAt(d.fields, "containers") { // IDs have no underscores, so no app has this repository.
 			add(field(container, "image"), "id", fmt.Sprintf("/containers(%d)/image", i), fmt.Sprint(d.id, "_", field(container, "name")))
@@ -63,11 +65,11 @@ var imageMessages = []string{"troupe.marathon.Docker", "troupe.marathon.PodImage
 type buildField struct{ protoreflect.FieldDescriptor }
 
 // buildValue converts the field `build` to JSON. All its values are texts, so 1.10 stays as it is.
-func (r *reader) buildValue(from source, node *yaml.Node) (value any, err error) {
-	switch node = resolved(node); {
+func (r *reader) buildValue(from document.Source, node *yaml.Node) (value any, err error) {
+	switch node = document.Resolved(node); {
 	case node.Kind == yaml.MappingNode:
 		fields := object{}
-		for name, member := range pairs(node) {
+		for name, member := range document.Pairs(node) {
 			if fields[name.Value], err = r.buildValue(from, member); err != nil {
 				return nil, err
 			}
@@ -83,13 +85,13 @@ func (r *reader) buildValue(from source, node *yaml.Node) (value any, err error)
 		return nil, nil
 	}
 	if value, _, err = r.variables.expand(node.Value, &r.found.secrets); err != nil {
-		return nil, from.errorf(node, "%w", err)
+		return nil, from.Errorf(node, "%w", err)
 	}
 	return value, nil
 }
 
 // parseBuild reads a folder, or an object with settings.
-func parseBuild(from source, value any) (b images.Build, err error) {
+func parseBuild(from document.Source, value any) (b images.Build, err error) {
 	fields, isObject := value.(object)
 	if !isObject {
 		fields = object{"context": value}
@@ -128,7 +130,7 @@ func parseBuild(from source, value any) (b images.Build, err error) {
 		}
 	}
 	if !b.IsRemote() {
-		b.Context = from.resolve(b.Context)
+		b.Context = from.Resolve(b.Context)
 	}
 	return b, err
 }
@@ -156,7 +158,7 @@ type pendingBuild struct {
 }
 
 func (p pendingBuild) wrap(err error) error {
-	return p.owner.source.errorf(find(p.owner.node, p.at+"/build"), "%s %s: build: %w", p.owner.kind, p.owner.id, err)
+	return p.owner.source.Errorf(document.Find(p.owner.node, p.at+"/build"), "%s %s: build: %w", p.owner.kind, p.owner.id, err)
 }
 
 // localNames returns the names by which other builds can use the result.
@@ -324,12 +326,23 @@ func (d definition) awaitsBuild(planned []change) bool {
 
 // sourceFolder returns the context of the build in a node's image, if that is a subfolder. Files such as package.json in it
 // are not definitions.
-func (s source) sourceFolder(node *yaml.Node) (folder string, found bool) {
-	settings := member(cmp.Or(member(node, "docker"), member(node, "image"), member(node, "container")), build)
-	given := cmp.Or(member(settings, "context"), settings)
+func sourceFolder(s document.Source, node *yaml.Node) (folder string, found bool) {
+	settings := document.Member(cmp.Or(document.Member(node, "docker"), document.Member(node, "image"), document.Member(node, "container")), build)
+	given := cmp.Or(document.Member(settings, "context"), settings)
 	if given == nil {
 		return "", false
 	}
-	folder = s.resolve(given.Value)
-	return folder, filepath.IsLocal(given.Value) && folder != s.resolve(".")
+	folder = s.Resolve(given.Value)
+	return folder, filepath.IsLocal(given.Value) && folder != s.Resolve(".")
+}
+
+// withBuildAdvice adds the next step to the failure of services whose images are missing. Compose would have built them.
+func withBuildAdvice(failure error, services []change) error {
+	for _, c := range services {
+		image, _ := field(c.definition.fields, "container", "docker", "image").(string)
+		if failure != nil && c.definition.unbuilt && strings.Contains(failure.Error(), "pull image '"+image) {
+			return fmt.Errorf("%w\nTo build the image %s from its source code, add --build to the next apply", failure, image)
+		}
+	}
+	return failure
 }

@@ -3,7 +3,6 @@
 package apply
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,16 +10,13 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 )
 
 // Commands returns the commands of this package.
@@ -109,58 +105,12 @@ func (c *common) changes(command *cobra.Command, set *flags.Set, paths []string)
 	}
 	changes = append(c.builder.planned, changes...)
 	if converted != nil {
-		converted.printNotes(command.ErrOrStderr())
+		printProjectNotes(command.ErrOrStderr(), converted.Project)
 	}
 	if *c.output == "json" {
 		return changes, writeJSON(command.OutOrStdout(), changes)
 	}
 	return changes, printChanges(command.OutOrStdout(), changes)
-}
-
-// convertCompose converts the Compose files among the sources, or the one of --compose, and returns the other sources.
-func (c *common) convertCompose(command *cobra.Command, paths []string, sources []source) (others []source, converted *compose, err error) {
-	var documents []source
-	for _, one := range sources {
-		switch {
-		case !isCompose(one):
-			others = append(others, one)
-		case *c.composeFile != "" || !slices.ContainsFunc(paths, func(path string) bool { return nameOf(path) == one.path }):
-			return nil, nil, one.errorf(one.node, "this is a Compose file; name the files of one project themselves, as in `troupe apply %s`", mainFileOf(one.path))
-		default:
-			documents = append(documents, one)
-		}
-	}
-	switch {
-	case *c.composeFile != "": // It stands for exactly one file, like the flag -f of Compose.
-		documents, err = readComposeFiles([]string{*c.composeFile}, command.InOrStdin())
-	case documents == nil:
-		return others, nil, nil
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	if c.withoutCluster {
-		converted, err = c.compose.read(command, &compose{documents: documents, byFlag: *c.composeFile != "", buildAll: c.builder.always})
-		return others, converted, err
-	}
-	existing, unavailable := builtin.AfterStart(command.Context(), c.marathon.Existing)
-	project := &compose{documents: documents, byFlag: *c.composeFile != "", stored: existing.ByID(), applied: existing.AppliedInstances()}
-	project.buildAll = c.builder.always
-	if unavailable == nil {
-		project.confines = sync.OnceValue(func() bool { return preflight.Confines(command.Context(), c.marathon.Service, project.group) })
-		project.deployed = sync.OnceValues(func() (apps.ProjectImages, error) { return c.marathon.ProjectImages(command.Context(), project.group) })
-		project.volumes, unavailable = existingVolumes(command.Context(), c.marathon)
-	}
-	if converted, err = c.compose.read(command, project); err != nil || unavailable != nil {
-		return nil, nil, cmp.Or(err, unavailable) // Mistakes in the files come first.
-	}
-	// The apps get volumes for those that their images declare, so the images come first.
-	if err := c.builder.resolve(command.Context(), &c.planner, command.ErrOrStderr(), converted.apps); err != nil {
-		return nil, nil, err
-	}
-	converted.plannedBuilds = c.builder.planned
-	defer converted.printNotes(command.ErrOrStderr())
-	return others, converted, converted.adapt(command.Context(), c.planner)
 }
 
 // check reports all mistakes in the definitions, without a cluster.

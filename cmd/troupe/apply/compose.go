@@ -1,194 +1,242 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"net/netip"
+	"io"
+	"os"
 	"slices"
-	"strings"
 
-	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/pattern"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 )
 
-// compose converts the services of a Compose project to apps. The steps, each in its own file:
-//
-//	composeload.go         loads the files with Compose's loader
-//	composekeys.go         refuses the keys that have no equivalent
-//	composevolumenames.go  chooses the named volumes for volumes and paths
-//	composeservice.go      converts a service, with composenetwork.go, composeneighbors.go, composestorage.go,
-//	                       composeprivate.go, composeanonymous.go, composebuild.go, composehostpaths.go and composegpus.go
-//	composecluster.go      adapts the apps to a cluster, with composeconfined.go, composeimages.go and composereplicas.go
-//	composedata.go         plans the secrets and volumes that they need, with composesecrets.go and composefolders.go
-type compose struct {
-	documents  []source
-	folder     string // of the first file
-	group      string
-	volumeSize int  // of named volumes, in MB; 0: not limited
-	skip       bool // whether to leave out what has no equivalent
-	// importing means that the result is printed, so this command fills no volumes.
-	importing bool
-	// byFlag means that --compose has named the file.
-	byFlag bool
-	// buildAll means that services with both build and image are built. plannedBuilds are those that a plan has left out.
-	buildAll      bool
-	plannedBuilds []change
-	// envFiles replace .env.
-	envFiles []string
-	// confines reports whether the apps of the user in the group are confined; nil without a cluster.
-	confines func() bool
-	// stored contains the apps in the cluster, by ID; nil without a cluster.
-	stored map[string]object
-	// volumes contains the full names of the volumes in the cluster.
-	volumes map[string]bool
-	// applied contains their numbers of instances in the file that was applied last.
-	applied map[string]int
+// This file connects the translation of Compose files with the flags and the cluster.
 
-	// written is the project with its paths as they are in the files. In project, all of them are absolute.
-	project, written *types.Project
-
-	// finalGroups are the groups of the services that keep former networks at first, by ID.
-	finalGroups map[string][]string
-
-	addresses map[string]map[string]netip.Prefix // by service and network
-
-	volumeNames map[volumeSource]string
-	keptFolders []string           // have a volume in the cluster, although only folders in them are mounted now
-	anchors     map[string]*anchor // by the full names of their volumes
-	// renamedHosts are the IDs of the existing apps that get another host name with an anchor.
-	renamedHosts []string
-	// moves contains the warnings for the apps that an existing anchor takes from their files, by ID.
-	moves map[string][]string
-
-	folderUses map[string]folderUse // by the full names of their volumes
-	// filled are the volumes that apply fills from their folders.
-	filled []string
+// composeProject is a translated project, and the state of its plan.
+type composeProject struct {
+	*compose.Project
+	// apps share their fields with those of the translation.
+	apps []definition
+	// lookups contains the answers of the registries, by ID, so that the plan deploys the images whose volumes were read.
+	lookups map[string]imageLookup
+	// newVolumes are the volumes to create, by name.
+	newVolumes map[string]compose.NewVolume
 	// newSecrets are the secrets for whose values the apps are updated, by ID.
 	newSecrets map[string][]string
 	// rejected are the secrets whose stored values have never worked.
 	rejected []string
-
-	// deployed asks Marathon for the images of the project; nil without a cluster.
-	deployed func() (apps.ProjectImages, error)
-	// lookups contains the answers of the registries, by ID, so that the plan deploys the images whose volumes were read.
-	lookups map[string]imageLookup
-	// chosen are the images of the tags that are new in the project, as NAME@DIGEST.
-	chosen []string
-
-	apps []definition
-	// values are the secrets to store, by name. folders fill new volumes, and external volumes must exist; both by the full
-	// names of the volumes.
-	values   map[string][]byte
-	folders  map[string]string
-	external map[string]string // the place that names it
-	gpuAgent string            // gets the filled volumes of a project with GPUs
-	secrets  diff.Secrets      // that variables have inserted
-	wrong    []error
-	// unreadable contains the errors of secrets, which matter only if they are stored.
-	unreadable []error
-	notes      []string
-	warnings   []string
 }
 
-// composeLabel marks apps that were converted by these rules. With formerRules, those of 0.1.0, Marathon sets HOST and PORT.
-// Apps of earlier releases lack the label.
-const composeLabel, composeRules, formerRules = apps.ComposeLabel, "3", "2"
-
-// isCompose reports whether a document is a Compose file.
-func isCompose(document source) bool {
-	return (member(document.node, "services") != nil || member(document.node, "include") != nil) && member(document.node, "id") == nil
-}
-
-// read converts the documents. Without a group, it is that of the project: the name in the file, or that of its folder.
-func (c *compose) read(ctx context.Context, environ []string) error {
-	c.values, c.folders, c.external = map[string][]byte{}, map[string]string{}, map[string]string{}
-	c.anchors, c.moves, c.folderUses = map[string]*anchor{}, map[string][]string{}, map[string]folderUse{}
-	if !slices.ContainsFunc(c.documents, isCompose) {
-		return c.documents[0].errorf(c.documents[0].node, "no services; expected a Compose file")
+func newComposeProject(translated *compose.Project) *composeProject {
+	project := &composeProject{Project: translated, lookups: map[string]imageLookup{}, newVolumes: map[string]compose.NewVolume{}}
+	for _, one := range translated.Apps {
+		project.apps = append(project.apps, definition{kind: app, id: one.ID, fields: one.Fields, source: one.Source, node: one.Node,
+			fromCompose: true, buildEnvironment: one.BuildEnvironment, buildNames: one.BuildNames, unbuilt: one.Unbuilt})
 	}
-	others, err := c.load(ctx, environ)
-	if err != nil {
-		return errors.Join(append(c.wrong, err)...)
-	}
-	if c.group == "" {
-		c.group = appName(c.project.Name)
-	}
-	c.group = appid.Absolute(c.group)
-	for _, key := range others {
-		c.refuseKey(key)
-	}
-	for _, name := range sortedKeys(c.project.DisabledServices) {
-		c.note(c.place("services."+name), "service %s is left out, because none of its profiles is in COMPOSE_PROFILES", name)
-	}
-	c.joinNamedNetworks()
-	c.assignAddresses()
-	if err := c.nameVolumes(); err != nil {
-		return err
-	}
-	for _, name := range sortedKeys(c.project.Services) {
-		c.convert(c.project.Services[name])
-	}
-	c.checkAddresses()
-	c.checkSharedNames()
-	c.checkOtherProjects()
-	c.allowGPUAgents()
-	if len(c.wrong) > 0 {
-		return errors.Join(append(c.wrong, errors.New("change the file, or use --skip to leave out these settings"))...)
-	}
-	return nil
-}
-
-// refuse reports what has no equivalent.
-func (c *compose) refuse(place, format string, args ...any) {
-	if c.skip {
-		c.note(place, "left out: "+format, args...)
-		return
-	}
-	err := fmt.Errorf("%s: %w", place, fmt.Errorf(format, args...))
-	if !slices.ContainsFunc(c.wrong, func(other error) bool { return other.Error() == err.Error() }) { // Services share volumes and networks.
-		c.wrong = append(c.wrong, err)
-	}
-}
-
-func (c *compose) note(place, format string, args ...any) {
-	if note := place + ": " + fmt.Sprintf(format, args...); !slices.Contains(c.notes, note) {
-		c.notes = append(c.notes, note)
-	}
-}
-
-// notInIDs matches what IDs of apps can't contain.
-var notInIDs = pattern.Of(`[^a-z0-9.-]+`)
-
-// appName converts the name of a service, project, network or volume to one that is valid in an ID.
-func appName(name string) string {
-	return strings.Trim(notInIDs().ReplaceAllString(strings.ToLower(name), "-"), "-.")
-}
-
-// idOf returns the ID of a service's app. The API of Marathon reserves three names.
-func (c *compose) idOf(service string) string {
-	name := appName(service)
-	if slices.Contains([]string{"restart", "tasks", "versions"}, name) {
-		name += "-service"
-	}
-	return appid.Under(c.group, name)
+	return project
 }
 
 // isInactive reports whether an app is a service of the project whose profiles are not active. c can be nil.
-func (c *compose) isInactive(id string) bool {
-	return c != nil && slices.ContainsFunc(sortedKeys(c.project.DisabledServices), func(name string) bool { return c.idOf(name) == id })
+func (c *composeProject) isInactive(id string) bool {
+	return c != nil && slices.Contains(c.Inactive, id)
 }
 
-func sortedKeys[M ~map[string]V, V any](of M) []string { return slices.Sorted(maps.Keys(of)) }
-
-// warnOnce adds a warning, unless the project already has it.
-func (c *compose) warnOnce(warning string) {
-	if !slices.Contains(c.warnings, warning) {
-		c.warnings = append(c.warnings, warning)
+// describeSharedNames continues the note for an app that isn't in the project. c can be nil.
+func (c *composeProject) describeSharedNames(id string) string {
+	if c == nil {
+		return ""
 	}
+	return c.DescribeSharedNames(id)
+}
+
+// composeFlags configure the conversion of a Compose file.
+type composeFlags struct {
+	group      *string
+	volumeSize *int // in MB
+	skip       *bool
+	envFiles   *[]string
+}
+
+func defineCompose(set *flags.Set) composeFlags {
+	defer set.Section("Compose files")()
+	f := composeFlags{volumeSize: new(int)}
+	f.group = set.Text("group", "", "group for the apps of a Compose file (default: the name of its project)")
+	set.TextFunc("volume-size", "", "size of each new named volume, in MB or with a unit (default: no limit)", func(text string) error {
+		size, err := volumeflag.ParseMegabytes(text)
+		*f.volumeSize = int(size)
+		return err
+	})
+	f.envFiles = set.FlagSet.StringArray("env-file", nil, "file with the variables of a Compose file, instead of .env; can be repeated")
+	f.skip = set.Bool("skip", false, "leave out settings of a Compose file that have no equivalent, instead of reporting an error")
+	return f
+}
+
+// options returns those that all commands have.
+func (f composeFlags) options() compose.Options {
+	return compose.Options{Group: *f.group, VolumeSize: *f.volumeSize, Skip: *f.skip, EnvFiles: *f.envFiles, Environ: os.Environ()}
+}
+
+// printProjectNotes prints the notes and warnings that a project has collected since the last call.
+func printProjectNotes(out io.Writer, project *compose.Project) {
+	for _, note := range project.Notes {
+		fmt.Fprintln(out, "note: "+cli.Printable(note))
+	}
+	for _, warning := range project.Warnings {
+		fmt.Fprintln(out, "warning: "+cli.Printable(warning))
+	}
+	project.Notes, project.Warnings = nil, nil
+}
+
+// convertCompose converts the Compose files among the sources, or the one of --compose, and returns the other sources.
+func (c *common) convertCompose(command *cobra.Command, paths []string, sources []document.Source) (others []document.Source, converted *composeProject, err error) {
+	var documents []document.Source
+	for _, one := range sources {
+		switch {
+		case !compose.IsCompose(one):
+			others = append(others, one)
+		case *c.composeFile != "" || !slices.ContainsFunc(paths, func(path string) bool { return document.NameOf(path) == one.Path }):
+			return nil, nil, one.Errorf(one.Node, "this is a Compose file; name the files of one project themselves, as in `troupe apply %s`", compose.MainFileOf(one.Path))
+		default:
+			documents = append(documents, one)
+		}
+	}
+	if *c.composeFile != "" { // It stands for exactly one file, like the flag -f of Compose.
+		documents, err = compose.ReadFiles([]string{*c.composeFile}, command.InOrStdin())
+	}
+	if err != nil || documents == nil {
+		return others, nil, err
+	}
+	ctx, log := command.Context(), command.ErrOrStderr()
+	translated, err := c.translate(ctx, documents)
+	if printProjectNotes(log, translated); err != nil {
+		return nil, nil, err
+	}
+	if converted = newComposeProject(translated); c.withoutCluster {
+		return others, converted, nil
+	}
+	// The apps get volumes for those that their images declare, so the images come first.
+	if err := c.builder.resolve(ctx, &c.planner, log, converted.apps); err != nil {
+		return nil, nil, err
+	}
+	c.project, c.plannedBuilds = converted, c.builder.planned
+	defer printProjectNotes(log, translated)
+	return others, converted, c.adaptProject(ctx)
+}
+
+// translate also returns a project if it fails, for its notes.
+func (c *common) translate(ctx context.Context, documents []document.Source) (*compose.Project, error) {
+	options := c.compose.options()
+	options.ByFlag, options.BuildAll, options.Pull = *c.composeFile != "", c.builder.always, c.pull
+	project, err := compose.Load(ctx, documents, options)
+	if err != nil {
+		return project, err
+	}
+	existing, unavailable := c.existingFor(ctx, project.Group)
+	return project, cmp.Or(project.Translate(existing), unavailable) // Mistakes in the files come first.
+}
+
+// existingFor returns what the cluster has for a project with this group.
+func (p planner) existingFor(ctx context.Context, group string) (found compose.Existing, err error) {
+	if p.withoutCluster {
+		return found, nil
+	}
+	existing, err := builtin.AfterStart(ctx, p.marathon.Existing)
+	if err != nil {
+		return found, err
+	}
+	found.Apps, found.AppliedInstances = existing.ByID(), existing.AppliedInstances()
+	found.Confined = preflight.Confines(ctx, p.marathon.Service, group)
+	if found.Volumes, err = (composeCluster{planner: p}).Volumes(ctx); err != nil && !cli.IsNotFound(err) { // A Marathon can lack named volumes.
+		return found, err
+	}
+	images, err := p.marathon.ProjectImages(ctx, group)
+	found.Images, found.Builds = images.Images, images.Built
+	return found, err
+}
+
+func (p planner) adaptProject(ctx context.Context) error {
+	agents := preflight.ListAgents(ctx, p.marathon.Service)
+	if err := agents.RequireImages(ctx); err != nil {
+		return cli.Refused(err)
+	}
+	var pending []string
+	for _, planned := range p.plannedBuilds {
+		pending = append(pending, planned.ID)
+	}
+	err := p.project.Adapt(ctx, composeCluster{p, agents}, compose.Agents{Hosts: agents.Hosts(), GPUs: agents.GPUs(), Ports: agents.Ports()}, pending)
+	if errors.Is(err, compose.ErrNoGPUs) {
+		err = fmt.Errorf("%w. %s", err, preflight.EnableGPUs)
+	}
+	return withRefusalStatus(err)
+}
+
+// withRefusalStatus gives a refusal of the translation its exit status.
+func withRefusalStatus(err error) error {
+	if errors.As(err, new(compose.Refusal)) {
+		return cli.Refused(err)
+	}
+	return err
+}
+
+// composeCluster implements compose.Cluster for the planner's project. Only the lookups of images need the agents.
+type composeCluster struct {
+	planner planner
+	agents  preflight.Agents
+}
+
+func (c composeCluster) Volumes(ctx context.Context) (found []compose.Volume, err error) {
+	all, err := apps.VolumesOf(ctx, c.planner.marathon.Service)
+	for _, v := range all {
+		found = append(found, compose.Volume{
+			ID: v.ID, Name: v.Name, Generation: v.Generation, Current: v.IsCurrent(), Deleting: v.State == "deleting", Restored: v.Restored,
+			Host: v.Host, AgentID: v.AgentID, Apps: v.Apps, CreatedAt: v.CreatedAt, LastUsedAt: v.LastUsedAt,
+		})
+	}
+	return found, err
+}
+
+func (c composeCluster) Hosts(ctx context.Context, id string) (map[string]string, error) {
+	hosts := map[string]string{}
+	return hosts, c.planner.marathon.AddHosts(ctx, id, hosts)
+}
+
+func (c composeCluster) OutdatedDefinition(ctx context.Context, id string) (object, error) {
+	return c.planner.marathon.OutdatedDefinition(ctx, id)
+}
+
+func (c composeCluster) MissingNetwork(ctx context.Context) error {
+	return preflight.RequireNetwork(ctx, c.planner.marathon.Service) // If the masters can't be asked, Marathon decides.
+}
+
+func (c composeCluster) ImagesOf(ctx context.Context, id string) ([]string, error) {
+	return c.planner.marathon.ImagesOf(ctx, id)
+}
+
+func (c composeCluster) PulledImages(ctx context.Context) ([]string, error) {
+	images, _, err := c.planner.lookUpImages(ctx, c.planner.project.apps)
+	return images, err
+}
+
+func (c composeCluster) FirstImage(ctx context.Context, users []compose.App) string {
+	services := make([]apps.Definition, len(users))
+	for i, one := range users {
+		services[i] = apps.Definition{ID: one.ID, Fields: one.Fields}
+	}
+	return c.planner.marathon.FirstImage(ctx, c.agents, services)
+}
+
+func (c composeCluster) ImageVolumes(ctx context.Context, image string, agents []string) ([]string, error) {
+	paths, err := c.agents.ImageVolumes(ctx, image, c.planner.project.Group, agents)
+	return paths.Volumes, err
 }

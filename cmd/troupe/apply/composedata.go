@@ -11,7 +11,6 @@ import (
 	"maps"
 	"net"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -20,9 +19,9 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/messages/local"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // This file plans and makes the changes that a Compose project needs in addition to its apps: it stores secrets, and fills
@@ -45,15 +44,15 @@ func (p planner) planData(ctx context.Context) ([]change, error) {
 }
 
 func (p planner) planSecrets(ctx context.Context) (changes []change, err error) {
-	if err := errors.Join(p.project.unreadable...); err != nil || len(p.project.values) == 0 {
+	if err := errors.Join(p.project.UnreadableSecrets...); err != nil || len(p.project.SecretValues) == 0 {
 		return nil, err
 	}
 	leader, err := p.leader(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range sortedKeys(p.project.values) {
-		info, err := secret.Compare(ctx, leader, name, p.project.values[name])
+	for _, name := range sortedKeys(p.project.SecretValues) {
+		info, err := secret.Compare(ctx, leader, name, p.project.SecretValues[name])
 		if err != nil {
 			return nil, fmt.Errorf("secret %s: %w", name, err)
 		}
@@ -85,86 +84,12 @@ func outdatedApps(info *local.SecretInfo) (ids []string) {
 }
 
 func (p planner) planVolumes(ctx context.Context) (changes []change, err error) {
-	if len(p.project.folderUses)+len(p.project.external)+len(p.project.anchors) == 0 {
-		return nil, nil
+	volumes, err := p.project.PlanVolumes(ctx, composeCluster{planner: p})
+	for _, volume := range volumes {
+		p.project.newVolumes[volume.Name] = volume
+		changes = append(changes, change{Kind: filledVolume, ID: volume.Name, Action: create, Note: volume.Note, Warnings: volume.Warnings})
 	}
-	existing, err := apps.VolumesOf(ctx, p.marathon.Service)
-	if err != nil {
-		return nil, err
-	}
-	exists := func(name string) bool {
-		return slices.ContainsFunc(existing, func(v apps.Volume) bool { return v.ID == name })
-	}
-	for _, name := range sortedKeys(p.project.external) {
-		if !exists(name) {
-			err = errors.Join(err, fmt.Errorf("%s: the external volume %s doesn't exist; create it with: troupe volume create %[2]s", p.project.external[name], name))
-		}
-	}
-	for _, name := range sortedKeys(p.project.anchors) {
-		if a := p.project.anchors[name]; a.agent != "" && !exists(name) {
-			changes = append(changes, change{Kind: filledVolume, ID: name, Action: create, Note: "keeps the users of " + a.path + " on " + a.host})
-		}
-	}
-	p.project.labelSteps(existing)
-	for _, volume := range existing {
-		if _, isOfFolder := p.project.folderUses[volume.ID]; isOfFolder {
-			err = errors.Join(err, p.project.checkFolder(volume))
-		}
-	}
-	for _, name := range sortedKeys(p.project.folders) {
-		if exists(name) {
-			continue
-		}
-		folder := p.project.relative(p.project.folders[name])
-		if unreadable := checkReadable(p.project.folders[name]); unreadable != nil {
-			err = errors.Join(err, fmt.Errorf("fill the volume %s from %s: %w", name, folder, unreadable))
-		}
-		filled := change{Kind: filledVolume, ID: name, Action: create, Note: "filled from " + folder}
-		if former := formerVolume(existing, name); former != "" {
-			filled.Warnings = []string{fmt.Sprintf("lacks what was written to %s, which matters only if this project was formerly in the group %s; "+
-				"in that case, continue with --group=%[2]s", former, path.Dir(former))}
-		}
-		changes, p.project.filled = append(changes, filled), append(p.project.filled, name)
-	}
-	return changes, err
-}
-
-// formerVolume returns the unused volume that a new one may have been before its project was renamed; empty if there is none.
-// A project that already has volumes was not renamed.
-func formerVolume(existing []apps.Volume, name string) string {
-	var last apps.Volume
-	for _, other := range existing {
-		if path.Dir(other.ID) == path.Dir(name) {
-			return ""
-		}
-		if path.Base(other.ID) == path.Base(name) && len(other.Apps) == 0 && other.LastUsedAt > last.LastUsedAt {
-			last = other
-		}
-	}
-	return last.ID
-}
-
-// checkReadable returns an error unless a file, or everything in a folder, can be copied.
-func checkReadable(root string) error {
-	root, err := filepath.EvalSymlinks(root)
-	if err != nil {
-		return err
-	}
-	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-		case entry.Type().IsRegular():
-			var file *os.File
-			if file, err = os.Open(path); err == nil {
-				return file.Close()
-			}
-		case entry.IsDir(), entry.Type() == fs.ModeSymlink:
-			return nil
-		default:
-			return fmt.Errorf("%s is a socket, pipe or device, which can't be copied; stop the program that uses it, and remove it", path)
-		}
-		return fmt.Errorf("%w; run the command as a user who can read all its files", err)
-	})
+	return changes, withRefusalStatus(err)
 }
 
 // applyData stores secrets and fills volumes.
@@ -184,35 +109,29 @@ func (p planner) applyData(ctx context.Context, out io.Writer, changes []change)
 }
 
 func (p planner) fillVolume(ctx context.Context, name string) error {
-	existing, err := apps.VolumesOf(ctx, p.marathon.Service)
+	cluster, volume := composeCluster{planner: p}, p.project.newVolumes[name]
+	existing, err := cluster.Volumes(ctx)
 	if err != nil {
 		return err
 	}
-	settings := apps.VolumeSettings{Size: int64(p.project.volumeSize), Host: p.project.gpuAgent}
-	for _, other := range existing {
-		if other.ID == name {
-			return errors.New("it was created meanwhile, and is not replaced")
-		}
-		if other.IsCurrent() && appid.Parent(other.Name) == p.project.group {
-			settings.Host = other.Host
-		}
+	if slices.ContainsFunc(existing, func(other compose.Volume) bool { return other.ID == name }) {
+		return errors.New("it was created meanwhile, and is not replaced")
 	}
-	if a := p.project.anchors[name]; a != nil {
-		if _, err = apps.RestoreVolume(ctx, p.marathon, name, apps.VolumeSettings{Host: a.agent}, nil); err != nil {
-			return fmt.Errorf("%w; to continue without the files in %s on %s, first run `troupe volume create %s --host=HOST`", err, a.path, a.host, name)
+	if volume.Folder == "" {
+		if _, err = apps.RestoreVolume(ctx, p.marathon, name, apps.VolumeSettings{Host: volume.AgentID}, nil); err != nil {
+			return fmt.Errorf("%w; to continue without the files in %s on %s, first run `troupe volume create %s --host=HOST`", err, volume.HostPath, volume.Host, name)
 		}
 		return nil
 	}
-	host, err := p.hostOfUsers(ctx, name, existing)
-	if err != nil {
+	settings := apps.VolumeSettings{Size: int64(volume.Size)}
+	if settings.Host, err = p.project.HostOf(ctx, cluster, name, existing); err != nil {
 		return err
 	}
-	settings.Host = cmp.Or(host, settings.Host)
 	archive, writer := io.Pipe()
 	defer archive.Close()
 	written := make(chan error, 1)
 	go func() {
-		err := writeArchive(writer, p.project.folders[name])
+		err := writeArchive(writer, volume.Folder)
 		written <- err
 		writer.CloseWithError(err)
 	}()
@@ -225,56 +144,6 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 	default:
 	}
 	return err
-}
-
-// hostOfUsers returns the host that the services of a new volume need: that of their other volumes, or else the one on which
-// clients reach their published ports. It is empty if any host will do.
-func (p planner) hostOfUsers(ctx context.Context, name string, existing []apps.Volume) (string, error) {
-	users, names := p.project.companions(name)
-	if other := lastUsed(slices.DeleteFunc(slices.Clone(existing), func(v apps.Volume) bool { return !v.IsCurrent() || v.Host == "" }),
-		func(other string) bool { return slices.Contains(names, other) }); other != nil {
-		return other.Host, nil
-	}
-	for _, one := range users {
-		if p.project.gpuAgent != "" || !isPublished(one.fields) || !isPublished(p.project.stored[one.id]) {
-			continue
-		}
-		hosts := map[string]string{}
-		if err := p.marathon.AddHosts(ctx, one.id, hosts); err != nil {
-			return "", err
-		}
-		if len(hosts) == 1 && fmt.Sprint(listAt(one.fields, "constraints")) == fmt.Sprint(listAt(p.project.stored[one.id], "constraints")) {
-			return sortedKeys(hosts)[0], nil
-		}
-	}
-	return "", nil
-}
-
-// companions returns the services that must run on the host of a volume, and the full names of all their volumes.
-func (c *compose) companions(volume string) (users []definition, names []string) {
-	names = []string{volume}
-	for i := 0; i < len(names); i++ {
-		for _, one := range c.apps {
-			if mountPath(one.id, one.fields, names[i]) == "" || slices.ContainsFunc(users, func(user definition) bool { return user.id == one.id }) {
-				continue
-			}
-			users = append(users, one)
-			for _, mount := range listAt(one.fields, "container", "volumes") {
-				if name, _ := field(mount, "persistent", "name").(string); name != "" {
-					names = append(names, appid.Volume(one.id, name))
-				}
-			}
-		}
-	}
-	return users, names
-}
-
-// isPublished reports whether an app has a fixed port of its host.
-func isPublished(app object) bool {
-	return slices.ContainsFunc(listAt(app, "container", "portMappings"), func(mapping any) bool {
-		port := field(mapping, "hostPort")
-		return port != nil && fmt.Sprint(port) != "0"
-	})
 }
 
 var errStillWritten = errors.New("changed while it was copied, so the copy could be damaged; stop the program that writes there, " +
@@ -342,7 +211,7 @@ func (p planner) restartOutdated(ctx context.Context, out io.Writer, stored []ch
 		if err != nil {
 			return err
 		}
-		info, err := secret.Compare(ctx, leader, c.ID, p.project.values[c.ID])
+		info, err := secret.Compare(ctx, leader, c.ID, p.project.SecretValues[c.ID])
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.title(), err)
 		}

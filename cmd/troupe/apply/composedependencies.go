@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/messages/marathon"
 )
 
 // A deployment orders only the apps that it changes. This file extends that order to the other services of a Compose project.
@@ -52,7 +53,7 @@ func (g dependencyGraph) awaited(id string, steps []string) (found []string) {
 		return nil
 	}
 	for _, dependent := range append([]string{id}, steps...) {
-		started, _ := field(g[dependent].After, "labels", startAfterLabel).(string)
+		started, _ := field(g[dependent].After, "labels", marathon.StartAfterLabel).(string)
 		for _, dependency := range listAt(g[dependent].After, "dependencies") {
 			other := fmt.Sprint(dependency)
 			if !slices.Contains(strings.Split(started, ","), path.Base(other)) && len(listAt(g[other].After, "healthChecks")) > 0 &&

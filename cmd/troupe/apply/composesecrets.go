@@ -108,7 +108,7 @@ func (p planner) storeSecret(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	info, err := secret.Set(ctx, leader, name, p.project.values[name], slices.Contains(p.project.rejected, name))
+	info, err := secret.Set(ctx, leader, name, p.project.SecretValues[name], slices.Contains(p.project.rejected, name))
 	if err != nil {
 		return err
 	}

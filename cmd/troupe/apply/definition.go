@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -40,7 +40,7 @@ type definition struct {
 	kind   string
 	id     string // absolute; the name of a job; a role, for reservations with a host: role@host
 	fields map[string]any
-	source source
+	source document.Source
 	node   *yaml.Node
 	// fromCompose means that the definition was converted from a Compose file. For checkRemoved, see removeImageChecks.
 	fromCompose, checkRemoved bool
@@ -54,7 +54,7 @@ type definition struct {
 	buildContexts []string
 }
 
-func (d definition) place() string { return d.source.place(d.node) }
+func (d definition) place() string { return d.source.Place(d.node) }
 
 // definitions contains everything that the files describe.
 type definitions struct {
@@ -82,17 +82,17 @@ type reader struct {
 }
 
 // readDefinitions reads documents, and adds the apps of a Compose file, which can be nil.
-func readDefinitions(sources []source, variables variables, converted *compose) (definitions, error) {
+func readDefinitions(sources []document.Source, variables variables, converted *composeProject) (definitions, error) {
 	r := reader{variables: variables}
 	for _, source := range sources {
-		if err := r.read(source, source.node, "/"); err != nil {
+		if err := r.read(source, source.Node, "/"); err != nil {
 			return definitions{}, err
 		}
 	}
 	if converted != nil {
-		r.found.all, r.found.groups = append(r.found.all, converted.apps...), append(r.found.groups, converted.group)
-		r.found.secrets.Merge(converted.secrets)
-		r.found.provided = converted.values
+		r.found.all, r.found.groups = append(r.found.all, converted.apps...), append(r.found.groups, converted.Group)
+		r.found.secrets.Merge(converted.Variables)
+		r.found.provided = converted.SecretValues
 	}
 	places := map[string]string{}
 	for _, one := range r.found.all {
@@ -118,8 +118,8 @@ var (
 )
 
 // read reads a definition, or a list of them, whose IDs are relative to a group.
-func (r *reader) read(from source, node *yaml.Node, above string) error {
-	node = resolved(node)
+func (r *reader) read(from document.Source, node *yaml.Node, above string) error {
+	node = document.Resolved(node)
 	if node.Kind == yaml.SequenceNode {
 		for _, member := range node.Content {
 			if err := r.read(from, member, above); err != nil {
@@ -129,10 +129,10 @@ func (r *reader) read(from source, node *yaml.Node, above string) error {
 		return nil
 	}
 	if node.Kind != yaml.MappingNode {
-		return from.errorf(node, "expected an app, pod, job or group, or a list of them")
+		return from.Errorf(node, "expected an app, pod, job or group, or a list of them")
 	}
 	has := func(names ...string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return member(node, name) != nil })
+		return slices.ContainsFunc(names, func(name string) bool { return document.Member(node, name) != nil })
 	}
 	switch {
 	case has("containers"):
@@ -140,49 +140,49 @@ func (r *reader) read(from source, node *yaml.Node, above string) error {
 	case has("schedule", "parents"):
 		return r.add(from, node, above, job, (&chronos.Job{}).ProtoReflect().Descriptor())
 	case has("name") && has("command", "container", "arguments") && !has("id"):
-		return from.errorf(node, `job %s has neither a schedule nor parents; to run it once, now, set schedule: "R1//P"`, member(node, "name").Value)
+		return from.Errorf(node, `job %s has neither a schedule nor parents; to run it once, now, set schedule: "R1//P"`, document.Member(node, "name").Value)
 	case has(groupParts...), has(roleParts...), has(groupAccess):
 		return r.readGroup(from, node, above)
 	case has("cmd", "args", "container", "instances"):
 		return r.add(from, node, above, app, (&marathon.App{}).ProtoReflect().Descriptor())
 	case has("apiVersion") && has("kind"):
-		return from.errorf(node, "this is a definition for Kubernetes; expected an app, pod, job or group")
+		return from.Errorf(node, "this is a definition for Kubernetes; expected an app, pod, job or group")
 	}
-	return from.errorf(node, "unknown kind of definition: an app has a cmd, args or container, a pod has containers, a job has a schedule or parents, "+
+	return from.Errorf(node, "unknown kind of definition: an app has a cmd, args or container, a pod has containers, a job has a schedule or parents, "+
 		"and a group has apps, pods, jobs, groups, access, quotas, weights or reservations")
 }
 
-func (r *reader) readGroup(from source, node *yaml.Node, above string) error {
+func (r *reader) readGroup(from document.Source, node *yaml.Node, above string) error {
 	id := above
-	if given := member(node, "id"); given != nil {
+	if given := document.Member(node, "id"); given != nil {
 		name, _, err := r.variables.expand(given.Value, &r.found.secrets)
 		if err != nil {
-			return from.errorf(given, "%w", err)
+			return from.Errorf(given, "%w", err)
 		}
 		id = appid.Under(above, name)
-		if slices.ContainsFunc(groupParts, func(part string) bool { return member(node, part) != nil }) || member(node, groupAccess) == nil {
+		if slices.ContainsFunc(groupParts, func(part string) bool { return document.Member(node, part) != nil }) || document.Member(node, groupAccess) == nil {
 			// A document with only the grants must not prune the apps.
 			r.found.groups = append(r.found.groups, id)
 		}
 	}
 	own := map[string]any{}
-	for name, value := range pairs(node) {
+	for name, value := range document.Pairs(node) {
 		var err error
 		switch {
 		case slices.Contains(groupParts, name.Value):
 			r.found.jobs = r.found.jobs || name.Value == "jobs"
 			err = r.read(from, value, id)
 		case slices.Contains(roleParts, name.Value):
-			err = r.readRoles(from, strings.TrimSuffix(name.Value, "s"), resolved(value))
-		case name.Value == groupAccess && member(node, "id") == nil:
-			err = from.errorf(name, "access: the group needs an id; / stands for the whole cluster")
+			err = r.readRoles(from, strings.TrimSuffix(name.Value, "s"), document.Resolved(value))
+		case name.Value == groupAccess && document.Member(node, "id") == nil:
+			err = from.Errorf(name, "access: the group needs an id; / stands for the whole cluster")
 		case name.Value == groupAccess:
-			err = r.readAccess(from, id, resolved(value))
+			err = r.readAccess(from, id, document.Resolved(value))
 		case name.Value == "dependencies" || name.Value == "enforceRole":
 			own[name.Value], err = r.value(from, value, nil)
 		case name.Value != "id" && name.Value != "$schema" && name.Value != "version": // Marathon returns the version.
 			known := slices.Concat([]string{"id", "dependencies", "enforceRole", groupAccess}, groupParts, roleParts)
-			err = from.errorf(name, "unknown field %s of a group%s; expected %s", name.Value, cli.DidYouMean(name.Value, known), strings.Join(known, ", "))
+			err = from.Errorf(name, "unknown field %s of a group%s; expected %s", name.Value, cli.DidYouMean(name.Value, known), strings.Join(known, ", "))
 		}
 		if err != nil {
 			return err
@@ -195,15 +195,15 @@ func (r *reader) readGroup(from source, node *yaml.Node, above string) error {
 }
 
 // readRoles reads settings by role, such as {"shop": {"limit": "cpus:10"}}. Reservations also depend on the host.
-func (r *reader) readRoles(from source, kind string, roles *yaml.Node) error {
+func (r *reader) readRoles(from document.Source, kind string, roles *yaml.Node) error {
 	if roles.Kind != yaml.MappingNode {
-		return from.errorf(roles, "%ss: expected roles with their values", kind)
+		return from.Errorf(roles, "%ss: expected roles with their values", kind)
 	}
 	add := func(id string, node *yaml.Node, fields map[string]any) {
 		r.found.all = append(r.found.all, definition{kind: kind, id: id, fields: fields, source: from, node: node})
 	}
-	for role, node := range pairs(roles) {
-		node = resolved(node)
+	for role, node := range document.Pairs(roles) {
+		node = document.Resolved(node)
 		given, err := r.value(from, node, nil)
 		if err != nil {
 			return err
@@ -213,19 +213,19 @@ func (r *reader) readRoles(from source, kind string, roles *yaml.Node) error {
 		case kind == weight && !isObject:
 			add(role.Value, node, map[string]any{"weight": fmt.Sprint(given)})
 		case kind == weight, !isObject:
-			return from.errorf(node, "unexpected value for the %s of %s", kind, role.Value)
+			return from.Errorf(node, "unexpected value for the %s of %s", kind, role.Value)
 		case kind == quota:
 			add(role.Value, node, fields)
 		default:
 			for _, host := range slices.Sorted(maps.Keys(fields)) {
-				add(role.Value+"@"+host, member(node, host), map[string]any{"resources": fmt.Sprint(fields[host])})
+				add(role.Value+"@"+host, document.Member(node, host), map[string]any{"resources": fmt.Sprint(fields[host])})
 			}
 		}
 	}
 	return nil
 }
 
-func (r *reader) add(from source, node *yaml.Node, above, kind string, as protoreflect.MessageDescriptor) error {
+func (r *reader) add(from document.Source, node *yaml.Node, above, kind string, as protoreflect.MessageDescriptor) error {
 	fields, err := r.object(from, node, r.fieldsOf(from, as))
 	if err != nil {
 		return err
@@ -237,7 +237,7 @@ func (r *reader) add(from source, node *yaml.Node, above, kind string, as protor
 	}
 	id, _ := fields[name].(string)
 	if id == "" {
-		return from.errorf(node, "%s without %s", kind, name)
+		return from.Errorf(node, "%s without %s", kind, name)
 	}
 	r.found.jobs = r.found.jobs || kind == job
 	if kind != job {
@@ -261,7 +261,7 @@ func markGroup(job map[string]any, group string) {
 type members func(name *yaml.Node) protoreflect.FieldDescriptor
 
 // fieldsOf returns the members of a message. It reports unknown ones.
-func (r *reader) fieldsOf(from source, as protoreflect.MessageDescriptor) members {
+func (r *reader) fieldsOf(from document.Source, as protoreflect.MessageDescriptor) members {
 	return func(name *yaml.Node) protoreflect.FieldDescriptor {
 		field := as.Fields().ByJSONName(name.Value)
 		if name.Value == build && slices.Contains(imageMessages, string(as.FullName())) {
@@ -269,22 +269,22 @@ func (r *reader) fieldsOf(from source, as protoreflect.MessageDescriptor) member
 		}
 		if field == nil && !isComment(name.Value) && !apps.IsStatus(name.Value) {
 			kind := strings.ToLower(string(as.Name()))
-			r.found.ignored = append(r.found.ignored, fmt.Sprintf("%s: unknown field %s of %s is ignored", from.place(name), name.Value, kind))
+			r.found.ignored = append(r.found.ignored, fmt.Sprintf("%s: unknown field %s of %s is ignored", from.Place(name), name.Value, kind))
 		}
 		return field
 	}
 }
 
 // object converts a mapping to JSON.
-func (r *reader) object(from source, node *yaml.Node, fields members) (map[string]any, error) {
+func (r *reader) object(from document.Source, node *yaml.Node, fields members) (map[string]any, error) {
 	object, seen := map[string]any{}, map[string]bool{}
-	for name, value := range pairs(node) {
+	for name, value := range document.Pairs(node) {
 		converted, err := r.value(from, value, fields(name))
 		if err != nil {
 			return nil, err
 		}
 		if seen[name.Value] {
-			r.found.ignored = append(r.found.ignored, fmt.Sprintf("%s: %s is set more than once; the last value is used", from.place(name), name.Value))
+			r.found.ignored = append(r.found.ignored, fmt.Sprintf("%s: %s is set more than once; the last value is used", from.Place(name), name.Value))
 		}
 		object[name.Value], seen[name.Value] = converted, true
 	}
@@ -297,11 +297,11 @@ func isComment(name string) bool {
 }
 
 // value converts a value to JSON. In YAML, a text such as 8080 or 1.10 needs no quotes where a text is expected.
-func (r *reader) value(from source, node *yaml.Node, field protoreflect.FieldDescriptor) (any, error) {
+func (r *reader) value(from document.Source, node *yaml.Node, field protoreflect.FieldDescriptor) (any, error) {
 	if _, isBuild := field.(buildField); isBuild {
 		return r.buildValue(from, node)
 	}
-	node = resolved(node)
+	node = document.Resolved(node)
 	switch node.Kind {
 	case yaml.MappingNode:
 		fields := members(func(*yaml.Node) protoreflect.FieldDescriptor { return nil })
@@ -336,10 +336,10 @@ func isText(field protoreflect.FieldDescriptor) bool {
 	return field.Message().FullName().Parent() == "google.protobuf" && (field.IsList() || field.ContainingMessage().IsMapEntry())
 }
 
-func (r *reader) scalar(from source, node *yaml.Node, field protoreflect.FieldDescriptor) (any, error) {
+func (r *reader) scalar(from document.Source, node *yaml.Node, field protoreflect.FieldDescriptor) (any, error) {
 	expanded, whole, err := r.variables.expand(node.Value, &r.found.secrets)
 	if err != nil {
-		return nil, from.errorf(node, "%w", err)
+		return nil, from.Errorf(node, "%w", err)
 	}
 	tag := node.ShortTag()
 	if whole {
@@ -362,62 +362,9 @@ func (r *reader) scalar(from source, node *yaml.Node, field protoreflect.FieldDe
 		var value any
 		err := (&yaml.Node{Kind: yaml.ScalarNode, Value: expanded, Tag: tag}).Decode(&value)
 		if err != nil {
-			return nil, from.errorf(node, "%q: %w", expanded, err)
+			return nil, from.Errorf(node, "%q: %w", expanded, err)
 		}
 		return value, nil
 	}
 	return expanded, nil
-}
-
-// resolved returns the node to which an alias refers.
-func resolved(node *yaml.Node) *yaml.Node {
-	if node.Kind == yaml.AliasNode {
-		return node.Alias
-	}
-	return node
-}
-
-// pairs iterates over the names and values of a mapping.
-func pairs(node *yaml.Node) iter.Seq2[*yaml.Node, *yaml.Node] {
-	return func(yield func(name, value *yaml.Node) bool) {
-		if node == nil || node.Kind != yaml.MappingNode {
-			return
-		}
-		for i := 0; i+1 < len(node.Content); i += 2 {
-			if !yield(node.Content[i], node.Content[i+1]) {
-				return
-			}
-		}
-	}
-}
-
-// member returns the value of a field; nil if there is none. Of several, the last one counts.
-func member(node *yaml.Node, name string) (value *yaml.Node) {
-	for key, one := range pairs(node) {
-		if key.Value == name {
-			value = resolved(one)
-		}
-	}
-	return value
-}
-
-// find returns the node of a path such as /container/portMappings(0)/hostPort, as far as it exists.
-func find(node *yaml.Node, path string) *yaml.Node {
-	for name := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == '/' || r == ')' }) {
-		name, index, isList := strings.Cut(name, "(")
-		next := resolved(node)
-		if name != "" {
-			if next = member(next, name); next == nil {
-				return node
-			}
-		}
-		node = next
-		if n := 0; isList {
-			if _, err := fmt.Sscan(index, &n); err != nil || n < 0 || n >= len(next.Content) {
-				return node
-			}
-			node = next.Content[n]
-		}
-	}
-	return node
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/desktop"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -142,7 +143,7 @@ func (p planner) edited(command *cobra.Command, before definition, path string, 
 	if err != nil || bytes.Equal(content, after) {
 		return nil, err
 	}
-	sources, err := parse(path, after)
+	sources, err := document.Parse(path, after)
 	if err != nil {
 		return nil, err
 	}

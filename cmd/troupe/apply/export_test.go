@@ -154,7 +154,7 @@ func TestExportEveryField(t *testing.T) {
 				t.Fatal(err)
 			}
 			var r reader
-			got, err := r.object(sources[0], sources[0].node, r.fieldsOf(sources[0], kind))
+			got, err := r.object(sources[0], sources[0].Node, r.fieldsOf(sources[0], kind))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -3,14 +3,11 @@ package apply
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"path"
-	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/text"
 )
 
 // Marathon and Chronos accept some definitions that are rarely intended. This file finds them.
@@ -18,30 +15,11 @@ import (
 // likelyMistakes returns warnings about mistyped labels and an empty schedule.
 func (d definition) likelyMistakes() (warnings []string) {
 	labels, _ := d.fields["labels"].(map[string]any)
-	warnings = mistypedLabels(labels, func(name string) string { return d.source.place(find(d.node, "/labels/"+name)) })
+	warnings = document.MistypedLabels(labels, func(name string) string { return d.source.Place(document.Find(d.node, "/labels/"+name)) })
 	if schedule, _ := d.fields["schedule"].(string); d.kind == job && schedule == "" && len(listAt(d.fields, "parents")) == 0 {
 		warnings = append(warnings, fmt.Sprintf("%s: job %s has an empty schedule, so it runs once, immediately", d.place(), d.id))
 	}
 	return warnings
-}
-
-func mistypedLabels(labels map[string]any, place func(name string) string) (warnings []string) {
-	var known []string
-	for _, label := range marathon.AppLabels() {
-		known = append(known, label.Name)
-	}
-	for _, name := range slices.Sorted(maps.Keys(labels)) {
-		if meant := text.Nearest(name, known); meant != "" && meant != name {
-			warnings = append(warnings, fmt.Sprintf("%s: the label %s has no effect in Troupe; did you mean %s?", place(name), name, meant))
-		}
-	}
-	return warnings
-}
-
-func (s *composeService) checkLabelNames() {
-	for _, warning := range mistypedLabels(s.app["labels"].(object), func(string) string { return s.placeOf("labels") }) {
-		s.warnOnce(warning)
-	}
 }
 
 // groupOfJob returns the group in the fields of a job, as Chronos determines it.

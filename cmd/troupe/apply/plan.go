@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
@@ -106,7 +107,7 @@ type planner struct {
 	// secrets are those of the definitions that are being compared.
 	secrets diff.Secrets
 	// project is nil without a Compose file.
-	project *compose
+	project *composeProject
 	// predecessors are the apps that are removed first.
 	predecessors []string
 }
@@ -173,7 +174,7 @@ func (p planner) planRoles(ctx context.Context, all []definition) ([]change, err
 	for _, one := range all {
 		setting, err := settingOf(settings, one)
 		if err != nil {
-			wrong = append(wrong, one.source.errorf(one.node, "%s %s: %w", one.kind, one.id, err))
+			wrong = append(wrong, one.source.Errorf(one.node, "%s %s: %w", one.kind, one.id, err))
 			continue
 		}
 		if c, differs := compared(one, setting.Before, setting.After); differs {
@@ -257,7 +258,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 	images = append(images, p.project.chosenImages(services)...)
 	var files []string
 	for _, one := range services {
-		files = append(files, one.source.path)
+		files = append(files, one.source.Path)
 	}
 	planned, invalid, err := p.marathon.WithImages(images).FromFiles(files).Plan(ctx, fieldsOf(services), p.force, p.predecessors...)
 	if err != nil && !p.unpinned && strings.Contains(err.Error(), "--pin_images") {
@@ -276,7 +277,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		if field != "" {
 			field += ": "
 		}
-		wrong = append(wrong, fmt.Errorf("%s: %s %s: %s%s", one.source.place(find(one.node, mistake.Path)), one.kind, one.id, field, cli.Printable(p.secrets.MaskValues(mistake.Message))))
+		wrong = append(wrong, fmt.Errorf("%s: %s %s: %s%s", one.source.Place(document.Find(one.node, mistake.Path)), one.kind, one.id, field, cli.Printable(p.secrets.MaskValues(mistake.Message))))
 	}
 	if len(wrong) > 0 {
 		return nil, errors.Join(wrong...)

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
@@ -41,7 +42,7 @@ func TestJobsWithoutMarathon(t *testing.T) {
 		"{id: /reports, jobs: [{name: report, schedule: 30 2 * * *, command: report}]}": false,
 		"{id: /reports, apps: [{id: web, cmd: serve}]}":                                 true,
 	} {
-		sources, err := parse("reports.yaml", []byte(text))
+		sources, err := document.Parse("reports.yaml", []byte(text))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -88,7 +89,7 @@ func TestRenamedApps(t *testing.T) {
 			}
 			defer stop()
 			read := func(id, fields string) definitions {
-				sources, err := parse("shop.yaml", []byte("{id: /shop, apps: [{id: "+id+", "+fields+"}]}"))
+				sources, err := document.Parse("shop.yaml", []byte("{id: /shop, apps: [{id: "+id+", "+fields+"}]}"))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -123,7 +124,7 @@ func TestAnchorContainsItself(t *testing.T) {
 		"id: a\ncmd: a\nenv: &env {<<: *env}\n":             "apps.yaml:3: invalid YAML: the value of the anchor env contains itself",
 		"- &a {id: a, cmd: a}\n- {<<: *a, id: b}\n- [*a]\n": "",
 	} {
-		if _, err := parse("apps.yaml", []byte(text)); (err == nil) != (want == "") || err != nil && err.Error() != want {
+		if _, err := document.Parse("apps.yaml", []byte(text)); (err == nil) != (want == "") || err != nil && err.Error() != want {
 			t.Errorf("%s: got %v, want %s", text, err, want)
 		}
 	}
@@ -131,7 +132,7 @@ func TestAnchorContainsItself(t *testing.T) {
 
 // Labels and variables can inherit those of another app.
 func TestMergedLabels(t *testing.T) {
-	sources, err := parse("apps.yaml", []byte("- {id: a, cmd: a, labels: &common {team: web, tier: back}}\n- {id: b, cmd: b, labels: {<<: *common, tier: front}}\n"))
+	sources, err := document.Parse("apps.yaml", []byte("- {id: a, cmd: a, labels: &common {team: web, tier: back}}\n- {id: b, cmd: b, labels: {<<: *common, tier: front}}\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -189,16 +190,6 @@ func TestLikelyMistakes(t *testing.T) {
 		}
 		if !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%s: got %q, want %q", text, got, want)
-		}
-	}
-}
-
-// Only a project without volumes can be the renamed form of another one.
-func TestFormerVolume(t *testing.T) {
-	existing := []apps.Volume{{ID: "/old/data", LastUsedAt: "2026"}, {ID: "/shop/files"}}
-	for name, want := range map[string]string{"/new/data": "/old/data", "/shop/data": ""} {
-		if got := formerVolume(existing, name); got != want {
-			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}
 }

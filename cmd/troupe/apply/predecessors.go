@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -147,7 +148,7 @@ func losesAddress(id string, before, after map[string]object) bool {
 // portTaker returns the app that gets a published port of a Compose service in its group; empty if there is none. The maps contain
 // the definitions before and after the change, by ID.
 func portTaker(id string, before, after map[string]object) string {
-	if field(before[id], "labels", composeLabel) == nil {
+	if field(before[id], "labels", marathon.ComposeLabel) == nil {
 		return ""
 	}
 	freed := apps.AddedPorts(after[id], before[id])

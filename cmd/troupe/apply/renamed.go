@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -75,7 +76,7 @@ func warnOfSharedPaths(changes, unlisted []change, stored map[string]map[string]
 				continue
 			}
 			for _, id := range ids {
-				ours, theirs := pinnedHost(c.after), pinnedHost(outside[id])
+				ours, theirs := compose.PinnedHost(c.after), compose.PinnedHost(outside[id])
 				apart := ours != "" && theirs != "" && ours != theirs
 				if !apart && programOf(c.after) == programOf(outside[id]) && slices.Contains(writtenHostPaths(outside[id]), at) {
 					c.Warnings = append(c.Warnings, fmt.Sprintf("writes to the same files as %s in %s if both run on one host, and otherwise lacks them; "+

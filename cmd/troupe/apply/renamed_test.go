@@ -33,7 +33,7 @@ func TestHostPathOfAnotherGroup(t *testing.T) {
 	writer := func(image, hostPath, mode, host string) object {
 		fields := object{"container": object{"docker": object{"image": image}, "volumes": []any{object{"containerPath": "/data", "hostPath": hostPath, "mode": mode}}}}
 		if host != "" {
-			fields["constraints"] = []any{[]any{swarmFields["node.hostname"], "LIKE", host}}
+			fields["constraints"] = []any{[]any{"@hostname", "LIKE", host}}
 		}
 		return fields
 	}

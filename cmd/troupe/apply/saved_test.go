@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 
@@ -36,4 +37,26 @@ func TestSavedPlanWaitsForMarathon(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// A saved plan deploys the same services together, so their release step runs once, and its failure stops all of them.
+func TestSavedPlanKeepsOrder(t *testing.T) {
+	changes := []change{
+		{ID: "/web", steps: []string{"/migrate"}, newImages: []string{"app@1"}}, {ID: "/worker", steps: []string{"/migrate"}},
+		{ID: "/beat", newImages: []string{"app@1"}}, {ID: "/front", indirect: []any{"/web"}, awaited: []string{"/db"}},
+	}
+	for i := range changes {
+		changes[i].Kind, changes[i].Action, changes[i].definition.fromCompose = app, modify, true
+	}
+	path := filepath.Join(t.TempDir(), "plan")
+	if err := save(path, changes, false); err != nil {
+		t.Fatal(err)
+	}
+	saved, err := openPlan(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if groups := connect(saved.changes()); len(groups) != 1 || groups[0][3].awaited == nil {
+		t.Errorf("got the deployments %+v", groups)
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/messages/chronos"
@@ -48,7 +49,7 @@ func (p planner) checkSecrets(ctx context.Context, all []definition, provided ma
 				err = fmt.Errorf("the secret %s doesn't exist; create it with: troupe secret set %[1]s", name)
 			}
 			if err != nil {
-				wrong = append(wrong, one.source.errorf(find(one.node, use.Path), "%s %s: %s", one.kind, one.id, cli.Printable(err.Error())))
+				wrong = append(wrong, one.source.Errorf(document.Find(one.node, use.Path), "%s %s: %s", one.kind, one.id, cli.Printable(err.Error())))
 			}
 		}
 	}

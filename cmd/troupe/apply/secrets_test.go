@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 )
 
 // A plan shows neither the previous nor the next value of a secret variable, wherever a definition uses it.
@@ -12,21 +15,24 @@ func TestPlansHideSecretVariables(t *testing.T) {
 	read := func(text, password string) definitions {
 		t.Helper()
 		if strings.HasPrefix(text, "services:") {
-			documents, err := parse("compose.yaml", []byte(text))
+			documents, err := document.Parse("compose.yaml", []byte(text))
 			if err != nil {
 				t.Fatal(err)
 			}
-			converted := &compose{documents: documents, folder: t.TempDir(), group: "/shop"}
-			if err := converted.read(t.Context(), []string{"DB_PASSWORD=" + password}); err != nil {
+			project, err := compose.Load(t.Context(), documents, compose.Options{Group: "/shop", Environ: []string{"DB_PASSWORD=" + password}})
+			if err == nil {
+				err = project.Translate(compose.Existing{})
+			}
+			if err != nil {
 				t.Fatal(err)
 			}
-			found, err := readDefinitions(nil, variables{}, converted)
+			found, err := readDefinitions(nil, variables{}, newComposeProject(project))
 			if err != nil {
 				t.Fatal(err)
 			}
 			return found
 		}
-		sources, err := parse("app.yaml", []byte(strings.ReplaceAll(text, "$P", "${var.DB_PASSWORD}")))
+		sources, err := document.Parse("app.yaml", []byte(strings.ReplaceAll(text, "$P", "${var.DB_PASSWORD}")))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,12 +10,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // definitionsIn reads the definitions in the content of a file.
 func definitionsIn(name, content string, values variables) (definitions, error) {
-	sources, err := parse(name, []byte(content))
+	sources, err := document.Parse(name, []byte(content))
 	if err != nil {
 		return definitions{}, err
 	}
@@ -38,7 +39,7 @@ func TestLinks(t *testing.T) {
 		sources, err := readSources([]string{folder, "common"}, nil)
 		var got []string
 		for _, one := range sources {
-			got = append(got, one.path)
+			got = append(got, one.Path)
 		}
 		if want := []string{folder + "/a.yaml", folder + "/more/b.yaml"}; err != nil || !slices.Equal(got, want) {
 			t.Errorf("got %v, %v; want %v", got, err, want)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
 
@@ -45,19 +46,19 @@ func readVariables(environ, files, flags []string) (variables, error) {
 		if err != nil {
 			return nil, err
 		}
-		documents, err := parse(file, content)
+		documents, err := document.Parse(file, content)
 		if err != nil {
 			return nil, err
 		}
-		for _, document := range documents {
-			if document.node.Kind != yaml.MappingNode {
-				return nil, document.errorf(document.node, "expected NAME: VALUE lines")
+		for _, doc := range documents {
+			if doc.Node.Kind != yaml.MappingNode {
+				return nil, doc.Errorf(doc.Node, "expected NAME: VALUE lines")
 			}
-			for name, value := range pairs(document.node) {
-				if value = resolved(value); value.Kind != yaml.ScalarNode {
-					return nil, document.errorf(value, "variable %s: expected a text, a number, true or false", name.Value)
+			for name, value := range document.Pairs(doc.Node) {
+				if value = document.Resolved(value); value.Kind != yaml.ScalarNode {
+					return nil, doc.Errorf(value, "variable %s: expected a text, a number, true or false", name.Value)
 				}
-				all[name.Value] = &variable{value: value.Value, place: document.place(name)}
+				all[name.Value] = &variable{value: value.Value, place: doc.Place(name)}
 			}
 		}
 	}
@@ -86,8 +87,8 @@ func (v variables) expand(given string, secrets *diff.Secrets) (expanded string,
 		name, hasDefault := parts[1], strings.Contains(found, ":-")
 		whole = found == given
 		if one := v[name]; one != nil {
-			if one.inserted += len(one.value); one.inserted > largestExpansion {
-				err = fmt.Errorf("variable %s expands to more than %d MB", name, largestExpansion>>20)
+			if one.inserted += len(one.value); one.inserted > document.LargestExpansion {
+				err = fmt.Errorf("variable %s expands to more than %d MB", name, document.LargestExpansion>>20)
 				return ""
 			}
 			one.used, inserted[name] = true, one.value

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
@@ -35,32 +36,29 @@ func (p planner) noteVolumes(ctx context.Context, changes []change) (err error) 
 
 // describeVolumes adds the warnings among the effects of a change to it, and returns the other effects as notes.
 func (p planner) describeVolumes(c *change, effects []apps.VolumeEffect) (notes []string) {
-	if p.project != nil && slices.Contains(p.project.renamedHosts, c.ID) {
-		c.Warnings = append(c.Warnings, "gets another host name a last time; if it finds its files by that name, as RabbitMQ does, set hostname to the present one")
-	}
 	if p.project != nil {
-		c.Warnings = append(c.Warnings, p.project.moves[c.ID]...)
+		c.Warnings = append(c.Warnings, p.project.WarningsFor(c.ID)...)
 	}
 	for _, effect := range effects {
-		if p.project != nil && p.project.exchangesAnchor(c.definition, effect.Name) {
+		if p.project != nil && p.project.ExchangesAnchor(c.ID, c.definition.fields, effect.Name) {
 			continue
 		}
-		if effect.Empty && p.project != nil && p.project.folders[effect.Name] != "" { // apply fills it first.
+		if effect.Empty && p.project != nil && p.project.FolderOf(effect.Name) != "" { // apply fills it first.
 			continue
 		}
-		if !effect.Warning && p.project != nil && slices.Contains(p.project.filled, effect.Name) { // This replaces an interrupted fill.
+		if !effect.Warning && p.project != nil && p.project.newVolumes[effect.Name].Folder != "" { // This replaces an interrupted fill.
 			continue
 		}
-		if p.project != nil && p.project.folders[effect.Name] != "" && !effect.Warning { // The folder may never have filled it.
+		if p.project != nil && p.project.FolderOf(effect.Name) != "" && !effect.Warning { // The folder may never have filled it.
 			effect.Warning = true
-			effect.Text += ", not the files of " + p.project.relative(p.project.folders[effect.Name])
+			effect.Text += ", not the files of " + p.project.FolderOf(effect.Name)
 		}
 		if effect.Empty {
 			c.empty = append(c.empty, effect.Name)
 		}
-		if effect.Empty && p.project != nil && p.project.fixedNameOf(effect.Name) != "" {
+		if effect.Empty && p.project != nil && p.project.FixedNameOf(effect.Name) != "" {
 			effect.Warning = true
-			effect.Text += "; unlike in Docker, its name " + p.project.fixedNameOf(effect.Name) + " doesn't give it the data of another project's volume"
+			effect.Text += "; unlike in Docker, its name " + p.project.FixedNameOf(effect.Name) + " doesn't give it the data of another project's volume"
 		}
 		if effect.Warning {
 			c.Warnings = append(c.Warnings, effect.Text)
@@ -234,7 +232,7 @@ func (d definitions) predecessors(existing apps.Existing) (ids []string) {
 	}
 	for _, id := range sortedKeys(stored) {
 		// Services of Compose never overlap on such a path. Other apps may, for example on a folder for logs.
-		precedes := field(stored[id], "labels", composeLabel) != nil &&
+		precedes := field(stored[id], "labels", marathon.ComposeLabel) != nil &&
 			slices.ContainsFunc(writtenHostPaths(stored[id]), func(at string) bool { return addedPaths[at] })
 		for name, shared := range writtenVolumes(id, stored[id]) {
 			successorsShare, isAdded := added[name]

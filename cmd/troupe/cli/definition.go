@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -37,23 +38,5 @@ func ReadDefinition(path string, input io.Reader, what string) (object map[strin
 	return object, nil
 }
 
-// largestInput is twice the size of the largest request that Marathon and Chronos accept.
-const largestInput = 32 << 20
-
 // ReadInput reads a file of up to 32 MB, or the input if the path is "-".
-func ReadInput(path string, input io.Reader) ([]byte, error) {
-	name := "standard input"
-	if path != "-" {
-		file, err := os.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		defer file.Close()
-		name, input = path, file
-	}
-	content, err := io.ReadAll(io.LimitReader(input, largestInput+1))
-	if len(content) > largestInput {
-		return nil, fmt.Errorf("%s is larger than %d MB; check the path, or split the file", name, largestInput>>20)
-	}
-	return content, err
-}
+func ReadInput(path string, input io.Reader) ([]byte, error) { return document.ReadInput(path, input) }

@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"strings"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -97,13 +97,6 @@ func EscapeControls(text []byte) []byte {
 // strings.
 func isHidden(r rune) bool { return r != '\n' && text.IsControl(r) }
 
-// needsEscapes reports whether a text changes in other YAML styles: it has hidden characters or line ends other than \n, it
-// begins with what looks like indentation, or it is the merge key.
-func needsEscapes(text string) bool {
-	return text == "<<" || strings.Contains(text, "\n") && (text[0] == '\n' || text[0] == ' ') ||
-		strings.ContainsFunc(text, isHidden) || strings.ContainsAny(text, "\u2028\u2029")
-}
-
 // asYAML writes one item of a list.
 func asYAML(text []byte) ([]byte, error) {
 	node, err := JSONNode(NewJSONDecoder(text))
@@ -123,58 +116,11 @@ func YAML(value any) ([]byte, error) {
 }
 
 // NewJSONDecoder returns a decoder for JSONNode.
-func NewJSONDecoder(text []byte) *json.Decoder {
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	return decoder
-}
+func NewJSONDecoder(text []byte) *json.Decoder { return document.NewJSONDecoder(text) }
 
 // JSONNode reads the next JSON value and preserves the order of its members. The column of a node is its offset.
 // Values can be nested 1000 levels.
-func JSONNode(decoder *json.Decoder) (*yaml.Node, error) { return jsonNode(decoder, 0) }
-
-func jsonNode(decoder *json.Decoder, level int) (*yaml.Node, error) {
-	const deepest = 1000
-	if level > deepest {
-		return nil, fmt.Errorf("values are nested more than %d levels", deepest)
-	}
-	token, err := decoder.Token()
-	if err != nil {
-		return nil, err
-	}
-	node := &yaml.Node{Kind: yaml.ScalarNode, Column: int(decoder.InputOffset())}
-	switch token := token.(type) {
-	case json.Delim:
-		node.Kind = yaml.SequenceNode
-		if token == '{' {
-			node.Kind = yaml.MappingNode
-		}
-		for decoder.More() {
-			child, err := jsonNode(decoder, level+1) // names of members are also values
-			if err != nil {
-				return nil, err
-			}
-			node.Content = append(node.Content, child)
-		}
-		if len(node.Content) == 0 {
-			node.Style = yaml.FlowStyle
-		}
-		_, err = decoder.Token()
-		return node, err
-	case string:
-		node.SetString(token)
-		if needsEscapes(token) {
-			node.Style = yaml.DoubleQuotedStyle // the only style that supports them
-		}
-	case json.Number:
-		node.Value = token.String()
-	default:
-		offset := node.Column
-		err = node.Encode(token)
-		node.Column = offset
-	}
-	return node, err
-}
+func JSONNode(decoder *json.Decoder) (*yaml.Node, error) { return document.JSONNode(decoder) }
 
 // SplitList splits a list at commas and line ends. It ignores surrounding spaces and empty items.
 func SplitList(list string) []string { return text.SplitList(list) }

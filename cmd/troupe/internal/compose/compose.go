@@ -1,0 +1,224 @@
+// Package compose translates the files of a Compose project to apps. It changes nothing in a cluster, and prints nothing: the caller
+// passes in what the cluster has, and applies the result.
+//
+//	documents, err := compose.ReadFiles([]string{"compose.yaml"}, os.Stdin)
+//	project, err := compose.Load(ctx, documents, compose.Options{Environ: os.Environ()})
+//	err = project.Translate(existing) // project.Apps now has a definition for each service.
+//
+// That is enough to print the apps. To deploy them, build their images, and continue:
+//
+//	err = project.Adapt(ctx, cluster, agents, nil)
+//	volumes, err := project.PlanVolumes(ctx, cluster)
+//
+// Then store project.SecretValues, create the volumes, and send project.Apps to Marathon. Each step can add notes and warnings to the
+// project, also if it fails.
+//
+// The result depends on the existing apps and volumes in one way: what has data or clients stays as it is. An unchanged file therefore
+// yields unchanged apps, also if an earlier version has translated it.
+//
+// The steps and their files:
+//
+//	Load         files.go finds the files, and load.go runs Compose's loader
+//	Translate    keys.go refuses keys, volumenames.go chooses volumes, and service.go converts each service
+//	Adapt        adapt.go
+//	PlanVolumes  newvolumes.go and folders.go
+package compose
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/types"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/pattern"
+)
+
+// Options configure a translation.
+type Options struct {
+	// Group contains the apps; empty: the name of the project, from its file or its folder.
+	Group string
+	// Environ contains the variables of the command, as NAME=VALUE. EnvFiles replace .env.
+	Environ, EnvFiles []string
+	// VolumeSize is the size of named volumes, in MB; 0: not limited.
+	VolumeSize int
+	// Skip leaves out the settings that have no equivalent, instead of reporting them as errors.
+	Skip bool
+	// BuildAll means that services with both build and image are built. Pull means that the registries are asked for all tags.
+	BuildAll, Pull bool
+	// Importing means that the result is only printed, so no volumes are filled.
+	Importing bool
+	// ByFlag means that --compose has named the file. It stands for exactly that file, and keeps the lenient rules of earlier releases.
+	ByFlag bool
+}
+
+// Project is a Compose project. Its exported fields are the result of the translation.
+type Project struct {
+	// Group is the absolute ID of the group of the apps.
+	Group string
+	Apps  []App
+	// Inactive contains the IDs of the services whose profiles are not active. Their apps must stay as they are.
+	Inactive []string
+	// SecretValues are the secrets to store, by name. UnreadableSecrets matters only to a caller that stores them.
+	SecretValues      map[string][]byte
+	UnreadableSecrets []error
+	// Variables contains the secret values that variables have inserted, so that a plan can hide them.
+	Variables diff.Secrets
+	// Images are those that Adapt has chosen for the tags that are new in the project, as NAME@DIGEST.
+	Images []string
+	// FinalGroups contains the network groups of the apps that Adapt has also left in their former ones, by ID. After the deployment, a
+	// second one sets them with SetNetworkGroups.
+	FinalGroups map[string][]string
+	// Notes and Warnings are for the user. They can contain any text of the files.
+	Notes, Warnings []string
+
+	options   Options
+	documents []document.Source
+	folder    string // of the first file
+	// written is the project with its paths as they are in the files. In model, all of them are absolute.
+	model, written *types.Project
+	// unsupported are the keys in the files that have no equivalent.
+	unsupported []loader.UnsupportedAttribute
+	mistakes    []error
+
+	existing Existing
+	// pendingImages are the provisional names of the images that don't exist yet.
+	pendingImages []string
+
+	addresses map[string]map[string]netip.Prefix // by service and network
+
+	volumeNames map[volumeSource]string
+	keptFolders []string // have a volume in the cluster, although only folders in them are mounted now
+	gpuAgent    string   // gets the filled volumes of a project with GPUs
+	// The following maps have the full names of volumes as keys.
+	anchors    map[string]*anchor
+	folderUses map[string]folderUse
+	folders    map[string]string // that fill them
+	external   map[string]string // the places that name them
+
+	// renamedHosts are the IDs of the existing apps that get another host name with an anchor.
+	renamedHosts []string
+	// moves contains the warnings for the apps that an existing anchor takes from their files, by ID.
+	moves map[string][]string
+}
+
+// App is the translation of a service.
+type App struct {
+	ID string
+	// Fields is the definition for Marathon, in its JSON form. As in a user's file, it can name local files with `file`, and have
+	// `build` instead of an image. The caller replaces both in place.
+	Fields map[string]any
+	// Source and Node locate the service in its file.
+	Source document.Source
+	Node   *yaml.Node
+	// BuildEnvironment contains the variables for the secrets of its build. BuildNames are the names of the result on this machine.
+	BuildEnvironment, BuildNames []string
+	// Unbuilt means that the service pulls its image, although it has the key build.
+	Unbuilt bool
+}
+
+func (a App) place() string { return a.Source.Place(a.Node) }
+
+// Load reads the documents of a project, of which later ones override earlier ones, and the files that they name. It also returns a
+// project if it fails, for its notes.
+func Load(ctx context.Context, documents []document.Source, options Options) (p *Project, err error) {
+	p = &Project{
+		SecretValues: map[string][]byte{}, options: options, documents: documents, moves: map[string][]string{},
+		anchors: map[string]*anchor{}, folderUses: map[string]folderUse{}, folders: map[string]string{}, external: map[string]string{},
+	}
+	if p.folder, err = filepath.Abs(filepath.Dir(documents[0].Path)); err != nil {
+		return p, err
+	}
+	if !slices.ContainsFunc(documents, IsCompose) {
+		return p, documents[0].Errorf(documents[0].Node, "no services; expected a Compose file")
+	}
+	if p.unsupported, err = p.load(ctx); err != nil {
+		return p, errors.Join(append(p.mistakes, err)...)
+	}
+	p.Group = appid.Absolute(cmp.Or(options.Group, ValidName(p.model.Name)))
+	return p, nil
+}
+
+// Translate converts the services to apps. It reports all mistakes in the files at once.
+func (p *Project) Translate(existing Existing) error {
+	p.existing = existing
+	for _, key := range p.unsupported {
+		p.refuseKey(key)
+	}
+	for _, name := range sortedKeys(p.model.DisabledServices) {
+		p.Inactive = append(p.Inactive, p.idOf(name))
+		p.note(p.place("services."+name), "service %s is left out, because none of its profiles is in COMPOSE_PROFILES", name)
+	}
+	p.joinNamedNetworks()
+	p.assignAddresses()
+	if err := p.nameVolumes(); err != nil {
+		return err
+	}
+	for _, name := range sortedKeys(p.model.Services) {
+		p.convert(p.model.Services[name])
+	}
+	p.checkAddresses()
+	p.checkSharedNames()
+	p.checkOtherProjects()
+	p.allowGPUAgents()
+	if len(p.mistakes) > 0 {
+		return errors.Join(append(p.mistakes, errors.New("change the file, or use --skip to leave out these settings"))...)
+	}
+	return nil
+}
+
+// The values of the label TROUPE_COMPOSE, which name the rules of a translation. With formerRules, those of 0.1.0, Marathon sets HOST
+// and PORT. Apps of earlier releases lack the label.
+const currentRules, formerRules = "3", "2"
+
+// refuse reports what has no equivalent.
+func (p *Project) refuse(place, format string, args ...any) {
+	if p.options.Skip {
+		p.note(place, "left out: "+format, args...)
+		return
+	}
+	err := fmt.Errorf("%s: %w", place, fmt.Errorf(format, args...))
+	if !slices.ContainsFunc(p.mistakes, func(other error) bool { return other.Error() == err.Error() }) { // Services share volumes and networks.
+		p.mistakes = append(p.mistakes, err)
+	}
+}
+
+func (p *Project) note(place, format string, args ...any) {
+	if note := place + ": " + fmt.Sprintf(format, args...); !slices.Contains(p.Notes, note) {
+		p.Notes = append(p.Notes, note)
+	}
+}
+
+// notInIDs matches what IDs of apps can't contain.
+var notInIDs = pattern.Of(`[^a-z0-9.-]+`)
+
+// ValidName converts the name of a service, project, network or volume to one that is valid in an ID.
+func ValidName(name string) string {
+	return strings.Trim(notInIDs().ReplaceAllString(strings.ToLower(name), "-"), "-.")
+}
+
+// idOf returns the ID of a service's app. The API of Marathon reserves three names.
+func (p *Project) idOf(service string) string {
+	name := ValidName(service)
+	if slices.Contains([]string{"restart", "tasks", "versions"}, name) {
+		name += "-service"
+	}
+	return appid.Under(p.Group, name)
+}
+
+// warnOnce adds a warning, unless the project already has it.
+func (p *Project) warnOnce(warning string) {
+	if !slices.Contains(p.Warnings, warning) {
+		p.Warnings = append(p.Warnings, warning)
+	}
+}

@@ -1,0 +1,117 @@
+package compose
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+)
+
+// This file reads definitions of apps in their JSON form.
+
+// object is an object in the JSON form of a definition.
+type object = map[string]any
+
+// field returns a value in nested objects, or nil.
+func field(value any, names ...string) any {
+	for _, name := range names {
+		outer, _ := value.(object)
+		value = outer[name]
+	}
+	return value
+}
+
+func listAt(value any, names ...string) []any {
+	list, _ := field(value, names...).([]any)
+	return list
+}
+
+func sortedKeys[M ~map[string]V, V any](of M) []string { return slices.Sorted(maps.Keys(of)) }
+
+func without(all, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(one string) bool { return slices.Contains(others, one) })
+}
+
+func distinct(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
+
+func count(n int, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	return fmt.Sprintf("%d %ss", n, what)
+}
+
+// instancesOf returns the number of instances of an app; -1 if its definition has none.
+func instancesOf(app object) (n int) {
+	if _, err := fmt.Sscan(fmt.Sprint(app["instances"]), &n); err != nil {
+		return -1
+	}
+	return n
+}
+
+// unmounted returns those of an image's paths that are in no volume or tmpfs of an app.
+func unmounted(app object, paths []string) (found []string) {
+	var targets []string
+	for _, volume := range listAt(app, "container", "volumes") {
+		target, _ := field(volume, "containerPath").(string)
+		targets = append(targets, target)
+	}
+	for _, parameter := range listAt(app, "container", "docker", "parameters") {
+		value, _ := field(parameter, "value").(string)
+		switch key, parts := field(parameter, "key"), strings.Split(value, ":"); {
+		case key == "tmpfs":
+			targets = append(targets, parts[0])
+		case key == "volume" && len(parts) > 1:
+			targets = append(targets, parts[1])
+		}
+	}
+	for _, at := range paths {
+		at = path.Join("/", at)
+		if at != "/" && !slices.ContainsFunc(targets, func(target string) bool { return strings.HasPrefix(at+"/", path.Clean(target)+"/") }) {
+			found = append(found, at)
+		}
+	}
+	return found
+}
+
+// writtenVolumes returns the named volumes to which an app can write, and whether it shares each of them.
+func writtenVolumes(id string, fields object) map[string]bool {
+	volumes := map[string]bool{}
+	for _, volume := range listAt(fields, "container", "volumes") {
+		name, isNamed := field(volume, "persistent", "name").(string)
+		if mode, _ := field(volume, "mode").(string); isNamed && !strings.EqualFold(mode, "RO") {
+			volumes[appid.Volume(id, name)] = field(volume, "persistent", "shared") == true
+		}
+	}
+	return volumes
+}
+
+// writtenHostPaths returns the paths of the host with data to which an app can write.
+func writtenHostPaths(fields object) (paths []string) {
+	for _, volume := range listAt(fields, "container", "volumes") {
+		hostPath, _ := field(volume, "hostPath").(string)
+		mode, _ := field(volume, "mode").(string)
+		if source := namedvolume.WrittenHostPath(hostPath, mode); path.IsAbs(source) {
+			paths = append(paths, source)
+		}
+	}
+	return paths
+}
+
+// mountPath returns the first path at which an app has a named volume.
+func mountPath(id string, fields object, name string) string {
+	for _, volume := range listAt(fields, "container", "volumes") {
+		if relative, isNamed := field(volume, "persistent", "name").(string); isNamed && appid.Volume(id, relative) == name {
+			return path.Clean(fmt.Sprint(field(volume, "containerPath")))
+		}
+	}
+	return ""
+}
+
+func setsHostname(fields object) bool {
+	return slices.ContainsFunc(listAt(fields, "container", "docker", "parameters"), func(parameter any) bool { return field(parameter, "key") == "hostname" })
+}

@@ -1,0 +1,292 @@
+package compose
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// This file converts the networks, names and ports of a service.
+
+// joinNamedNetworks replaces each network mode that is the name of a network by that network. Unless the project has it,
+// it is external.
+func (p *Project) joinNamedNetworks() {
+	for name, service := range p.model.Services {
+		mode := service.NetworkMode
+		if strings.Contains(mode, ":") || slices.Contains([]string{"", "none", "host", "bridge", "default"}, mode) {
+			continue
+		}
+		keys := sortedKeys(p.model.Networks)
+		key := "network_mode " + mode // The keys of files contain no spaces.
+		if at := slices.IndexFunc(keys, func(key string) bool { return p.model.Networks[key].Name == mode }); at >= 0 {
+			key = keys[at]
+		} else {
+			networks := types.Networks{key: {Name: mode, External: true}}
+			maps.Copy(networks, p.model.Networks)
+			p.model.Networks = networks
+		}
+		service.NetworkMode, service.Networks = "", map[string]*types.ServiceNetworkConfig{key: nil}
+		p.model.Services[name] = service
+	}
+}
+
+func (s *composeService) setNetwork() {
+	s.parameter("hostname", s.Hostname)
+	s.parameter("dns-option", s.DNSOpts...)
+	s.parameter("dns-search", s.DNSSearch...)
+	s.parameter("add-host", slices.Sorted(slices.Values(s.ExtraHosts.AsList("=")))...)
+	s.network = object{"mode": "container", "name": routing.Name}
+	switch mode, _, _ := strings.Cut(s.NetworkMode, ":"); mode {
+	case "":
+		if labels := s.networkLabels(); len(labels) > 0 {
+			s.network["labels"] = labels
+		}
+	case "none": // No other app is in this group.
+		s.network["labels"] = object{"groups": s.idOf(s.Name) + "/none", "internal": "true"}
+	case "host":
+		s.network, s.exclusive = object{"mode": "host"}, true
+	case "bridge", "default":
+		s.network = object{"mode": "container/bridge"}
+	case "service", "container":
+		s.network = s.shareNetwork()
+	default:
+		s.without("network_mode", "network mode %s has no equivalent; list the network in networks", s.NetworkMode)
+	}
+	if s.NetworkMode != "" {
+		s.parameter("dns", s.DNS...)
+	}
+	s.app["networks"] = []any{s.network}
+}
+
+// networkLabels returns the groups that stand for the service's networks, its names in them, and its name servers.
+func (s *composeService) networkLabels() object {
+	var aliases, groups []string
+	internal := true
+	for _, name := range sortedKeys(s.Networks) {
+		network := s.model.Networks[name]
+		if !slices.Contains([]string{"", "bridge", "overlay"}, network.Driver) {
+			s.refuse(s.place("networks."+name+".driver"), "network %s: the driver %s has no equivalent", name, network.Driver)
+		}
+		aliases, groups, internal = append(aliases, s.namesOf(s.ServiceConfig, name)...), append(groups, s.groupOf(name)), internal && network.Internal
+	}
+	aliases = slices.DeleteFunc(aliases, func(alias string) bool { return strings.EqualFold(alias, path.Base(s.idOf(s.Name))) })
+	labels := object{}
+	if slices.Sort(aliases); len(aliases) > 0 {
+		labels["aliases"] = strings.Join(slices.Compact(aliases), ",")
+	}
+	if !slices.Equal(groups, []string{s.Group}) {
+		labels["groups"] = strings.Join(groups, ",")
+	}
+	if internal {
+		labels["internal"] = "true"
+	}
+	if len(s.DNS) > 0 { // The parameter would also replace the server for the names of services.
+		labels[routing.DNSLabel] = strings.Join(s.DNS, ",")
+	}
+	s.setAddresses(labels)
+	return labels
+}
+
+// namesOf returns the names of a service in one of its networks.
+func (p *Project) namesOf(service types.ServiceConfig, network string) []string {
+	names := []string{service.Name, service.ContainerName, service.Hostname}
+	if own := service.Networks[network]; own != nil {
+		names = append(names, own.Aliases...)
+	}
+	for _, other := range p.model.Services {
+		for _, link := range other.Links {
+			if target, alias, _ := strings.Cut(link, ":"); target == service.Name {
+				names = append(names, alias)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+}
+
+// checkSharedNames warns of names that several services have in one network. Docker resolves them to all of these services.
+func (p *Project) checkSharedNames() {
+	for _, network := range sortedKeys(p.model.Networks) {
+		owners := map[string][]string{}
+		for _, key := range sortedKeys(p.model.Services) {
+			service := p.model.Services[key]
+			if _, isMember := service.Networks[network]; isMember {
+				for _, name := range p.namesOf(service, network) {
+					owners[strings.ToLower(name)] = append(owners[strings.ToLower(name)], key)
+				}
+			}
+		}
+		for _, name := range sortedKeys(owners) {
+			services := distinct(owners[name])
+			warning := fmt.Sprintf("the services %s share the name %s, which reaches only one of them, even while that one is stopped; give the name to one service",
+				strings.Join(services, " and "), name)
+			if len(services) > 1 {
+				p.warnOnce(warning)
+			}
+		}
+	}
+}
+
+// DescribeSharedNames continues the note for an existing app that isn't in the project, if it has names of a service.
+func (p *Project) DescribeSharedNames(id string) string {
+	for _, one := range p.Apps {
+		if shared := sharedNames(one.Fields, p.existing.Apps[id]); shared != "" && appid.Parent(id) == p.Group {
+			return fmt.Sprintf("; until then, clients of %s may reach it instead of %s", shared, one.ID)
+		}
+	}
+	return ""
+}
+
+// checkOtherProjects warns of names that a service shares with an app of another project in one of its networks.
+func (p *Project) checkOtherProjects() {
+	for _, one := range p.Apps {
+		groups := networkLabel(one.Fields, "groups")
+		for _, id := range sortedKeys(p.existing.Apps) {
+			at := slices.IndexFunc(networkLabel(p.existing.Apps[id], "groups"), func(group string) bool { return slices.Contains(groups, group) })
+			if at >= 0 && appid.Parent(id) != p.Group && sharedNames(one.Fields, p.existing.Apps[id]) != "" {
+				p.Warnings = append(p.Warnings, fmt.Sprintf("%s and %s share the name %s in the network %s, where it reaches only one of them; let clients use an alias",
+					one.ID, id, sharedNames(one.Fields, p.existing.Apps[id]), networkLabel(p.existing.Apps[id], "groups")[at]))
+			}
+		}
+	}
+}
+
+// networkLabel returns the values in a label of an app's network.
+func networkLabel(app object, name string) (values []string) {
+	for _, network := range listAt(app, "networks") {
+		list, _ := field(network, "labels", name).(string)
+		values = append(values, text.SplitList(strings.ToLower(list))...)
+	}
+	return values
+}
+
+// sharedNames lists the names that two apps have in common; empty if there are none.
+func sharedNames(one, other object) string {
+	names := func(app object) []string {
+		return append(networkLabel(app, "aliases"), path.Base(fmt.Sprint(app["id"])))
+	}
+	shared := slices.DeleteFunc(names(one), func(name string) bool { return !slices.Contains(names(other), name) })
+	return text.Printable(strings.Join(distinct(shared), " and "))
+}
+
+// groupOf returns the group for a network. Other projects can join an external one, and one that has its own name.
+func (p *Project) groupOf(name string) string {
+	switch network := p.model.Networks[name]; {
+	case bool(network.External), p.isShared(name):
+		return "/" + ValidName(cmp.Or(network.Name, name))
+	case name == "default" && !p.hasOwnNetworks():
+		return p.Group
+	}
+	return appid.Under(p.Group, ValidName(name))
+}
+
+// isShared reports whether a network of the project has its own name, by which other projects can join it. The networks of
+// deployers stay in their group, because they may have no rights outside of it.
+func (p *Project) isShared(name string) bool {
+	own := p.model.Networks[name].Name
+	if own == p.model.Name+"_"+name || ValidName(own) == "" {
+		return false
+	}
+	if p.existing.Confined {
+		p.note(p.place("networks."+name+".name"), "network %s belongs to %s, whatever its name; to share it with other projects, declare it as external", name, p.Group)
+		return false
+	}
+	return true
+}
+
+// hasOwnNetworks reports whether the project separates its services. The default network must then be a subgroup too,
+// because clients reach the groups above their own. It stays one, so that the removal of a network restarts no other services.
+func (p *Project) hasOwnNetworks() bool {
+	for _, service := range p.model.Services {
+		if groups := p.networkGroups(p.existing.Apps[p.idOf(service.Name)]); slices.Contains(groups, appid.Under(p.Group, "default")) && !slices.Contains(groups, p.Group) {
+			return true
+		}
+		for name := range service.Networks {
+			if name != "default" && !p.model.Networks[name].External {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// setPorts publishes ports on the host. Other services reach all ports, so `expose` needs none.
+func (s *composeService) setPorts() {
+	if s.NetworkMode == "host" { // As in Compose, ports have no effect.
+		s.app["portDefinitions"] = []any{}
+		return
+	}
+	s.container["portMappings"] = []any{}
+	for i, port := range s.Ports {
+		s.publish(fmt.Sprint("ports.", i), port)
+	}
+	if s.GetScale() > 1 && s.isBalanced() {
+		useServicePorts(s.app)
+	} else if s.GetScale() > 1 && s.options.Importing && fixedPorts(s.app) != nil {
+		s.remark("ports", "each instance needs another host, because of its published ports")
+	}
+	s.exclusive = s.exclusive || fixedPorts(s.app) != nil
+	for _, exposed := range s.Expose { // They are only listed, for domains and DNS.
+		port, protocol, _ := strings.Cut(exposed, "/")
+		number, err := strconv.ParseUint(port, 10, 16)
+		if err == nil && s.NetworkMode == "" && !slices.ContainsFunc(s.Ports, func(p types.ServicePortConfig) bool { return uint64(p.Target) == number }) {
+			add(s.container, "portMappings", portMapping(int(number), protocol))
+		}
+	}
+}
+
+func portMapping(port int, protocol string) object {
+	if protocol == "" || protocol == "tcp" {
+		return object{"containerPort": port}
+	}
+	return object{"containerPort": port, "protocol": protocol}
+}
+
+func (s *composeService) publish(key string, port types.ServicePortConfig) {
+	first, _, isRange := strings.Cut(port.Published, "-")
+	published, err := strconv.ParseUint(cmp.Or(first, "0"), 10, 16)
+	if err != nil || port.Target == 0 {
+		s.invalid(key, "invalid port; expected 80 or 8080:80")
+		return
+	}
+	mapping := portMapping(int(port.Target), port.Protocol)
+	mapping["hostPort"] = int(published)
+	switch address, _ := netip.ParseAddr(strings.Trim(port.HostIP, "[]")); {
+	case port.HostIP == "" || address.IsUnspecified():
+	case address.Is4():
+		mapping["hostIp"] = address.String()
+	case address.IsLoopback():
+		mapping["hostIp"] = "127.0.0.1"
+		s.remark(key, "the port is published on 127.0.0.1 instead of %s", port.HostIP)
+	default:
+		s.without(key, "a port can only be limited to an IPv4 address, not to %s", port.HostIP)
+		return
+	}
+	if s.GetScale() > 1 && isRange {
+		mapping["hostPort"] = 0
+		s.remark(key, "each instance gets any free port of its host, instead of one in %s", port.Published)
+	}
+	mappings := s.container["portMappings"].([]any)
+	// Files list a port twice to publish it for both IPv4 and IPv6.
+	switch at := slices.IndexFunc(mappings, func(other any) bool {
+		return published != 0 && !slices.ContainsFunc([]string{"hostPort", "protocol", "containerPort"}, func(name string) bool { return field(other, name) != mapping[name] })
+	}); {
+	case at < 0:
+		add(s.container, "portMappings", mapping)
+	case mapping["hostIp"] == nil:
+		mappings[at] = mapping
+	case field(mappings[at], "hostIp") != nil && field(mappings[at], "hostIp") != mapping["hostIp"]:
+		s.without(key, "port %d can be published on one address or on all, but not on several", published)
+	}
+}
