@@ -196,7 +196,7 @@ type composeCluster struct {
 }
 
 func (c composeCluster) Volumes(ctx context.Context) (found []compose.Volume, err error) {
-	all, err := apps.VolumesOf(ctx, c.planner.marathon.Service)
+	all, err := c.planner.marathon.Volumes(ctx)
 	for _, v := range all {
 		found = append(found, compose.Volume{
 			ID: v.ID, Name: v.Name, Generation: v.Generation, Current: v.IsCurrent(), Deleting: v.State == "deleting", Restored: v.Restored,

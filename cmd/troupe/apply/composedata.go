@@ -20,7 +20,9 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -118,12 +120,12 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 		return errors.New("it was created meanwhile, and is not replaced")
 	}
 	if volume.Folder == "" {
-		if _, err = apps.RestoreVolume(ctx, p.marathon, name, apps.VolumeSettings{Host: volume.AgentID}, nil); err != nil {
+		if _, err = volumes.RestoreArchive(ctx, marathonapi.Of(p.marathon.Service), name, marathonapi.VolumeSettings{Host: volume.AgentID}, nil); err != nil {
 			return fmt.Errorf("%w; to continue without the files in %s on %s, first run `troupe volume create %s --host=HOST`", err, volume.HostPath, volume.Host, name)
 		}
 		return nil
 	}
-	settings := apps.VolumeSettings{Size: int64(volume.Size)}
+	settings := marathonapi.VolumeSettings{Size: int64(volume.Size)}
 	if settings.Host, err = p.project.HostOf(ctx, cluster, name, existing); err != nil {
 		return err
 	}
@@ -135,7 +137,7 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 		written <- err
 		writer.CloseWithError(err)
 	}()
-	_, err = apps.RestoreVolume(ctx, p.marathon, name, settings, archive)
+	_, err = volumes.RestoreArchive(ctx, marathonapi.Of(p.marathon.Service), name, settings, archive)
 	select {
 	case cause := <-written:
 		if errors.Is(cause, errStillWritten) { // The error of the transfer would blame the agent.

@@ -1,5 +1,5 @@
 // Package apps provides the commands that use Marathon's API to programs that import them. It is not meant for use outside
-// Troupe. The implementation is in cmd/troupe/internal/apps.
+// Troupe. The implementation is in cmd/troupe/internal/apps and cmd/troupe/internal/volumes.
 package apps
 
 import (
@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 )
 
 type (
@@ -28,7 +29,7 @@ type (
 )
 
 // Commands returns the commands of this package.
-func Commands() []*cobra.Command { return apps.Commands() }
+func Commands() []*cobra.Command { return append(apps.Commands(), volumes.NewCommand()) }
 
 // NewImportCommand returns the command `troupe marathon import`.
 func NewImportCommand() *cobra.Command { return apps.NewImportCommand() }

@@ -29,6 +29,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/slurm"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
 	"github.com/troupe-project/troupe/cmd/troupe/simulate"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
@@ -117,7 +118,7 @@ func newRootCommand(line []string) *cobra.Command {
 		}},
 		{"Run apps and scheduled jobs:", func() []*cobra.Command {
 			batch := []*cobra.Command{batchjobs.NewCommand(slurm.Commands()...)}
-			return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands(), batch, images.Commands(), secret.Commands())
+			return slices.Concat(apply.Commands(), apps.Commands(), []*cobra.Command{volumes.NewCommand()}, jobs.Commands(), batch, images.Commands(), secret.Commands())
 		}},
 		{daemonsTitle, func() []*cobra.Command { return daemonCommands(line) }},
 		{"Debug and simulate:", func() []*cobra.Command { return []*cobra.Command{trace.NewCommand(), simulate.NewCommand()} }},

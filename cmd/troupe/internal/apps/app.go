@@ -1,4 +1,4 @@
-// Package apps implements the commands that use Marathon's API.
+// Package apps implements `troupe app`, and the changes of apps that other commands request.
 package apps
 
 import (
@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -44,7 +45,7 @@ Commands that change an app wait until the change is deployed, and show what it 
 	for _, command := range parent.Commands() {
 		exitWithRefusals(command)
 	}
-	return []*cobra.Command{parent, newVolumeCommand()}
+	return []*cobra.Command{parent}
 }
 
 // exitWithRefusals gives a command the exit status for a missing permission. Its other errors keep their status, which
@@ -269,7 +270,7 @@ func newAppCancelCommand() *cobra.Command {
 	}
 	way := defineMarathonChange(flags.On(command.Flags()))
 	command.ValidArgsFunction = way.complete
-	yes := defineYes(command)
+	yes := volumeflag.DefineYes(command)
 	command.RunE = func(command *cobra.Command, args []string) error {
 		app, err := way.app(command.Context(), args[0])
 		if err != nil {
@@ -303,7 +304,7 @@ func newAppDeleteCommand() *cobra.Command {
 		defer way.watchReversals(command, id)()
 		return way.changeApp(command, id, "DELETE", builtin.AppPath(id, ""), nil)
 	})
-	yes = defineYes(command)
+	yes = volumeflag.DefineYes(command)
 	command.Flag("group").Usage = "delete the group with this ID, and all its apps and pods"
 	return command
 }

@@ -19,34 +19,28 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // marathonAddress configures how the commands for apps access Marathon.
 type marathonAddress struct {
-	builtin.MarathonClient
+	api
 	force *bool // nil for commands that change nothing
 	quiet *bool // as force
-	// waiting is set if the caller shows the activity of several requests itself. See RestoreLost.
-	waiting func(problem string)
 }
+
+// api is the name under which the client is embedded. Its own would hide the field Client of cli.Service.
+type api = marathonapi.Client
 
 var marathon = builtin.Marathon
 
 func clientOf(service cli.Service) marathonAddress {
-	return marathonAddress{MarathonClient: builtin.MarathonClient{Service: service}}
+	return marathonAddress{api: marathonapi.Of(service)}
 }
 
 func defineMarathonPlace(set *flags.Set) marathonAddress {
 	return clientOf(marathon.Define(set))
-}
-
-// showActivity is cli.ShowActivity for requests that may run concurrently.
-func (p marathonAddress) showActivity(at func() string) (end func()) {
-	if p.waiting != nil {
-		return func() {}
-	}
-	return cli.ShowActivity(at)
 }
 
 // marathonAt returns the Marathon at an address, which gets no credentials.
@@ -149,7 +143,7 @@ func (p marathonAddress) appWith(ctx context.Context, id, query string) (shownAp
 }
 
 // lookAgain is the interval at which a command checks whether a deployment is complete.
-const lookAgain = 100 * time.Millisecond
+const lookAgain = marathonapi.PollInterval
 
 // minRunningTime is how long new instances without health checks must run before old instances are stopped.
 const minRunningTime = "10s"

@@ -2,6 +2,7 @@ package apps
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -65,7 +68,7 @@ func (p marathonAddress) printRemains(ctx context.Context, out io.Writer, group 
 			fmt.Fprintf(out, "volume %s stays on %s; `troupe volume delete %[1]s` deletes its data\n", cli.Printable(volume.ID), cli.Printable(volume.Host))
 		}
 	}
-	jobs, jobsErr := p.jobs(ctx)
+	jobs, jobsErr := jobsOf(ctx, p.Cluster)
 	for _, job := range jobs {
 		if job.group() == group || appid.Inside(job.group(), group) {
 			fmt.Fprintf(out, "job %s stays and keeps its schedule; `troupe job delete %[1]s` deletes it\n", cli.Printable(job.Name))
@@ -82,4 +85,32 @@ func (p marathonAddress) printRemains(ctx context.Context, out io.Writer, group 
 		}
 	}
 	return errors.Join(slices.DeleteFunc([]error{volumesErr, jobsErr, secretsErr}, cli.IsNotFound)...) // Earlier versions lack some.
+}
+
+// listedJob contains the fields of a job that relate it to a group.
+type listedJob struct {
+	Name                 string
+	EnvironmentVariables []*chronos.Variable
+}
+
+func (j listedJob) group() string {
+	return (&chronos.Job{EnvironmentVariables: j.EnvironmentVariables}).Group()
+}
+
+// jobsOf returns the jobs of the cluster's Chronos; none if it has no Chronos.
+func jobsOf(ctx context.Context, cluster *cli.Cluster) (jobs []listedJob, err error) {
+	leader, _ := cluster.Leader(ctx)
+	if leader == nil {
+		return nil, nil
+	}
+	if found, err := leader.ServiceURLs(ctx, "chronos"); err != nil || len(found) == 0 {
+		return nil, nil
+	}
+	service := builtin.Chronos
+	service.Cluster, service.Credential = cluster, cli.CredentialIn("CHRONOS_CREDENTIAL")
+	answer, err := service.Send(ctx, "GET", "/v1/scheduler/jobs", nil)
+	if err == nil {
+		err = json.Unmarshal(answer, &jobs)
+	}
+	return jobs, err
 }

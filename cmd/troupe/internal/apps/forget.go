@@ -2,11 +2,11 @@ package apps
 
 import (
 	"context"
-	"net/http"
-	"net/url"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 )
 
 // ForgetBalancers ends the problems of the load balancers on a host.
 func ForgetBalancers(ctx context.Context, m Marathons, host string) error {
-	return clientOf(m.service).Call(ctx, http.MethodDelete, "/v2/balancers/"+url.PathEscape(host), nil, nil)
+	return marathonapi.Of(m.service).ForgetBalancers(ctx, host)
 }

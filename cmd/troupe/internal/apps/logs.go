@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -216,30 +214,9 @@ const shownLines = 5
 
 // lastOutput returns the end of a task's error output; nil if it can't be read.
 func (p marathonAddress) lastOutput(ctx context.Context, task string) []string {
-	leader, err := p.leader(ctx)
+	leader, err := p.Leader(ctx)
 	if err != nil {
 		return nil
 	}
 	return tasks.LastWords(ctx, leader, "", task, shownLines)
-}
-
-// leader returns the leader of the cluster whose agents have the output of tasks: the cluster that the user has
-// configured, or else the one that Marathon reports. The latter gets no credentials.
-func (p marathonAddress) leader(ctx context.Context) (cli.Endpoint, error) {
-	if leader, err := p.Cluster.Leader(ctx); leader != nil {
-		return *leader, err
-	}
-	var info struct {
-		Config struct {
-			Leader string `json:"mesos_leader_ui_url"`
-		} `json:"marathon_config"`
-	}
-	if err := p.Get(ctx, "/v2/info", &info); err != nil {
-		return cli.Endpoint{}, err
-	}
-	leader, err := url.Parse(info.Config.Leader)
-	if err != nil {
-		return cli.Endpoint{}, err
-	}
-	return cli.Access{Scheme: leader.Scheme, Client: http.DefaultClient}.Endpoint(leader.Host)
 }

@@ -12,33 +12,11 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/restoreplan"
-	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
-	"github.com/troupe-project/troupe/messages/local"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // This file relates a restore to the apps of its volumes: what they need before it, and whether they run afterwards.
-
-// warnOfSecrets names the secrets of the volumes' apps that are newer than the snapshots.
-func warnOfSecrets(ctx context.Context, out io.Writer, leader cli.Endpoint, users restoreplan.Definitions, restores []Restore) {
-	var volumes []string
-	for _, r := range restores {
-		volumes = append(volumes, appid.Absolute(r.Name))
-	}
-	if len(users.Secrets(volumes...)) == 0 {
-		return
-	}
-	list := &local.SecretList{}
-	if err := leader.Get(ctx, secretstore.Path, list); err != nil {
-		fmt.Fprintln(out, "warning: it is unknown whether secrets have changed since the snapshot:", cli.Printable(err.Error()))
-	}
-	if text := users.ChangedSecrets(volumes, restores[0].Snapshot.Time, restoreplan.ChangeTimes(list.Secrets)); text != "" {
-		fmt.Fprintln(out, "warning:", cli.Printable(text))
-	}
-}
 
 // launchTime is how long Marathon may take to launch an app after its volume was switched. Afterwards, the app waits for something else.
 const launchTime = 15 * time.Second
@@ -47,12 +25,6 @@ const launchTime = 15 * time.Second
 type beforeRestore struct {
 	volumes []Volume
 	apps    []restoreplan.App
-}
-
-func (p marathonAddress) readBeforeRestore(ctx context.Context) (before beforeRestore, err error) {
-	before.volumes, _ = VolumesOf(ctx, p.Service) // The restore reports this error.
-	before.apps, err = builtin.Apps[restoreplan.App](ctx, p.MarathonClient, "")
-	return before, err
 }
 
 func (b beforeRestore) wasRunning(id string) bool {

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/outputfiles"
 	"github.com/troupe-project/troupe/messages/termination"
@@ -318,4 +319,10 @@ var shortages = map[string]struct{ text, advice string }{
 	"InsufficientGpus":                {"had too few GPUs", "Tasks don't share GPUs. " + preflight.EnableGPUs + "."},
 	"InsufficientPorts":               {"did not have the requested port", "Request a fixed port (requirePorts, hostPort) only if necessary. Apps with a domain (--domain) share the ports 80 and 443."},
 	"DeclinedScarceResources":         {"had GPUs, which are reserved for apps that need them", "To use these agents, start Marathon with --gpu_scheduling_behavior=unrestricted."},
+}
+
+// Reach returns the client for the Marathon instance of a cluster, or an error if the cluster has none.
+func Reach(ctx context.Context, m Marathons, leader cli.Endpoint) (marathonapi.Client, error) {
+	_, err := m.places(ctx, leader)
+	return marathonapi.Of(m.service), err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 )
 
 func newAppWipeCommand() *cobra.Command {
@@ -21,7 +22,7 @@ func newAppWipeCommand() *cobra.Command {
 A new instance starts with empty volumes. Named volumes are kept.`,
 		Args: cli.Arguments(2, 2, "an app and one of its tasks"),
 	}
-	way, yes := defineMarathonPlace(flags.On(command.Flags())), defineYes(command)
+	way, yes := defineMarathonPlace(flags.On(command.Flags())), volumeflag.DefineYes(command)
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		id, task := args[0], args[1]

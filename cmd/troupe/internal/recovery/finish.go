@@ -16,8 +16,10 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
@@ -106,28 +108,28 @@ func (p *Plan) stillLost(ctx context.Context, marathon apps.Declared) (lost []vo
 	}
 	deadline := time.Now().Add(returnTimeout * 3 / 4) // A volume whose files are missing never becomes available.
 	err = await(ctx, "Marathon", func() error {
-		listed, err := apps.VolumesOf(ctx, marathon.Service)
+		listed, err := marathonapi.Of(marathon.Service).Volumes(ctx)
 		if err != nil {
 			return err
 		}
 		lost = nil
 		for i := range p.volumes {
 			v := &p.volumes[i]
-			at := slices.IndexFunc(listed, func(other apps.Volume) bool { return other.PersistenceID == v.Id })
+			at := slices.IndexFunc(listed, func(other marathonapi.Volume) bool { return other.PersistenceID == v.Id })
 			if v.Lost && v.Used && v.isRestored() && (at >= 0 && !listed[at].Lost || at < 0 && v.hasSuccessor(listed)) {
 				v.Lost, v.rolledBack = false, p.rollsBack
 			}
 			switch {
 			case !v.isRestored():
 			case v.rolledBack: // Marathon must first find the generations that are later than the state.
-				if !slices.ContainsFunc(listed, func(other apps.Volume) bool { return other.ID == v.Name && other.Available }) && time.Now().Before(deadline) {
+				if !slices.ContainsFunc(listed, func(other marathonapi.Volume) bool { return other.ID == v.Name && other.Available }) && time.Now().Before(deadline) {
 					return errors.New(cli.Printable(v.Name) + " is not available")
 				}
 				lost = append(lost, *v)
 			case at >= 0 && listed[at].Lost:
 				lost = append(lost, *v)
 			case at >= 0:
-			case !v.Used && slices.ContainsFunc(listed, func(other apps.Volume) bool { return other.ID == v.Name }): // An earlier restore has left it.
+			case !v.Used && slices.ContainsFunc(listed, func(other marathonapi.Volume) bool { return other.ID == v.Name }): // An earlier restore has left it.
 			default:
 				return errors.New("it doesn't have the restored state; it can't have --zk, or --work_dir if the masters have a quorum")
 			}
@@ -138,8 +140,10 @@ func (p *Plan) stillLost(ctx context.Context, marathon apps.Declared) (lost []vo
 }
 
 // hasSuccessor reports whether a later generation has become the current one. Marathon then forgets the lost one.
-func (v volume) hasSuccessor(listed []apps.Volume) bool {
-	return slices.ContainsFunc(listed, func(other apps.Volume) bool { return other.ID == v.Name && int(other.Generation) > int(v.Generation) })
+func (v volume) hasSuccessor(listed []marathonapi.Volume) bool {
+	return slices.ContainsFunc(listed, func(other marathonapi.Volume) bool {
+		return other.ID == v.Name && int(other.Generation) > int(v.Generation)
+	})
 }
 
 func (p *Plan) restoreVolumes(ctx context.Context, out io.Writer, leader cli.Endpoint, marathon apps.Declared) error {
@@ -153,7 +157,7 @@ func (p *Plan) restoreVolumes(ctx context.Context, out io.Writer, leader cli.End
 	p.restoring = true
 	type result struct {
 		set      []volume
-		restored []apps.Volume
+		restored []marathonapi.Volume
 		err      error
 	}
 	sets := switchedTogether(lost)
@@ -161,12 +165,12 @@ func (p *Plan) restoreVolumes(ctx context.Context, out io.Writer, leader cli.End
 	waits := make([]atomic.Pointer[string], len(sets))
 	for i, set := range sets {
 		go func() {
-			var restores []apps.Restore
+			var restores []volumes.Restore
 			for _, v := range set {
-				restores = append(restores, apps.Restore{Name: v.Name, Snapshot: v.source})
+				restores = append(restores, volumes.Restore{Name: v.Name, Snapshot: v.source})
 			}
 			slots <- struct{}{}
-			restored, err := apps.RestoreLost(ctx, marathon, restores, func(problem string) { waits[i].Store(&problem) })
+			restored, err := volumes.RestoreLost(ctx, marathonapi.Of(marathon.Service), restores, func(problem string) { waits[i].Store(&problem) })
 			<-slots
 			results <- result{set, restored, err}
 		}()
@@ -223,13 +227,15 @@ func (p *Plan) checkKept(ctx context.Context, marathon apps.Declared) error {
 	var missing error
 	var deadline time.Time
 	err := await(ctx, "the present volumes", func() error {
-		listed, err := apps.VolumesOf(ctx, marathon.Service)
+		listed, err := marathonapi.Of(marathon.Service).Volumes(ctx)
 		if err != nil {
 			return err
 		}
 		missing, deadline = nil, cmp.Or(deadline, time.Now().Add(reportTimeout))
 		for _, v := range kept {
-			if !slices.ContainsFunc(listed, func(other apps.Volume) bool { return other.ID == v.Name && other.Available && other.State == "ready" }) {
+			if !slices.ContainsFunc(listed, func(other marathonapi.Volume) bool {
+				return other.ID == v.Name && other.Available && other.State == "ready"
+			}) {
 				missing = errors.Join(missing, v.unavailable())
 			}
 		}

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/troupe-project/troupe/messages/units"
 )
 
@@ -46,4 +48,9 @@ func ParseMegabytes(text string) (int64, error) {
 		return 0, fmt.Errorf("invalid size %q: expected at least 1MB, such as 512MB or 2GB", text)
 	}
 	return int64(size >> 20), nil
+}
+
+// DefineYes defines the flag that confirms the deletion of volumes.
+func DefineYes(command *cobra.Command) *bool {
+	return command.Flags().BoolP("yes", "y", false, "delete volumes without asking for confirmation")
 }

@@ -1,4 +1,4 @@
-package apps
+package volumes
 
 import (
 	"archive/tar"
@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
@@ -102,12 +103,12 @@ func checkEmpty(warnings io.Writer, archive io.Reader, name, volume string) (io.
 
 // checkTarget prints a note if a restore creates a volume. If it gives an existing one the files of another, it asks on a terminal,
 // and otherwise prints a warning. The archive can be nil.
-func (p marathonAddress) checkTarget(ctx context.Context, out io.Writer, name string, archive io.Reader) error {
-	volumes, err := VolumesOf(ctx, p.Service)
+func (c client) checkTarget(ctx context.Context, out io.Writer, name string, archive io.Reader) error {
+	volumes, err := c.Volumes(ctx)
 	if err != nil || strings.Contains(name, "@") {
 		return nil // The restore reports the error.
 	}
-	if !slices.ContainsFunc(volumes, func(v Volume) bool { return v.Name == name }) {
+	if !slices.ContainsFunc(volumes, func(v marathonapi.Volume) bool { return v.Name == name }) {
 		fmt.Fprintln(out, cli.Printable("note: this creates the volume "+name+", which doesn't exist yet"+similarVolume(name, volumes)))
 		return nil
 	}
@@ -126,7 +127,7 @@ func (p marathonAddress) checkTarget(ctx context.Context, out io.Writer, name st
 }
 
 // similarVolume returns the suggestion for an unknown name, as a suffix; empty if there is none.
-func similarVolume(name string, volumes []Volume) string {
+func similarVolume(name string, volumes []marathonapi.Volume) string {
 	var names, namesakes []string
 	for _, volume := range volumes { // A similar name in another group belongs to another project.
 		if slices.Contains(volume.Apps, name) {
@@ -146,23 +147,23 @@ func similarVolume(name string, volumes []Volume) string {
 
 // warnOfPlacement names what can keep the apps of a restored volume from starting on its host. The restore has succeeded, so
 // failed requests are ignored.
-func (p marathonAddress) warnOfPlacement(ctx context.Context, warnings io.Writer, restored Volume) {
-	all, _ := VolumesOf(ctx, p.Service)
+func (c client) warnOfPlacement(ctx context.Context, warnings io.Writer, restored marathonapi.Volume) {
+	all, _ := c.Volumes(ctx)
 	for _, id := range restored.Apps {
 		for _, other := range all {
 			if other.IsCurrent() && other.Host != "" && other.Host != restored.Host && slices.Contains(other.Apps, id) {
 				fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s can't start until its volume %s is also moved from %s to %s", id, other.Name, other.Host, restored.Host)))
 			}
 		}
-		if app, err := p.app(ctx, id); err == nil && len(placementOf(app).Constraints) > 0 {
-			fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("note: %s starts only if %s meets its constraints %v; see `troupe why %[1]s`", id, restored.Host, placementOf(app).Constraints)))
+		if app, err := c.App(ctx, id); err == nil && len(app.Constraints) > 0 {
+			fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("note: %s starts only if %s meets its constraints %v; see `troupe why %[1]s`", id, restored.Host, app.Constraints)))
 		}
 	}
 }
 
 // warnOfOtherVolumes names the other volumes of a volume's apps, for a command that treats only this one. Without the list, it prints nothing.
-func (p marathonAddress) warnOfOtherVolumes(ctx context.Context, warnings io.Writer, volume Volume, advice string) {
-	all, _ := VolumesOf(ctx, p.Service)
+func (c client) warnOfOtherVolumes(ctx context.Context, warnings io.Writer, volume marathonapi.Volume, advice string) {
+	all, _ := c.Volumes(ctx)
 	var names []string
 	for _, other := range all {
 		if other.IsCurrent() && other.Name != volume.Name && slices.ContainsFunc(other.Apps, func(id string) bool { return slices.Contains(volume.Apps, id) }) {
@@ -177,9 +178,9 @@ func (p marathonAddress) warnOfOtherVolumes(ctx context.Context, warnings io.Wri
 
 // warnOfHostPaths names the paths of the host to which the apps of a volume write, because its archives don't contain them. The
 // volume that keeps a Compose service on its host even has no files at all.
-func (p marathonAddress) warnOfHostPaths(ctx context.Context, warnings io.Writer, volume Volume) {
+func (c client) warnOfHostPaths(ctx context.Context, warnings io.Writer, volume marathonapi.Volume) {
 	for _, id := range volume.Apps {
-		app, _ := p.app(ctx, id) // Without the definition, there is no warning.
+		app, _ := c.App(ctx, id) // Without the definition, there is no warning.
 		for _, mount := range app.Container.Volumes {
 			if source := namedvolume.WrittenHostPath(mount.HostPath, mount.Mode); path.IsAbs(source) {
 				fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s also writes to %s on its host; these files are not in %s, "+

@@ -1,4 +1,4 @@
-package apps
+package volumes
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +18,9 @@ import (
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -25,7 +28,7 @@ import (
 	"github.com/troupe-project/troupe/messages/units"
 )
 
-func newVolumeBackupCommand() *cobra.Command {
+func newBackupCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "backup NAME[@GENERATION] FILE",
 		Short: "Save the files of a volume as a tar archive",
@@ -38,9 +41,9 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 		Args: cli.Arguments(2, 2, "a volume name and a file"),
 	}
 	set := flags.On(command.Flags())
-	way := defineMarathonPlace(set)
+	c := defineClient(set)
 	maxPause := set.Duration("max_pause", namedvolume.DefaultPause, "longest time for which tasks are paused; with 0secs, a volume in use is refused")
-	command.ValidArgsFunction = way.completeVolume
+	command.ValidArgsFunction = c.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		ctx, out, file := command.Context(), command.OutOrStdout(), args[1]
 		if file == "-" && cli.IsScreen(out) {
@@ -49,15 +52,15 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 		if *maxPause > namedvolume.LongestPause {
 			return cli.UsageError{Err: fmt.Errorf("--max_pause can be at most %s", units.FormatDuration(namedvolume.LongestPause))}
 		}
-		volume, err := way.volume(ctx, "GET", args[0], "", nil)
+		volume, err := c.Volume(ctx, args[0])
 		if err != nil {
 			return cli.ForScripts(err)
 		}
 		if err := confirmOverwrite(command.ErrOrStderr(), file, volume.Name); err != nil {
 			return err
 		}
-		way.warnOfHostPaths(ctx, command.ErrOrStderr(), volume)
-		response, err := way.transfer(ctx, volume, "GET", url.Values{"max_pause": {units.FormatDuration(*maxPause)}}, nil)
+		c.warnOfHostPaths(ctx, command.ErrOrStderr(), volume)
+		response, err := c.transfer(ctx, volume, "GET", url.Values{"max_pause": {units.FormatDuration(*maxPause)}}, nil)
 		if err != nil {
 			return cli.ForScripts(err)
 		}
@@ -70,7 +73,7 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 		}
 		pause := response.Header.Get(namedvolume.PauseHeader)
 		if pause != "" {
-			way.warnOfOtherVolumes(ctx, command.ErrOrStderr(), volume, "separate archives of running apps are useless; take snapshots, or scale the apps to 0 first")
+			c.warnOfOtherVolumes(ctx, command.ErrOrStderr(), volume, "separate archives of running apps are useless; take snapshots, or scale the apps to 0 first")
 		}
 		archive, err := checkEmpty(command.ErrOrStderr(), response.Body, file, volume.Name)
 		if err != nil {
@@ -138,11 +141,11 @@ func save(warnings io.Writer, name string, content io.Reader) (int64, error) {
 }
 
 // transfer reads or writes the archive of a volume on its agent. It takes as long as the size requires.
-func (p marathonAddress) transfer(ctx context.Context, volume Volume, method string, query url.Values, archive io.Reader) (*http.Response, error) {
+func (c client) transfer(ctx context.Context, volume marathonapi.Volume, method string, query url.Values, archive io.Reader) (*http.Response, error) {
 	if !volume.Available {
 		return nil, cli.NotRunning(errors.New(cli.Printable(cmp.Or(volume.Problem, "volume "+volume.ID+" is on "+volume.Host+", which is not available"))))
 	}
-	leader, err := p.leader(ctx)
+	leader, err := c.Leader(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +175,7 @@ func (p marathonAddress) transfer(ctx context.Context, volume Volume, method str
 	return nil, err
 }
 
-func newVolumeRestoreCommand() *cobra.Command {
+func newRestoreCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "restore NAME FILE | restore NAME --snapshot=latest | restore NAME --empty",
 		Short: "Replace a volume by a new one with the files of an archive or a snapshot",
@@ -190,8 +193,8 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 		Args: cli.Arguments(1, 2, "a volume name"),
 	}
 	set := flags.On(command.Flags())
-	way := defineMarathonPlace(set)
-	read := defineVolumeSettings(set, way, "its present host, if that is available", "its present size")
+	c := defineClient(set)
+	read := defineSettings(set, c, "its present host, if that is available", "its present size")
 	var o snapshotOptions
 	command.Flags().StringVar(&o.choice, "snapshot", "", "snapshot to restore: latest, its ID, or a time up to which the last one is taken")
 	command.Flags().BoolVar(&o.together, "together", false, "with --snapshot, also return the other volumes of its apps to that moment, except live ones")
@@ -199,10 +202,9 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 	command.Flags().BoolVar(&o.discard, "discard_current", false, "with --snapshot, stop the apps and delete the present files first, if the disk has no room for both")
 	command.Flags().BoolVarP(&o.yes, "yes", "y", false, "confirm --discard_current, or a snapshot of another volume or of an emptied one")
 	empty := command.Flags().Bool("empty", false, "use no archive; the first task fills the volume from its image")
-	apps := way.awaiting()
-	apps.detach = set.Bool("detach", false, "don't wait until the apps of the volume run again")
-	apps.timeout = set.Duration("timeout", *apps.timeout, "how long to wait for the apps without progress; 0: no limit")
-	command.ValidArgsFunction = way.completeVolume
+	detach := set.Bool("detach", false, "don't wait until the apps of the volume run again")
+	timeout := set.Duration("timeout", 10*time.Minute, "how long to wait for the apps without progress; 0: no limit")
+	command.ValidArgsFunction = c.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		ctx, out := command.Context(), command.OutOrStdout()
 		var archive io.Reader
@@ -233,18 +235,19 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		if err := way.checkTarget(ctx, command.ErrOrStderr(), appid.Absolute(args[0]), archive); err != nil {
+		if err := c.checkTarget(ctx, command.ErrOrStderr(), appid.Absolute(args[0]), archive); err != nil {
 			return err
 		}
-		before, err := way.readBeforeRestore(ctx)
+		former, _ := c.Volumes(ctx) // The restore reports this error.
+		users, err := builtin.Apps[restoreplan.App](ctx, c.MarathonClient, "")
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		volumes := make([]Volume, 1)
+		volumes := make([]marathonapi.Volume, 1)
 		if o.choice != "" {
-			volumes, err = way.restoreChosen(ctx, out, args[0], settings, o, restoreplan.Define(before.apps))
+			volumes, err = c.restoreChosen(ctx, out, args[0], settings, o, restoreplan.Define(users))
 		} else {
-			volumes[0], err = way.restoreVolume(ctx, args[0], settings, archive)
+			volumes[0], err = c.restoreVolume(ctx, args[0], settings, archive)
 		}
 		if err != nil {
 			return cli.ForScripts(err)
@@ -252,17 +255,17 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 		for _, volume := range volumes {
 			fmt.Fprintln(out, volume)
 			if settings.Host != "" {
-				way.warnOfPlacement(ctx, command.ErrOrStderr(), volume)
+				c.warnOfPlacement(ctx, command.ErrOrStderr(), volume)
 			}
-			way.warnOfHostPaths(ctx, command.ErrOrStderr(), volume)
-			if err := way.printKept(ctx, out, volume.Name); err != nil {
+			c.warnOfHostPaths(ctx, command.ErrOrStderr(), volume)
+			if err := c.printKept(ctx, out, volume.Name); err != nil {
 				return err
 			}
 		}
-		if *apps.detach {
+		if *detach {
 			return nil
 		}
-		err = apps.awaitUsers(ctx, out, command.ErrOrStderr(), before, volumes)
+		err = apps.AwaitUsers(ctx, c.Client, *timeout, out, command.ErrOrStderr(), former, users, volumes)
 		if err = cli.ForScripts(err); err != nil && cli.StatusOf(err) != cli.StatusNotRunning {
 			err = fmt.Errorf("%w\n%s is restored, but it is unknown whether its apps run; see `troupe app list`", err, cli.Printable(volumes[0].Name))
 		}
@@ -271,49 +274,49 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 	return command
 }
 
-// RestoreVolume creates a named volume with the files of a tar archive. If the volume exists, it is replaced.
-func RestoreVolume(ctx context.Context, d Declared, name string, settings VolumeSettings, archive io.Reader) (Volume, error) {
-	return d.restoreVolume(ctx, name, settings, archive)
+// RestoreArchive creates a named volume with the files of a tar archive. If the volume exists, it is replaced.
+func RestoreArchive(ctx context.Context, marathon marathonapi.Client, name string, settings marathonapi.VolumeSettings, archive io.Reader) (marathonapi.Volume, error) {
+	return client{Client: marathon}.restoreVolume(ctx, name, settings, archive)
 }
 
 // restoreVolume adds a generation, fills it unless the archive is nil, and makes it the current one.
-func (p marathonAddress) restoreVolume(ctx context.Context, name string, settings VolumeSettings, archive io.Reader) (Volume, error) {
+func (c client) restoreVolume(ctx context.Context, name string, settings marathonapi.VolumeSettings, archive io.Reader) (marathonapi.Volume, error) {
 	settings.Empty = archive == nil
-	volume, err := p.volume(ctx, "POST", name, "::restore", settings)
+	volume, err := c.BeginRestore(ctx, name, settings)
 	if err != nil {
 		return volume, err
 	}
-	volume, err = p.awaitVolume(ctx, volume, func(v Volume) bool { return v.Available || v.State != "restoring" })
+	volume, err = c.awaitVolume(ctx, volume, func(v marathonapi.Volume) bool { return v.Available || v.State != "restoring" })
 	if err == nil && volume.State != "restoring" {
 		err = errors.New("another restore of the volume has replaced this one")
 	}
 	if err == nil && archive != nil {
 		var answer *http.Response
-		if answer, err = p.transfer(ctx, volume, "PUT", url.Values{}, io.NopCloser(archive)); err == nil {
+		if answer, err = c.transfer(ctx, volume, "PUT", url.Values{}, io.NopCloser(archive)); err == nil {
 			answer.Body.Close()
 		}
 	}
 	if err != nil {
-		if overtaken := p.checkOvertaken(ctx, volume); overtaken != nil {
+		if overtaken := c.checkOvertaken(ctx, volume); overtaken != nil {
 			return volume, overtaken
 		}
-		p.abandon(ctx, volume.ID)
+		c.abandon(ctx, volume.ID)
 		return volume, fmt.Errorf("%w\n%s was not replaced", err, cli.Printable(volume.Name))
 	}
-	now, err := p.volume(ctx, "POST", volume.ID, "::commit", nil)
+	now, err := c.CommitRestore(ctx, volume.ID)
 	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {
-		return volume, cmp.Or(p.checkOvertaken(ctx, volume), err)
+		return volume, cmp.Or(c.checkOvertaken(ctx, volume), err)
 	}
 	if err != nil {
 		return volume, withUnknownCommit(err, volume)
 	}
-	return p.awaitRecord(ctx, now)
+	return c.awaitRecord(ctx, now)
 }
 
 // checkOvertaken returns an error if a restore has failed because a later one has begun. Marathon then abandons the earlier generation,
-// so each step can fail in its own way.
-func (p marathonAddress) checkOvertaken(ctx context.Context, own Volume) error {
-	volumes, _ := VolumesOf(ctx, p.Service) // Without them, the caller reports its own error.
+// so each step can fail in its own c.
+func (c client) checkOvertaken(ctx context.Context, own marathonapi.Volume) error {
+	volumes, _ := c.Volumes(ctx) // Without them, the caller reports its own error.
 	for _, v := range volumes {
 		if v.Name == own.Name && v.Generation > own.Generation && (v.State == "restoring" || v.IsCurrent()) {
 			return cli.Refused(errors.New(cli.Printable(fmt.Sprintf("%s was not replaced by this command, because another restore of it has begun meanwhile, "+
@@ -324,10 +327,10 @@ func (p marathonAddress) checkOvertaken(ctx context.Context, own Volume) error {
 }
 
 // abandon deletes the generation of a failed restore. If that fails too, it stays in the list.
-func (p marathonAddress) abandon(ctx context.Context, id string) {
+func (c client) abandon(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ToolTimeout)
 	defer cancel()
-	if volume, err := p.volume(ctx, "GET", id, "", nil); err == nil && volume.State == "restoring" {
-		p.volume(ctx, "DELETE", id, "", nil)
+	if volume, err := c.Volume(ctx, id); err == nil && volume.State == "restoring" {
+		c.DeleteVolume(ctx, id)
 	}
 }

@@ -1,4 +1,4 @@
-package apps
+package volumes
 
 import (
 	"cmp"
@@ -6,64 +6,21 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
-	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/cluster/restoreplan"
+	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/snapshots"
-	"github.com/troupe-project/troupe/messages/units"
 )
-
-// addUsage adds the used sizes and the times of the last snapshots. Without a leading master that has them, they stay unknown.
-func (p marathonAddress) addUsage(ctx context.Context, volumes []Volume) {
-	if len(volumes) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
-	defer cancel()
-	status := &snapshots.Status{}
-	if leader, err := p.leader(ctx); err != nil || leader.Get(ctx, snapshots.Path+"?sizes=true", status) != nil {
-		return
-	}
-	latest := map[string]string{} // by persistence ID
-	for _, one := range status.Snapshots {
-		latest[one.PersistenceId] = time.Unix(one.Time, 0).UTC().Format(time.RFC3339)
-	}
-	for i, v := range volumes {
-		if size := ordered.First(status.Sizes, func(s *snapshots.VolumeSize) bool {
-			return s.AgentId == v.AgentID && s.PersistenceId == v.PersistenceID
-		}); size != nil {
-			volumes[i].UsedBytes = &size.Bytes
-		}
-		if v.PersistenceID != "" {
-			volumes[i].LastSnapshotAt = latest[v.PersistenceID]
-		}
-	}
-}
-
-func (v Volume) usedSize() string {
-	if v.UsedBytes == nil {
-		return "-"
-	}
-	return units.FormatSize(*v.UsedBytes)
-}
-
-func (v Volume) snapshotAge() string {
-	at, err := time.Parse(time.RFC3339, v.LastSnapshotAt)
-	if err != nil {
-		return "-"
-	}
-	return cli.Age(float64(at.Unix()))
-}
 
 // snapshotOptions are the flags of `troupe volume restore` for a snapshot.
 type snapshotOptions struct {
@@ -72,8 +29,8 @@ type snapshotOptions struct {
 }
 
 // restoreChosen implements `troupe volume restore --snapshot`. The first result is the volume with this name.
-func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name string, settings VolumeSettings, o snapshotOptions, users restoreplan.Definitions) ([]Volume, error) {
-	leader, err := p.leader(ctx)
+func (c client) restoreChosen(ctx context.Context, out io.Writer, name string, settings marathonapi.VolumeSettings, o snapshotOptions, users restoreplan.Definitions) ([]marathonapi.Volume, error) {
+	leader, err := c.Leader(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +43,7 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 		return nil, err
 	}
 	if !o.yes {
-		if err := p.confirmOrigin(ctx, appid.Absolute(name), one); err != nil {
+		if err := c.confirmOrigin(ctx, appid.Absolute(name), one); err != nil {
 			return nil, err
 		}
 	}
@@ -99,7 +56,7 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 	}
 	warnOfSecrets(ctx, out, leader, users, restores)
 	if o.choice == "latest" {
-		volumes, err := VolumesOf(ctx, p.Service)
+		volumes, err := c.Volumes(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -120,7 +77,7 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 			return nil, err
 		}
 	}
-	return p.restoreSnapshots(ctx, restores, o.discard)
+	return c.restoreSnapshots(ctx, restores, o.discard)
 }
 
 // restores returns the requested restore, followed by those of the other volumes of its apps. Only the user knows whether they must fit
@@ -147,13 +104,13 @@ func (o snapshotOptions) restores(status *snapshots.Status, users restoreplan.De
 		return nil, cli.UsageError{Err: errors.New("flag --discard_current can't be used with --together; scale the apps to 0, and restore each volume with --alone and the same time")}
 	}
 	for _, other := range plan.Found {
-		all = append(all, Restore{Name: other.Volume, Snapshot: other, settings: VolumeSettings{Host: own.settings.Host}})
+		all = append(all, Restore{Name: other.Volume, Snapshot: other, settings: marathonapi.VolumeSettings{Host: own.settings.Host}})
 	}
 	return all, nil
 }
 
 // warnOfGeneration warns if a snapshot is not of the current generation, for example because a restore was undone after it.
-func warnOfGeneration(out io.Writer, volumes []Volume, one *snapshots.Snapshot) {
+func warnOfGeneration(out io.Writer, volumes []marathonapi.Volume, one *snapshots.Snapshot) {
 	for _, v := range volumes {
 		if v.ID == one.Volume && v.PersistenceID != one.PersistenceId {
 			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: this snapshot is of generation %d, but the current one is %d; "+
@@ -164,8 +121,8 @@ func warnOfGeneration(out io.Writer, volumes []Volume, one *snapshots.Snapshot) 
 
 // warnOfNewStart warns if a snapshot is of a generation that may have begun empty, as after `troupe volume delete`, and an earlier
 // generation has snapshots. It reports whether it has warned.
-func warnOfNewStart(out io.Writer, volumes []Volume, status *snapshots.Status, one *snapshots.Snapshot) bool {
-	if slices.ContainsFunc(volumes, func(v Volume) bool { return v.PersistenceID == one.PersistenceId && v.Restored }) {
+func warnOfNewStart(out io.Writer, volumes []marathonapi.Volume, status *snapshots.Status, one *snapshots.Snapshot) bool {
+	if slices.ContainsFunc(volumes, func(v marathonapi.Volume) bool { return v.PersistenceID == one.PersistenceId && v.Restored }) {
 		return false
 	}
 	first := slices.IndexFunc(status.Snapshots, func(other *snapshots.Snapshot) bool {
@@ -190,12 +147,12 @@ func warnOfEmptied(out io.Writer, status *snapshots.Status, one *snapshots.Snaps
 }
 
 // confirmOrigin asks before an existing volume gets the files of another one. Scripts are refused, because its apps would restart on them.
-func (p marathonAddress) confirmOrigin(ctx context.Context, name string, one *snapshots.Snapshot) error {
+func (c client) confirmOrigin(ctx context.Context, name string, one *snapshots.Snapshot) error {
 	if one.Volume == name {
 		return nil
 	}
-	volumes, err := VolumesOf(ctx, p.Service)
-	if err != nil || !slices.ContainsFunc(volumes, func(v Volume) bool { return v.Name == name }) {
+	volumes, err := c.Volumes(ctx)
+	if err != nil || !slices.ContainsFunc(volumes, func(v marathonapi.Volume) bool { return v.Name == name }) {
 		return err
 	}
 	text := cli.Printable(one.Id + " is a snapshot of " + one.Volume + ", not of " + name)
@@ -209,38 +166,40 @@ func (p marathonAddress) confirmOrigin(ctx context.Context, name string, one *sn
 type Restore struct {
 	Name     string
 	Snapshot *snapshots.Snapshot
-	settings VolumeSettings
+	settings marathonapi.VolumeSettings
 }
 
 // RestoreLost replaces volumes at the same moment, or a single one without a snapshot by an empty one. It prints nothing, and can be
 // called concurrently. It passes to waiting what the switch waits for, and an empty text afterwards.
-func RestoreLost(ctx context.Context, d Declared, restores []Restore, waiting func(string)) ([]Volume, error) {
-	if d.waiting = waiting; restores[0].Snapshot == nil {
-		volume, err := d.restoreVolume(ctx, restores[0].Name, VolumeSettings{}, nil)
-		return []Volume{volume}, err
+func RestoreLost(ctx context.Context, marathon marathonapi.Client, restores []Restore, waiting func(string)) ([]marathonapi.Volume, error) {
+	c := client{marathon, waiting}
+	if restores[0].Snapshot == nil {
+		volume, err := c.restoreVolume(ctx, restores[0].Name, marathonapi.VolumeSettings{}, nil)
+		return []marathonapi.Volume{volume}, err
 	}
-	return d.restoreSnapshots(ctx, restores, false)
+	return c.restoreSnapshots(ctx, restores, false)
 }
 
 // restoreSnapshots fills new generations while the apps run, and lets Marathon switch to all of them at once. With discard, it first
 // deletes the current one.
-func (p marathonAddress) restoreSnapshots(ctx context.Context, restores []Restore, discard bool) ([]Volume, error) {
-	var filled []Volume
+func (c client) restoreSnapshots(ctx context.Context, restores []Restore, discard bool) ([]marathonapi.Volume, error) {
+	var filled []marathonapi.Volume
 	var ids []string
 	for _, r := range restores {
-		volume, err := p.fill(ctx, r.Name, r.settings, r.Snapshot, discard)
+		volume, err := c.fill(ctx, r.Name, r.settings, r.Snapshot, discard)
 		if err != nil {
 			for _, earlier := range filled {
-				err = fmt.Errorf("%w\n%s", err, cli.Printable(p.giveUp(ctx, earlier, true)))
+				err = fmt.Errorf("%w\n%s", err, cli.Printable(c.giveUp(ctx, earlier, true)))
 			}
 			return nil, err
 		}
 		filled, ids = append(filled, volume), append(ids, volume.ID)
 	}
-	first, query := filled[0], url.Values{"online": {"true"}, "with": {strings.Join(ids[1:], ",")}}
-	now, err := p.whenUnused(ctx, "POST", first.ID, "::commit?"+query.Encode(), func(v Volume) bool { return v.State != "restoring" })
+	first := filled[0]
+	commit := func() (marathonapi.Volume, error) { return c.CommitOnlineRestore(ctx, first.ID, ids[1:]...) }
+	now, err := c.whenUnused(ctx, commit, func(v marathonapi.Volume) bool { return v.State != "restoring" })
 	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {
-		return nil, cmp.Or(p.checkOvertaken(ctx, first),
+		return nil, cmp.Or(c.checkOvertaken(ctx, first),
 			fmt.Errorf("%w\nThis command hasn't replaced %s, but another restore may have; see `troupe volume list`", err, cli.Printable(first.Name)))
 	}
 	if err != nil {
@@ -248,11 +207,11 @@ func (p marathonAddress) restoreSnapshots(ctx context.Context, restores []Restor
 	}
 	for i := range filled {
 		if i > 0 {
-			if now, err = p.volume(ctx, "GET", filled[i].ID, "", nil); err != nil {
+			if now, err = c.Volume(ctx, filled[i].ID); err != nil {
 				return nil, withUnknownCommit(err, filled[i])
 			}
 		}
-		if filled[i], err = p.awaitRecord(ctx, now); err != nil {
+		if filled[i], err = c.awaitRecord(ctx, now); err != nil {
 			return nil, err
 		}
 	}
@@ -260,23 +219,23 @@ func (p marathonAddress) restoreSnapshots(ctx context.Context, restores []Restor
 }
 
 // fill adds a generation with the files of a snapshot.
-func (p marathonAddress) fill(ctx context.Context, name string, settings VolumeSettings, one *snapshots.Snapshot, discard bool) (Volume, error) {
-	leader, err := p.leader(ctx)
+func (c client) fill(ctx context.Context, name string, settings marathonapi.VolumeSettings, one *snapshots.Snapshot, discard bool) (marathonapi.Volume, error) {
+	leader, err := c.Leader(ctx)
 	if err != nil {
-		return Volume{}, err
+		return marathonapi.Volume{}, err
 	}
-	existing, err := VolumesOf(ctx, p.Service)
+	existing, err := c.Volumes(ctx)
 	if err != nil {
-		return Volume{}, err
+		return marathonapi.Volume{}, err
 	}
-	var current Volume
-	if at := slices.IndexFunc(existing, func(v Volume) bool { return v.ID == appid.Absolute(name) }); at >= 0 {
+	var current marathonapi.Volume
+	if at := slices.IndexFunc(existing, func(v marathonapi.Volume) bool { return v.ID == appid.Absolute(name) }); at >= 0 {
 		current = existing[at]
 	}
 	if settings.Size == 0 && current.Size == 0 && (current.ID == "" || current.Lost) {
 		settings.Size = one.Size
 	}
-	earlier := slices.IndexFunc(existing, func(v Volume) bool { return v.Name == appid.Absolute(name) && v.State == "restoring" })
+	earlier := slices.IndexFunc(existing, func(v marathonapi.Volume) bool { return v.Name == appid.Absolute(name) && v.State == "restoring" })
 	isRepeated := earlier >= 0
 	if isRepeated && current.ID == "" && existing[earlier].Available { // After --discard_current, only this entry has the volume's host.
 		settings.Host = cmp.Or(settings.Host, existing[earlier].AgentID)
@@ -284,59 +243,59 @@ func (p marathonAddress) fill(ctx context.Context, name string, settings VolumeS
 	discard = discard && current.PersistenceID != ""
 	if discard {
 		if err := checkDiscard(ctx, leader, current, settings, one); err != nil {
-			return Volume{}, fmt.Errorf("%w\n%s was not changed", err, cli.Printable(current.Name))
+			return marathonapi.Volume{}, fmt.Errorf("%w\n%s was not changed", err, cli.Printable(current.Name))
 		}
 	}
-	volume, err := p.volume(ctx, "POST", name, "::restore?online=true", settings)
+	volume, err := c.BeginOnlineRestore(ctx, name, settings)
 	if err != nil {
 		return volume, err
 	}
-	isCreated := func(v Volume) bool { return v.Available || v.State != "restoring" }
+	isCreated := func(v marathonapi.Volume) bool { return v.Available || v.State != "restoring" }
 	if discard && settings.Size > current.Size { // The deletion may not free enough for it.
-		volume, err = p.awaitVolume(ctx, volume, isCreated)
+		volume, err = c.awaitVolume(ctx, volume, isCreated)
 	}
 	if discard && err == nil {
-		err = p.discard(ctx, current)
+		err = c.discard(ctx, current)
 	}
 	if err == nil {
-		volume, err = p.awaitVolume(ctx, volume, isCreated)
+		volume, err = c.awaitVolume(ctx, volume, isCreated)
 	}
 	if err == nil && volume.State != "restoring" {
 		err = errors.New("another restore of the volume has replaced this one")
 	}
 	if err == nil {
-		end := p.showActivity(func() string { return "filling " + cli.Printable(volume.ID+" on "+volume.Host) })
+		end := c.showActivity(func() string { return "filling " + cli.Printable(volume.ID+" on "+volume.Host) })
 		err = snapshot.WithEarlier(ctx, leader, snapshot.Fill(ctx, leader, one, volume.AgentID, volume.PersistenceID), volume.Name, one)
 		end()
 	}
 	if err != nil {
-		if overtaken := p.checkOvertaken(ctx, volume); overtaken != nil {
+		if overtaken := c.checkOvertaken(ctx, volume); overtaken != nil {
 			return volume, overtaken
 		}
-		return volume, fmt.Errorf("%w\n%s", err, cli.Printable(p.giveUp(ctx, volume, discard || isRepeated)))
+		return volume, fmt.Errorf("%w\n%s", err, cli.Printable(c.giveUp(ctx, volume, discard || isRepeated)))
 	}
 	return volume, nil
 }
 
 // giveUp ends a failed restore, and returns its consequence. If the current generation was deleted for it, the new one remains, so that
 // an update doesn't start the apps with an empty volume.
-func (p marathonAddress) giveUp(ctx context.Context, restoring Volume, mayBeDeleted bool) string {
+func (c client) giveUp(ctx context.Context, restoring marathonapi.Volume, mayBeDeleted bool) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ToolTimeout)
 	defer cancel()
 	if mayBeDeleted {
-		switch _, err := p.volume(ctx, "GET", restoring.Name, "", nil); {
+		switch _, err := c.Volume(ctx, restoring.Name); {
 		case cli.IsNotFound(err):
 			return restoring.Name + " has no files now; its apps wait until you repeat the restore, or use an earlier snapshot"
 		case err != nil:
 			return "The former files of " + restoring.Name + " may have been deleted; see `troupe volume list`. Its apps then wait until you repeat the restore"
 		}
 	}
-	p.abandon(ctx, restoring.ID)
+	c.abandon(ctx, restoring.ID)
 	return restoring.Name + " was not replaced"
 }
 
 // checkDiscard returns an error if a restore is known to fail after the current generation was deleted.
-func checkDiscard(ctx context.Context, leader cli.Endpoint, current Volume, settings VolumeSettings, one *snapshots.Snapshot) error {
+func checkDiscard(ctx context.Context, leader cli.Endpoint, current marathonapi.Volume, settings marathonapi.VolumeSettings, one *snapshots.Snapshot) error {
 	switch limit := cmp.Or(settings.Size, current.Size); {
 	case !current.Available || !slices.Contains([]string{"", current.Host, current.AgentID}, settings.Host):
 		return cli.Refused(errors.New(cli.Printable("--discard_current frees space only on " + current.Host + ", if that host is connected; leave the flag out")))
@@ -347,36 +306,56 @@ func checkDiscard(ctx context.Context, leader cli.Endpoint, current Volume, sett
 }
 
 // discard deletes the current generation, and waits until its space is free.
-func (p marathonAddress) discard(ctx context.Context, current Volume) error {
-	id := fmt.Sprintf("%s@%d", current.Name, current.Generation)
-	deleting, err := p.whenUnused(ctx, "DELETE", id, "?online=true", func(v Volume) bool { return !v.IsCurrent() })
+func (c client) discard(ctx context.Context, current marathonapi.Volume) error {
+	remove := func() (marathonapi.Volume, error) {
+		return c.DeleteVolumeOnline(ctx, fmt.Sprintf("%s@%d", current.Name, current.Generation))
+	}
+	deleting, err := c.whenUnused(ctx, remove, func(v marathonapi.Volume) bool { return !v.IsCurrent() })
 	if err != nil {
 		return err
 	}
-	if _, err = p.awaitVolume(ctx, deleting, func(v Volume) bool { return v.State != "deleting" }); cli.IsNotFound(err) {
+	if _, err = c.awaitVolume(ctx, deleting, func(v marathonapi.Volume) bool { return v.State != "deleting" }); cli.IsNotFound(err) {
 		return nil
 	}
 	return err
 }
 
 // whenUnused repeats a request that stops the instances on a volume, until it has had its effect.
-func (p marathonAddress) whenUnused(ctx context.Context, method, id, action string, done func(Volume) bool) (Volume, error) {
+func (c client) whenUnused(ctx context.Context, request func() (marathonapi.Volume, error), done func(marathonapi.Volume) bool) (marathonapi.Volume, error) {
 	var problem atomic.Pointer[string]
 	problem.Store(new("waiting for Marathon"))
-	defer p.showActivity(func() string { return cli.Printable(*problem.Load()) })()
-	if p.waiting != nil {
-		defer p.waiting("")
+	defer c.showActivity(func() string { return cli.Printable(*problem.Load()) })()
+	if c.waiting != nil {
+		defer c.waiting("")
 	}
 	for {
-		now, err := p.volume(ctx, method, id, action, nil)
+		now, err := request()
 		if err != nil || done(now) {
 			return now, err
 		}
-		if problem.Store(new(now.Problem)); p.waiting != nil {
-			p.waiting(now.Problem)
+		if problem.Store(new(now.Problem)); c.waiting != nil {
+			c.waiting(now.Problem)
 		}
-		if !sleep.For(ctx, lookAgain) {
+		if !sleep.For(ctx, marathonapi.PollInterval) {
 			return now, context.Cause(ctx)
 		}
+	}
+}
+
+// warnOfSecrets names the secrets of the volumes' apps that are newer than the snapshots.
+func warnOfSecrets(ctx context.Context, out io.Writer, leader cli.Endpoint, users restoreplan.Definitions, restores []Restore) {
+	var volumes []string
+	for _, r := range restores {
+		volumes = append(volumes, appid.Absolute(r.Name))
+	}
+	if len(users.Secrets(volumes...)) == 0 {
+		return
+	}
+	list := &local.SecretList{}
+	if err := leader.Get(ctx, secretstore.Path, list); err != nil {
+		fmt.Fprintln(out, "warning: it is unknown whether secrets have changed since the snapshot:", cli.Printable(err.Error()))
+	}
+	if text := users.ChangedSecrets(volumes, restores[0].Snapshot.Time, restoreplan.ChangeTimes(list.Secrets)); text != "" {
+		fmt.Fprintln(out, "warning:", cli.Printable(text))
 	}
 }

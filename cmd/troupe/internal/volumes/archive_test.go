@@ -1,4 +1,4 @@
-package apps
+package volumes
 
 import (
 	"io"
@@ -6,6 +6,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 )
 
 // A second restore begins while the first one waits for its generation, which Marathon then removes.
@@ -22,9 +25,8 @@ func TestOvertakenRestore(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	var service Declared
-	service.Service.Address = server.Listener.Addr().String()
-	if _, err := RestoreVolume(t.Context(), service, "/data", VolumeSettings{}, nil); err == nil || !strings.Contains(err.Error(), "another restore of it has begun") {
+	marathon := marathonapi.Of(cli.Service{Address: server.Listener.Addr().String()})
+	if _, err := RestoreArchive(t.Context(), marathon, "/data", marathonapi.VolumeSettings{}, nil); err == nil || !strings.Contains(err.Error(), "another restore of it has begun") {
 		t.Errorf("got %v", err)
 	}
 }

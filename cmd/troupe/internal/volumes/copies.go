@@ -1,4 +1,4 @@
-package apps
+package volumes
 
 import (
 	"context"
@@ -12,10 +12,12 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 )
 
-func newVolumeUseCommand() *cobra.Command {
+func newUseCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "use NAME[@GENERATION]",
 		Short: "Choose the copy of a volume that apps and jobs use",
@@ -28,16 +30,16 @@ is refused. An orphaned volume is given back to its app.`,
   troupe volume use shop/data --host=host1 --generation=1`,
 		Args: cli.Arguments(1, 1, "a volume name"),
 	}
-	way := defineMarathonPlace(flags.On(command.Flags()))
+	c := defineClient(flags.On(command.Flags()))
 	host := command.Flags().String("host", "", "host of the copy, or the ID of its agent; optional with @GENERATION")
 	generation := command.Flags().Uint16("generation", 0, "generation of the copy, if the host has several")
-	command.ValidArgsFunction = way.completeVolume
+	command.ValidArgsFunction = c.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		ctx, out := command.Context(), command.OutOrStdout()
 		if *host == "" && !strings.Contains(args[0], "@") {
 			return cli.UsageError{Err: errors.New("flag --host is required; `troupe volume list` shows the copies")}
 		}
-		volume, err := way.volume(ctx, "POST", args[0], "::use", map[string]any{"host": *host, "generation": *generation})
+		volume, err := c.UseVolume(ctx, args[0], *host, int(*generation))
 		if err == nil && (volume.State == "orphaned" || volume.State == "reclaimed") {
 			_, err = fmt.Fprintln(out, cli.Printable(volume.ID)+": given back to its app, but not in use yet. The next instance that is added starts on it; "+
 				"running instances keep their own volumes, also when they restart. To exchange the volume of an app with one instance, "+
@@ -45,26 +47,26 @@ is refused. An orphaned volume is given back to its app.`,
 			return err
 		}
 		if err == nil {
-			volume, err = way.awaitRecord(ctx, volume)
+			volume, err = c.awaitRecord(ctx, volume)
 		}
 		if err != nil {
 			return cli.ForScripts(err)
 		}
 		fmt.Fprintln(out, volume)
-		way.warnOfOtherVolumes(ctx, command.ErrOrStderr(), volume, "keep the apps at 0 instances until you have chosen the matching copy of each")
-		return way.printKept(ctx, out, volume.Name)
+		c.warnOfOtherVolumes(ctx, command.ErrOrStderr(), volume, "keep the apps at 0 instances until you have chosen the matching copy of each")
+		return c.printKept(ctx, out, volume.Name)
 	}
 	return command
 }
 
 // withUnknownCommit adds the possible consequence to the error of a commit, which Marathon may have received.
-func withUnknownCommit(err error, restored Volume) error {
+func withUnknownCommit(err error, restored marathonapi.Volume) error {
 	return fmt.Errorf("%w\n%s may have been switched to the restored files in generation %d; see `troupe volume list`", err, cli.Printable(restored.Name), restored.Generation)
 }
 
 // awaitRecord waits until the disk of a chosen copy has recorded the choice, so that an older backup can't undo it.
-func (p marathonAddress) awaitRecord(ctx context.Context, chosen Volume) (Volume, error) {
-	volume, err := p.awaitVolume(ctx, chosen, func(v Volume) bool { return v.Available || v.PersistenceID != chosen.PersistenceID })
+func (c client) awaitRecord(ctx context.Context, chosen marathonapi.Volume) (marathonapi.Volume, error) {
+	volume, err := c.awaitVolume(ctx, chosen, func(v marathonapi.Volume) bool { return v.Available || v.PersistenceID != chosen.PersistenceID })
 	if err == nil && volume.PersistenceID != chosen.PersistenceID {
 		return volume, errors.New(cli.Printable("another generation of " + chosen.Name + " has been chosen in the meantime; see `troupe volume list`"))
 	}
@@ -75,7 +77,7 @@ func (p marathonAddress) awaitRecord(ctx context.Context, chosen Volume) (Volume
 	return volume, err
 }
 
-func newVolumePruneCommand() *cobra.Command {
+func newPruneCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "prune",
 		Short: "Delete replaced and orphaned volumes",
@@ -85,24 +87,24 @@ The replaced generations of a volume that is missing, not ready or still empty a
 orphaned volumes of an app that is waiting, or has no other volume on a connected host.`,
 		Args: cli.NoArguments,
 	}
-	way, yes := defineMarathonPlace(flags.On(command.Flags())), defineYes(command)
+	c, yes := defineClient(flags.On(command.Flags())), volumeflag.DefineYes(command)
 	command.RunE = func(command *cobra.Command, _ []string) error {
-		return cli.ForScripts(way.pruneVolumes(command.Context(), command.OutOrStdout(), *yes))
+		return cli.ForScripts(c.prune(command.Context(), command.OutOrStdout(), *yes))
 	}
 	return command
 }
 
-func (p marathonAddress) pruneVolumes(ctx context.Context, out io.Writer, yes bool) error {
-	volumes, err := VolumesOf(ctx, p.Service)
+func (c client) prune(ctx context.Context, out io.Writer, yes bool) error {
+	volumes, err := c.Volumes(ctx)
 	if err != nil {
 		return err
 	}
-	var unused []Volume
+	var unused []marathonapi.Volume
 	for _, v := range volumes {
-		at := slices.IndexFunc(volumes, func(other Volume) bool { return other.Name == v.Name && other.IsCurrent() })
+		at := slices.IndexFunc(volumes, func(other marathonapi.Volume) bool { return other.Name == v.Name && other.IsCurrent() })
 		switch {
-		case !v.isKept() && v.State != "orphaned":
-		case at < 0 && v.isKept():
+		case !v.IsKept() && v.State != "orphaned":
+		case at < 0 && v.IsKept():
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" has no current generation; `troupe volume delete "+v.ID+"` deletes it"))
 		case at >= 0 && volumes[at].State != "ready":
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" is not ready"))
@@ -135,12 +137,12 @@ func (p marathonAddress) pruneVolumes(ctx context.Context, out io.Writer, yes bo
 	}
 	for _, v := range unused {
 		// The list may be old by now, and the ID may refer to a volume that has been chosen since.
-		now, failure := p.volume(ctx, "GET", v.ID, "", nil)
+		now, failure := c.Volume(ctx, v.ID)
 		if failure == nil && (now.State != v.State || now.PersistenceID != v.PersistenceID) {
 			failure = errors.New(cli.Printable(v.ID + " is kept, because it has changed"))
 		}
 		if failure == nil {
-			failure = p.destroyVolume(ctx, out, now)
+			failure = c.destroyVolume(ctx, out, now)
 		}
 		err = errors.Join(err, failure)
 	}

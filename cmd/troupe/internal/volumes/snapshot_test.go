@@ -1,4 +1,4 @@
-package apps
+package volumes
 
 import (
 	"archive/tar"
@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cluster/restoreplan"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
@@ -61,7 +62,7 @@ func TestVolumesOfARestore(t *testing.T) {
 
 // After a restore was undone, the latest snapshot can have the files of the abandoned generation.
 func TestSnapshotOfAnotherGeneration(t *testing.T) {
-	volumes := []Volume{{ID: "/data", Name: "/data", PersistenceID: "first"}, {ID: "/data@2", Name: "/data", PersistenceID: "second"}}
+	volumes := []marathonapi.Volume{{ID: "/data", Name: "/data", PersistenceID: "first"}, {ID: "/data@2", Name: "/data", PersistenceID: "second"}}
 	for id, warns := range map[string]bool{"first": false, "second": true} {
 		var out strings.Builder
 		if warnOfGeneration(&out, volumes, &snapshots.Snapshot{Volume: "/data", PersistenceId: id}); (out.Len() > 0) != warns {
@@ -87,7 +88,7 @@ func TestSnapshotOfRecreatedVolume(t *testing.T) {
 			status.Snapshots = append(status.Snapshots, &snapshots.Snapshot{Id: strconv.Itoa(i), Volume: "/data", PersistenceId: string(id)})
 		}
 		var out strings.Builder
-		warned := warnOfNewStart(&out, []Volume{{ID: "/data", PersistenceID: "b", Restored: c.restored}}, status, status.Snapshots[len(c.generations)-1])
+		warned := warnOfNewStart(&out, []marathonapi.Volume{{ID: "/data", PersistenceID: "b", Restored: c.restored}}, status, status.Snapshots[len(c.generations)-1])
 		if warned != (c.want != "") || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: got %t, %q", name, warned, &out)
 		}

@@ -1,0 +1,133 @@
+package marathonapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// Volume is one generation of a named volume, as /v2/volumes shows it.
+type Volume struct {
+	ID            string   `json:"id"`
+	Name          string   `json:"name"`
+	Generation    int      `json:"generation"`
+	State         string   `json:"state"`
+	Available     bool     `json:"available"`
+	Host          string   `json:"host"`
+	AgentID       string   `json:"agentId"`
+	PersistenceID string   `json:"persistenceId"`
+	Size          int64    `json:"size"`
+	Apps          []string `json:"apps"`
+	CreatedAt     string   `json:"createdAt"`
+	Problem       string   `json:"problem"`
+	Restored      bool     `json:"restored"`
+	LastUsedAt    string   `json:"lastUsedAt"`
+	Lost          bool     `json:"lost,omitempty"`
+}
+
+// IsCurrent reports whether tasks use this generation.
+func (v Volume) IsCurrent() bool {
+	return v.ID == v.Name && v.State != "orphaned" && v.State != "reclaimed"
+}
+
+// IsKept reports whether only `troupe volume use` can make this generation of a named volume the current one.
+func (v Volume) IsKept() bool { return v.State == "replaced" || v.State == "abandoned" }
+
+// Limit formats the size.
+func (v Volume) Limit() string {
+	if v.Size == 0 {
+		return "no limit"
+	}
+	return cli.Megabytes(float64(v.Size))
+}
+
+func (v Volume) String() string {
+	return cli.Printable(fmt.Sprintf("%s: %s on %s, generation %d, %s", v.ID, v.State, cmp.Or(v.Host, "no host yet"), v.Generation, v.Limit()))
+}
+
+// VolumeSettings describe a new generation. All fields are optional.
+type VolumeSettings struct {
+	Host  string `json:"host"`
+	Size  int64  `json:"size"` // in MB
+	Empty bool   `json:"empty"`
+}
+
+// Volumes returns all generations of the named volumes.
+func (c Client) Volumes(ctx context.Context) ([]Volume, error) {
+	var found struct{ Volumes []Volume }
+	err := c.Get(ctx, "/v2/volumes", &found)
+	return found.Volumes, c.withoutVolumes(err)
+}
+
+// Volume returns the generation with an ID, which is NAME or NAME@GENERATION.
+func (c Client) Volume(ctx context.Context, id string) (Volume, error) {
+	return c.callVolume(ctx, http.MethodGet, id, "", nil)
+}
+
+// CreateVolume begins to create a volume.
+func (c Client) CreateVolume(ctx context.Context, name string, settings VolumeSettings) (Volume, error) {
+	return c.callVolume(ctx, http.MethodPut, name, "", settings)
+}
+
+// DeleteVolume begins to delete a generation that nothing uses.
+func (c Client) DeleteVolume(ctx context.Context, id string) (Volume, error) {
+	return c.callVolume(ctx, http.MethodDelete, id, "", nil)
+}
+
+// DeleteVolumeOnline stops the instances on a generation. It deletes the generation when it is repeated after they have stopped.
+func (c Client) DeleteVolumeOnline(ctx context.Context, id string) (Volume, error) {
+	return c.callVolume(ctx, http.MethodDelete, id, "?online=true", nil)
+}
+
+// UseVolume makes a copy the current generation. The host and the generation are optional if the ID is unambiguous.
+func (c Client) UseVolume(ctx context.Context, id, host string, generation int) (Volume, error) {
+	return c.callVolume(ctx, http.MethodPost, id, "::use", struct {
+		Generation int    `json:"generation"`
+		Host       string `json:"host"`
+	}{generation, host})
+}
+
+// BeginRestore adds a generation to a volume on which no task runs.
+func (c Client) BeginRestore(ctx context.Context, name string, settings VolumeSettings) (Volume, error) {
+	return c.callVolume(ctx, http.MethodPost, name, "::restore", settings)
+}
+
+// CommitRestore makes a generation of BeginRestore the current one.
+func (c Client) CommitRestore(ctx context.Context, id string) (Volume, error) {
+	return c.callVolume(ctx, http.MethodPost, id, "::commit", nil)
+}
+
+// BeginOnlineRestore adds a generation to a volume while its apps run.
+func (c Client) BeginOnlineRestore(ctx context.Context, name string, settings VolumeSettings) (Volume, error) {
+	return c.callVolume(ctx, http.MethodPost, name, "::restore?online=true", settings)
+}
+
+// CommitOnlineRestore stops the instances on the volumes of some generations. It switches to all of these at once when it is
+// repeated after the instances have stopped.
+func (c Client) CommitOnlineRestore(ctx context.Context, id string, others ...string) (Volume, error) {
+	query := url.Values{"online": {"true"}, "with": {strings.Join(others, ",")}}
+	return c.callVolume(ctx, http.MethodPost, id, "::commit?"+query.Encode(), nil)
+}
+
+func (c Client) callVolume(ctx context.Context, method, id, action string, body any) (Volume, error) {
+	if appid.Absolute(id) == "/" || strings.Contains(id, ":") {
+		return Volume{}, cli.UsageError{Err: fmt.Errorf("invalid volume name %q", id)}
+	}
+	var found struct{ Volume Volume }
+	err := c.Call(ctx, method, "/v2/volumes"+escaped(id)+action, body, &found)
+	return found.Volume, c.withoutVolumes(err)
+}
+
+// withoutVolumes explains the response of a Marathon instance that doesn't have the resource.
+func (c Client) withoutVolumes(err error) error {
+	if unsupported := c.Unsupported(err, "has no named volumes"); unsupported != nil {
+		return cli.NotFound(unsupported)
+	}
+	return err
+}
