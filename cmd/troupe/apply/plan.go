@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,8 +107,6 @@ type planner struct {
 	secrets diff.Secrets
 	// project is nil without a Compose file.
 	project *composeProject
-	// predecessors are the apps that are removed first.
-	predecessors []string
 }
 
 // plan returns all changes, in the order in which they are made.
@@ -137,30 +134,33 @@ func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]cha
 	if err != nil {
 		return nil, err
 	}
-	if prune {
-		p.predecessors = slices.DeleteFunc(found.predecessors(existing), p.project.isInactive)
-	}
+	unlisted := p.unlistedServices(found, existing, prune)
 	groups := func(_ context.Context, all []definition) ([]change, error) { return planGroups(existing, all), nil }
+	services := func(ctx context.Context, all []definition) ([]change, error) {
+		return p.planServices(ctx, all, unlisted, existing)
+	}
 	all, err := p.planData(ctx)
 	wrong := []error{err, p.labelSecretUsers(ctx, existing, of(app), all)}
 	for _, part := range []struct {
 		plan  func(context.Context, []definition) ([]change, error)
 		kinds []string
-	}{{p.planAccess, []string{groupAccess}}, {p.planRoles, []string{quota, weight, reservation}}, {groups, []string{group}}, {p.planServices, []string{app, pod}}, {p.planJobs, []string{job}}} {
+	}{{p.planAccess, []string{groupAccess}}, {p.planRoles, []string{quota, weight, reservation}}, {groups, []string{group}}, {services, []string{app, pod}}, {p.planJobs, []string{job}}} {
 		if some := of(part.kinds...); some != nil {
 			changes, err := part.plan(ctx, some)
 			all, wrong = append(all, changes...), append(wrong, err)
 		}
 	}
+	if of(app, pod) == nil && unlisted != nil {
+		_, _, err := p.planApps(ctx, p.marathon, nil, unlisted, existing)
+		wrong = append(wrong, err)
+	}
 	wrong = append(wrong, p.checkSecrets(ctx, of(app, pod, job), found.provided))
 	if err := errors.Join(wrong...); err != nil {
 		return nil, err
 	}
-	unlisted, err := p.unlisted(ctx, found, existing, prune)
-	describeRenames(all, unlisted, writersByVolume(of(app)), existing.ByID())
-	warnOfSharedPaths(all, unlisted, existing.ByID())
 	warnOfJobWriters(all, of(app), existing.ByID())
-	return append(all, unlisted...), errors.Join(err, checkRenames(all, unlisted, existing.ByID()))
+	unlisted, err = p.completeUnlisted(ctx, found, unlisted, prune)
+	return append(all, unlisted...), err
 }
 
 // planRoles compares quotas, weights and reservations.
@@ -250,7 +250,8 @@ func dependenciesOf(group definition) []string {
 	return all
 }
 
-func (p planner) planServices(ctx context.Context, services []definition) ([]change, error) {
+// planServices compares apps and pods, and describes the unlisted ones.
+func (p planner) planServices(ctx context.Context, services []definition, unlisted []change, existing apps.Existing) ([]change, error) {
 	images, imageNotes, err := p.lookUpImages(ctx, services)
 	if err != nil {
 		return nil, err
@@ -260,15 +261,15 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 	for _, one := range services {
 		files = append(files, one.source.Path)
 	}
-	planned, invalid, err := p.marathon.WithImages(images).FromFiles(files).Plan(ctx, fieldsOf(services), p.force, p.predecessors...)
+	planned, invalid, err := p.planApps(ctx, p.marathon.WithImages(images).FromFiles(files), services, unlisted, existing)
 	if err != nil && !p.unpinned && strings.Contains(err.Error(), "--pin_images") {
 		p.unpinned = true
-		return p.planServices(ctx, services)
+		return p.planServices(ctx, services, unlisted, existing)
 	} else if err != nil {
 		return nil, err
 	}
 	if removeImageChecks(services, invalid) {
-		return p.planServices(ctx, services)
+		return p.planServices(ctx, services, unlisted, existing)
 	}
 	var wrong []error
 	for _, mistake := range invalid {
@@ -339,7 +340,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 			}
 		}
 		notes := slices.Concat([]string{c.Note, describeImages(service.NewImages), imageNotes[i]}, apps.Gates(service, one.id),
-			p.marathon.Obstacles(ctx, one.id, service, agents), p.describeVolumes(&c, service.Volumes))
+			p.marathon.Obstacles(ctx, one.id, service, agents), p.describeVolumes(&c, service))
 		c.Note, c.writers = strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; "), writers.joinedBy(one, service.Before)
 		c.left = leftVolumes(one, service.Before)
 		if one.fromCompose {
@@ -458,68 +459,6 @@ func parentsFirst(all []definition) []definition {
 		add(one)
 	}
 	return sorted
-}
-
-// covers reports whether an ID is in a group that has a document of its own, other than /.
-func (d definitions) covers(id string) bool {
-	return slices.ContainsFunc(d.groups, func(group string) bool { return group != "/" && (id == group || appid.Inside(id, group)) })
-}
-
-// unlisted returns the apps, pods and jobs in the groups of the files that the files don't contain.
-func (p planner) unlisted(ctx context.Context, found definitions, existing apps.Existing, prune bool) ([]change, error) {
-	if !slices.ContainsFunc(found.groups, found.covers) {
-		return nil, nil
-	}
-	listed, stored, declared := map[string]bool{}, existing.ByID(), found.appsByID()
-	for _, one := range found.all {
-		listed[one.kind+one.id] = true
-	}
-	action, note := keep, "not in any file; --prune removes it"
-	if prune {
-		action, note = remove, ""
-	}
-	var changes []change
-	add := func(kind, id, version string) {
-		if !listed[kind+id] && !(kind == app && p.project.isInactive(id)) {
-			listed[kind+id] = true
-			c := change{Kind: kind, ID: id, Action: action, Note: note, version: version, first: kind == app && slices.Contains(p.predecessors, id)}
-			taker := ""
-			if kind == app {
-				taker = portTaker(id, stored, declared)
-			}
-			if c.first && taker != "" {
-				c.Note = "is removed first, because " + taker + " takes over its port"
-			} else if other := domainTaker(id, stored, declared); c.first && other != "" {
-				c.Note = "is removed first, because " + other + " takes over its domain; requests fail until that app is ready"
-			} else if c.first {
-				c.Note = "is removed first, because another app takes over its volume"
-			} else if kind == app && !prune {
-				c.Note += p.project.describeSharedNames(id)
-				if taker != "" {
-					c.Note += "; " + taker + " needs its port, and can't start on the same host"
-				}
-			}
-			changes = append(changes, c)
-		}
-	}
-	for _, service := range existing.Services {
-		switch {
-		case !found.covers(service.ID):
-		case service.Pod:
-			add(pod, service.ID, comparedVersion(service))
-		default:
-			add(app, service.ID, comparedVersion(service))
-		}
-	}
-	names, err := p.chronos.With(ctx, groupVariable, found.covers)
-	if err != nil && found.jobs { // Otherwise there may be no Chronos.
-		return nil, err
-	}
-	for _, name := range names {
-		add(job, name, "")
-	}
-	slices.SortFunc(changes, func(a, b change) int { return cmp.Compare(a.ID, b.ID) })
-	return changes, p.noteVolumes(ctx, changes)
 }
 
 func count(n int, what string) string {

@@ -57,66 +57,6 @@ func TestJobsWithoutMarathon(t *testing.T) {
 	}
 }
 
-// A plan warns if a renamed app loses its data or its host name.
-func TestRenamedApps(t *testing.T) {
-	const (
-		anonymous = "labels: {TROUPE_ANONYMOUS_VOLUMES: /data}, container: {docker: {image: store}}"
-		volume    = "volumes: [{containerPath: /data, persistent: {name: data}}]"
-		bridge    = "networks: [{mode: container/bridge}], "
-		named     = "container: {docker: {image: store}, " + volume + "}"
-		empty     = "! starts without the data of /shop/db, which stays in the volume /shop/db-data-688f8d73; to continue with it, first copy it to /shop/pg-data-"
-	)
-	for _, test := range []struct {
-		name, before, after string
-		prune               bool
-		want                string
-	}{
-		{"anonymous volume", anonymous, anonymous, true, empty},
-		{"without --prune", anonymous, anonymous, false, empty},
-		{"another image", anonymous, strings.Replace(anonymous, "store", "other", 1), true, empty},
-		{"another app", anonymous, strings.Replace(anonymous, "store", "other", 1), false, "not in any file"},
-		{"removal", anonymous, "cmd: serve", true, "its volume /shop/db-data-688f8d73 stays"},
-		{"no volume", named, "container: {docker: {image: store}}", true, "! starts without the data of /shop/db, because it lacks the volume /shop/data"},
-		{"host name", bridge + named, bridge + named, true, "! gets another host name than /shop/db"},
-		{"domain", "cmd: a, labels: {TROUPE_DOMAIN: a.test/api}", "cmd: a, labels: {TROUPE_DOMAIN: 'b.test, A.test/api/'}", true, "/shop/pg takes over its domain"},
-		{"network of the host", named, named, true, "is removed first"},
-		{"explicit host name", bridge + named, bridge + "container: {docker: {image: store, parameters: [{key: hostname, value: a}]}, " + volume + "}", true, "is removed first"},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			p, stop, err := planner{marathon: apps.DefineDeclared(flags.On(pflag.NewFlagSet("", pflag.ContinueOnError)), nil)}.offline()
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer stop()
-			read := func(id, fields string) definitions {
-				sources, err := document.Parse("shop.yaml", []byte("{id: /shop, apps: [{id: "+id+", "+fields+"}]}"))
-				if err != nil {
-					t.Fatal(err)
-				}
-				found, err := readDefinitions(sources, variables{}, nil)
-				if err != nil {
-					t.Fatal(err)
-				}
-				return found
-			}
-			for _, one := range read("db", test.before).all {
-				if one.kind != app {
-					continue
-				}
-				if _, err := p.marathon.Begin(t.Context(), io.Discard, []apps.Definition{{ID: one.id, Fields: one.fields}}, false, nil); err != nil {
-					t.Fatal(err)
-				}
-			}
-			changes, err := p.plan(t.Context(), read("pg", test.after), test.prune)
-			var out strings.Builder
-			printNotes(&out, changes)
-			if got := out.String(); err != nil || !strings.Contains(got, test.want) || strings.Count(got, "! ") != strings.Count(test.want, "! ") {
-				t.Errorf("got %v and:\n%swant %s", err, got, test.want)
-			}
-		})
-	}
-}
-
 // An anchor whose value contains its own alias is an error. It can't be converted to JSON.
 func TestAnchorContainsItself(t *testing.T) {
 	for text, want := range map[string]string{

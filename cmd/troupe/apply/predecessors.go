@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -13,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
 // This file deals with the apps whose data, ports or domains other apps take over. Marathon removes them in the deployment of
@@ -161,12 +164,51 @@ func portTaker(id string, before, after map[string]object) string {
 	return ""
 }
 
-func (d definitions) appsByID() map[string]object {
-	all := map[string]object{}
-	for _, one := range d.all {
-		if one.kind == app {
-			all[one.id] = one.fields
+// domainTaker returns the app that gets a domain or a path of a removed one; empty if there is none. The maps contain the
+// definitions before and after the change, by ID.
+func domainTaker(id string, before, after map[string]object) string {
+	freed := claimedRoutes(before[id])
+	if len(freed) == 0 {
+		return ""
+	}
+	for _, other := range sortedKeys(after) {
+		if slices.ContainsFunc(claimedRoutes(after[other]), func(route string) bool { return slices.Contains(freed, route) }) {
+			return other
 		}
 	}
-	return all
+	return ""
+}
+
+// claimedRoutes returns the domains and redirects of an app with their paths, in the form in which Marathon compares them.
+func claimedRoutes(fields object) (routes []string) {
+	for _, label := range []string{marathon.DomainLabel, marathon.RedirectLabel} {
+		list, _ := field(fields, "labels", label).(string)
+		for _, item := range cli.SplitList(strings.ToLower(list)) {
+			address, path, _ := strings.Cut(item, "/")
+			name, _, _ := strings.Cut(address, ":")
+			routes = append(routes, name+"/"+strings.TrimSuffix(path, "/"))
+		}
+	}
+	return routes
+}
+
+// sharesVolume reports whether a new app writes to a volume to which another one writes.
+func sharesVolume(c change, id string, other object) bool {
+	written := writtenVolumes(id, other)
+	return slices.ContainsFunc(sortedKeys(writtenVolumes(c.ID, c.after)), func(name string) bool {
+		_, found := written[name]
+		return found
+	})
+}
+
+// writtenHostPaths returns the paths of the host with data to which an app can write.
+func writtenHostPaths(fields object) (paths []string) {
+	for _, volume := range listAt(fields, "container", "volumes") {
+		hostPath, _ := field(volume, "hostPath").(string)
+		mode, _ := field(volume, "mode").(string)
+		if source := namedvolume.WrittenHostPath(hostPath, mode); path.IsAbs(source) {
+			paths = append(paths, source)
+		}
+	}
+	return paths
 }

@@ -12,9 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
-	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
 // noteVolumes adds the persistent volumes without a name to the removals of apps and pods, which delete them.
@@ -27,19 +25,20 @@ func (p planner) noteVolumes(ctx context.Context, changes []change) (err error) 
 		if c.Volumes, err = apps.OwnVolumes(ctx, p.marathon, c.ID, c.Kind == pod); err != nil {
 			return err
 		}
-		if len(c.Volumes) > 0 {
-			c.Note = "deletes its volumes and their data: " + strings.Join(c.Volumes, ", ")
-		}
 	}
 	return nil
 }
 
+func describeDeletion(volumes []string) string {
+	return "deletes its volumes and their data: " + strings.Join(volumes, ", ")
+}
+
 // describeVolumes adds the warnings among the effects of a change to it, and returns the other effects as notes.
-func (p planner) describeVolumes(c *change, effects []apps.VolumeEffect) (notes []string) {
+func (p planner) describeVolumes(c *change, service apps.PlannedService) (notes []string) {
 	if p.project != nil {
 		c.Warnings = append(c.Warnings, p.project.WarningsFor(c.ID)...)
 	}
-	for _, effect := range effects {
+	for _, effect := range service.Volumes {
 		if p.project != nil && p.project.ExchangesAnchor(c.ID, c.definition.fields, effect.Name) {
 			continue
 		}
@@ -64,6 +63,11 @@ func (p planner) describeVolumes(c *change, effects []apps.VolumeEffect) (notes 
 			c.Warnings = append(c.Warnings, effect.Text)
 		} else {
 			notes = append(notes, effect.Text)
+		}
+	}
+	for _, effect := range service.Warnings {
+		if !effect.Empty || slices.Contains(c.empty, effect.Name) {
+			c.Warnings = append(c.Warnings, effect.Text)
 		}
 	}
 	return notes
@@ -91,7 +95,7 @@ func (p planner) confirmVolumes(ctx context.Context, errorOutput io.Writer, chan
 	}
 	for _, c := range changes {
 		if len(c.Volumes) > 0 {
-			question += "Removing " + c.title() + " " + cli.Printable(c.Note) + "\n"
+			question += "Removing " + c.title() + " " + cli.Printable(describeDeletion(c.Volumes)) + "\n"
 		}
 	}
 	if question == "" {
@@ -112,16 +116,14 @@ func writtenVolumes(id string, fields object) map[string]bool {
 	return volumes
 }
 
-// writtenHostPaths returns the paths of the host with data to which an app can write.
-func writtenHostPaths(fields object) (paths []string) {
+// mountPath returns the first path at which an app has a named volume.
+func mountPath(id string, fields object, name string) string {
 	for _, volume := range listAt(fields, "container", "volumes") {
-		hostPath, _ := field(volume, "hostPath").(string)
-		mode, _ := field(volume, "mode").(string)
-		if source := namedvolume.WrittenHostPath(hostPath, mode); path.IsAbs(source) {
-			paths = append(paths, source)
+		if relative, isNamed := field(volume, "persistent", "name").(string); isNamed && appid.Volume(id, relative) == name {
+			return path.Clean(fmt.Sprint(field(volume, "containerPath")))
 		}
 	}
-	return paths
+	return ""
 }
 
 // addedVolumes is like writtenVolumes, without those to which the app could write before.
@@ -208,39 +210,4 @@ func (w volumeWriters) joinedBy(one definition, before object) (others []string)
 		others = append(others, w[name]...)
 	}
 	return slices.DeleteFunc(others, func(id string) bool { return id == one.id })
-}
-
-// predecessors returns the apps that --prune removes, and that write to a volume or a path that an app in the files gets, as after
-// renaming a database. They must have stopped before that app starts, unless both share the volume. The same applies to the
-// published ports of Compose, and to domains.
-func (d definitions) predecessors(existing apps.Existing) (ids []string) {
-	stored, before, declared := existing.ByID(), existing.ByID(), d.appsByID()
-	added := map[string]bool{} // whether all new writers share the volume
-	addedPaths := map[string]bool{}
-	for _, one := range d.all {
-		if one.kind != app {
-			continue
-		}
-		for name, shared := range addedVolumes(one, stored[one.id]) {
-			othersShare, hasOthers := added[name]
-			added[name] = shared && (othersShare || !hasOthers)
-		}
-		for _, at := range writtenHostPaths(one.fields) {
-			addedPaths[at] = addedPaths[at] || !slices.Contains(writtenHostPaths(stored[one.id]), at)
-		}
-		delete(stored, one.id)
-	}
-	for _, id := range sortedKeys(stored) {
-		// Services of Compose never overlap on such a path. Other apps may, for example on a folder for logs.
-		precedes := field(stored[id], "labels", marathon.ComposeLabel) != nil &&
-			slices.ContainsFunc(writtenHostPaths(stored[id]), func(at string) bool { return addedPaths[at] })
-		for name, shared := range writtenVolumes(id, stored[id]) {
-			successorsShare, isAdded := added[name]
-			precedes = precedes || isAdded && !(shared && successorsShare)
-		}
-		if d.covers(id) && (precedes || losesAddress(id, before, declared)) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
 }

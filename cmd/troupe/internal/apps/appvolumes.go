@@ -1,7 +1,6 @@
 package apps
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -155,27 +154,17 @@ const embedUnusedVolumes = "embed=app.unusedVolumes"
 // get warnings. It ignores errors, which the change itself reports. images are those that the change deploys, as NAME@DIGEST.
 func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any, images ...string) error {
 	ctx, id, definition := command.Context(), appid.Absolute(fmt.Sprint(fields["id"])), map[string]any{}
-	existing, err := f.appWith(ctx, id, "?"+embedUnusedVolumes)
-	if err == nil {
+	if existing, err := f.app(ctx, id); err == nil {
 		json.Unmarshal(existing.text, &definition) // It was decoded before.
-		delete(definition, "unusedVolumes")
-	}
-	containers, _ := json.Marshal([]any{definition["container"], fields["container"]})
-	changesVolumes := (fields["container"] != nil || fields["constraints"] != nil || fields["env"] != nil) && bytes.Contains(containers, []byte(`"containerPath"`))
-	_, hasAnonymous := existing.Labels[AnonymousLabel]
-	changesAnonymous := hasAnonymous && (fields["container"] != nil || fields["instances"] != nil || fields["constraints"] != nil)
-	changesImage := writes(mountsOf(definition).Container.Volumes) && (len(images) > 0 || refreshedTag(definition) != "")
-	if !changesVolumes && !changesAnonymous && !changesImage && len(existing.UnusedVolumes) == 0 {
+	} else if fields["container"] == nil { // The change fails, or creates an app without data.
 		return nil
 	}
 	maps.Copy(definition, fields)
 	planned, _, _ := Declared{rollouts: f, images: images}.Plan(ctx, []map[string]any{definition}, true)
 	var warnings []string
 	for _, change := range planned {
-		for _, effect := range change.Volumes {
-			if effect.Warning {
-				warnings = append(warnings, cli.Printable("app "+id+" "+effect.Text))
-			}
+		for _, text := range change.warnings() {
+			warnings = append(warnings, cli.Printable("app "+id+" "+text))
 		}
 	}
 	if len(warnings) > 0 && terminal.IsAttended() {

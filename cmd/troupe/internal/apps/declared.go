@@ -18,7 +18,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
-	"github.com/troupe-project/troupe/messages/pattern"
 )
 
 // Declared changes apps and pods to complete definitions.
@@ -71,95 +70,6 @@ func (d *Declared) DefineChanges(set *flags.Set) {
 	d.detach = set.Bool("detach", false, "don't wait until the changes are complete")
 	d.rollback = set.Bool("rollback", false, "if new instances of an app fail, restore its last version that worked")
 	d.timeout = set.Duration("timeout", 10*time.Minute, "how long to wait without progress; 0: no limit")
-}
-
-// PlannedService is the effect of a definition on an app or a pod.
-type PlannedService struct {
-	Before, After map[string]any // normalized; Before is nil if it is created
-	Same, Restart bool
-	Replaced      int            // number of existing instances that are replaced
-	Unfinished    bool           // An earlier change is incomplete.
-	VersionInfo   map[string]any // of the existing one
-	Volumes       []VolumeEffect
-	// BalancerPorts are the fixed ports of the app that load balancers have, as host:port.
-	BalancerPorts []string
-	NewImages     []string // NAME@DIGEST
-	// PredecessorImage is the image of the app whose data a new one takes over.
-	PredecessorImage string
-	gates            plannedGates
-	// formerImage and nextImage replace the tags in Before and After if their digests are known.
-	formerImage, nextImage string
-}
-
-// Releases returns the apps whose releases the change runs.
-func (s PlannedService) Releases() []string { return s.gates.Releases }
-
-// VolumeEffect is what a change of an app means for the data in a named volume.
-type VolumeEffect struct {
-	Name, Text string
-	// Warning means that the user should confirm the change. Empty means that the volume has no data.
-	Warning, Empty bool
-}
-
-type plannedGates struct {
-	Releases []string // apps whose releases run first
-	Canaries int
-}
-
-// Invalid is a mistake in one of the definitions.
-type Invalid struct {
-	Index   int
-	Path    string // such as /container/docker/image
-	Message string
-}
-
-// mistakePath matches the path of a mistake in a list: (3)/container/docker/image.
-var mistakePath = pattern.Of(`^\((\d+)\)(.*)$`)
-
-// Plan compares definitions with the existing apps and pods. force means that the numbers of instances in the
-// definitions count even if somebody has scaled the apps since. The apps in writers don't count as other writers of volumes.
-func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force bool, writers ...string) ([]PlannedService, []Invalid, error) {
-	if d.files == nil { // Marathon takes a plan without files for one of 0.1.0.
-		d = d.FromFiles(make([]string, len(definitions)))
-	}
-	var planned struct {
-		Changes []struct {
-			PlannedService
-			plannedGates
-		}
-	}
-	_, err := builtin.AfterStart(ctx, func(ctx context.Context) (any, error) {
-		return nil, d.Call(ctx, "POST", d.path("/v2/plan", force, writers), plain(definitions), &planned)
-	})
-	if refused, is := errors.AsType[*builtin.Refusal](err); is && len(refused.Mistakes) > 0 {
-		var all []Invalid
-		for _, mistake := range refused.Mistakes {
-			one := Invalid{Path: mistake.Path}
-			if parts := mistakePath().FindStringSubmatch(mistake.Path); parts != nil {
-				one.Index, _ = strconv.Atoi(parts[1])
-				one.Path = parts[2]
-			}
-			for _, one.Message = range mistake.Errors {
-				all = append(all, one)
-			}
-		}
-		return nil, all, nil
-	}
-	if err != nil {
-		return nil, nil, cmp.Or(d.Unsupported(err, "can't plan changes"), err)
-	}
-	if len(planned.Changes) != len(definitions) {
-		return nil, nil, fmt.Errorf("unexpected response of %s to /v2/plan", d.Name())
-	}
-	services := make([]PlannedService, len(definitions))
-	for i, change := range planned.Changes {
-		maps.DeleteFunc(change.Before, isShownOnly)
-		maps.DeleteFunc(change.After, isShownOnly)
-		change.gates = change.plannedGates
-		change.Volumes = append(change.Volumes, d.imageEffects(ctx, change.PlannedService)...)
-		services[i] = change.PlannedService
-	}
-	return services, nil, nil
 }
 
 func (d Declared) path(path string, force bool, writers []string) string {

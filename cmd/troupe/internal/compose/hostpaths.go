@@ -207,7 +207,7 @@ func (p *Project) homeOf(one App, a *anchor, volumes []Volume, running map[strin
 	if v := lastUsed(volumes, func(name string) bool { return mountPath(one.ID, stored, name) != "" }); v != nil {
 		return map[string]string{v.AgentID: v.Host}, byAnchor
 	}
-	if host := PinnedHost(stored); host != "" { // It may be down, and still has the files.
+	if host := pinnedHost(stored); host != "" { // It may be down, and still has the files.
 		return map[string]string{host: host}, false
 	}
 	var names []string
@@ -249,8 +249,8 @@ func (p *Project) ExchangesAnchor(id string, fields map[string]any, volume strin
 	return len(next) > 0 && !slices.Contains(next, volume) && slices.Contains(anchorsOf(id, p.existing.Apps[id]), volume)
 }
 
-// PinnedHost returns the host that deploy.placement has named for a stored app; empty if there is none.
-func PinnedHost(stored map[string]any) string {
+// pinnedHost returns the host that deploy.placement has named for a stored app; empty if there is none.
+func pinnedHost(stored map[string]any) string {
 	for _, constraint := range listAt(stored, "constraints") {
 		if parts, _ := constraint.([]any); len(parts) == 3 && parts[0] == swarmFields["node.hostname"] && parts[1] == "LIKE" {
 			if host := strings.ReplaceAll(fmt.Sprint(parts[2]), `\`, ""); regexp.QuoteMeta(host) == parts[2] {
