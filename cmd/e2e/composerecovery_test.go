@@ -187,7 +187,7 @@ func TestComposeSecretWithStep(t *testing.T) {
 	has("good2")
 	p.succeeds("^nothing to change", "plan", with("good2"))
 
-	p.fails("(?s)Restored the previous value of the secret shop/key.*/shop/render: Restored.*/shop/web: Restored", "apply", "--rollback", with("bad"))
+	p.fails("(?s)Restored the previous value of the secret shop/key.*/shop/web: Restored.*/shop/render: Restored.*It has run again", "apply", "--rollback", with("bad"))
 	has("good2")
 
 	for range 2 { // The second command finds the value stored, and must still run the step.
@@ -316,12 +316,12 @@ func TestComposeRollbackAfterMigration(t *testing.T) {
   web: {BASE, command: %q, healthcheck: {test: [CMD, %q], interval: 1s}, depends_on: {migrate: {condition: service_completed_successfully}}},
   worker: {BASE, command: %q, depends_on: {web: {condition: service_healthy}}}}`
 	p.succeeds("", "apply", p.with(services, "true", "sleep 999", "true", "sleep 999"))
-	p.fails("(?s)Restored version.*/shop/migrate: Restored version.*/shop/worker: not changed", "apply", "--rollback",
+	p.fails("(?s)Restored version.*/shop/migrate: Restored version.*/shop/worker: not complete.*Restored", "apply", "--rollback",
 		p.with(services, "echo", "false", "false", "sleep 998"))
 	p.succeeds("(?i)nothing to change", "plan", p.with(services, "true", "sleep 999", "true", "sleep 999"))
 
 	p.fails("/shop/worker: not complete", "apply", p.with(services, "true", "false", "false", "sleep 998"))
-	p.succeeds("/shop/worker: keeps its previous version", "app", "rollback", "shop/web")
+	p.succeeds("/shop/worker: restoring version", "app", "rollback", "shop/web")
 	p.succeeds("(?i)nothing to change", "plan", p.with(services, "true", "sleep 999", "true", "sleep 999"))
 }
 
@@ -338,7 +338,7 @@ func TestComposeFailingRestart(t *testing.T) {
 
 	// A deployment that may still succeed prevents the whole stop. One that waits for a crashing service doesn't.
 	p.succeeds("", "apply", "--detach", "--group=my-shop", p.with(`services: {a: {BASE, command: sleep 999, healthcheck: {test: [CMD, "false"]}}}`))
-	p.fails("no app was stopped.*/my-shop/a;", "app", "stop", "--group", "my-shop")
+	p.fails("no app was stopped.*/my-shop/a is", "app", "stop", "--group", "my-shop")
 	p.succeeds("/my-shop/other +1/1", "app", "list")
 	p.succeeds("", "app", "delete", "my-shop/a")
 	p.succeeds("/my-shop/api: suspended", "app", "stop", "--group", "my-shop")

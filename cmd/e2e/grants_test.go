@@ -460,7 +460,7 @@ func (c *shared) testAudit(t *testing.T) {
 		parts []string
 	}{
 		{c.master, []string{"token:ci", "127.0.0.1:", "POST", "/services/marathon/v2/apply", `"status":200`}},
-		{c.marathon, []string{"token:ci", "/v2/apply /shop/api", `"status":200`}},
+		{c.marathon, []string{"token:ci", "/v2/operations /shop/api", `"status":201`}},
 		{c.master, []string{"ops", "token:once admin /"}},
 		{c.master, []string{"token:once", "UPDATE_WEIGHTS", "role=audited"}},
 		{c.master, []string{"token:ci", "PUT", "/secrets/shop/audited", `"status":200`}},

@@ -58,8 +58,9 @@ func largestRequests() map[string][]largeRequest {
 			{"PUT", "/shop/same?force=true", app("/shop/same")}, {"POST", "", app("/shop/app-NUMBER")}, {"POST", "", manyParts},
 			{"POST", "/shop/small/restart?force=true", ""}, {"PUT", "/shop/small?force=true", `{"instances": 1NUMBER}`},
 		},
-		"/v2/apply": {{"POST", "?force=true", apps("/shop/applied-NUMBER")}},
-		"/v2/plan":  {{"POST", "", apps("/shop/planned-")}},
+		"/v2/apply":      {{"POST", "?force=true", apps("/shop/applied-NUMBER")}},
+		"/v2/operations": {{"POST", "?force=true", `{"kind": "apply", "definitions": ` + apps("/shop/operated-NUMBER") + `}`}},
+		"/v2/plan":       {{"POST", "", apps("/shop/planned-")}},
 		"/v2/groups": {
 			{"PUT", "/shop/tree?force=true", `{"apps": ` + apps("") + `}`},
 			{"PUT", "/shop/group-NUMBER", `{"dependencies": [` + strings.Repeat(`"/shop/`+padding(1500)+`",`, 1900) + `"/shop/small"]}`},

@@ -235,9 +235,10 @@ func (m *Marathon) watchOperations(s *framework.Session) {
 func (m *Marathon) operationsDue(s *framework.Session) {
 	m.operations.timer = 0
 	for _, op := range slices.Collect(m.operations.open.Values()) {
-		if !m.connected { // The state of the tasks is unknown, and none can start.
+		if !m.connected && op.Request.Rollback { // No task can start, which is no fault of a version.
 			operation.Reload(op, s.Now())
-		} else if m.stepThrough(s, op) {
+		}
+		if m.stepThrough(s, op) {
 			m.keepOperation(op)
 		}
 	}

@@ -35,7 +35,7 @@ export const suspend = (app) => ask({
 /** @param {App} app @param {string} warning */
 export const restart = (app, warning) => ask({
   title: `Restart ${app.id}?`, button: 'Restart', about: `Running instances are replaced, a few at a time. ${warning}`.trim(), fields: force(app),
-  act: (values) => send('POST', `${appPath(app.id)}/restart?${parameters(values)}`),
+  act: (values) => send('POST', `/v2/operations?${parameters(values)}`, {kind: 'restart', apps: [app.id]}),
 });
 
 /** @param {App} app */

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,10 +29,10 @@ func TestInterruptedApply(t *testing.T) {
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/v2/apps/web":
-			io.WriteString(w, `{"app": {"id": "/web", "instances": 1, "deployments": [{"id": "d"}]}}`)
-		case "/v2/apply":
-			io.WriteString(w, `{"version": "2026-01-01T00:00:00.000Z", "deploymentId": "d"}`)
-		case "/v2/queue":
+			io.WriteString(w, `{"app": {"id": "/web"}}`)
+		case "/v2/operations":
+			io.WriteString(w, `{"id": "o", "parts": [{"state": "DEPLOYING", "targets": [{"id": "/web"}]}, {"after": [0], "targets": [{"id": "/old", "goal": "REMOVED"}]}]}`)
+		case "/v2/operations/o":
 			interrupt(errors.New("interrupted"))
 			<-r.Context().Done()
 		default:
@@ -46,7 +47,7 @@ func TestInterruptedApply(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := p.apply(ctx, io.Discard, []change{{Kind: app, ID: "/web", Action: create}, {Kind: job, ID: "report", Action: modify}})
-	const want = "the deployment continues; run `troupe app cancel /web` to cancel it and roll back: interrupted\njob report: not changed"
+	const want = "the deployment continues, and then Marathon changes /old; run `troupe app cancel /web` to cancel it and roll back: interrupted\njob report: not changed"
 	if err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}
@@ -62,26 +63,31 @@ func TestInterruptedRename(t *testing.T) {
 	signal.Notify(late, os.Interrupt)
 	defer signal.Stop(late)
 	ctx, interrupt := context.WithCancelCause(t.Context())
+	const volume = `"container": {"volumes": [{"persistent": {"name": "data"}}]}`
+	var deleted atomic.Bool
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(version.Header, "0.2.0+4")
 		switch {
-		case r.URL.Path == "/v2/moves/replace":
+		case r.URL.Path == "/v2/operations":
 			w.Header().Set(calls.CodeHeader, calls.CodeUnknownPath)
 			http.Error(w, `{"message": "unknown path"}`, http.StatusNotFound)
-		case r.URL.Path == "/v2/apps/db":
-			http.Error(w, `{"message": "App '/db' does not exist"}`, http.StatusNotFound)
+		case r.URL.Path == "/v2/info":
+			io.WriteString(w, `{}`)
+		case r.URL.Path == "/v2/plan":
+			io.WriteString(w, `{"changes": [{"after": {"id": "/db", `+volume+`}}]}`)
 		case r.Method == http.MethodDelete:
+			deleted.Store(true)
 			io.WriteString(w, `{"deploymentId": "d"}`)
-		case r.URL.Path == "/v2/deployments":
+		case r.URL.Path == "/v2/apps/pg":
+			io.WriteString(w, `{"app": {"id": "/pg", `+volume+`}}`)
+		case r.URL.Path == "/v2/deployments" && deleted.Load() && ctx.Err() == nil:
 			interrupt(errors.New("interrupted"))
 			// The earliest signals count as echoes of the first one.
-			for presses := time.Tick(signalEcho / 4); r.Context().Err() == nil; <-presses {
+			for presses := time.Tick(100 * time.Millisecond); r.Context().Err() == nil; <-presses {
 				self.Signal(os.Interrupt)
 			}
-		case r.URL.Path == "/v2/pods":
-			io.WriteString(w, `[]`)
 		default:
-			io.WriteString(w, `{"id": "/", "apps": [{"id": "/pg", "container": {"volumes": [{"persistent": {"name": "data"}}]}}]}`)
+			http.Error(w, `{"message": "it does not exist"}`, http.StatusNotFound)
 		}
 	}))
 	defer service.Close()
@@ -92,7 +98,7 @@ func TestInterruptedRename(t *testing.T) {
 	}
 	var out strings.Builder
 	successor := definition{fields: object{"container": object{"volumes": []any{object{"persistent": object{"name": "data"}}}}}}
-	err = p.apply(ctx, &out, []change{{Kind: app, ID: "/db", Action: create, definition: successor}, {Kind: app, ID: "/pg", Action: remove, first: true}})
+	err = p.apply(ctx, &out, []change{{Kind: app, ID: "/db", Action: create, definition: successor}, {Kind: app, ID: "/pg", Action: remove}})
 	const want = "app /pg: interrupted during its removal, so possibly no app runs on its data; the data is kept: repeat this command: interrupted"
 	if err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)

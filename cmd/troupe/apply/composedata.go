@@ -223,7 +223,7 @@ func (p planner) restartOutdated(ctx context.Context, out io.Writer, stored []ch
 				outdated = append(outdated, apps.Definition{ID: id})
 			}
 		}
-		err = apps.Restart(ctx, p.marathon, out, outdated, func(one apps.Definition) { fmt.Fprintln(out, "app "+cli.Printable(one.ID)+": restarted") })
+		err = apps.Restart(ctx, p.marathon, out, c.ID, outdated, func(one apps.Definition) { fmt.Fprintln(out, "app "+cli.Printable(one.ID)+": restarted") })
 		if cli.StatusOf(cli.ForScripts(err)) == cli.StatusNotRunning {
 			err = fmt.Errorf("%w\nCorrect the value and run the command again, or restore the previous one: troupe secret rollback %s", err, c.ID)
 		}

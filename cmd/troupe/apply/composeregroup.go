@@ -1,12 +1,12 @@
 package apply
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // leaveFormerNetworks makes the second deployment of services that move to another network; see compose.Project.FinalGroups.
@@ -33,22 +33,28 @@ func (p planner) leaveFormerNetworks(ctx context.Context, out io.Writer) error {
 		changes = append(changes, change{Kind: app, ID: id, definition: definition{fields: fields}})
 		definitions = append(definitions, fields)
 	}
-	planned, _, err := p.marathon.Plan(ctx, definitions, false) // Begin reports invalid definitions.
+	planned, _, err := p.marathon.Plan(ctx, definitions, false) // Apply reports invalid definitions.
 	if err != nil {
 		return err
 	}
 	for i, service := range planned {
 		changes[i].versionInfo = service.VersionInfo
 	}
-	begun, err := p.marathon.Begin(ctx, out, toApply(changes), false, nil)
+	begun, err := p.marathon.Apply(ctx, out, apps.Request{}, toApply(changes), false, nil)
 	if err == nil {
-		err = p.marathon.Await(ctx, begun, 0)
+		err = begun.Follow(ctx, func(part *pb.Part, err error) error {
+			for _, t := range part.Targets {
+				if err == nil && part.State == pb.Part_PAUSED {
+					fmt.Fprintln(out, "app "+t.Id+": "+begun.StateOf(ctx, part, t))
+				} else if err == nil {
+					fmt.Fprintln(out, "app "+t.Id+": left its former networks")
+				}
+			}
+			return err
+		})
 	}
 	if err != nil {
 		return fmt.Errorf("leave the former networks: %w", err)
-	}
-	for _, c := range changes {
-		fmt.Fprintln(out, c.title()+": "+cmp.Or(apps.Paused(begun, c.ID), "left its former networks"))
 	}
 	return nil
 }

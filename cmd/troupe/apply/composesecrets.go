@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/messages/local"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
@@ -39,7 +40,7 @@ func (p planner) labelSecretUsers(ctx context.Context, existing apps.Existing, s
 			continue
 		}
 		before := existing.Services[at]
-		last, _ := field(before.Fields, "labels", apps.SecretsLabel).(string)
+		last, _ := field(before.Fields, "labels", pb.SecretsLabel).(string)
 		next := last
 		for _, name := range one.secretNames() {
 			switch info := stored[name]; {
@@ -53,7 +54,7 @@ func (p planner) labelSecretUsers(ctx context.Context, existing apps.Existing, s
 			p.project.newSecrets[one.id] = append(p.project.newSecrets[one.id], name)
 		}
 		if next != "" {
-			labels[apps.SecretsLabel] = next
+			labels[pb.SecretsLabel] = next
 		}
 	}
 	return nil
@@ -83,21 +84,20 @@ func lacksValue(one apps.Definition, info *local.SecretInfo) bool {
 	return one.ConfiguredAt < secret.ChangeTime(info)
 }
 
-// checkUnlocked refuses to store secrets while a deployment keeps their users from being updated. Only some of their
+// checkUnlocked refuses to store secrets while a deployment keeps the services from being updated. Only some of their
 // instances would get the new values.
 func (p planner) checkUnlocked(ctx context.Context, services, stored []change) error {
-	for _, connected := range connect(services) {
-		var changed []string
-		for _, c := range connected {
-			if c.isOne() {
-				changed = append(changed, c.ID)
-			}
+	var changed []string
+	for _, c := range services {
+		if c.isOne() {
+			changed = append(changed, c.ID)
 		}
-		if slices.ContainsFunc(connected, func(c change) bool { return c.definition.usesAny(stored) }) {
-			if err := p.marathon.CheckBegin(ctx, toApply(connected), changed); err != nil {
-				return fmt.Errorf("nothing was changed: %w", err)
-			}
-		}
+	}
+	if !slices.ContainsFunc(services, func(c change) bool { return c.definition.usesAny(stored) }) {
+		return nil
+	}
+	if err := p.marathon.CheckBegin(ctx, toApply(services), changed); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func (p planner) storeSecret(ctx context.Context, name string) error {
 	}
 	for _, one := range p.project.apps {
 		if slices.Contains(p.project.newSecrets[one.id], name) {
-			one.fields["labels"].(object)[apps.SecretsLabel] = secret.ChangeTime(info)
+			one.fields["labels"].(object)[pb.SecretsLabel] = secret.ChangeTime(info)
 		}
 	}
 	return nil
@@ -147,25 +147,15 @@ func (p planner) revocableSecrets(stored []change) []string {
 	return distinct(append(replacedSecrets(stored), p.project.rejected...))
 }
 
-// usedSecrets returns those of the secrets that some services use, and their users.
-func usedSecrets(services []change, all []string) (names, users []string) {
-	for _, c := range services {
-		for _, name := range all {
-			if slices.Contains(c.definition.secretNames(), name) {
-				names, users = append(names, name), append(users, c.ID)
-			}
-		}
-	}
-	return distinct(names), users
-}
-
 // withStoredSecrets adds to the failure of a deployment that hasn't begun which of its secrets are already stored.
 func withStoredSecrets(failure error, services, stored []change) error {
 	if failure == nil {
 		return nil
 	}
-	names, _ := usedSecrets(services, replacedSecrets(stored))
-	for _, name := range names {
+	for _, name := range replacedSecrets(stored) {
+		if !slices.ContainsFunc(services, func(c change) bool { return slices.Contains(c.definition.secretNames(), name) }) {
+			continue
+		}
 		failure = fmt.Errorf("%w\nThe secret %s is stored, and only new instances get its value. Run the command again, or restore the previous one: "+
 			"troupe secret rollback %[2]s", failure, name)
 	}
@@ -194,7 +184,7 @@ func (p planner) withSecretAdvice(ctx context.Context, failure error, services [
 	list, _ := p.listSecrets(ctx) // The failure matters more.
 	for _, info := range list.GetSecrets() {
 		if info.HasPrevious && slices.ContainsFunc(services, func(c change) bool {
-			return slices.Contains(c.secrets, info.Name) && field(c.definition.fields, "labels", apps.SecretsLabel) != nil
+			return slices.Contains(c.secrets, info.Name) && field(c.definition.fields, "labels", pb.SecretsLabel) != nil
 		}) {
 			failure = fmt.Errorf("%w\nThe secret %s keeps its new value. If that is the cause, correct it and run the command again, "+
 				"or restore the previous one: troupe secret rollback %[2]s", failure, info.Name)

@@ -46,24 +46,10 @@ type change struct {
 
 	// first means that an app is removed before the other changes, because another app takes over its volume, port or domain.
 	first bool
-	// replaces are the apps that are removed first for this one.
-	replaces []string
 	// writers are the other apps in the files that write to the volumes that this app gets.
 	writers []string
-	// images are those that the registry has for the tags of this app, as NAME@DIGEST. newImages are those that it doesn't run yet.
-	images, newImages []string
-	// rebuilt means that a build gives an existing service another image.
-	rebuilt bool
-	// steps are the release steps that run before this app. indirect are the apps on which it depends through them, or through
-	// services of Compose.
-	steps    []string
-	indirect []any
-	// awaited are the unchanged services that must be healthy first.
-	awaited []string
-	// left are the volumes to which this app no longer writes.
-	left []string
-	// ports are the fixed ports that this app gets or gives up.
-	ports []int
+	// images are those that the registry has for the tags of this app, as NAME@DIGEST.
+	images []string
 	// empty are the volumes that this app gets without data.
 	empty []string
 
@@ -287,12 +273,11 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 		return nil, err
 	}
 	var changes []change
-	releases, graph := plannedReleases(services, planned), newDependencyGraph(services, planned)
 	writers, agents := writersByVolume(services), sync.OnceValue(func() preflight.Agents { return preflight.ListAgents(ctx, p.marathon.Service) })
 	for i, service := range planned {
 		one := services[i]
 		c := change{Kind: one.kind, ID: one.id, definition: one, after: service.After, versionInfo: service.VersionInfo}
-		c.images, c.newImages = apps.ImagesFor(apps.Definition{Fields: one.fields}, images), service.NewImages
+		c.images = apps.ImagesFor(apps.Definition{Fields: one.fields}, images)
 		instances, asked := instancesOf(service.After), instancesOf(one.fields)
 		if service.Before != nil && asked >= 0 && asked != instances && !apps.HasComputedInstances(service.After) {
 			c.Note = fmt.Sprintf("keeps %d instances, because it was scaled; --instances=file sets the %d of the file", instances, asked)
@@ -321,7 +306,6 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 			}
 		default:
 			c.Fields = p.secrets.Differences(service.Before, service.After)
-			c.rebuilt = one.buildContexts != nil && !slices.Equal(one.imageKeys(), definition{kind: one.kind, fields: service.Before}.imageKeys())
 			c.Action = modify
 			if service.Restart {
 				c.Restarts = service.Replaced
@@ -342,12 +326,6 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 		notes := slices.Concat([]string{c.Note, describeImages(service.NewImages), imageNotes[i]}, apps.Gates(service, one.id),
 			p.marathon.Obstacles(ctx, one.id, service, agents), p.describeVolumes(&c, service))
 		c.Note, c.writers = strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; "), writers.joinedBy(one, service.Before)
-		c.left = leftVolumes(one, service.Before)
-		if one.fromCompose {
-			c.ports = append(apps.AddedPorts(service.Before, service.After), apps.AddedPorts(service.After, service.Before)...)
-		}
-		c.findSteps(service.After, releases)
-		c.indirect, c.awaited = append(c.indirect, graph.all(one.id)...), graph.awaited(one.id, c.steps)
 		changes = append(changes, c)
 	}
 	return changes, nil

@@ -5,8 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
 )
 
 // A job has the code of an app that is built from its folder, whichever path names that.
@@ -26,28 +24,6 @@ func TestJobHasCodeOfSameFolder(t *testing.T) {
 		}
 		if got := serviceOfJob(change{definition: all[1]}, []change{{definition: all[0]}}) != nil; got != want {
 			t.Errorf("%s: got %t, want %t", context, got, want)
-		}
-	}
-}
-
-// A worker waits for the release of an app whose pushed image it gets, by a moved tag or by another name.
-func TestWorkerWaitsForReleaseOfPushedImage(t *testing.T) {
-	otherName := []cli.Difference{{Path: "container.docker.image"}}
-	for _, test := range []struct {
-		image  string
-		worker change
-		want   bool
-	}{
-		{"troupe.internal/shop/app:main", change{newImages: []string{"troupe.internal/shop/app:main@sha256:2"}}, true},
-		{"troupe.internal/shop/app@sha256:2", change{Fields: otherName}, true},
-		{"troupe.internal/shop/app:main", change{Fields: []cli.Difference{{Path: "mem"}}}, false},
-		{"python:3", change{Fields: otherName}, false},
-	} {
-		container := object{"docker": object{"image": test.image}}
-		web := change{Action: modify, definition: definition{kind: app, fields: object{"container": container, "release": object{}}}}
-		test.worker.Action, test.worker.definition = modify, definition{kind: app, fields: object{"container": container}}
-		if got := serviceOfWorkers([]change{test.worker}, []change{web, test.worker}) != nil; got != test.want {
-			t.Errorf("%s with %v: got %t, want %t", test.image, test.worker.Fields, got, test.want)
 		}
 	}
 }

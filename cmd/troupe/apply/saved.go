@@ -24,8 +24,9 @@ type savedPlan struct {
 	Changes []savedChange `json:"changes"`
 }
 
-// planFormat is the current version of the format. Plans without images have the version 1, which earlier builds can apply.
-const planFormat = 2
+// planFormat is the current version of the format. A plan gets the lowest one with which earlier builds apply it correctly: they
+// need 2 for images, and can't order several apps, or wait for dependencies, without the fields that 3 has dropped.
+const planFormat = 3
 
 // largePlan is the size above which a file is only read as a plan if it begins like one. Plans can be larger than the
 // files from which they were made.
@@ -43,17 +44,10 @@ type savedChange struct {
 	First       bool           `json:"first,omitempty"`
 	Writers     []string       `json:"writers,omitempty"`
 	Images      []string       `json:"images,omitempty"`
-	Left        []string       `json:"leftVolumes,omitempty"`
 	// WithData contains the named volumes of the app that were not empty.
 	WithData []string `json:"volumesWithData,omitempty"`
-	// The other fields determine which changes are deployed together, and when.
-	Compose   bool     `json:"compose,omitempty"`
-	NewImages []string `json:"newImages,omitempty"`
-	Secrets   []string `json:"secrets,omitempty"`
-	Steps     []string `json:"releaseSteps,omitempty"`
-	Indirect  []any    `json:"indirectDependencies,omitempty"`
-	Awaited   []string `json:"awaited,omitempty"`
-	Ports     []int    `json:"changedPorts,omitempty"`
+	Compose  bool     `json:"compose,omitempty"`
+	Secrets  []string `json:"secrets,omitempty"`
 	// Version and OwnVolumes describe an app or a pod that is removed. Plans of earlier builds lack them.
 	Version    string   `json:"version,omitempty"`
 	OwnVolumes []string `json:"ownVolumes,omitempty"`
@@ -65,6 +59,7 @@ func save(path string, changes []change, force bool) error {
 		return err
 	}
 	plan := savedPlan{Format: 1, Force: force, Changes: []savedChange{}}
+	services := 0
 	for _, c := range changes {
 		if c.Kind == builtImage {
 			return fmt.Errorf("a saved plan can't build the %s; push it with `troupe image push --build`, and name it in the file", c.title())
@@ -75,12 +70,17 @@ func save(path string, changes []change, force bool) error {
 		if c.isOne() {
 			withData := slices.DeleteFunc(sortedKeys(writtenVolumes(c.ID, c.after)), func(name string) bool { return slices.Contains(c.empty, name) })
 			plan.Changes = append(plan.Changes, savedChange{
-				c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers, c.images, c.left, withData,
-				c.definition.fromCompose, c.newImages, c.secrets, c.steps, c.indirect, c.awaited, c.ports, c.version, c.Volumes,
+				c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers, c.images, withData,
+				c.definition.fromCompose, c.secrets, c.version, c.Volumes,
 			})
 		}
 		if c.isOne() && len(c.images) > 0 {
-			plan.Format = planFormat
+			plan.Format = max(plan.Format, 2)
+		}
+		if c.isOne() && c.Action != remove && (c.Kind == app || c.Kind == pod) {
+			if services++; services > 1 || c.after["dependencies"] != nil {
+				plan.Format = planFormat
+			}
 		}
 	}
 	written, err := text.JSON(plan)
@@ -131,9 +131,9 @@ func (p savedPlan) changes() []change {
 	all := make([]change, len(p.Changes))
 	for i, c := range p.Changes {
 		all[i] = change{
-			Kind: c.Kind, ID: c.ID, Action: c.Action, Warnings: c.Warnings, first: c.First, writers: c.Writers, images: c.Images, left: c.Left,
+			Kind: c.Kind, ID: c.ID, Action: c.Action, Warnings: c.Warnings, first: c.First, writers: c.Writers, images: c.Images,
 			definition: definition{kind: c.Kind, id: c.ID, fields: c.Definition, fromCompose: c.Compose}, after: c.After, versionInfo: c.VersionInfo, before: c.Before,
-			newImages: c.NewImages, secrets: c.Secrets, steps: c.Steps, indirect: c.Indirect, awaited: c.Awaited, ports: c.Ports,
+			secrets: c.Secrets,
 		}
 	}
 	return all

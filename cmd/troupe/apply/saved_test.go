@@ -39,24 +39,21 @@ func TestSavedPlanWaitsForMarathon(t *testing.T) {
 	})
 }
 
-// A saved plan deploys the same services together, so their release step runs once, and its failure stops all of them.
-func TestSavedPlanKeepsOrder(t *testing.T) {
-	changes := []change{
-		{ID: "/web", steps: []string{"/migrate"}, newImages: []string{"app@1"}}, {ID: "/worker", steps: []string{"/migrate"}},
-		{ID: "/beat", newImages: []string{"app@1"}}, {ID: "/front", indirect: []any{"/web"}, awaited: []string{"/db"}},
-	}
-	for i := range changes {
-		changes[i].Kind, changes[i].Action, changes[i].definition.fromCompose = app, modify, true
-	}
-	path := filepath.Join(t.TempDir(), "plan")
-	if err := save(path, changes, false); err != nil {
-		t.Fatal(err)
-	}
-	saved, err := openPlan(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if groups := connect(saved.changes()); len(groups) != 1 || groups[0][3].awaited == nil {
-		t.Errorf("got the deployments %+v", groups)
+// Earlier builds order changes by fields that a plan no longer has, so they must refuse one in which the order matters.
+func TestFormatOfSavedPlan(t *testing.T) {
+	web := change{Kind: app, ID: "/web", Action: modify}
+	pinned, dependent := web, web
+	pinned.images, dependent.after = []string{"app@1"}, object{"dependencies": []any{"/db"}}
+	for _, test := range []struct {
+		changes []change
+		want    int
+	}{{[]change{web}, 1}, {[]change{pinned}, 2}, {[]change{dependent}, 3}, {[]change{pinned, web}, 3}} {
+		path := filepath.Join(t.TempDir(), "plan")
+		if err := save(path, test.changes, false); err != nil {
+			t.Fatal(err)
+		}
+		if saved, err := openPlan(path); err != nil || saved.Format != test.want {
+			t.Errorf("%+v: got %+v, %v, want the format %d", test.changes, saved, err, test.want)
+		}
 	}
 }

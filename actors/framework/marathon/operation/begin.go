@@ -19,8 +19,8 @@ func (o *operation) isReady(part *pb.Part) bool {
 		case IsOpen(earlier):
 			ready = false
 		case !hasSucceeded(earlier), earlier.State == pb.Part_PAUSED && removes: // The old version may still need the removed apps.
-			failure := &pb.Failure{Kind: pb.Failure_HELD_BACK}
-			if len(earlier.Targets) > 0 {
+			failure := &pb.Failure{Kind: pb.Failure_HELD_BACK, AppId: cmp.Or(earlier.Failure.GetAbort().GetAppId(), earlier.Failure.GetAppId())}
+			if len(earlier.Targets) > 0 && !slices.ContainsFunc(earlier.Targets, func(t *pb.Target) bool { return t.Id == failure.AppId }) {
 				failure.AppId = earlier.Targets[0].Id
 			}
 			skip(part, failure)

@@ -237,7 +237,7 @@ func (o *operation) addStart(members []*pb.AppStatus) (added []int32, refused *p
 			continue
 		}
 		isNamed, instances := o.Request.Group == "" && slices.Contains(members, app), o.cluster.History(id).LastInstances()
-		hasNoReplicas := isComposeService(definition) && definition.GetVersionInfo().AppliedInstances != nil && definition.VersionInfo.GetAppliedInstances() == 0
+		hasNoReplicas := isComposeService(definition) && definition.VersionInfo != nil && definition.VersionInfo.AppliedInstances != nil && definition.VersionInfo.GetAppliedInstances() == 0
 		switch {
 		case instances > 0 && (isNamed || !hasNoReplicas):
 			part.Targets, starts = append(part.Targets, &pb.Target{Id: id, Change: scaling(id, instances), Retry: true}), true

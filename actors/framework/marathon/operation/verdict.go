@@ -70,7 +70,8 @@ func (o *operation) stall(part *pb.Part, open []*pb.Target) {
 	}
 	d := o.cluster.Deployment(part.DeploymentId)
 	at := slices.IndexFunc(open, func(t *pb.Target) bool { return stepOf(d, t.Id, isUpdate) <= d.GetCurrentStep() }) // The others wait for it.
-	o.fail(part, &pb.Failure{Kind: pb.Failure_STALLED, AppId: open[max(at, 0)].Id})
+	id := open[max(at, 0)].Id
+	o.fail(part, &pb.Failure{Kind: pb.Failure_STALLED, AppId: id, Task: o.cluster.App(id).GetLastFailure()})
 }
 
 // outcome reports whether an app has reached its goal, or why it won't.

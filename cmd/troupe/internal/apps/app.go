@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,6 +25,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -88,18 +90,18 @@ func newAppRunCommand() *cobra.Command {
 		if err := way.confirmFlags(command, given, id, app); err != nil {
 			return err
 		}
-		err = way.rollOutFlags(command, given, "PUT", id, app)
+		err = way.rollOutFlags(command, given, "put", id, app)
 		if builtin.RefusesField(err, "container.portMappings."+privateField) && (*given.port != 0 || *given.file == "") { // Nothing was changed.
 			fmt.Fprintln(command.ErrOrStderr(), "warning: the app's port bypasses the firewall of its host, because this cluster doesn't support private ports yet")
 			for _, mapping := range portMappings(app) {
 				delete(mapping, privateField)
 			}
-			err = way.rollOutFlags(command, given, "PUT", id, app)
+			err = way.rollOutFlags(command, given, "put", id, app)
 		}
 		if checked && builtin.RefusesField(err, "healthChecks") { // Nothing was changed.
 			fmt.Fprintln(command.ErrOrStderr(), "warning: the HEALTHCHECK of the image is ignored, because this cluster doesn't support it yet")
 			delete(app, "healthChecks")
-			err = way.rollOutFlags(command, given, "PUT", id, app)
+			err = way.rollOutFlags(command, given, "put", id, app)
 		}
 		if err == nil {
 			way.reportPorts(command, id)
@@ -134,8 +136,7 @@ func newAppUpdateCommand() *cobra.Command {
 		if err := way.confirmFlags(command, given, id, app); err != nil {
 			return err
 		}
-		// PATCH, because PUT would create a new app if the ID is misspelled.
-		return way.rollOutFlags(command, given, "PATCH", id, app)
+		return way.rollOutFlags(command, given, "update", id, app)
 	}
 	return command
 }
@@ -248,16 +249,9 @@ func newAppScaleCommand() *cobra.Command {
 			return err
 		}
 		defer way.watchInterruptions(command)()
-		// PATCH, because PUT would create a new app if the ID is misspelled.
-		before, _ := way.app(command.Context(), args[0]) // The change reports errors.
-		if err := way.completeChange(command.Context(), args[0], "PATCH", "", map[string]any{"instances": instances}); err != nil {
-			return err
-		}
-		mayFail := len(before.Deployments) > 0 || before.LastTaskFailure.Version == before.Version
-		if before.ID != "" && before.Instances == int(instances) && !before.computed() && mayFail { // Marathon had nothing to change.
-			return way.awaitStarted(command, before.ID)
-		}
-		return way.report(command, args[0])
+		scaling := way.awaiting()
+		scaling.timeout = new(time.Duration)
+		return scaling.runAndReport(command, changeOf("update", args[0], map[string]any{"instances": instances}))
 	}
 	return command
 }
@@ -273,6 +267,14 @@ func newAppCancelCommand() *cobra.Command {
 	yes := volumeflag.DefineYes(command)
 	command.RunE = func(command *cobra.Command, args []string) error {
 		app, err := way.app(command.Context(), args[0])
+		if len(app.Deployments) == 0 { // Its change may be waiting for those of other apps.
+			if canceled, err := way.cancelOperations(command.Context(), appid.Absolute(args[0])); canceled && err == nil {
+				_, err = fmt.Fprintf(command.OutOrStdout(), "%s: canceled the changes that had not begun\n", cli.Printable(appid.Absolute(args[0])))
+				return err
+			} else if canceled {
+				return err
+			}
+		}
 		if err != nil {
 			return err
 		}

@@ -81,31 +81,6 @@ func (p marathonAddress) changeApp(command *cobra.Command, id, method, path stri
 	return p.report(command, id)
 }
 
-// scaleOrRestart is like changeApp, but fails if the deployment is canceled or replaced before it is complete.
-func (p marathonAddress) scaleOrRestart(command *cobra.Command, id, method, below string, body any) error {
-	if err := p.completeChange(command.Context(), id, method, below, body); err != nil {
-		return err
-	}
-	return p.report(command, id)
-}
-
-// completeChange is scaleOrRestart without the report.
-func (p marathonAddress) completeChange(ctx context.Context, id, method, below string, body any) (err error) {
-	r := &rollout{rollouts: p.awaiting(), id: id}
-	if r.begun, err = p.begin(ctx, method, builtin.AppPath(id, below), body); err != nil {
-		return err
-	}
-	for done := false; !done && err == nil; {
-		if err = p.await(ctx, r.begun); err == nil {
-			done, err = r.outcomeOfEnded(ctx)
-		}
-	}
-	if failed, is := errors.AsType[*rolloutFailure](err); is {
-		return cli.ForScripts(cli.NotRunning(r.conclude(ctx, failed)))
-	}
-	return err
-}
-
 // report prints the state of an app after a change.
 func (p marathonAddress) report(command *cobra.Command, id string) error {
 	if *p.quiet {
@@ -262,37 +237,12 @@ func (l *lockedError) isOwn() bool {
 // is waiting for.
 func (p marathonAddress) explainConflict(ctx context.Context, refused error) error {
 	conflict, is := errors.AsType[*builtin.Refusal](refused)
-	if !is || len(conflict.Deployments) == 0 {
+	if _, isExplained := errors.AsType[*lockedError](refused); !is || isExplained || len(conflict.Deployments) == 0 {
 		return refused
 	}
 	locked := &lockedError{error: refused}
 	for _, d := range conflict.Deployments {
 		locked.ids = append(locked.ids, d.ID)
-	}
-	return p.explainLock(ctx, locked)
-}
-
-// checkReplaceable refuses changes of several apps and pods before the first one, if Marathon would refuse a later one. A
-// deployment is not in the way if it waits for failing instances of one of the fixed apps.
-func (p marathonAddress) checkReplaceable(ctx context.Context, changed []string, fixed []Definition) error {
-	if *p.force {
-		return nil
-	}
-	deployments, _ := p.Deployments(ctx) // Without them, Marathon decides for each change.
-	locked := &lockedError{error: errors.New("another deployment is in progress")}
-	for _, d := range deployments {
-		if slices.ContainsFunc(changed, d.Affects) && !slices.ContainsFunc(fixed, func(one Definition) bool {
-			if !d.Affects(one.ID) {
-				return false
-			}
-			app, _ := (&rollout{rollouts: p.awaiting(), id: one.ID, pod: one.Pod}).read(ctx)
-			return app.failsIn(d.ID)
-		}) {
-			locked.ids = append(locked.ids, d.ID)
-		}
-	}
-	if locked.ids == nil {
-		return nil
 	}
 	return p.explainLock(ctx, locked)
 }

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +17,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
@@ -84,16 +82,6 @@ func (p progress) awaitsPromotion() bool {
 
 func (c canaries) areIncomplete() bool { return c.Ready < c.Instances }
 
-// isBounded reports whether Marathon ends the current wait by itself, so the timeout of a command doesn't apply.
-func (p progress) isBounded() bool {
-	for _, release := range p.Releases {
-		if release.State != "waiting" {
-			return true
-		}
-	}
-	return p.PromotionAt != ""
-}
-
 // gate describes the release or canaries for which the deployment of an app waits; empty if there are none.
 func (a shownApp) gate() string {
 	p := a.Rollout
@@ -146,21 +134,6 @@ func (p marathonAddress) aborts(ctx context.Context) (all []*abort) {
 	return slices.DeleteFunc(all, func(a *abort) bool { return a.DeploymentID == "" })
 }
 
-// aborted returns the failure of a rollout whose deployment was aborted; nil if it wasn't. The app may have been deleted
-// with the abort.
-func (r *rollout) aborted(ctx context.Context, deleted bool) *rolloutFailure {
-	all := []*abort{r.app.Rollout.Abort}
-	if deleted {
-		all = r.aborts(ctx)
-	}
-	for _, a := range all {
-		if a != nil && a.DeploymentID == r.begun.DeploymentID {
-			return &rolloutFailure{reason: cli.Printable(text.FirstLine(a.Reason)), over: true, abort: a}
-		}
-	}
-	return nil
-}
-
 // isHalted reports whether Marathon has stopped the app's deployment after a failure without undoing it.
 func (a shownApp) isHalted() bool {
 	abort := a.Rollout.Abort
@@ -170,44 +143,6 @@ func (a shownApp) isHalted() bool {
 func haltAdvice(id string) string {
 	return "It was not rolled back, because the previous definition is less restricted; its instances keep running. " +
 		"Apply a corrected definition. To give up the new restrictions instead, such as a password: troupe app cancel " + cli.Printable(id)
-}
-
-// abortedLines is how many lines of each output file of a failed release or canary are printed.
-const abortedLines = 20
-
-// explainAbort returns the error for an aborted deployment, with the last output of the task that has failed.
-func (r *rollout) explainAbort(ctx context.Context, failed *rolloutFailure) error {
-	explanation := r.id + ": the deployment was aborted: " + failed.reason
-	if leader, err := r.leader(ctx); err == nil && failed.abort.TaskID != "" {
-		for _, line := range sandbox.LastLines(ctx, leader, "", failed.abort.TaskID, abortedLines, "stdout", "stderr") {
-			explanation += "\n  > " + cli.Printable(line)
-		}
-	}
-	if r.app.isHalted() {
-		return errors.New(explanation + "\n" + haltAdvice(r.id))
-	}
-	if _, err := r.read(ctx); r.before.ID == "" || cli.IsNotFound(err) {
-		return errors.New(explanation + "\nThe app was not created. Fix it and run the command again.")
-	}
-	return errors.New(explanation + "\nThe app has its previous definition. Fix it and run the command again.")
-}
-
-// concludeAbort explains an abort for the app that has caused it, and names the others that were undone.
-func (c *Change) concludeAbort(ctx context.Context, first *rollout, failed *rolloutFailure) error {
-	if at := slices.IndexFunc(c.rollouts, func(r *rollout) bool { return r.id == failed.abort.AppID }); at >= 0 {
-		first = c.rollouts[at]
-	}
-	if app, err := first.read(ctx); err == nil { // The abort may have been noticed at another app.
-		first.app = app
-	}
-	all := []error{first.explainAbort(ctx, failed)}
-	for _, r := range c.rollouts {
-		var err error
-		if r.app, err = r.read(ctx); r != first && r.aborted(ctx, cli.IsNotFound(err)) != nil {
-			all = append(all, fmt.Errorf("%s: not changed, because it is deployed together with %s", r.id, first.id))
-		}
-	}
-	return errors.Join(all...)
 }
 
 // printRollout prints the last abort of an app, and its runs, canaries and leaving instances.
@@ -337,27 +272,9 @@ also promotes the canaries of other apps in the same step of the deployment. To 
 		case slices.ContainsFunc(app.Rollout.Canaries, canaries.areIncomplete) && !*way.force:
 			return cli.ForScripts(cli.Refused(fmt.Errorf("%s: only %s; wait, or use --force", app.ID, app.gate())))
 		}
-		r := &rollout{rollouts: way, out: command.ErrOrStderr(), id: args[0], before: app, seen: map[string]time.Time{}}
-		path := fmt.Sprintf("/v2/deployments/%s/promote?force=%t", url.PathEscape(app.Deployments[0].ID), *way.force)
-		if err := way.Call(ctx, "POST", path, nil, &r.begun); err != nil {
-			return err
-		}
-		return r.finish(command)
+		return way.rollOut(command, app.ID, requestFor("promote", app.ID, false))
 	}
 	return command
-}
-
-// Paused describes the state of an app or pod whose deployment waits for the promotion of canaries; empty if it doesn't.
-func Paused(c *Change, id string) string {
-	if c == nil {
-		return ""
-	}
-	for _, r := range c.rollouts {
-		if r.id == id && r.app.Rollout.awaitsPromotion() {
-			return cli.Printable(r.app.gate()) + ". " + promotionAdvice(r.app.Rollout.Canaries[0].AppID)
-		}
-	}
-	return ""
 }
 
 // Gates describes the releases and canaries of a planned change; empty if it has none.

@@ -13,6 +13,10 @@ import (
 func TestImageWithEarlierMarathon(t *testing.T) {
 	var accepted string
 	earlier := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v2/operations" {
+			http.NotFound(w, r)
+			return
+		}
 		switch body, _ := io.ReadAll(r.Body); {
 		case r.URL.Path == "/v2/info":
 			io.WriteString(w, `{}`)

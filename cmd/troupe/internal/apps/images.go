@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -200,31 +201,39 @@ func (p marathonAddress) pulledApps(ctx context.Context, id string, isGroup bool
 	return all, err
 }
 
-// pullAndRestart asks the registries for the tags of an app or a group, and deploys the new images. The services of a Compose project
-// get them in one deployment, so that their release steps run once, and with the new image. An app whose earlier update is incomplete
-// counts as changed, so that a repeated command doesn't succeed while the former image runs.
+// pullAndRestart asks the registries for the tags of an app or a group, and deploys the new images.
 func (p marathonAddress) pullAndRestart(command *cobra.Command, id string, isGroup bool) error {
-	ctx, way := command.Context(), p.awaiting()
-	all, err := p.pulledApps(ctx, id, isGroup)
+	all, err := p.pulledApps(command.Context(), id, isGroup)
 	if err != nil {
 		return err
 	}
+	request, err := p.pullRequest(command, all, isGroup)
+	if err != nil || request.Definitions == nil {
+		return err
+	}
+	return p.awaiting().runAndReport(command, request)
+}
+
+// pullRequest returns the request that gives apps the current images of the requested ones; it has no definitions if nothing changes.
+// The services of a Compose project get them in one deployment, so that their release steps run once, and with the new image. An app
+// whose earlier update is incomplete counts as changed, so that a repeated command doesn't succeed while the former image runs.
+func (p marathonAddress) pullRequest(command *cobra.Command, all []pulledApp, isGroup bool) (request Request, err error) {
+	ctx, way := command.Context(), p.awaiting()
 	var images []string
 	agents := preflight.ListAgents(ctx, p.Service)
 	for _, app := range all {
 		if app.requested && ImagesFor(app.Definition, images) == nil {
 			found, err := Declared{rollouts: way}.CurrentImages(ctx, agents, app.Definition)
 			if err != nil {
-				return err
+				return request, err
 			}
 			images = append(images, found...)
 		}
 	}
 	started, err := p.instancesToStart(ctx, all, isGroup)
 	if err != nil {
-		return err
+		return request, err
 	}
-	var changed []string
 	var changes, others []map[string]any
 	for _, app := range all {
 		own, change := ImagesFor(app.Definition, images), map[string]any{"id": app.ID}
@@ -233,13 +242,13 @@ func (p marathonAddress) pullAndRestart(command *cobra.Command, id string, isGro
 		}
 		if own != nil && (!slices.Equal(own, app.images) || app.requested && app.incomplete) {
 			if err := checkStoppedForRelease(all, app.shown, started); err != nil {
-				return err
+				return request, err
 			}
-			changed, changes = append(changed, app.ID), append(changes, change)
+			changes = append(changes, change)
 			continue
 		}
 		if started[app.ID] > 0 {
-			changed, changes = append(changed, app.ID), append(changes, change)
+			changes = append(changes, change)
 		} else {
 			others = append(others, change)
 		}
@@ -249,25 +258,17 @@ func (p marathonAddress) pullAndRestart(command *cobra.Command, id string, isGro
 	}
 	for _, change := range changes {
 		if err := way.confirmEffects(command, change, images...); err != nil {
-			return err
+			return request, err
 		}
 	}
-	query := "?" + url.Values{"image": images}.Encode()
+	request = Request{Kind: "update", Parameters: url.Values{"image": images}}
 	switch {
-	case len(changed) == 0:
-		return nil
-	case len(changed) == 1 && len(started) == 0:
-		return way.rollOutAt(command, "POST", changed[0], "/restart"+query, nil)
+	case len(changes) == 1 && len(started) == 0: // A restart also completes an interrupted update.
+		request.Kind, request.Apps, request.Definitions = "restart", []string{fmt.Sprint(changes[0]["id"])}, []map[string]any{}
+	case len(changes) > 0: // Marathon follows only the dependencies of the apps in the request.
+		request.Definitions = slices.Concat(changes, others)
 	}
-	if err := p.changeTogether(command, query, changes, others); err != nil {
-		return cli.ForScripts(err)
-	}
-	for _, id := range changed {
-		if err := p.report(command, id); err != nil {
-			return err
-		}
-	}
-	return nil
+	return request, nil
 }
 
 // neededBy returns an app and those among all on which it depends, directly or through others.
@@ -295,8 +296,8 @@ func (p marathonAddress) instancesToStart(ctx context.Context, all []pulledApp, 
 			if err != nil {
 				return nil, err
 			}
-			if last := found.lastInstances(); last > 0 {
-				instances[needed.ID] = last
+			if last := found.history.LastInstances(); last > 0 {
+				instances[needed.ID] = int(last)
 			}
 		}
 	}
@@ -327,4 +328,42 @@ func shortDigests(images []string) string {
 		short = append(short, digest[:min(len(digest), len("sha256:")+12)])
 	}
 	return strings.Join(short, ",")
+}
+
+// dependenciesFirst sorts apps so that each one comes after those that it depends on.
+func dependenciesFirst(all []shownApp) (sorted []shownApp) {
+	seen := map[string]bool{}
+	var add func(app shownApp)
+	add = func(app shownApp) {
+		if seen[app.ID] {
+			return
+		}
+		seen[app.ID] = true
+		for _, other := range all {
+			if slices.ContainsFunc(app.Dependencies, func(id string) bool { return within(other.ID, id) }) {
+				add(other)
+			}
+		}
+		sorted = append(sorted, app)
+	}
+	for _, app := range all {
+		add(app)
+	}
+	return sorted
+}
+
+// isStoppedService reports whether an app is a service of Compose without instances, or a release step.
+func (a shownApp) isStoppedService() bool {
+	return a.Labels[pb.ComposeLabel] != "" && a.Instances == 0 && !a.computed()
+}
+
+// hasNoReplicas reports whether the file of an app has asked for 0 instances.
+func (a shownApp) hasNoReplicas() bool {
+	return a.VersionInfo.AppliedInstances != nil && *a.VersionInfo.AppliedInstances == 0
+}
+
+// isInactiveTool reports whether an app is a finished service of Compose, and COMPOSE_PROFILES has none of its profiles.
+func (a shownApp) isInactiveTool() bool {
+	status := &pb.AppStatus{App: &pb.App{Labels: a.Labels, Instances: new(int32(a.Instances))}, Finished: int32(a.TasksFinished)}
+	return operation.IsInactiveTool(status, activeProfiles())
 }

@@ -1,9 +1,7 @@
 package apps
 
 import (
-	"context"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -74,42 +72,4 @@ func (p marathonAddress) watchReversals(command *cobra.Command, id string) (warn
 			}
 		}
 	}
-}
-
-// outcomeOfEnded is like outcome for a deployment that has ended, and whose instances were not watched.
-func (r *rollout) outcomeOfEnded(ctx context.Context) (done bool, err error) {
-	app, err := r.read(ctx)
-	switch {
-	case cli.IsNotFound(err):
-		return true, &rolloutFailure{reason: "it was deleted meanwhile", over: true}
-	case err != nil:
-		return true, err
-	case app.Version > r.begun.Version: // Versions are times.
-		return r.outcomeOfReplaced(ctx, app)
-	case app.Version == r.begun.Version && len(app.Deployments) > 0 && !app.has(r.begun.DeploymentID): // It may continue the change.
-		r.begun.DeploymentID = app.Deployments[0].ID
-		return false, nil
-	case app.VersionInfo.LastConfigChangeAt == r.begun.Version && app.isInterrupted():
-		return true, &rolloutFailure{reason: interruptedUpdate + ". " + resumeAdvice(r.id), over: true}
-	}
-	return true, nil
-}
-
-// outcomeOfReplaced is like outcome for an app that has a later version. If a deployment only scales or restarts the version of
-// the rollout, the rollout waits for that one.
-func (r *rollout) outcomeOfReplaced(ctx context.Context, app shownApp) (done bool, err error) {
-	found, err := r.versions(ctx, r.id)
-	if err != nil || !slices.Contains(found.Failed, r.begun.Version) {
-		return true, err
-	}
-	own, latest := slices.Index(found.Versions, r.begun.Version), slices.Index(found.Versions, app.Version)
-	if own < 0 || latest < 0 || !found.isComplete(latest) || found.isStopped(latest) || !found.haveSameConfiguration(own, latest) ||
-		app.VersionInfo.LastConfigChangeAt < r.begun.Version { // Versions are times.
-		return true, &rolloutFailure{reason: "another change has replaced this one before it was complete", over: true}
-	}
-	r.begun.Version = app.Version
-	if len(app.Deployments) > 0 {
-		r.begun.DeploymentID = app.Deployments[0].ID
-	}
-	return false, nil
 }

@@ -3,7 +3,6 @@ package apps
 import (
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -80,7 +79,7 @@ func noteNewPush(command *cobra.Command, id, image string) {
 
 // rollOutFlags deploys the change of `app run` or `app update`. A command that doesn't name the image keeps it, because
 // it would otherwise undo a rollback.
-func (f rollouts) rollOutFlags(command *cobra.Command, given appFlags, method, id string, app map[string]any) error {
+func (f rollouts) rollOutFlags(command *cobra.Command, given appFlags, kind, id string, app map[string]any) error {
 	ctx := command.Context()
 	if tags := (Definition{Fields: app}).tags(); slices.ContainsFunc(tags, images.IsPushed) && (*given.image != "" || *given.file != "") {
 		image, err := f.newPush(ctx, id, tags...)
@@ -88,18 +87,27 @@ func (f rollouts) rollOutFlags(command *cobra.Command, given appFlags, method, i
 			return err
 		}
 		if image == "" {
-			return f.rollOut(command, method, id, app)
+			return f.rollOut(command, id, changeOf(kind, id, app))
 		}
 		noteNewPush(command, id, image)
-		if existing, _ := f.app(ctx, id); existing.Labels[ComposeLabel] != "" { // Its project and release steps get the image, too.
-			if err := f.pullAndRestart(command, id, false); err != nil {
-				return err
-			}
+		request := changeOf(kind, id, app, image)
+		// The other services of its project get the image in the same deployment, with their release steps.
+		others, err := f.pulledApps(ctx, id, false)
+		if err != nil {
+			return err
 		}
-		query := "?" + url.Values{"image": {image}}.Encode()
-		return f.rollOutAt(command, method, id, query, app)
+		if err := checkStoppedForRelease(others, others[0].shown, nil); err != nil {
+			return err
+		}
+		for _, other := range others[1:] {
+			request.Definitions = append(request.Definitions, map[string]any{"id": other.ID})
+		}
+		if len(others) > 1 {
+			request.Kind = "update"
+		}
+		return f.rollOut(command, id, request)
 	}
-	if err := f.rollOut(command, method, id, app); err != nil {
+	if err := f.rollOut(command, id, changeOf(kind, id, app)); err != nil {
 		return err
 	}
 	if *given.image == "" {

@@ -1,41 +1,43 @@
 package apps
 
 import (
-	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 	"testing"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// A command that waits for an unreachable host names it, also while it follows several deployments.
-func TestWaitNamesUnreachableHost(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	var reads atomic.Int32
+// changeWith returns a change for a Marathon that has only the app /db.
+func changeWith(t *testing.T, app string) *Change {
 	marathon := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/v2/apps/db" {
+		if r.URL.Path == "/v2/apps/db" {
+			io.WriteString(w, `{"app": `+app+`}`)
+		} else {
 			io.WriteString(w, `{}`)
-			return
 		}
-		if reads.Add(1) == 3 {
-			cancel()
-		}
-		io.WriteString(w, `{"app": {"id": "/db", "instances": 1, "version": "2", "deployments": [{"id": "1"}],
-			"tasks": [{"id": "db.1", "state": "TASK_UNREACHABLE", "host": "attic", "version": "1", "localVolumes": [{}]}]}}`)
 	}))
-	defer marathon.Close()
-	const reason = "waiting for the unreachable host attic, which has its persistent volumes"
-	var out strings.Builder
-	r := &rollout{rollouts: marathonAt(marathon.URL).awaiting(), out: &out, id: "/db", begun: begunDeployment{"1", "2"}, others: 1}
-	app, err := r.read(ctx)
-	if got := app.describeWait(); err != nil || got != "/db is "+reason {
-		t.Errorf("status line %q, error %v", got, err)
+	t.Cleanup(marathon.Close)
+	return &Change{rollouts: marathonAt(marathon.URL).awaiting(), op: &pb.Operation{}, statuses: map[string]string{}}
+}
+
+// A command that waits for an unreachable host names it.
+func TestWaitNamesUnreachableHost(t *testing.T) {
+	c := changeWith(t, `{"id": "/db", "instances": 1, "version": "2", "deployments": [{"id": "1"}],
+		"tasks": [{"id": "db.1", "state": "TASK_UNREACHABLE", "host": "attic", "version": "1", "localVolumes": [{}]}]}`)
+	const want = "/db: 0 of 1 new instances ready; waiting for the unreachable host attic, which has its persistent volumes"
+	if got, hasReason := c.describe(t.Context(), &pb.Target{Id: "/db", Version: "2"}, nil); got != want || !hasReason {
+		t.Errorf("got %q, %t; want %q", got, hasReason, want)
 	}
-	reads.Store(0)
-	if _, err := follow(ctx, []*rollout{r}); ctx.Err() == nil || out.String() != "/db: "+reason+"\n" {
-		t.Errorf("output %q, error %v", &out, err)
+}
+
+// An instance of the failing version, which runs for a moment when a change is repeated, doesn't count as an old one.
+func TestFailureCountsOnlyOldInstances(t *testing.T) {
+	c := changeWith(t, `{"id": "/db", "version": "2", "tasks": [{"state": "TASK_RUNNING", "version": "1"}, {"state": "TASK_RUNNING", "version": "2"}]}`)
+	got := c.advise(t.Context(), &pb.Target{Id: "/db", Version: "2", Repeated: true, Before: &pb.Before{Running: 2, Current: 1}})
+	if !strings.HasPrefix(got, "The old instance still serves.") {
+		t.Errorf("got %q", got)
 	}
 }

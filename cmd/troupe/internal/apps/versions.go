@@ -3,21 +3,23 @@ package apps
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/url"
-	"reflect"
 	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // versions contains all definitions of an app, newest first.
@@ -32,7 +34,12 @@ type versions struct {
 	Authors map[string]string
 	// Images contains NAME@DIGEST by version, as far as they are known.
 	Images map[string][]string
+
+	history operation.History
 }
+
+// VersionFormat is the layout of Marathon's versions. Times in UTC sort as text.
+const VersionFormat = "2006-01-02T15:04:05.000Z"
 
 func (p marathonAddress) versions(ctx context.Context, id string) (versions, error) {
 	var found versions
@@ -46,7 +53,14 @@ func (p marathonAddress) versions(ctx context.Context, id string) (versions, err
 		}
 		found.Definitions = append(found.Definitions, definition)
 	}
-	for _, definition := range found.Definitions {
+	found.history = operation.History{Failed: found.Failed, DeletedAt: found.DeletedAt, Images: found.Images}
+	for i, definition := range found.Definitions {
+		typed := &pb.App{}
+		text, _ := json.Marshal(definition) // It was decoded from JSON.
+		if err := decodeMessage(text, typed); err != nil {
+			return found, fmt.Errorf("unexpected version of %s: %w", id, err)
+		}
+		typed.Version, found.history.Versions = &found.Versions[i], append(found.history.Versions, typed)
 		delete(definition, "version")
 		delete(definition, "versionInfo")
 		if HasComputedInstances(definition) {
@@ -56,38 +70,13 @@ func (p marathonAddress) versions(ctx context.Context, id string) (versions, err
 	return found, nil
 }
 
-// lastWorkingVersion returns the newest version before the current one that worked and differs from it; empty: there is
-// none. Versions of a deleted app with the same ID don't count, because they may use other data. Versions without
-// instances count only for an app that is stopped, and not if they were never started although another one was.
-func (v versions) lastWorkingVersion(stopped bool) string {
-	var untried string
-	for i, version := range v.Versions {
-		switch {
-		case i == 0 || !v.isComplete(i) || reflect.DeepEqual(v.Definitions[i], v.Definitions[0]) && !v.hasOtherImages(i, 0):
-		case !v.isStopped(i), stopped && v.wasStarted(i):
-			return version
-		case stopped:
-			untried = cmp.Or(untried, version)
-		}
-	}
-	return untried
-}
-
-// until omits the versions after one. The rollback of another app can add one to the app that has waited for it.
-func (v versions) until(version string) versions {
-	for len(v.Versions) > 1 && v.Versions[0] > version { // Versions are times.
-		v.Versions, v.Definitions = v.Versions[1:], v.Definitions[1:]
-	}
-	return v
-}
-
 // changesTo names the fields in which a version differs from the current one, as the end of a sentence.
 func (v versions) changesTo(version string) string {
 	var paths []string
 	for _, difference := range cli.Differences(v.Definitions[0], v.Definitions[slices.Index(v.Versions, version)]) {
 		paths = append(paths, difference.Path)
 	}
-	if v.hasOtherImages(slices.Index(v.Versions, version), 0) && !slices.Contains(paths, "container.docker.image") {
+	if v.history.HasOtherImages(slices.Index(v.Versions, version), 0) && !slices.Contains(paths, "container.docker.image") {
 		paths = append(paths, "the digest of its image")
 	}
 	if paths == nil {
@@ -96,47 +85,9 @@ func (v versions) changesTo(version string) string {
 	return ", which changes " + strings.Join(paths, ", ")
 }
 
-// beforeScaling returns the newest working version with another configuration, if the given one differs from the current one
-// only in its number of instances; empty otherwise.
-func (v versions) beforeScaling(version string) string {
-	at := slices.Index(v.Versions, version)
-	for i := at; i < len(v.Versions); i++ {
-		switch same := v.haveSameConfiguration(0, i); {
-		case !same && i == at:
-			return ""
-		case !same && v.isComplete(i) && !v.isStopped(i):
-			return v.Versions[i]
-		}
-	}
-	return ""
-}
-
-// haveSameConfiguration reports whether two versions differ at most in their numbers of instances.
-func (v versions) haveSameConfiguration(i, j int) bool {
-	a, b := maps.Clone(v.Definitions[i]), maps.Clone(v.Definitions[j])
-	delete(a, "instances")
-	delete(b, "instances")
-	return reflect.DeepEqual(a, b) && !v.hasOtherImages(i, j)
-}
-
-// isComplete reports whether the ith version belongs to the existing app, and its deployment hasn't failed.
-func (v versions) isComplete(i int) bool {
-	return v.Versions[i] > v.DeletedAt && !slices.Contains(v.Failed, v.Versions[i])
-}
-
 // isStopped reports whether the ith version runs nothing.
 func (v versions) isStopped(i int) bool {
 	return i < len(v.Definitions) && IsStopped(v.Definitions[i])
-}
-
-// wasStarted reports whether an earlier version had instances with the configuration of the ith one.
-func (v versions) wasStarted(i int) bool {
-	for j := i + 1; j < len(v.Versions); j++ {
-		if v.isComplete(j) && !v.isStopped(j) && v.haveSameConfiguration(i, j) {
-			return true
-		}
-	}
-	return false
 }
 
 // IsStopped reports whether the definition of an app has 0 instances, and runs nothing until somebody scales it.
@@ -148,12 +99,6 @@ func IsStopped(definition map[string]any) bool {
 func IsReleaseStep(definition map[string]any) bool {
 	release, has := definition["release"].(map[string]any)
 	return has && release["cmd"] == nil && release["args"] == nil
-}
-
-// hasOtherImages reports whether the ith version is known to have other images than the jth.
-func (v versions) hasOtherImages(i, j int) bool {
-	own := v.Images[v.Versions[i]]
-	return own != nil && !slices.Equal(own, v.Images[v.Versions[j]])
 }
 
 func newAppVersionsCommand() *cobra.Command {
@@ -267,8 +212,7 @@ func newAppRollbackCommand() *cobra.Command {
 	return command
 }
 
-// rollBack restores a version of an app, or the last one that worked. If the app's new instances fail, it replaces their
-// deployment, and also restores the other apps whose updates that deployment leaves incomplete.
+// rollBack restores a version of an app, or the last one that worked.
 func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool) error {
 	ctx := command.Context()
 	var notes strings.Builder // They are printed if Marathon accepts the change.
@@ -277,78 +221,66 @@ func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool
 		if err != nil {
 			return err
 		}
-		if version = found.lastWorkingVersion(found.isStopped(0)); version == "" {
+		if version = found.history.LastWorking(found.isStopped(0)); version == "" {
 			return errors.New(id + " has no earlier version that worked" + f.mentionPrune(ctx, id))
 		}
 		if !*f.quiet {
 			fmt.Fprintf(&notes, "%s: restoring version %s%s\n", cli.Printable(id), cli.Printable(version), cli.Printable(found.changesTo(version)))
-			if earlier := found.beforeScaling(version); earlier != "" {
+			if earlier := found.history.BeforeScaling(version); earlier != "" {
 				fmt.Fprintf(&notes, "%s: this only undoes the scaling; to undo the last update: troupe app rollback %[1]s %s\n", cli.Printable(id), cli.Printable(earlier))
 			}
 		}
 	}
 	var former map[string]any
-	var partners []portPartner
 	if f.Get(ctx, builtin.AppPath(id, "/versions/"+url.PathEscape(version)), &former) == nil { // The rollback reports errors.
 		if err := f.confirmEffects(command, former); err != nil {
 			return err
 		}
-		app, err := f.app(ctx, id)
-		if err != nil {
-			return err
-		}
-		if partners, err = f.portPartners(command, app, version, former); err != nil {
-			return err
-		}
-		if len(app.Secrets) > 0 && app.Labels[SecretsLabel] > version { // Both are times.
-			fmt.Fprintf(&notes, "%s: its secrets keep their new values; to restore one: troupe secret rollback NAME\n", cli.Printable(id))
-		}
 	}
-	own, others := f, f.blockedBy(ctx, id)
-	if len(others) > 0 {
-		fmt.Fprintf(command.ErrOrStderr(), "%s: replacing the deployment in progress, because its new instances fail\n", cli.Printable(id))
-		own.marathonAddress = f.withForce()
-	}
-	r, err := own.beginRollout(command, "PUT", id, "", map[string]any{"version": version})
+	request := requestFor("rollback", id, false)
+	request.Version = cmp.Or(version, " ") // An empty argument names no version.
+	c, err := f.start(ctx, command.ErrOrStderr(), request)
 	if cli.IsNotFound(err) {
 		return fmt.Errorf("%w%s", err, f.mentionPrune(ctx, id))
 	} else if err != nil {
 		return err
 	}
-	fmt.Fprint(command.ErrOrStderr(), notes.String())
-	all := []error{r.finishWithPartners(command, partners)}
-	if cli.StatusOf(all[0]) == cli.StatusNotRunning {
-		app, _ := f.app(ctx, id) // The failure matters more.
-		for _, name := range slices.Sorted(maps.Keys(app.Secrets)) {
-			all = append(all, fmt.Errorf("this rollback keeps the value of the secret %s; if that is the cause: troupe secret rollback %[1]s", cli.Printable(app.Secrets[name].Source)))
-		}
+	app := c.before[request.Apps[0]]
+	if len(app.Secrets) > 0 && app.Labels[pb.SecretsLabel] > version { // Both are times.
+		fmt.Fprintf(&notes, "%s: its secrets keep their new values; to restore one: troupe secret rollback NAME\n", cli.Printable(id))
 	}
-	for _, other := range others {
-		switch app, err := f.rolloutOf(ctx, other); {
-		case cli.IsNotFound(err):
-			fmt.Fprintf(command.ErrOrStderr(), "%s: not created, because it has waited for %s\n", cli.Printable(other), cli.Printable(id))
-		case err != nil || len(app.Deployments) > 0:
-		case app.Rollout.Abort != nil:
-			fmt.Fprintf(command.ErrOrStderr(), "%s: keeps its previous version, because it has waited for %s\n", cli.Printable(other), cli.Printable(id))
-			all = append(all, f.report(command, other))
-		case app.hasOutdatedInstances():
-			all = append(all, f.rollBack(command, other, "", true))
+	fmt.Fprint(c.out, notes.String())
+	c.printIncluded(app.ID)
+	all := []error{c.followAndReport(command)}
+	if all[0] == nil {
+		return f.reportDomains(command, id)
+	}
+	for _, name := range slices.Sorted(maps.Keys(app.Secrets)) {
+		if cli.StatusOf(all[0]) == cli.StatusNotRunning {
+			all = append(all, fmt.Errorf("this rollback keeps the value of the secret %s; if that is the cause: troupe secret rollback %[1]s", cli.Printable(app.Secrets[name].Source)))
 		}
 	}
 	return errors.Join(all...)
 }
 
-// blockedBy returns the other apps in the deployment of an app whose new instances fail.
-func (p marathonAddress) blockedBy(ctx context.Context, id string) []string {
-	app, err := p.rolloutOf(ctx, id)
-	if err != nil || len(app.Deployments) == 0 || app.Rollout.Failures == 0 || app.Rollout.isAtGate() {
-		return nil
+// printIncluded names the other apps that the rollback of one affects.
+func (c *Change) printIncluded(id string) {
+	const port = ", because a published port returns to its former service"
+	for _, part := range c.op.Parts {
+		for _, t := range part.Targets {
+			switch {
+			case t.Goal == pb.Target_STOPPED:
+				fmt.Fprintln(c.out, cli.Printable(t.Id+": stopping"+port+"; to start it with the next apply, add --instances=file"))
+			case t.Reason == pb.Target_RELATED:
+				fmt.Fprintln(c.out, cli.Printable(t.Id+": restoring version "+t.RestoredVersion+port))
+			case t.Reason == pb.Target_INCOMPLETE:
+				fmt.Fprintln(c.out, cli.Printable(t.Id+": restoring version "+t.RestoredVersion+", because its update with "+id+" is incomplete"))
+			}
+		}
 	}
-	d, _ := p.deployment(ctx, app.Deployments[0].ID) // Without it, Marathon refuses the rollback.
-	if len(d.AffectedPods) > 0 {                     // Pods can't be rolled back.
-		return nil
+	for _, other := range c.notes(pb.Note_HOLDS_PORT) {
+		fmt.Fprintf(c.out, "warning: %s publishes a port of this version, so %s needs another host; to free the port: troupe app stop %[1]s\n", cli.Printable(other), cli.Printable(id))
 	}
-	return slices.DeleteFunc(d.AffectedApps, func(other string) bool { return other == app.ID })
 }
 
 // hasOutdatedInstances reports whether instances of an earlier configuration still run.

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -20,6 +21,36 @@ import (
 
 // launchTime is how long Marathon may take to launch an app after its volume was switched. Afterwards, the app waits for something else.
 const launchTime = 15 * time.Second
+
+// volumeUser is an app that Marathon launches again after the restore of its volume.
+type volumeUser struct {
+	rollouts
+	id          string
+	before, app shownApp
+	seen        map[string]time.Time // when running tasks were first seen
+}
+
+// launchError is the reason why an app doesn't run on the restored files.
+type launchError struct {
+	reason string
+	app    shownApp
+}
+
+func (e *launchError) Error() string { return e.reason }
+
+// explain returns the reason with the last output of the task.
+func (r *volumeUser) explain(ctx context.Context, failed *launchError) string {
+	explanation := r.id + ": " + failed.reason
+	if failure := failed.app.LastTaskFailure; failure.TaskID != "" && failure.Version == failed.app.Version {
+		explanation += quoted(r.lastOutput(ctx, failure.TaskID))
+	}
+	return explanation
+}
+
+// isChecked reports whether an app certainly has a health check. An image may have none, and is then healthy as soon as it runs.
+func (a shownApp) isChecked() bool {
+	return slices.ContainsFunc(a.HealthChecks, func(check struct{ Protocol string }) bool { return check.Protocol != "IMAGE" })
+}
 
 // beforeRestore is the state that a restore is compared with.
 type beforeRestore struct {
@@ -38,13 +69,13 @@ func (f rollouts) awaitUsers(ctx context.Context, out, warnings io.Writer, befor
 	if err != nil {
 		return err
 	}
-	var users []*rollout
+	var users []*volumeUser
 	for _, volume := range restored {
 		for _, id := range volume.Apps {
-			if slices.ContainsFunc(users, func(r *rollout) bool { return r.id == id }) {
+			if slices.ContainsFunc(users, func(r *volumeUser) bool { return r.id == id }) {
 				continue
 			}
-			r := &rollout{rollouts: f, id: id, seen: map[string]time.Time{}}
+			r := &volumeUser{rollouts: f, id: id, seen: map[string]time.Time{}}
 			if r.before, err = f.rolloutOf(ctx, id); err == nil && r.before.Instances > 0 {
 				users = append(users, r)
 			} else if err != nil && !cli.IsNotFound(err) && cli.StatusOf(cli.ForScripts(err)) != cli.StatusRefused { // It can be in another group.
@@ -56,10 +87,10 @@ func (f rollouts) awaitUsers(ctx context.Context, out, warnings io.Writer, befor
 		waiting := absentVolume(r.id, restored[0], now)
 		if waiting == "" {
 			if waiting, err = r.awaitLaunched(ctx); err == nil && waiting != "" && before.wasRunning(r.id) {
-				err = &rolloutFailure{reason: cli.Printable(waiting + "; see `troupe why " + r.id + "`")}
+				err = &launchError{reason: cli.Printable(waiting + "; see `troupe why " + r.id + "`")}
 			}
 		}
-		if failed, is := errors.AsType[*rolloutFailure](err); is {
+		if failed, is := errors.AsType[*launchError](err); is {
 			return cli.NotRunning(errors.New(r.explain(ctx, failed) + "\n" + cli.Printable(undoAdvice(users, before.volumes, restored, now))))
 		} else if err != nil {
 			return err
@@ -82,9 +113,9 @@ func absentVolume(app string, restored Volume, all []Volume) string {
 	return ""
 }
 
-// awaitLaunched waits for the instances that Marathon launches without a deployment. It returns a *rolloutFailure if one fails, and
+// awaitLaunched waits for the instances that Marathon launches without a deployment. It returns a *launchError if one fails, and
 // what the app waits for if it gets too few.
-func (r *rollout) awaitLaunched(ctx context.Context) (waiting string, err error) {
+func (r *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err error) {
 	var doing atomic.Pointer[string]
 	doing.Store(new("waiting for " + cli.Printable(r.id)))
 	defer cli.ShowActivity(func() string { return *doing.Load() })()
@@ -113,7 +144,7 @@ func (r *rollout) awaitLaunched(ctx context.Context) (waiting string, err error)
 		}
 		doing.Store(new(cli.Printable(r.id) + ": " + status))
 		if *r.timeout > 0 && time.Since(progressed) > *r.timeout {
-			return "", &rolloutFailure{reason: fmt.Sprintf("no progress for %v: %s", *r.timeout, status), app: r.app}
+			return "", &launchError{reason: fmt.Sprintf("no progress for %v: %s", *r.timeout, status), app: r.app}
 		}
 		if !sleep.For(ctx, lookAgain) {
 			return "", context.Cause(ctx)
@@ -123,7 +154,7 @@ func (r *rollout) awaitLaunched(ctx context.Context) (waiting string, err error)
 
 // launchOutcome reports whether all instances work, and otherwise whether one is on its way. As for a new app, no old instance
 // serves, so the first failure counts. Instances without a health check are watched for a moment.
-func (r *rollout) launchOutcome(now time.Time) (done, starting bool, err error) {
+func (r *volumeUser) launchOutcome(now time.Time) (done, starting bool, err error) {
 	app := r.app
 	if failure := app.LastTaskFailure; failure.TaskID != r.before.LastTaskFailure.TaskID {
 		switch failure.State {
@@ -137,7 +168,7 @@ func (r *rollout) launchOutcome(now time.Time) (done, starting bool, err error) 
 	for _, task := range app.Tasks {
 		if task.State == "TASK_RUNNING" {
 			r.seen[task.ID] = cmp.Or(r.seen[task.ID], now)
-			unproven = unproven || !app.isChecked() && now.Sub(r.seen[task.ID]) < firstMoments
+			unproven = unproven || !app.isChecked() && now.Sub(r.seen[task.ID]) < operation.FirstMoments
 		}
 		if slices.Contains([]string{"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING"}, task.State) {
 			live++
@@ -147,14 +178,12 @@ func (r *rollout) launchOutcome(now time.Time) (done, starting bool, err error) 
 }
 
 // launchFailure omits the number of failures, which includes those on the former files.
-func (r *rollout) launchFailure() error {
-	app := r.app
-	app.Rollout.Failures = 1
-	return &rolloutFailure{reason: r.failureText(app), app: app}
+func (r *volumeUser) launchFailure() error {
+	return &launchError{reason: describeCrash(r.app.LastTaskFailure.Message, r.app.LastTaskFailure.State, 1), app: r.app}
 }
 
 // whyNotLaunched returns what an app waits for. The switch has ended all delays, so a delay shows a failure before the first request.
-func (r *rollout) whyNotLaunched(ctx context.Context) (string, error) {
+func (r *volumeUser) whyNotLaunched(ctx context.Context) (string, error) {
 	queue, err := r.queue(ctx)
 	for _, item := range queue {
 		if item.App.ID == r.app.ID && !item.Delay.Overdue && r.app.Rollout.Failures > 0 {
@@ -167,7 +196,7 @@ func (r *rollout) whyNotLaunched(ctx context.Context) (string, error) {
 }
 
 // undoAdvice returns one command line that gives the apps their former files again, or the reason why there is none.
-func undoAdvice(users []*rollout, before, restored, now []Volume) string {
+func undoAdvice(users []*volumeUser, before, restored, now []Volume) string {
 	var stop, use, start []string
 	for _, r := range users {
 		stop, start = append(stop, "troupe app stop "+r.id), append(start, "troupe app start "+r.id)

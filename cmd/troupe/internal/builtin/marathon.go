@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/calls"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/text"
@@ -25,12 +26,7 @@ type MarathonClient struct{ cli.Service }
 func (c MarathonClient) Call(ctx context.Context, method, path string, body, result any) error {
 	answer, err := c.Send(ctx, method, path, body)
 	if refused, is := errors.AsType[*cli.ServiceError](err); is {
-		switch err = decodeRefusal(refused.Status, rest.Refusal(err)); refused.StatusCode {
-		case http.StatusNotFound:
-			return cli.NotFound(err)
-		case http.StatusUnauthorized, http.StatusForbidden:
-			return cli.Refused(err)
-		}
+		return withExitStatus(decodeRefusal(refused.Status, rest.Refusal(err)))
 	}
 	if err != nil || result == nil || len(answer) == 0 && method != http.MethodGet {
 		return err
@@ -39,6 +35,32 @@ func (c MarathonClient) Call(ctx context.Context, method, path string, body, res
 		return fmt.Errorf("%s is not a Marathon API: %w", c.Name()+path, err)
 	}
 	return nil
+}
+
+func withExitStatus(refusal *Refusal) error {
+	switch refusal.response.StatusCode {
+	case http.StatusNotFound:
+		return cli.NotFound(refusal)
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return cli.Refused(refusal)
+	}
+	return refusal
+}
+
+// RefusalOf returns the error that Call returns for a refusal of the scheduler.
+func RefusalOf(refused *pb.Refused) error {
+	body := map[string]any{"message": refused.Message}
+	var details, deployments []any
+	for _, problem := range refused.Details {
+		details = append(details, map[string]any{"path": problem.Path, "errors": problem.Errors})
+	}
+	for _, id := range refused.Deployments {
+		deployments = append(deployments, map[string]any{"id": id})
+	}
+	body["details"], body["deployments"] = details, deployments
+	response := &rest.Error{StatusCode: int(refused.Status), Status: http.StatusText(int(refused.Status))}
+	response.Body, _ = json.Marshal(body) // It consists of texts.
+	return withExitStatus(decodeRefusal(response.Status, response))
 }
 
 // Get reads a resource.

@@ -191,14 +191,13 @@ func (s *services) restart(command *cobra.Command, secret *local.SecretInfo) err
 		return cli.Refused(fmt.Errorf("the value is stored, but Marathon wasn't found, so %s not restarted\n%s", describe(outdated), again))
 	}
 	for _, one := range definitions {
-		labels, _ := one.Fields["labels"].(map[string]any)
-		if labels[apps.ComposeLabel] == nil || !apps.IsReleaseStep(one.Fields) || !refersTo(one, secret.Name) {
+		if !apps.IsReleaseStep(one.Fields) || !refersTo(one, secret.Name) {
 			continue
 		}
 		if deployments, _ := s.marathon.Deployments(ctx); slices.ContainsFunc(deployments, func(d builtin.Deployment) bool { return d.StepOf(one.ID) > d.CurrentStep }) {
 			fmt.Fprintf(command.ErrOrStderr(), "note: the release step %s runs when the deployment in progress continues\n", cli.Printable(one.ID))
 		} else {
-			fmt.Fprintf(command.ErrOrStderr(), "note: the release step %s doesn't run now; `troupe apply` of its Compose file runs it\n", cli.Printable(one.ID))
+			fmt.Fprintf(command.ErrOrStderr(), "note: the release step %s doesn't run now; it runs with the next change of the apps that depend on it, such as `troupe apply` of a Compose file\n", cli.Printable(one.ID))
 		}
 	}
 	definitions = slices.DeleteFunc(definitions, func(one apps.Definition) bool {
@@ -209,7 +208,7 @@ func (s *services) restart(command *cobra.Command, secret *local.SecretInfo) err
 	for _, one := range definitions {
 		pending = append(pending, userOf(one))
 	}
-	err = apps.Restart(ctx, s.marathon, command.ErrOrStderr(), definitions, func(one apps.Definition) {
+	err = apps.Restart(ctx, s.marathon, command.ErrOrStderr(), secret.Name, definitions, func(one apps.Definition) {
 		pending = slices.DeleteFunc(pending, func(user *local.SecretUser) bool { return user.Id == one.ID })
 		fmt.Fprintf(command.OutOrStdout(), "%s %s: restarted\n", userOf(one).Kind, cli.Printable(one.ID))
 	})

@@ -1,4 +1,4 @@
-package apply
+package apps
 
 import (
 	"context"
@@ -46,16 +46,4 @@ func outlastInterrupt(ctx context.Context, out io.Writer) (renaming context.Cont
 		signal.Stop(signals)
 		signal.Stop(brokenPipe)
 	}
-}
-
-// lockedWriter lets several goroutines write to one writer.
-type lockedWriter struct {
-	mutex sync.Mutex
-	to    io.Writer
-}
-
-func (w *lockedWriter) Write(data []byte) (int, error) {
-	w.mutex.Lock()
-	defer w.mutex.Unlock()
-	return w.to.Write(data)
 }

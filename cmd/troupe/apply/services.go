@@ -1,0 +1,120 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// This file sends the changes of apps and pods to Marathon, which orders them and carries them out, and prints the results.
+
+// servicesResult is the outcome of the changes of apps and pods.
+type servicesResult struct {
+	// paused means that a deployment waits for the promotion of canaries.
+	paused bool
+	// undeployed are the changes that have not succeeded.
+	undeployed []change
+}
+
+// applyServices changes and removes apps and pods in one operation. stored are the secrets that have just been set.
+func (p planner) applyServices(ctx context.Context, out io.Writer, changes, removals, stored []change) (result servicesResult, err error) {
+	result.undeployed = slices.Clone(changes)
+	if len(changes)+len(removals) == 0 {
+		return result, nil
+	}
+	request := apps.Request{Remove: idsOf(removals), Secrets: idsOf(stored), Revocable: p.revocableSecrets(stored), RestoreSecrets: p.restoreSecrets}
+	var writers, images []string
+	byID := map[string]change{}
+	for _, c := range slices.Concat(changes, removals) {
+		writers, images, byID[c.ID] = append(writers, c.writers...), append(images, c.images...), c
+	}
+	begun, err := p.marathon.WithImages(distinct(images)).Apply(ctx, out, request, toApply(changes), p.force, distinct(writers))
+	if err != nil {
+		return result, withStoredSecrets(err, changes, stored)
+	}
+	err = begun.Follow(ctx, func(part *pb.Part, err error) error {
+		var connected []change
+		for _, t := range part.Targets {
+			connected = append(connected, byID[t.Id])
+		}
+		switch {
+		case errors.Is(err, apps.ErrHeldBack) && connected[0].Action == remove && result.paused: // The old version may still need them.
+			printKept(out, connected...)
+			return nil
+		case errors.Is(err, apps.ErrHeldBack) && connected[0].Action != remove && part.Failure != nil:
+			return heldBack(byID[part.Failure.AppId], connected...)
+		case errors.Is(err, apps.ErrHeldBack):
+			return notDone(connected...)
+		case part.State == pb.Part_SKIPPED:
+			return withStoredSecrets(fmt.Errorf("%w\n%s: %w", notDone(connected...), connected[0].title(), err), connected, stored)
+		case part.State == pb.Part_REFUSED:
+			return withStoredSecrets(err, connected, stored)
+		case err != nil && begun.HasRestoredSecrets():
+			return withBuildAdvice(err, connected)
+		case err != nil:
+			return withBuildAdvice(p.withSecretAdvice(ctx, err, connected), connected)
+		}
+		result.undeployed = slices.DeleteFunc(result.undeployed, func(c change) bool { return slices.Contains(idsOf(connected), c.ID) })
+		result.paused = result.paused || part.State == pb.Part_PAUSED
+		return p.printPart(ctx, out, begun, part, connected)
+	})
+	return result, err
+}
+
+// printPart prints the state of the apps in a deployment that has succeeded, or that continues after --detach.
+func (p planner) printPart(ctx context.Context, out io.Writer, begun *apps.Change, part *pb.Part, connected []change) (err error) {
+	var failed map[string]string
+	mayRunSteps := slices.ContainsFunc(connected, func(c change) bool { return c.after["dependencies"] != nil || c.after["release"] != nil })
+	if mayRunSteps && !p.marathon.IsDetached() {
+		if failed, err = begun.FailedStepsOf(ctx, part); err != nil {
+			return err
+		}
+	}
+	begun.AwaitSharers(ctx, part)
+	for _, c := range connected {
+		if c.Action == remove && part.State == pb.Part_WAITING {
+			fmt.Fprintln(out, c.title()+": is removed when the other changes have succeeded")
+		} else if c.Action == remove {
+			fmt.Fprintln(out, c.title()+": "+done[remove])
+		}
+	}
+	for _, id := range sortedKeys(failed) {
+		fmt.Fprintf(out, "app %s: failed, but no service requires it: %s. Show its output: troupe app logs %[1]s\n", id, failed[id])
+	}
+	for i, c := range connected {
+		if _, hasFailed := failed[c.ID]; hasFailed || c.Action == remove {
+			continue
+		}
+		fmt.Fprintln(out, c.title()+": "+begun.StateOf(ctx, part, part.Targets[i]))
+		if id := begun.PausedBefore(part); id != "" && part.State != pb.Part_PAUSED {
+			fmt.Fprintf(out, "note: %s already has the code of the canaries of %s. If you cancel them, apply the former code to restore it.\n", c.title(), id)
+		}
+	}
+	return nil
+}
+
+func printKept(out io.Writer, removals ...change) {
+	for _, c := range removals {
+		fmt.Fprintln(out, c.title()+": not removed; apply the files again after the promotion")
+	}
+}
+
+func idsOf(changes []change) (ids []string) {
+	for _, c := range changes {
+		ids = append(ids, c.ID)
+	}
+	return ids
+}
+
+func toApply(changes []change) []apps.Definition {
+	all := make([]apps.Definition, len(changes))
+	for i, c := range changes {
+		all[i] = apps.Definition{ID: c.ID, Pod: c.Kind == pod, Fields: c.definition.fields, VersionInfo: c.versionInfo}
+	}
+	return all
+}

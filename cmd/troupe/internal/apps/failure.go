@@ -1,0 +1,331 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// This file explains why a part of an operation hasn't succeeded: the last output, which instances still serve, and what to do.
+
+// ErrHeldBack means that a part wasn't begun, because an earlier one hasn't succeeded.
+var ErrHeldBack = errors.New("an earlier change has not succeeded")
+
+// errorOf returns nil for a part that has succeeded, or that continues after --detach.
+func (c *Change) errorOf(ctx context.Context, n int) error {
+	part, rollback := c.op.Parts[n], c.rollbackOf(n)
+	switch {
+	case part.State == pb.Part_REFUSED:
+		return errors.Join(c.refusalOf(ctx, part), c.explainPredecessors(ctx, rollback))
+	case part.State == pb.Part_SKIPPED:
+		return c.explainSkip(ctx, part.Failure)
+	case part.State == pb.Part_FAILED:
+		return cli.NotRunning(c.explainFailure(ctx, n))
+	case !operation.IsOpen(part) || *c.detach:
+		return nil
+	case part.State == pb.Part_WAITING:
+		return ErrHeldBack
+	}
+	return cli.NotRunning(c.explainHold(ctx, part))
+}
+
+func (c *Change) refusalOf(ctx context.Context, part *pb.Part) error {
+	return c.explainConflict(ctx, c.former.errorOf(part.Refusal))
+}
+
+func (c *Change) explainSkip(ctx context.Context, f *pb.Failure) error {
+	id := cli.Printable(f.AppId)
+	var reason string
+	switch f.Kind {
+	case pb.Failure_HELD_BACK:
+		return ErrHeldBack
+	case pb.Failure_CANCELED:
+		return cli.NotRunning(errors.New("the change was canceled"))
+	case pb.Failure_REPLACED:
+		return cli.NotRunning(fmt.Errorf("another change of %s has replaced this one before it began", id))
+	case pb.Failure_NEVER_HEALTHY:
+		reason = "has exited with status 0 and was never healthy; fix it, or change the condition. Show its output: troupe app logs " + id
+	case pb.Failure_CRASHED:
+		reason = fmt.Sprintf("has %s. Show the cause: troupe why %s", c.reasonOf(ctx, nil, f), id)
+	default:
+		reason = fmt.Sprintf("isn't healthy after %v. Show the cause: troupe why %s", *c.timeout, id)
+	}
+	return cli.NotRunning(fmt.Errorf("its dependency %s %s", id, reason))
+}
+
+// explainHold explains a part that the command no longer waits for.
+func (c *Change) explainHold(ctx context.Context, part *pb.Part) error {
+	f := cmp.Or(part.Failure, &pb.Failure{Kind: pb.Failure_STALLED, AppId: part.Hold.AppId})
+	later := "Marathon rolls it back if its new instances fail."
+	switch {
+	case c.former != nil:
+		later = "This Marathon doesn't roll it back later."
+	case part.State == pb.Part_FAILING:
+		later = "Marathon rolls it back when that has ended."
+	}
+	return fmt.Errorf("%s\nIt was not rolled back, because %s. The deployment continues. %s To see what you can do: troupe why %s",
+		c.explain(ctx, targetOf(part, f.AppId), f), describeHold(part.Hold), later, cli.Printable(part.Hold.AppId))
+}
+
+func targetOf(part *pb.Part, id string) *pb.Target {
+	for _, t := range part.GetTargets() {
+		if t.Id == id {
+			return t
+		}
+	}
+	return nil
+}
+
+func (c *Change) explainFailure(ctx context.Context, n int) error {
+	part, rollback := c.op.Parts[n], c.rollbackOf(n)
+	f := part.Failure
+	failed := cmp.Or(targetOf(part, f.Abort.GetAppId()), targetOf(part, f.AppId))
+	explanation := c.explain(ctx, failed, f)
+	isVerdict := f.Kind == pb.Failure_CRASHED || f.Kind == pb.Failure_STALLED
+	switch {
+	case f.Kind == pb.Failure_ABORTED:
+		explanation += "\n" + c.describeAbort(ctx, failed)
+	case !isVerdict:
+		return errors.New(explanation)
+	case failed.Pod: // Marathon can't roll back pods.
+		explanation += "\nFix the pod, or restore its previous file, and run the command again."
+	case !c.request.Rollback:
+		explanation += "\n" + c.advise(ctx, failed)
+	}
+	all := []error{errors.New(explanation), c.secrets[n]}
+	if c.request.Rollback && part.Secrets != nil && c.secrets[n] == nil && rollback != nil {
+		all = append(all, fmt.Errorf("the rollback has kept the new value of the secret %s; to restore it: troupe secret rollback %[1]s", part.Secrets[0]))
+	}
+	hasRolledBack := rollback.GetState() == pb.Part_SUCCEEDED || rollback.GetState() == pb.Part_PAUSED
+	switch restored := targetOf(rollback, failed.Id); {
+	case rollback != nil && !hasRolledBack:
+		all = append(all, errors.New("Rollback failed: "+c.explainFailedRollback(ctx, rollback)))
+	case restored != nil:
+		all = append(all, errors.New(failed.Id+": "+describeRestored(restored)))
+	case isVerdict && c.request.Rollback && !failed.Pod:
+		all = append(all, errors.New("Rollback failed: no earlier version worked"))
+	}
+	for _, t := range part.Targets {
+		if t == failed || t.Goal != pb.Target_DEPLOYED || rollback != nil && !hasRolledBack {
+			continue
+		}
+		if fate := c.describeOther(ctx, part, t, targetOf(rollback, t.Id), failed.Id); fate != "" {
+			all = append(all, errors.New(t.Id+": "+fate))
+		}
+	}
+	if hasRolledBack {
+		all = append(all, c.explainPredecessors(ctx, rollback))
+	}
+	return errors.Join(all...)
+}
+
+func (c *Change) explainFailedRollback(ctx context.Context, rollback *pb.Part) string {
+	if rollback.Refusal != nil {
+		return c.refusalOf(ctx, rollback).Error()
+	}
+	t := targetOf(rollback, rollback.Failure.GetAppId())
+	if t == nil || rollback.State == pb.Part_SKIPPED {
+		return "it was canceled"
+	}
+	restored := "its previous definition"
+	if t.RestoredVersion != "" {
+		restored = "version " + t.RestoredVersion
+	}
+	return restored + " was restored, but: " + c.explain(ctx, t, rollback.Failure)
+}
+
+// explainPredecessors names the removed apps that a rollback creates again.
+func (c *Change) explainPredecessors(ctx context.Context, rollback *pb.Part) (err error) {
+	for _, t := range rollback.GetTargets() {
+		switch {
+		case t.Reason != pb.Target_PREDECESSOR:
+		case rollback.Refusal != nil || rollback.Failure != nil:
+			return fmt.Errorf("app %s: failed to create it again, although no app has replaced it: %s", t.Id, c.explainFailedRollback(ctx, rollback))
+		default:
+			err = errors.Join(err, fmt.Errorf("app %s: created again, because no app has replaced it", t.Id))
+		}
+	}
+	return err
+}
+
+func describeRestored(t *pb.Target) string {
+	restored := "Restored version " + t.RestoredVersion + "."
+	switch {
+	case t.Goal == pb.Target_REMOVED:
+		return "Deleted the app, because it has no version that worked."
+	case t.Reason == pb.Target_REPEATED:
+		return restored + " It has run again."
+	}
+	return restored
+}
+
+// describeOther returns what a failure means for another app of its deployment; empty if nothing. restored is nil unless the rollback
+// includes the app.
+func (c *Change) describeOther(ctx context.Context, part *pb.Part, t, restored *pb.Target, failed string) string {
+	app, err := c.rolloutOf(ctx, t.Id)
+	incomplete := "not complete, because it is deployed together with " + failed + "."
+	switch abort := app.Rollout.Abort; {
+	case restored.GetReason() == pb.Target_RELATED && app.isReleaseStep():
+		return describeRestored(restored) + " What its new version has done is not undone."
+	case restored.GetReason() == pb.Target_RELATED:
+		return describeRestored(restored) + " It shares its image or a port with a service that was restored."
+	case restored.GetReason() == pb.Target_INCOMPLETE:
+		return incomplete + " " + describeRestored(restored)
+	case restored != nil:
+		return describeRestored(restored)
+	case cli.IsNotFound(err) && !t.Pod, abort != nil && abort.DeploymentID == t.DeploymentId:
+		return "not changed, because it is deployed together with " + failed
+	case slices.Contains(c.notes(pb.Note_MOVED_PORT), t.Id) && part.Failure.Kind != pb.Failure_ABORTED:
+		return fmt.Sprintf("has given a published port to %s; to return it: troupe app rollback --force %s", failed, t.Id)
+	case slices.Contains(c.notes(pb.Note_MOVED_PORT), t.Id):
+		advice := "delete " + t.Id
+		if t.Before != nil {
+			advice = "rollback " + t.Id + " " + t.Before.Version
+		}
+		return "was already updated, so the move of a published port is incomplete; to return the port: troupe app " + advice
+	case t.Complete && c.request.Rollback && t.Before != nil && !t.Repeated:
+		return "keeps its new version, because its update is complete"
+	case t.Complete:
+		return ""
+	}
+	if d, _ := c.deployment(ctx, t.DeploymentId); d.IsUpdating(t.Id) {
+		return "its update continues, because it doesn't wait until " + failed + " is ready."
+	}
+	return incomplete
+}
+
+// reasonOf describes a failure of an app.
+func (c *Change) reasonOf(ctx context.Context, t *pb.Target, f *pb.Failure) string {
+	switch f.Kind {
+	case pb.Failure_CRASHED:
+		return describeCrash(f.Task.GetMessage(), f.Task.GetState(), int(f.Count))
+	case pb.Failure_STALLED:
+		if c.statuses[t.Id] == "" || !c.request.Rollback { // After a rollback, only the last status line has the reason.
+			waits, _ := c.waits(ctx) // The failure matters more.
+			c.describe(ctx, t, waits)
+		}
+		return strings.TrimSuffix(fmt.Sprintf("no progress for %v: %s", *c.timeout, c.statuses[t.Id]), ": ")
+	case pb.Failure_ABORTED:
+		return "the deployment was aborted: " + cli.Printable(text.FirstLine(f.Abort.GetReason()))
+	case pb.Failure_DELETED:
+		return "it was deleted meanwhile"
+	case pb.Failure_INTERRUPTED:
+		return interruptedUpdate + ". " + resumeAdvice(t.Id)
+	}
+	if t.Goal == pb.Target_STOPPED {
+		return "it was started again meanwhile"
+	}
+	return "another change has replaced this one before it was complete"
+}
+
+func describeCrash(message, state string, count int) string {
+	message = cli.Printable(cmp.Or(text.FirstLine(message), state, "unknown reason"))
+	if count < 2 {
+		return "failed: " + message
+	}
+	return fmt.Sprintf("failed %d times: %s", count, message)
+}
+
+// abortedLines is how many lines of each output file of a failed release or canary are printed.
+const abortedLines = 20
+
+// explain returns the reason of a failure, with the last output of its task.
+func (c *Change) explain(ctx context.Context, t *pb.Target, f *pb.Failure) string {
+	var lines []string
+	if task := f.Abort.GetTaskId(); task != "" {
+		if leader, err := c.leader(ctx); err == nil {
+			lines = sandbox.LastLines(ctx, leader, "", task, abortedLines, "stdout", "stderr")
+		}
+	} else if f.Task.GetTaskId() != "" && f.Task.GetVersion() == t.Version {
+		lines = c.lastOutput(ctx, f.Task.GetTaskId())
+	}
+	explanation := cli.Printable(t.Id) + ": " + c.reasonOf(ctx, t, f) + quoted(lines)
+	if f.Kind != pb.Failure_CRASHED && f.Kind != pb.Failure_STALLED {
+		return explanation
+	}
+	requested := c.requested(t.Id)
+	explanation += c.suggestPushed(ctx, cmp.Or(append(requested.tags(), c.before[t.Id].Container.Docker.Image)...))
+	if t.Before == nil && c.request.Kind == "apply" && requested.tags() != nil {
+		explanation += "\nIf you push a corrected image with the same tag, add --pull to the next apply."
+	}
+	return explanation
+}
+
+// requested returns the definition of an app in the request; empty if there is none.
+func (c *Change) requested(id string) Definition {
+	if at := slices.Index(c.request.changedApps(), id); at >= 0 && at < len(c.request.Definitions) {
+		return Definition{ID: id, Fields: c.request.Definitions[at]}
+	}
+	return Definition{}
+}
+
+func quoted(lines []string) (all string) {
+	for _, line := range lines {
+		all += "\n  > " + cli.Printable(line)
+	}
+	return all
+}
+
+func (c *Change) describeAbort(ctx context.Context, t *pb.Target) string {
+	switch app, err := c.rolloutOf(ctx, t.Id); {
+	case app.isHalted():
+		return haltAdvice(t.Id)
+	case t.Before == nil || cli.IsNotFound(err) && !t.Pod:
+		return "The app was not created. Fix it and run the command again."
+	}
+	return "The app has its previous definition. Fix it and run the command again."
+}
+
+// advise tells what to do about a failed app that is not rolled back.
+func (c *Change) advise(ctx context.Context, t *pb.Target) string {
+	app, _ := c.rolloutOf(ctx, t.Id) // The failure matters more.
+	id := cli.Printable(t.Id)
+	serving, before := len(app.running(t.Version, false)), int(t.Before.GetRunning())
+	if t.Repeated { // An instance of the failing version may have been running at the start.
+		before -= int(t.Before.GetCurrent())
+	}
+	found, _ := c.versions(ctx, t.Id)
+	version, state := found.history.LastWorking(false), "No old instance is running."
+	switch {
+	case app.Rollout.isAtGate():
+		return "The deployment continues, and no old instance has stopped. To abort it: troupe app cancel " + id
+	case app.lostHost() != "":
+		return "The deployment continues when the host returns. To see what else you can do: troupe why " + id
+	case before == 0 && (t.Before == nil || version == ""):
+		return "Fix it and run the command again, or delete the app: troupe app delete --force " + id
+	case before == 0 || serving == 0:
+	case serving < before:
+		state = fmt.Sprintf("%d of %d old instances still serve.", serving, before)
+	case serving == 1:
+		state = "The old instance still serves."
+	default:
+		state = fmt.Sprintf("The %d old instances still serve.", serving)
+	}
+	if c.request.Secrets != nil && c.request.Kind == "restart" { // The caller names the way back.
+		return state
+	}
+	// The rollback that is advised for another app can include this one. Without a version, a second one would go further back.
+	if d, _ := c.deployment(ctx, t.DeploymentId); t.Repeated && len(c.op.Parts) > 1 && len(d.AffectedApps) > 1 {
+		id = strings.TrimSpace(id + " " + version)
+	}
+	return state + " Fix it and update again, or go back: troupe app rollback " + id
+}
+
+// deployment returns a deployment in progress; zero if it has ended.
+func (p marathonAddress) deployment(ctx context.Context, id string) (builtin.Deployment, error) {
+	all, err := p.Deployments(ctx)
+	if at := slices.IndexFunc(all, func(d builtin.Deployment) bool { return d.ID == id }); at >= 0 {
+		return all[at], nil
+	}
+	return builtin.Deployment{}, err
+}

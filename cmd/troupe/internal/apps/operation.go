@@ -1,0 +1,335 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
+	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/calls"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// This file asks Marathon for an operation, and watches it. Marathon completes it without the command.
+
+// Request is the body of POST /v2/operations.
+type Request struct {
+	Kind        string           `json:"kind"`
+	Definitions []map[string]any `json:"definitions,omitempty"`
+	Remove      []string         `json:"remove,omitempty"`
+	Apps        []string         `json:"apps,omitempty"`
+	Group       string           `json:"group,omitempty"`
+	Version     string           `json:"version,omitempty"`
+	Profiles    []string         `json:"profiles,omitempty"`
+	// Secrets have just been changed. Revocable are those that RestoreSecrets can restore.
+	Secrets        []string `json:"secrets,omitempty"`
+	Revocable      []string `json:"revocable,omitempty"`
+	Rollback       bool     `json:"rollback,omitempty"`
+	TimeoutSeconds float64  `json:"timeoutSeconds,omitempty"`
+
+	// RestoreSecrets is called before a rollback. It describes its result.
+	RestoreSecrets func(ctx context.Context, names []string) (string, error) `json:"-"`
+	// Parameters are those of all deployments, such as image.
+	Parameters url.Values `json:"-"`
+}
+
+// requestFor returns the request for an app, or for all apps of a group.
+func requestFor(kind, id string, isGroup bool) Request {
+	if isGroup {
+		return Request{Kind: kind, Group: appid.Absolute(id), Profiles: activeProfiles()}
+	}
+	return Request{Kind: kind, Apps: []string{appid.Absolute(id)}}
+}
+
+func activeProfiles() []string { return cli.SplitList(os.Getenv("COMPOSE_PROFILES")) }
+
+// Change is an operation in progress.
+type Change struct {
+	rollouts
+	out     io.Writer // for messages
+	request Request
+	op      *pb.Operation
+	// former carries out the operation if Marathon can't; otherwise it is nil.
+	former *formerMarathon
+	// before contains the apps of the request at its start, by ID.
+	before map[string]shownApp
+	// sharing is nil until sharers has read it.
+	sharing []shownApp
+	// The other maps are by the index of a part, except for statuses, which is by the ID of an app.
+	announced, reported map[int]bool
+	heldSince           map[int]time.Time
+	secrets             map[int]error // the results of RestoreSecrets
+	statuses            map[string]string
+}
+
+// start sends a request, with the flags of the command.
+func (f rollouts) start(ctx context.Context, out io.Writer, request Request) (*Change, error) {
+	request.Rollback, request.TimeoutSeconds = *f.rollback, f.timeout.Seconds()
+	parameters := url.Values{"minRunningTime": {minRunningTime}}
+	for name, values := range request.Parameters {
+		parameters[name] = values
+	}
+	if request.Parameters = parameters; *f.force {
+		parameters.Set("force", "true")
+	}
+	c := &Change{
+		rollouts: f, out: out, request: request, before: map[string]shownApp{},
+		announced: map[int]bool{}, reported: map[int]bool{}, heldSince: map[int]time.Time{}, secrets: map[int]error{}, statuses: map[string]string{},
+	}
+	for _, id := range request.changedApps() {
+		c.before[id], _ = f.app(ctx, id) // The request reports errors.
+	}
+	err := c.call(ctx, "POST", "/v2/operations?"+parameters.Encode(), request)
+	if rest.CodeOf(err) == calls.CodeUnknownPath {
+		err = c.startFormer(ctx)
+	}
+	if err != nil {
+		return nil, f.explainConflict(ctx, err)
+	}
+	c.announce(ctx)
+	return c, nil
+}
+
+// changedApps returns the IDs of the apps whose definitions the request changes.
+func (r Request) changedApps() (ids []string) {
+	for _, definition := range r.Definitions {
+		ids = append(ids, appid.Absolute(fmt.Sprint(definition["id"])))
+	}
+	if r.Kind == "rollback" {
+		return r.Apps
+	}
+	return ids
+}
+
+// call sends a request whose response is the operation.
+func (c *Change) call(ctx context.Context, method, path string, body any) error {
+	var text json.RawMessage
+	if err := c.Call(ctx, method, path, body, &text); err != nil {
+		return err
+	}
+	op := &pb.Operation{}
+	if err := decodeMessage(text, op); err != nil {
+		return fmt.Errorf("unexpected response of %s to /v2/operations: %w", c.Name(), err)
+	}
+	c.op = op
+	return nil
+}
+
+// decodeMessage decodes a part of a response. It ignores unknown fields.
+func decodeMessage(text []byte, into proto.Message) error {
+	return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, into)
+}
+
+func (c *Change) path() string { return "/v2/operations/" + url.PathEscape(c.op.Id) }
+
+func (c *Change) refresh(ctx context.Context) error {
+	if c.former != nil {
+		return c.former.advance(ctx, c.op)
+	}
+	err := c.call(ctx, "GET", c.path(), nil)
+	if cli.IsNotFound(err) {
+		return fmt.Errorf("the result is unknown, because Marathon no longer has the operation, as after a failover to an earlier version; run the command again: %v", err)
+	}
+	return err
+}
+
+// Follow waits until the operation has ended. It calls ended once for each part that isn't a rollback, with the reason why the part
+// hasn't succeeded. With --detach, it calls it at once, also for open parts. The result contains the errors that ended returns.
+func (c *Change) Follow(ctx context.Context, ended func(part *pb.Part, err error) error) error {
+	line := c.newStatusLine()
+	defer line.end()
+	var all []error
+	for wait := lookAgain / 10; ; wait = lookAgain {
+		c.announce(ctx)
+		isOver := *c.detach || !c.isActive()
+		for n, part := range c.op.Parts {
+			if !c.reported[n] && part.Undoes == nil && (isOver || c.isSettled(n)) {
+				line.end()
+				c.reported[n], all = true, append(all, ended(part, c.errorOf(ctx, n)))
+			}
+		}
+		if isOver {
+			return errors.Join(all...)
+		}
+		line.update(ctx)
+		err := c.restoreSecrets(ctx)
+		if err == nil && sleep.For(ctx, wait) {
+			err = c.refresh(ctx)
+		}
+		if err = cmp.Or(c.former.interruption(), c.interruption(ctx), err); err != nil {
+			return errors.Join(append(all, err)...)
+		}
+	}
+}
+
+// run starts an operation and follows it.
+func (f rollouts) run(ctx context.Context, out io.Writer, request Request, ended func(*Change, *pb.Part, error) error) (*Change, error) {
+	c, err := f.start(ctx, out, request)
+	if err != nil {
+		return nil, err
+	}
+	return c, c.Follow(ctx, func(part *pb.Part, err error) error { return ended(c, part, err) })
+}
+
+// isActive reports whether a part can make progress within the command's timeout.
+func (c *Change) isActive() bool {
+	for n, part := range c.op.Parts {
+		switch {
+		case part.State == pb.Part_WAITING && slices.ContainsFunc(part.After, func(earlier int32) bool { return operation.IsOpen(c.op.Parts[earlier]) }):
+		case !operation.IsOpen(part), part.State == pb.Part_DEPLOYING && part.Hold != nil:
+		case part.Hold == nil:
+			return true
+		default:
+			c.heldSince[n] = cmp.Or(c.heldSince[n], time.Now())
+			if *c.timeout == 0 || time.Since(c.heldSince[n]) < *c.timeout {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isSettled reports whether a part and its rollback have ended.
+func (c *Change) isSettled(n int) bool {
+	rollback := c.rollbackOf(n)
+	return !operation.IsOpen(c.op.Parts[n]) && (rollback == nil || !operation.IsOpen(rollback))
+}
+
+func (c *Change) rollbackOf(n int) *pb.Part {
+	for _, part := range c.op.Parts[n+1:] {
+		if part.Undoes != nil && int(part.GetUndoes()) == n {
+			return part
+		}
+	}
+	return nil
+}
+
+// announce prints what the parts that have just begun mean for the user.
+func (c *Change) announce(ctx context.Context) {
+	for n, part := range c.op.Parts {
+		if c.announced[n] || !hasBegun(part) {
+			continue
+		}
+		if c.announced[n] = true; part.ReplacedFailing && c.request.Kind != "apply" {
+			fmt.Fprintf(c.out, "%s: replacing the deployment in progress, because its new instances fail\n", cli.Printable(part.Targets[0].Id))
+		}
+		for _, t := range part.Targets {
+			if c.reportOpened(ctx, c.out, c.before[t.Id]); isPredecessor(part, t) && c.former == nil {
+				fmt.Fprintf(c.out, "app %s: stopping before its successor starts\n", t.Id)
+			}
+		}
+	}
+}
+
+func hasBegun(part *pb.Part) bool {
+	return part.State != pb.Part_WAITING && part.State != pb.Part_REFUSED && part.State != pb.Part_SKIPPED
+}
+
+func isPredecessor(part *pb.Part, t *pb.Target) bool {
+	return t.Goal == pb.Target_REMOVED && part.Undoes == nil && part.Targets[0].Goal != pb.Target_REMOVED
+}
+
+// restoreSecrets restores the secrets of the parts that wait for their rollback.
+func (c *Change) restoreSecrets(ctx context.Context) error {
+	for n, part := range c.op.Parts {
+		if _, isDone := c.secrets[n]; isDone || part.State != pb.Part_FAILING || part.Secrets == nil || c.request.RestoreSecrets == nil {
+			continue
+		}
+		restored, err := c.request.RestoreSecrets(ctx, part.Secrets)
+		if err != nil {
+			c.secrets[n] = fmt.Errorf("rollback failed: %w", err)
+			continue
+		}
+		if c.secrets[n] = errors.New(restored); c.former != nil {
+			part.SecretsRestored = true
+		} else if err := c.call(ctx, "POST", fmt.Sprintf("%s/parts/%d/resume", c.path(), n), nil); err != nil {
+			return errors.Join(c.secrets[n], err)
+		}
+	}
+	return nil
+}
+
+// HasRestoredSecrets reports whether a rollback has included secrets.
+func (c *Change) HasRestoredSecrets() bool { return len(c.secrets) > 0 }
+
+// interruption says what continues after the user has interrupted the command; nil if that hasn't happened.
+func (c *Change) interruption(ctx context.Context) error {
+	if ctx.Err() == nil {
+		return nil
+	}
+	var advice string
+	var waiting []string
+	for _, part := range c.op.Parts {
+		for _, t := range part.Targets {
+			if part.State == pb.Part_WAITING && t.Goal != pb.Target_NONE {
+				waiting = append(waiting, t.Id)
+			}
+			if advice == "" && operation.IsOpen(part) && t.Goal != pb.Target_NONE && t.Goal != pb.Target_REMOVED && !t.Pod {
+				advice = "; run `troupe app cancel " + cli.Printable(t.Id) + "` to cancel it and roll back"
+			}
+		}
+	}
+	continues := "the deployment continues"
+	switch {
+	case waiting != nil && c.former != nil:
+		continues += ", but this Marathon needs the command for " + listOf(waiting) + ", so run it again"
+	case waiting != nil:
+		continues += ", and then Marathon changes " + listOf(waiting)
+	}
+	if c.request.Rollback && c.former == nil {
+		continues += "; Marathon rolls back if new instances fail"
+	}
+	return fmt.Errorf("%s%s: %w", continues, advice, context.Cause(ctx))
+}
+
+// listOf names the first few apps.
+func listOf(ids []string) string {
+	const shown = 5
+	list := cli.Printable(ids[0])
+	for _, id := range ids[1:min(len(ids), shown)] {
+		list += ", " + cli.Printable(id)
+	}
+	if len(ids) > shown {
+		list += fmt.Sprintf(" and %d more", len(ids)-shown)
+	}
+	return list
+}
+
+// notes returns the IDs of the apps with a note of this kind.
+func (c *Change) notes(kind pb.Note_Kind) (ids []string) {
+	for _, note := range c.op.Notes {
+		if note.Kind == kind {
+			ids = append(ids, note.AppId)
+		}
+	}
+	return ids
+}
+
+// cancelOperations cancels the operations in progress that contain an app. It reports whether there were any.
+func (p marathonAddress) cancelOperations(ctx context.Context, id string) (canceled bool, err error) {
+	var text json.RawMessage
+	found := &pb.OperationsFound{}
+	if err := p.Get(ctx, "/v2/operations", &text); err != nil || decodeMessage(text, found) != nil {
+		return false, nil // An earlier Marathon has none.
+	}
+	for _, op := range found.Operations {
+		if op.EndedAt == "" && slices.Contains(operation.Apps(op), id) {
+			canceled, err = true, errors.Join(err, p.Call(ctx, "DELETE", "/v2/operations/"+url.PathEscape(op.Id), nil, nil))
+		}
+	}
+	return canceled, err
+}

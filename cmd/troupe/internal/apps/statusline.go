@@ -1,0 +1,146 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// This file shows what an operation is waiting for.
+
+const (
+	statusInterval = 500 * time.Millisecond
+	// maxDescribed limits the apps that are read to find one with a reason for its wait.
+	maxDescribed = 10
+)
+
+type statusLine struct {
+	*Change
+	text    atomic.Pointer[string]
+	hide    func() // nil while it is hidden
+	updated time.Time
+}
+
+func (c *Change) newStatusLine() *statusLine {
+	line := &statusLine{Change: c, updated: time.Now()}
+	line.text.Store(new("waiting for the deployment"))
+	return line
+}
+
+// end hides the line until the next update, so that the command can print.
+func (l *statusLine) end() {
+	if l.hide != nil {
+		l.hide()
+		l.hide = nil
+	}
+}
+
+// update shows the first app with a known reason for its wait, because the others may wait for it.
+func (l *statusLine) update(ctx context.Context) {
+	if l.hide == nil {
+		l.hide = cli.ShowActivity(func() string { return *l.text.Load() })
+	}
+	if time.Since(l.updated) < statusInterval {
+		return
+	}
+	l.updated = time.Now()
+	waits, _ := l.waits(ctx) // The next request reports errors.
+	var texts []string
+	for _, part := range l.op.Parts {
+		switch {
+		case part.State == pb.Part_FAILING && part.Hold != nil:
+			l.text.Store(new("the rollback waits, because " + describeHold(part.Hold)))
+			return
+		case part.State == pb.Part_WAITING && part.Since != "":
+			texts = append(texts, "waiting until "+listOf(part.Awaited)+" is healthy")
+		}
+		for _, t := range part.Targets {
+			if part.State != pb.Part_DEPLOYING || t.Done || len(texts) >= maxDescribed {
+				continue
+			}
+			text, hasReason := l.describe(ctx, t, waits)
+			if texts = append(texts, text); hasReason {
+				l.text.Store(&text)
+				return
+			}
+		}
+	}
+	if texts != nil {
+		l.text.Store(&texts[0])
+	}
+}
+
+// describe returns the progress of an app, and whether that has the reason for its wait.
+func (c *Change) describe(ctx context.Context, t *pb.Target, waits map[string]string) (text string, hasReason bool) {
+	id := cli.Printable(t.Id)
+	if t.Goal != pb.Target_DEPLOYED {
+		return "waiting for the instances of " + id + " to exit", false
+	}
+	app, err := c.rolloutOf(ctx, t.Id)
+	if err != nil { // It can be a pod.
+		return id + ": waiting for the deployment", false
+	}
+	check := app.failedCheck()
+	if check != "" {
+		check = "its health check fails: " + check
+	}
+	reason := cmp.Or(app.lostHost(), c.pullProgress(ctx, app, t.Version), app.Rollout.pulling(), waits[app.ID], check, app.unreachableHost())
+	status, progress := reason, fmt.Sprintf("%d of %d new instances ready; ", app.Rollout.Ready, app.Instances)
+	switch gate := app.gate(); {
+	case gate != "" && reason != "" && len(app.Rollout.Canaries) > 0:
+		status, progress = gate+"; "+reason, ""
+	case gate != "":
+		status, progress = gate, ""
+	case reason != "":
+	case c.awaitedApps(ctx, app) != "":
+		status, progress = "its update waits for "+c.awaitedApps(ctx, app), ""
+	default:
+		status = fmt.Sprintf("%d old instances still running", len(app.running(t.Version, false)))
+	}
+	c.statuses[t.Id] = cli.Printable(status)
+	return id + ": " + progress + c.statuses[t.Id], reason != ""
+}
+
+// pullProgress returns the agent's last report about the image of a new task that hasn't started, or "".
+func (p marathonAddress) pullProgress(ctx context.Context, app shownApp, version string) string {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // The agent may be unreachable from here.
+	defer cancel()
+	for _, task := range app.Tasks {
+		if task.Version != version || task.State != "TASK_STAGING" && task.State != "TASK_STARTING" {
+			continue
+		}
+		if lines := p.lastOutput(ctx, task.ID); len(lines) > 0 && strings.HasPrefix(lines[len(lines)-1], "Pulling image ") {
+			return "p" + lines[len(lines)-1][1:]
+		}
+	}
+	return ""
+}
+
+// awaitedApps lists the apps that the deployment updates before this one; empty if it has reached this one.
+func (p marathonAddress) awaitedApps(ctx context.Context, app shownApp) string {
+	if len(app.Dependencies) == 0 || len(app.Deployments) == 0 {
+		return ""
+	}
+	d, _ := p.deployment(ctx, app.Deployments[0].ID) // The next request reports errors.
+	var ids []string
+	for _, action := range d.CurrentActions {
+		if action.App != "" && d.StepOf(app.ID) > d.CurrentStep && !slices.Contains(ids, action.App) {
+			ids = append(ids, action.App)
+		}
+	}
+	return strings.Join(ids, ", ")
+}
+
+func describeHold(hold *pb.Hold) string {
+	if hold.Kind == pb.Hold_LOST_HOST {
+		return cli.Printable(hold.AppId) + " has lost a host"
+	}
+	return "the new version of " + cli.Printable(hold.AppId) + " is still starting on a volume, whose files it may be upgrading"
+}
