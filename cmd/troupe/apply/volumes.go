@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -35,29 +36,16 @@ func describeDeletion(volumes []string) string {
 
 // describeVolumes adds the warnings among the effects of a change to it, and returns the other effects as notes.
 func (p planner) describeVolumes(c *change, service apps.PlannedService) (notes []string) {
-	if p.project != nil {
-		c.Warnings = append(c.Warnings, p.project.WarningsFor(c.ID)...)
+	effects := make([]compose.VolumeEffect, len(service.Volumes))
+	for i, effect := range service.Volumes {
+		effects[i] = compose.VolumeEffect(effect)
 	}
-	for _, effect := range service.Volumes {
-		if p.project != nil && p.project.ExchangesAnchor(c.ID, c.definition.fields, effect.Name) {
-			continue
-		}
-		if effect.Empty && p.project != nil && p.project.FolderOf(effect.Name) != "" { // apply fills it first.
-			continue
-		}
-		if !effect.Warning && p.project != nil && p.project.newVolumes[effect.Name].Folder != "" { // This replaces an interrupted fill.
-			continue
-		}
-		if p.project != nil && p.project.FolderOf(effect.Name) != "" && !effect.Warning { // The folder may never have filled it.
-			effect.Warning = true
-			effect.Text += ", not the files of " + p.project.FolderOf(effect.Name)
-		}
+	if p.project != nil {
+		effects = p.project.AdjustEffects(c.ID, c.definition.fields, effects)
+	}
+	for _, effect := range effects {
 		if effect.Empty {
 			c.empty = append(c.empty, effect.Name)
-		}
-		if effect.Empty && p.project != nil && p.project.FixedNameOf(effect.Name) != "" {
-			effect.Warning = true
-			effect.Text += "; unlike in Docker, its name " + p.project.FixedNameOf(effect.Name) + " doesn't give it the data of another project's volume"
 		}
 		if effect.Warning {
 			c.Warnings = append(c.Warnings, effect.Text)

@@ -11,10 +11,10 @@
 //	volumes, err := project.PlanVolumes(ctx, cluster)
 //
 // Then store project.SecretValues, create the volumes, and send project.Apps to Marathon. Each step can add notes and warnings to the
-// project, also if it fails.
+// project, also if it fails. AdjustEffects completes Marathon's plan for the volumes.
 //
-// The result depends on the existing apps and volumes in one way: what has data or clients stays as it is. An unchanged file therefore
-// yields unchanged apps, also if an earlier version has translated it.
+// An unchanged file yields unchanged apps, also if an earlier version has translated it. For this purpose, the translation reads its own
+// labels on the existing apps.
 //
 // The steps and their files:
 //
@@ -99,6 +99,7 @@ type Project struct {
 
 	volumeNames map[volumeSource]string
 	keptFolders []string // have a volume in the cluster, although only folders in them are mounted now
+	filled      []string // are new, and filled from their folders
 	gpuAgent    string   // gets the filled volumes of a project with GPUs
 	// The following maps have the full names of volumes as keys.
 	anchors    map[string]*anchor

@@ -242,9 +242,9 @@ func anchorsOf(id string, fields object) (names []string) {
 	return names
 }
 
-// ExchangesAnchor reports whether an app leaves this volume, which is an anchor, and has another one. placeAnchor then keeps or
+// exchangesAnchor reports whether an app leaves this volume, which is an anchor, and has another one. placeAnchor then keeps or
 // reports its host.
-func (p *Project) ExchangesAnchor(id string, fields map[string]any, volume string) bool {
+func (p *Project) exchangesAnchor(id string, fields object, volume string) bool {
 	next := anchorsOf(id, fields)
 	return len(next) > 0 && !slices.Contains(next, volume) && slices.Contains(anchorsOf(id, p.existing.Apps[id]), volume)
 }
@@ -270,12 +270,4 @@ func (p *Project) checkHostname(one App) {
 		!setsHostname(one.Fields) && !slices.ContainsFunc(listAt(stored, "networks"), isHost) {
 		p.renamedHosts = append(p.renamedHosts, one.ID)
 	}
-}
-
-// WarningsFor returns what the user should confirm before an app changes, because it can lose access to its files.
-func (p *Project) WarningsFor(id string) (warnings []string) {
-	if slices.Contains(p.renamedHosts, id) {
-		warnings = append(warnings, "gets another host name a last time; if it finds its files by that name, as RabbitMQ does, set hostname to the present one")
-	}
-	return append(warnings, p.moves[id]...)
 }

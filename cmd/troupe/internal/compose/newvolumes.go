@@ -72,7 +72,7 @@ func (p *Project) PlanVolumes(ctx context.Context, cluster Cluster) (planned []N
 			filled.Warnings = []string{fmt.Sprintf("lacks what was written to %s, which matters only if this project was formerly in the group %s; "+
 				"in that case, continue with --group=%[2]s", former, path.Dir(former))}
 		}
-		planned = append(planned, filled)
+		planned, p.filled = append(planned, filled), append(p.filled, name)
 	}
 	return planned, err
 }
@@ -113,14 +113,6 @@ func checkReadable(root string) error {
 		}
 		return fmt.Errorf("%w; run the command as a user who can read all its files", err)
 	})
-}
-
-// FolderOf returns the file or folder that fills a volume, relative to the project; empty if there is none, or it has no files.
-func (p *Project) FolderOf(volume string) string {
-	if p.folders[volume] == "" {
-		return ""
-	}
-	return p.relative(p.folders[volume])
 }
 
 // HostOf returns the name of the host, or the ID of the agent, on which a new volume is filled from its folder; empty if any will do.

@@ -57,9 +57,9 @@ func (p *Project) convert(config types.ServiceConfig) {
 	s.container = object{"docker": s.docker}
 	s.app = object{"id": id, "container": s.container}
 	for _, step := range []func(){
-		s.setProgram, s.setEnvironment, s.labelEntrypoint, s.setBuild, s.setPullPolicy, s.setParameters, s.setResources, s.setGPUs, s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts,
-		s.setVolumes, s.stayWithNeighbors, s.stayWithHostPaths, s.setFiles, s.setInstances, s.setPlacement, s.setStrategy, s.setExtension,
-		s.setAnonymousVolumes, s.checkTraefikLabels, s.checkLabelNames,
+		s.setProgram, s.setEnvironment, s.labelEntrypoint, s.setBuild, s.setPullPolicy, s.setParameters, s.setResources, s.setGPUs,
+		s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts, s.setVolumes, s.stayWithNeighbors, s.stayWithHostPaths, s.setFiles,
+		s.setInstances, s.setPlacement, s.setStrategy, s.setExtension, s.setAnonymousVolumes, s.checkTraefikLabels, s.checkLabelNames,
 	} {
 		step()
 	}

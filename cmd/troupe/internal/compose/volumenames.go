@@ -324,8 +324,8 @@ func (p *Project) fixedName(volume string) string {
 	return ""
 }
 
-// FixedNameOf returns the name by which Docker would find a volume of the cluster in other projects too; empty if it has none.
-func (p *Project) FixedNameOf(name string) string {
+// fixedNameOf is like fixedName for the full name of a volume in the cluster.
+func (p *Project) fixedNameOf(name string) string {
 	for source, relative := range p.volumeNames {
 		if source.volume != "" && appid.Under(p.Group, relative) == name {
 			return p.fixedName(source.volume)
