@@ -12,8 +12,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // noteVolumes adds the persistent volumes without a name to the removals of apps and pods, which delete them.
@@ -92,32 +92,10 @@ func (p planner) confirmVolumes(ctx context.Context, errorOutput io.Writer, chan
 	return terminal.Confirm(question + "Continue?")
 }
 
-// writtenVolumes returns the named volumes to which an app can write, and whether it shares each of them.
-func writtenVolumes(id string, fields object) map[string]bool {
-	volumes := map[string]bool{}
-	for _, volume := range listAt(fields, "container", "volumes") {
-		name, isNamed := field(volume, "persistent", "name").(string)
-		if mode, _ := field(volume, "mode").(string); isNamed && !strings.EqualFold(mode, "RO") {
-			volumes[appid.Volume(id, name)] = field(volume, "persistent", "shared") == true
-		}
-	}
-	return volumes
-}
-
-// mountPath returns the first path at which an app has a named volume.
-func mountPath(id string, fields object, name string) string {
-	for _, volume := range listAt(fields, "container", "volumes") {
-		if relative, isNamed := field(volume, "persistent", "name").(string); isNamed && appid.Volume(id, relative) == name {
-			return path.Clean(fmt.Sprint(field(volume, "containerPath")))
-		}
-	}
-	return ""
-}
-
-// addedVolumes is like writtenVolumes, without those to which the app could write before.
+// addedVolumes is like document.WrittenVolumes, without those to which the app could write before.
 func addedVolumes(one definition, before object) map[string]bool {
-	volumes := writtenVolumes(one.id, one.fields)
-	for name := range writtenVolumes(one.id, before) {
+	volumes := document.WrittenVolumes(one.id, one.fields)
+	for name := range document.WrittenVolumes(one.id, before) {
 		delete(volumes, name)
 	}
 	return volumes
@@ -133,11 +111,11 @@ func jobVolumeWarnings(before, after object) (warnings []string) {
 	for _, name := range leftVolumes(definition{id: "/job", fields: after}, before) { // With this ID, the names stay as they are written.
 		warnings = append(warnings, "no longer writes to the volume "+strings.TrimPrefix(name, "/"))
 	}
-	written := writtenVolumes("/job", before)
-	for _, name := range sortedKeys(writtenVolumes("/job", after)) {
-		if _, wrote := written[name]; wrote && mountPath("/job", before, name) != mountPath("/job", after, name) {
+	written := document.WrittenVolumes("/job", before)
+	for _, name := range sortedKeys(document.WrittenVolumes("/job", after)) {
+		if _, wrote := written[name]; wrote && document.MountPath("/job", before, name) != document.MountPath("/job", after, name) {
 			warnings = append(warnings, fmt.Sprintf("gets the volume %s at %s instead of %s",
-				strings.TrimPrefix(name, "/"), mountPath("/job", after, name), mountPath("/job", before, name)))
+				strings.TrimPrefix(name, "/"), document.MountPath("/job", after, name), document.MountPath("/job", before, name)))
 		}
 	}
 	return warnings
@@ -167,7 +145,7 @@ func warnOfJobWriters(changes []change, declared []definition, stored map[string
 		}
 		for _, name := range sortedKeys(addedVolumes(definition{id: path.Join(groupOfJob(after), "job"), fields: after}, before)) {
 			for _, id := range sortedKeys(others) {
-				switch shared, writes := writtenVolumes(id, others[id])[name]; {
+				switch shared, writes := document.WrittenVolumes(id, others[id])[name]; {
 				case !writes || shared:
 				case lacksCommand(after):
 					c.Warnings = append(c.Warnings, "has no command, and writes to the volume "+name+" at the same time as "+id+"; a second copy of a database destroys its data")
@@ -185,7 +163,7 @@ type volumeWriters map[string][]string
 func writersByVolume(services []definition) volumeWriters {
 	writers := volumeWriters{}
 	for _, one := range services {
-		for name := range writtenVolumes(one.id, one.fields) {
+		for name := range document.WrittenVolumes(one.id, one.fields) {
 			writers[name] = append(writers[name], one.id)
 		}
 	}

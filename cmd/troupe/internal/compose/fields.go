@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
@@ -16,19 +16,8 @@ import (
 // object is an object in the JSON form of a definition.
 type object = map[string]any
 
-// field returns a value in nested objects, or nil.
-func field(value any, names ...string) any {
-	for _, name := range names {
-		outer, _ := value.(object)
-		value = outer[name]
-	}
-	return value
-}
-
-func listAt(value any, names ...string) []any {
-	list, _ := field(value, names...).([]any)
-	return list
-}
+func field(value any, names ...string) any    { return document.Field(value, names...) }
+func listAt(value any, names ...string) []any { return document.ListAt(value, names...) }
 
 func sortedKeys[M ~map[string]V, V any](of M) []string { return slices.Sorted(maps.Keys(of)) }
 
@@ -78,18 +67,6 @@ func unmounted(app object, paths []string) (found []string) {
 	return found
 }
 
-// writtenVolumes returns the named volumes to which an app can write, and whether it shares each of them.
-func writtenVolumes(id string, fields object) map[string]bool {
-	volumes := map[string]bool{}
-	for _, volume := range listAt(fields, "container", "volumes") {
-		name, isNamed := field(volume, "persistent", "name").(string)
-		if mode, _ := field(volume, "mode").(string); isNamed && !strings.EqualFold(mode, "RO") {
-			volumes[appid.Volume(id, name)] = field(volume, "persistent", "shared") == true
-		}
-	}
-	return volumes
-}
-
 // writtenHostPaths returns the paths of the host with data to which an app can write.
 func writtenHostPaths(fields object) (paths []string) {
 	for _, volume := range listAt(fields, "container", "volumes") {
@@ -100,16 +77,6 @@ func writtenHostPaths(fields object) (paths []string) {
 		}
 	}
 	return paths
-}
-
-// mountPath returns the first path at which an app has a named volume.
-func mountPath(id string, fields object, name string) string {
-	for _, volume := range listAt(fields, "container", "volumes") {
-		if relative, isNamed := field(volume, "persistent", "name").(string); isNamed && appid.Volume(id, relative) == name {
-			return path.Clean(fmt.Sprint(field(volume, "containerPath")))
-		}
-	}
-	return ""
 }
 
 func setsHostname(fields object) bool {

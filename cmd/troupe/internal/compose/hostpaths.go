@@ -12,6 +12,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
@@ -204,7 +205,7 @@ func (p *Project) homeOf(one App, a *anchor, volumes []Volume, running map[strin
 	if len(running) > 0 {
 		return running, byAnchor
 	}
-	if v := lastUsed(volumes, func(name string) bool { return mountPath(one.ID, stored, name) != "" }); v != nil {
+	if v := lastUsed(volumes, func(name string) bool { return document.MountPath(one.ID, stored, name) != "" }); v != nil {
 		return map[string]string{v.AgentID: v.Host}, byAnchor
 	}
 	if host := pinnedHost(stored); host != "" { // It may be down, and still has the files.

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -156,7 +157,7 @@ func (p *Project) companions(volume string) (users []App, names []string) {
 	names = []string{volume}
 	for i := 0; i < len(names); i++ {
 		for _, one := range p.Apps {
-			if mountPath(one.ID, one.Fields, names[i]) == "" || slices.ContainsFunc(users, func(user App) bool { return user.ID == one.ID }) {
+			if document.MountPath(one.ID, one.Fields, names[i]) == "" || slices.ContainsFunc(users, func(user App) bool { return user.ID == one.ID }) {
 				continue
 			}
 			users = append(users, one)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -284,7 +285,7 @@ func (p *Project) inactiveFolders() (folders []string) {
 // isMounted reports whether an app in the cluster writes to a volume of the project's group.
 func (p *Project) isMounted(name string) bool {
 	return slices.ContainsFunc(sortedKeys(p.existing.Apps), func(id string) bool {
-		_, writes := writtenVolumes(id, p.existing.Apps[id])[appid.Under(p.Group, name)]
+		_, writes := document.WrittenVolumes(id, p.existing.Apps[id])[appid.Under(p.Group, name)]
 		return writes
 	})
 }

@@ -1,0 +1,48 @@
+package document
+
+import (
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// This file reads definitions after their conversion to JSON values. They may be invalid, so a value of another type counts as missing.
+
+// Field returns a value in nested objects, or nil.
+func Field(value any, names ...string) any {
+	for _, name := range names {
+		outer, _ := value.(map[string]any)
+		value = outer[name]
+	}
+	return value
+}
+
+// ListAt returns a list in nested objects, or nil.
+func ListAt(value any, names ...string) []any {
+	list, _ := Field(value, names...).([]any)
+	return list
+}
+
+// WrittenVolumes returns the named volumes to which an app can write, and whether it shares each of them.
+func WrittenVolumes(id string, fields map[string]any) map[string]bool {
+	volumes := map[string]bool{}
+	for _, volume := range ListAt(fields, "container", "volumes") {
+		name, isNamed := Field(volume, "persistent", "name").(string)
+		if mode, _ := Field(volume, "mode").(string); isNamed && !strings.EqualFold(mode, "RO") {
+			volumes[appid.Volume(id, name)] = Field(volume, "persistent", "shared") == true
+		}
+	}
+	return volumes
+}
+
+// MountPath returns the first path at which an app has a named volume.
+func MountPath(id string, fields map[string]any, name string) string {
+	for _, volume := range ListAt(fields, "container", "volumes") {
+		if relative, isNamed := Field(volume, "persistent", "name").(string); isNamed && appid.Volume(id, relative) == name {
+			return path.Clean(fmt.Sprint(Field(volume, "containerPath")))
+		}
+	}
+	return ""
+}
