@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 	"github.com/troupe-project/troupe/messages/local"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // This file plans and makes the changes that a Compose project needs in addition to its apps: it stores secrets, and fills
@@ -274,7 +275,7 @@ func (p planner) warnOfUnservedPorts(ctx context.Context, out io.Writer) {
 		return
 	}
 	for _, one := range p.project.apps {
-		if field(one.fields, "labels", apps.PublishedPortsLabel) != nil {
+		if field(one.fields, "labels", pb.PublishedPortsLabel) != nil {
 			p.marathon.WarnOfUnservedPorts(ctx, out, one.id)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // concurrentLookups limits the requests to registries.
@@ -38,7 +39,7 @@ func (p planner) lookUpImages(ctx context.Context, services []definition) (all, 
 	lookups.SetLimit(concurrentLookups)
 	for i, one := range services {
 		service := apps.Definition{ID: one.id, Pod: one.kind == pod, Fields: one.fields}
-		isWanted := p.pull || field(one.fields, "labels", apps.PullPolicyLabel) == "always"
+		isWanted := p.pull || field(one.fields, "labels", pb.PullPolicyLabel) == "always"
 		if !isWanted && !p.unpinned {
 			service, isWanted = service.PushedTags()
 		}

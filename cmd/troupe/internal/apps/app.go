@@ -2,10 +2,8 @@
 package apps
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +11,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -23,10 +20,9 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/text"
 )
 
 // Commands returns the commands of this package.
@@ -148,7 +144,7 @@ func newAppListCommand() *cobra.Command {
 	group := command.Flags().String("group", "", "list only the apps of this group")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			apps, err := way.apps(ctx, "")
+			apps, err := way.Apps(ctx)
 			if err != nil {
 				return cli.Listed{}, err
 			}
@@ -157,9 +153,9 @@ func newAppListCommand() *cobra.Command {
 					return cli.Listed{}, err
 				}
 			}
-			waits, err := way.waits(ctx)
-			if err == nil && slices.ContainsFunc(apps, func(app shownApp) bool { return app.TasksRunning < app.Instances }) {
-				err = way.addLostHosts(ctx, waits)
+			waits, err := readWaits(ctx, way.api)
+			if err == nil && slices.ContainsFunc(apps, func(app marathonapi.App) bool { return app.TasksRunning < app.Instances }) {
+				err = addLostHosts(ctx, way.api, waits)
 			}
 			listed := cli.Listed{Objects: apps, Table: func(out io.Writer) error {
 				table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -169,7 +165,7 @@ func newAppListCommand() *cobra.Command {
 					if len(app.HealthChecks) > 0 {
 						healthy = strconv.Itoa(app.TasksHealthy)
 					}
-					fmt.Fprintf(table, "%s\t%d/%d\t%s\t%s\n", cli.Printable(app.ID), app.TasksRunning, app.Instances, healthy, app.status(waits))
+					fmt.Fprintf(table, "%s\t%d/%d\t%s\t%s\n", cli.Printable(app.ID), app.TasksRunning, app.Instances, healthy, app.Status(waits))
 				}
 				return table.Flush()
 			}}
@@ -180,60 +176,6 @@ func newAppListCommand() *cobra.Command {
 		})
 	}
 	return command
-}
-
-func newAppShowCommand() *cobra.Command {
-	command := &cobra.Command{Use: "show ID", Short: "Show the instances of an app, and what it is waiting for", Args: cli.Arguments(1, 1, "an app id")}
-	set := flags.On(command.Flags())
-	way, listing := defineMarathonPlace(set), cli.DefineListing(set)
-	command.ValidArgsFunction = way.complete
-	command.RunE = func(command *cobra.Command, args []string) error {
-		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			app, err := way.appWith(ctx, args[0], embedScaling+"&embed=app.images&embed=app.names&embed=app.rollout&"+embedDomains+"&"+embedUnusedVolumes)
-			if err != nil {
-				return cli.Listed{}, err
-			}
-			app.oneOffs, app.ports = way.oneOffs(ctx, app.ID), way.portsOf(ctx, app)
-			waits, err := way.waits(ctx)
-			if err == nil {
-				app.volumes, err = way.namedVolumes(ctx, app)
-			}
-			return cli.Listed{Objects: app, Names: []string{app.ID}, Table: func(out io.Writer) error { return app.print(out, waits) }}, err
-		})
-	}
-	return command
-}
-
-func (a shownApp) print(out io.Writer, waits map[string]string) error {
-	fmt.Fprintf(out, "%s: %d of %d instances running, %s\n", cli.Printable(a.ID), a.TasksRunning, a.Instances, a.status(waits))
-	for _, image := range a.Images {
-		fmt.Fprintln(out, "image", cli.Printable(image))
-	}
-	a.Names.print(out)
-	a.Scaling.print(out)
-	a.Domains.print(out)
-	if failure := a.LastTaskFailure; failure.State == "TASK_FINISHED" && a.TasksFinished > 0 {
-		fmt.Fprintf(out, "finished at %s on %s\n", failure.Timestamp, cli.Printable(failure.Host))
-	} else if failure.State != "" {
-		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(failure.Host), failure.State, cli.Printable(text.FirstLine(failure.Message)))
-	}
-	a.printRollout(out)
-	for _, volume := range a.volumes {
-		fmt.Fprintln(out, "volume", volume)
-	}
-	for _, problem := range a.UnusedVolumes {
-		fmt.Fprintln(out, "warning:", cli.Printable(problem))
-	}
-	if len(a.Tasks) == 0 {
-		return nil
-	}
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "TASK\tSTATE\tHOST\tPORTS\tVERSION\tOPEN TO")
-	for _, task := range a.Tasks {
-		ports := strings.Trim(fmt.Sprint(task.Ports), "[]")
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", cli.Printable(task.ID), task.State, cli.Printable(task.Host), ports, task.Version, a.ports.column(task.ID, task.Ports))
-	}
-	return table.Flush()
 }
 
 func newAppScaleCommand() *cobra.Command {
@@ -266,9 +208,9 @@ func newAppCancelCommand() *cobra.Command {
 	command.ValidArgsFunction = way.complete
 	yes := volumeflag.DefineYes(command)
 	command.RunE = func(command *cobra.Command, args []string) error {
-		app, err := way.app(command.Context(), args[0])
+		app, err := way.App(command.Context(), args[0])
 		if len(app.Deployments) == 0 { // Its change may be waiting for those of other apps.
-			if canceled, err := way.cancelOperations(command.Context(), appid.Absolute(args[0])); canceled && err == nil {
+			if canceled, err := cancelOperations(command.Context(), way.api, appid.Absolute(args[0])); canceled && err == nil {
 				_, err = fmt.Fprintf(command.OutOrStdout(), "%s: canceled the changes that had not begun\n", cli.Printable(appid.Absolute(args[0])))
 				return err
 			} else if canceled {
@@ -282,11 +224,11 @@ func newAppCancelCommand() *cobra.Command {
 			return cli.NotFound(fmt.Errorf("no deployment of %s in progress", app.ID))
 		}
 		if !*yes && !*way.force {
-			if err := way.confirmCancel(command.Context(), app.ID); err != nil {
+			if err := confirmCancel(command.Context(), way.api, app.ID); err != nil {
 				return err
 			}
 		}
-		defer way.reportOpened(command.Context(), command.ErrOrStderr(), app)
+		defer reportOpened(command.Context(), way.api, command.ErrOrStderr(), app)
 		return way.changeApp(command, args[0], "DELETE", "/v2/deployments/"+url.PathEscape(app.Deployments[0].ID), nil)
 	}
 	return command
@@ -299,7 +241,7 @@ func newAppDeleteCommand() *cobra.Command {
 			return way.deleteGroup(command, id, *yes)
 		}
 		if !*yes {
-			if err := way.confirmDeletion(command.Context(), id); err != nil {
+			if err := confirmDeletion(command.Context(), way.api, id); err != nil {
 				return err
 			}
 		}
@@ -311,139 +253,11 @@ func newAppDeleteCommand() *cobra.Command {
 	return command
 }
 
-// shownApp is an app with its text in the API, for --output=json.
-type shownApp struct {
-	appFields
-	text    json.RawMessage
-	volumes []Volume   // its named volumes, if they were read
-	oneOffs []string   // only for `troupe app show`
-	route   string     // only for `troupe why URL`
-	ports   shownPorts // likewise
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (a *shownApp) UnmarshalJSON(text []byte) error {
-	a.text = bytes.Clone(text)
-	return json.Unmarshal(text, &a.appFields)
-}
-
-// MarshalJSON implements json.Marshaler.
-func (a shownApp) MarshalJSON() ([]byte, error) { return a.text, nil }
-
-// appFields contains the fields of an app that the commands use.
-type appFields struct {
-	preflight.Demand
-	ID                                    string
-	Instances, TasksRunning, TasksHealthy int
-	TasksFinished                         int
-	Dependencies                          []string
-	Images                                []string // on request; nil if Marathon doesn't record them
-	EveryAgent                            bool
-	Autoscale                             *struct{}
-	Scaling                               scalingNotes // on request
-	HealthChecks                          []struct{ Protocol string }
-	Deployments                           []struct{ ID string }
-	Version                               string
-	VersionInfo                           struct {
-		LastConfigChangeAt string
-		AppliedInstances   *int
-	}
-	Names         shownNames   // on request
-	Domains       shownDomains // on request
-	UnservedPorts []int        // with the domains
-	Container     struct {
-		Docker       struct{ Image string }
-		Volumes      []shownVolume
-		PortMappings []struct{ ContainerPort int }
-	}
-	Networks        []struct{ Name string }
-	Release         *struct{ Cmd, Args any }
-	Secrets         map[string]struct{ Source string }
-	Labels          map[string]string
-	LastTaskFailure struct {
-		Host, Message, State, TaskID, Timestamp, Version string
-		Termination                                      *builtin.Termination
-	}
-	Rollout       progress // on request
-	UnusedVolumes []string // on request
-	Tasks         []struct {
-		ID, State, Host, SlaveID, Version string
-		Ports                             []int
-		Canary, Leaving                   bool
-		LocalVolumes                      []any
-		HealthCheckResults                []struct {
-			Alive                                       bool
-			FirstSuccess, LastFailure, LastFailureCause string
-		}
-	}
-}
-
-// failedCheck returns the cause of a failed health check of the first unhealthy instance; empty: none is known.
-func (a shownApp) failedCheck() string {
-	for _, task := range a.Tasks {
-		for _, result := range task.HealthCheckResults {
-			if !result.Alive && result.LastFailureCause != "" {
-				return text.FirstLine(result.LastFailureCause)
-			}
-		}
-	}
-	return ""
-}
-
-// unreachableHost describes the first instance on an unreachable host; empty if there is none.
-func (a shownApp) unreachableHost() string {
-	for _, task := range a.Tasks {
-		if task.State == "TASK_UNREACHABLE" {
-			return "an instance is on the unreachable host " + task.Host
-		}
-	}
-	return ""
-}
-
 // addLostHosts adds the apps that wait for the host of their volumes to waits. The launch queue does not name that host.
-func (p marathonAddress) addLostHosts(ctx context.Context, waits map[string]string) error {
-	apps, err := p.apps(ctx, "?embed=apps.tasks")
+func addLostHosts(ctx context.Context, client marathonapi.Client, waits map[string]string) error {
+	apps, err := client.Apps(ctx, marathonapi.EmbedTasks)
 	for _, app := range apps {
-		waits[app.ID] = cmp.Or(app.lostHost(), waits[app.ID])
+		waits[app.ID] = cmp.Or(app.LostHost(), waits[app.ID])
 	}
 	return err
-}
-
-// lostHost describes the unreachable host that has the volumes of an instance; empty if there is none.
-func (a shownApp) lostHost() string {
-	hasVolumes := slices.ContainsFunc(a.Container.Volumes, func(v shownVolume) bool { return v.Persistent != nil })
-	for _, task := range a.Tasks {
-		if task.State == "TASK_UNREACHABLE" && (hasVolumes || len(task.LocalVolumes) > 0) {
-			return "waiting for the unreachable host " + cli.Printable(task.Host) + ", which has its persistent volumes"
-		}
-	}
-	return ""
-}
-
-func (a shownApp) status(waits map[string]string) string {
-	switch {
-	case a.lostHost() != "":
-		return a.lostHost()
-	case a.Rollout.isAtGate():
-		return cli.Printable(a.gate())
-	case waits[a.ID] != "":
-		return waits[a.ID]
-	case len(a.Deployments) > 0:
-		return "deploying"
-	case a.Instances == 0 && a.computed():
-		return "idle"
-	case a.Instances == 0:
-		return "suspended"
-	case a.TasksFinished >= a.Instances:
-		return "finished"
-	case a.TasksRunning+a.TasksFinished < a.Instances:
-		return "starting"
-	}
-	return "running"
-}
-
-// shownVolume is a mount in the definition of an app.
-type shownVolume struct {
-	HostPath, Mode string
-	Persistent     *struct{}
 }

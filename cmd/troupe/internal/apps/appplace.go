@@ -23,7 +23,7 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// marathonAddress configures how the commands for apps access Marathon.
+// marathonAddress is a client with the flags of the commands that change apps. Code that doesn't need them takes the client.
 type marathonAddress struct {
 	api
 	force *bool // nil for commands that change nothing
@@ -57,7 +57,7 @@ func (p marathonAddress) complete(command *cobra.Command, args []string, typed s
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	return cli.CompleteFrom(func(ctx context.Context) (ids []string, err error) {
-		apps, err := p.apps(ctx, "")
+		apps, err := p.Apps(ctx)
 		for _, app := range apps {
 			ids = append(ids, strings.TrimPrefix(app.ID, "/"))
 		}
@@ -86,10 +86,10 @@ func (p marathonAddress) report(command *cobra.Command, id string) error {
 	if *p.quiet {
 		return nil
 	}
-	app, err := p.rolloutOf(command.Context(), id)
-	state := fmt.Sprintf("%s, %d of %d instances", app.status(nil), app.TasksRunning, app.Instances)
-	if app.Rollout.awaitsPromotion() {
-		state = app.status(nil) + ". " + promotionAdvice(app.ID)
+	app, err := p.App(command.Context(), id, marathonapi.EmbedRollout)
+	state := fmt.Sprintf("%s, %d of %d instances", app.Status(nil), app.TasksRunning, app.Instances)
+	if app.Rollout.AwaitsPromotion() {
+		state = app.Status(nil) + ". " + promotionAdvice(app.ID)
 	}
 	if cli.IsNotFound(err) {
 		state, err = "deleted", nil
@@ -99,29 +99,6 @@ func (p marathonAddress) report(command *cobra.Command, id string) error {
 	}
 	return err
 }
-
-func (p marathonAddress) apps(ctx context.Context, query string) ([]shownApp, error) {
-	return builtin.Apps[shownApp](ctx, p.MarathonClient, query)
-}
-
-func (p marathonAddress) app(ctx context.Context, id string) (shownApp, error) {
-	return p.appWith(ctx, id, "")
-}
-
-func (p marathonAddress) appWith(ctx context.Context, id, query string) (shownApp, error) {
-	var found struct{ App shownApp }
-	err := p.Get(ctx, builtin.AppPath(id, query), &found)
-	if err == nil && found.App.ID == "" { // "" requests the list of all apps, and * that of a group.
-		err = cli.UsageError{Err: fmt.Errorf("invalid app id %q", id)}
-	}
-	return found.App, err
-}
-
-// lookAgain is the interval at which a command checks whether a deployment is complete.
-const lookAgain = marathonapi.PollInterval
-
-// minRunningTime is how long new instances without health checks must run before old instances are stopped.
-const minRunningTime = "10s"
 
 // begunDeployment is the response to a change.
 type begunDeployment struct{ DeploymentID, Version string }
@@ -133,12 +110,12 @@ func (p marathonAddress) begin(ctx context.Context, method, path string, body an
 	if err != nil {
 		return begun, err
 	}
-	query.Set("minRunningTime", minRunningTime)
+	query.Set("minRunningTime", marathonapi.MinRunningTime)
 	if *p.force || method == http.MethodDelete {
 		query.Set("force", strconv.FormatBool(*p.force))
 	}
 	err = p.Call(ctx, method, path+"?"+query.Encode(), body, &begun)
-	return begun, p.explainConflict(ctx, err)
+	return begun, explainConflict(ctx, p.api, err)
 }
 
 // change makes a change, and waits until its deployment is complete. An app can be deleted during its own deployment.
@@ -151,39 +128,39 @@ func (p marathonAddress) change(ctx context.Context, method, path string, body a
 	if err != nil {
 		return err
 	}
-	return p.await(ctx, begun)
+	return awaitDeployment(ctx, p.api, begun)
 }
 
-// await waits until a deployment is complete.
-func (p marathonAddress) await(ctx context.Context, begun begunDeployment) error {
+// awaitDeployment waits until a deployment is complete.
+func awaitDeployment(ctx context.Context, client marathonapi.Client, begun begunDeployment) error {
 	var what atomic.Pointer[string]
 	what.Store(new("waiting for the deployment"))
 	defer cli.ShowActivity(func() string { return *what.Load() })()
 	advice := "`troupe app list` shows its progress"
 	interrupted := func() error { return fmt.Errorf("the deployment continues; %s: %w", advice, context.Cause(ctx)) }
 	for gated := false; ; {
-		deployments, err := p.Deployments(ctx)
+		deployments, err := client.Deployments(ctx)
 		if ctx.Err() != nil {
 			return interrupted()
 		}
 		if err != nil {
 			return err
 		}
-		at := slices.IndexFunc(deployments, func(d builtin.Deployment) bool { return d.ID == begun.DeploymentID })
+		at := slices.IndexFunc(deployments, func(d marathonapi.Deployment) bool { return d.ID == begun.DeploymentID })
 		switch {
 		case at < 0 && gated:
-			return p.checkAborted(ctx, begun.DeploymentID)
-		case at < 0, p.gateOf(ctx, deployments[at]).Rollout.awaitsPromotion():
+			return checkAborted(ctx, client, begun.DeploymentID)
+		case at < 0, gateOf(ctx, client, deployments[at]).Rollout.AwaitsPromotion():
 			return nil
 		}
 		if deployments[at].IsAtGate() {
 			gated = true
-			if err := p.checkAborted(ctx, begun.DeploymentID); err != nil { // A halted deployment stays in the list.
+			if err := checkAborted(ctx, client, begun.DeploymentID); err != nil { // A halted deployment stays in the list.
 				return err
 			}
 		}
 		advice = cancelAdvice(deployments[at])
-		waits, err := p.waits(ctx)
+		waits, err := readWaits(ctx, client)
 		if err != nil && ctx.Err() == nil {
 			return err
 		}
@@ -191,30 +168,30 @@ func (p marathonAddress) await(ctx context.Context, begun begunDeployment) error
 		for _, app := range deployments[at].AffectedApps {
 			if waits[app] != "" {
 				progress += "; " + cli.Printable(app) + " is " + waits[app]
-			} else if found, err := p.app(ctx, app); err == nil && found.describeWait() != "" {
-				progress += "; " + found.describeWait()
+			} else if found, err := client.App(ctx, app); err == nil && describeWait(found) != "" {
+				progress += "; " + describeWait(found)
 			}
 		}
 		what.Store(&progress)
-		if !sleep.For(ctx, lookAgain) {
+		if !sleep.For(ctx, marathonapi.PollInterval) {
 			return interrupted()
 		}
 	}
 }
 
 // describeWait returns why a deployment waits for the existing instances of an app; empty if no reason is known.
-func (a shownApp) describeWait() string {
+func describeWait(a marathonapi.App) string {
 	switch {
-	case a.lostHost() != "":
-		return cli.Printable(a.ID) + " is " + a.lostHost()
-	case a.failedCheck() != "":
-		return "health check of " + cli.Printable(a.ID) + " fails: " + a.failedCheck()
+	case a.LostHost() != "":
+		return cli.Printable(a.ID) + " is " + a.LostHost()
+	case a.FailedCheck() != "":
+		return "health check of " + cli.Printable(a.ID) + " fails: " + a.FailedCheck()
 	}
 	return ""
 }
 
 // cancelAdvice returns advice on how to end a deployment.
-func cancelAdvice(d builtin.Deployment) string {
+func cancelAdvice(d marathonapi.Deployment) string {
 	if len(d.AffectedApps) == 0 {
 		return "use --force with another change to replace it"
 	}
@@ -225,7 +202,7 @@ func cancelAdvice(d builtin.Deployment) string {
 type lockedError struct {
 	error
 	ids         []string
-	deployments []builtin.Deployment // as far as they still exist
+	deployments []marathonapi.Deployment // as far as they still exist
 }
 
 // isOwn reports whether the deployment in progress affects only the app or pod to be changed.
@@ -235,7 +212,7 @@ func (l *lockedError) isOwn() bool {
 
 // explainConflict adds details to the error if a change was rejected because of another deployment: its ID, and what it
 // is waiting for.
-func (p marathonAddress) explainConflict(ctx context.Context, refused error) error {
+func explainConflict(ctx context.Context, client marathonapi.Client, refused error) error {
 	conflict, is := errors.AsType[*builtin.Refusal](refused)
 	if _, isExplained := errors.AsType[*lockedError](refused); !is || isExplained || len(conflict.Deployments) == 0 {
 		return refused
@@ -244,15 +221,15 @@ func (p marathonAddress) explainConflict(ctx context.Context, refused error) err
 	for _, d := range conflict.Deployments {
 		locked.ids = append(locked.ids, d.ID)
 	}
-	return p.explainLock(ctx, locked)
+	return explainLock(ctx, client, locked)
 }
 
-func (p marathonAddress) explainLock(ctx context.Context, locked *lockedError) error {
-	waits, err := p.waits(ctx)
+func explainLock(ctx context.Context, client marathonapi.Client, locked *lockedError) error {
+	waits, err := readWaits(ctx, client)
 	if err != nil {
 		return locked
 	}
-	all, _ := p.Deployments(ctx) // Marathon's message is sufficient.
+	all, _ := client.Deployments(ctx) // Marathon's message is sufficient.
 	text := "another deployment is in progress"
 	for _, d := range all {
 		if !slices.Contains(locked.ids, d.ID) {
@@ -268,40 +245,16 @@ func (p marathonAddress) explainLock(ctx context.Context, locked *lockedError) e
 		return locked
 	}
 	next := cancelAdvice(locked.deployments[0])
-	if app := p.gateOf(ctx, locked.deployments[0]); app.Rollout.awaitsPromotion() {
+	if app := gateOf(ctx, client, locked.deployments[0]); app.Rollout.AwaitsPromotion() {
 		next = "its canaries are ready: run `troupe app promote " + cli.Printable(app.ID) + "` to continue it, " + next
 	}
 	locked.error = fmt.Errorf("%s. %s, or use --force to replace it with this change", text, strings.ToUpper(next[:1])+next[1:])
 	return cli.ForScripts(cli.Refused(locked))
 }
 
-// waiting is an app in the launch queue.
-type waiting struct {
-	App, Pod      struct{ ID string }
-	Count         int
-	VolumeProblem string
-	Delay         struct {
-		TimeLeftSeconds int
-		Overdue         bool
-	}
-	ProcessedOffersSummary struct {
-		ProcessedOffersCount    int
-		RejectSummaryLastOffers []struct {
-			Reason              string
-			Declined, Processed int
-		}
-	}
-}
-
-func (p marathonAddress) queue(ctx context.Context) ([]waiting, error) {
-	var found struct{ Queue []waiting }
-	err := p.Get(ctx, "/v2/queue", &found)
-	return found.Queue, err
-}
-
-// waits returns what the apps in the launch queue are waiting for, by their IDs.
-func (p marathonAddress) waits(ctx context.Context) (map[string]string, error) {
-	queue, err := p.queue(ctx)
+// readWaits returns what the apps in the launch queue are waiting for, by their IDs.
+func readWaits(ctx context.Context, client marathonapi.Client) (map[string]string, error) {
+	queue, err := client.Queue(ctx)
 	if err != nil {
 		return nil, err
 	}

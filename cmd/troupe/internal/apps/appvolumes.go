@@ -3,7 +3,6 @@ package apps
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"path"
@@ -14,7 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -68,7 +67,7 @@ func addVolumes(app map[string]any, values []string) error {
 	return nil
 }
 
-// isAnonymous recognizes a volume that Marathon has added for AnonymousLabel by its name. Such a volume doesn't
+// isAnonymous recognizes a volume that Marathon has added for pb.AnonymousVolumesLabel by its name. Such a volume doesn't
 // change the strategies of its app.
 func isAnonymous(id string, volume map[string]any) bool {
 	disk, _ := volume["persistent"].(map[string]any)
@@ -82,22 +81,16 @@ func orDefault(fields map[string]any, name string, value any) {
 }
 
 // namedVolumes returns the named volumes of an app. It asks Marathon only if the definition has any.
-func (p marathonAddress) namedVolumes(ctx context.Context, app shownApp) ([]Volume, error) {
-	var definition struct {
-		Container struct {
-			Volumes []struct{ Persistent struct{ Name string } }
-		}
-	}
-	json.Unmarshal(app.text, &definition) // It was decoded before.
-	if !slices.ContainsFunc(definition.Container.Volumes, func(v struct{ Persistent struct{ Name string } }) bool { return v.Persistent.Name != "" }) {
+func namedVolumes(ctx context.Context, client marathonapi.Client, app marathonapi.App) ([]marathonapi.Volume, error) {
+	if !slices.ContainsFunc(app.Container.Volumes, func(m marathonapi.Mount) bool { return m.Persistent != nil && m.Persistent.Name != "" }) {
 		return nil, nil
 	}
-	volumes, err := VolumesOf(ctx, p.Service)
-	return slices.DeleteFunc(volumes, func(v Volume) bool { return !slices.Contains(v.Apps, app.ID) }), err
+	volumes, err := client.Volumes(ctx)
+	return slices.DeleteFunc(volumes, func(v marathonapi.Volume) bool { return !slices.Contains(v.Apps, app.ID) }), err
 }
 
 // explainVolumes adds the problems of an app's named volumes that the explanation doesn't contain yet.
-func explainVolumes(e *explain.Explanation, volumes []Volume) {
+func explainVolumes(e *explain.Explanation, volumes []marathonapi.Volume) {
 	for _, volume := range volumes {
 		if volume.Problem != "" {
 			explainVolume(e, volume.Problem)
@@ -118,44 +111,42 @@ func explainVolume(e *explain.Explanation, problem string) {
 }
 
 // ownVolumes returns the persistent volumes without a name that are deleted with an app or a pod, such as "data on host1".
-func (p marathonAddress) ownVolumes(ctx context.Context, id string, pod bool) (volumes []string, err error) {
-	type instance struct {
-		Host, AgentHostname string
-		LocalVolumes        []struct{ ContainerPath string }
-	}
-	var found struct {
-		App       struct{ Tasks []instance }
-		Instances []instance
-	}
-	path := builtin.AppPath(id, "")
-	if pod {
-		path = (&Definition{ID: id, Pod: true}).path() + "::status"
-	}
-	if err := p.Get(ctx, path, &found); err != nil && !cli.IsNotFound(err) {
-		return nil, err
-	}
-	for _, one := range append(found.App.Tasks, found.Instances...) {
-		for _, volume := range one.LocalVolumes {
-			volumes = append(volumes, volume.ContainerPath+" on "+cmp.Or(one.Host, one.AgentHostname))
+func ownVolumes(ctx context.Context, client marathonapi.Client, id string, pod bool) (volumes []string, err error) {
+	add := func(host string, local []marathonapi.LocalVolume) {
+		for _, volume := range local {
+			volumes = append(volumes, volume.ContainerPath+" on "+host)
 		}
 	}
-	return volumes, nil
+	if pod {
+		var found marathonapi.Pod
+		found, err = client.Pod(ctx, id)
+		for _, instance := range found.Instances {
+			add(instance.AgentHostname, instance.LocalVolumes)
+		}
+	} else {
+		var found marathonapi.App
+		found, err = client.App(ctx, id)
+		for _, task := range found.Tasks {
+			add(task.Host, task.LocalVolumes)
+		}
+	}
+	if cli.IsNotFound(err) {
+		return nil, nil
+	}
+	return volumes, err
 }
 
 // OwnVolumes returns the persistent volumes that are deleted with an app or a pod, such as "data on host1".
 func OwnVolumes(ctx context.Context, d Declared, id string, pod bool) ([]string, error) {
-	return d.ownVolumes(ctx, id, pod)
+	return ownVolumes(ctx, d.api, id, pod)
 }
-
-// embedUnusedVolumes requests the volumes with data of an app that it doesn't use.
-const embedUnusedVolumes = "embed=app.unusedVolumes"
 
 // confirmEffects asks on a terminal before the fields of a change endanger the data in volumes, or run an app without it. Scripts
 // get warnings. It ignores errors, which the change itself reports. images are those that the change deploys, as NAME@DIGEST.
 func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any, images ...string) error {
 	ctx, id, definition := command.Context(), appid.Absolute(fmt.Sprint(fields["id"])), map[string]any{}
-	if existing, err := f.app(ctx, id); err == nil {
-		json.Unmarshal(existing.text, &definition) // It was decoded before.
+	if existing, err := f.App(ctx, id); err == nil {
+		definition = existing.Fields()
 	} else if fields["container"] == nil { // The change fails, or creates an app without data.
 		return nil
 	}
@@ -179,7 +170,7 @@ func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any, 
 // confirmFlags is confirmEffects for rollOutFlags, which deploys the last push of a tag that the command names.
 func (f rollouts) confirmFlags(command *cobra.Command, given appFlags, id string, app map[string]any) error {
 	if tags := (Definition{Fields: app}).tags(); tags != nil && (*given.image != "" || *given.file != "") {
-		if image, _ := f.newPush(command.Context(), id, tags...); image != "" { // The change reports errors.
+		if image, _ := newPush(command.Context(), f.api, id, tags...); image != "" { // The change reports errors.
 			return f.confirmEffects(command, app, image)
 		}
 	}
@@ -187,11 +178,11 @@ func (f rollouts) confirmFlags(command *cobra.Command, given appFlags, id string
 }
 
 // confirmDeletion asks on a terminal before an app with volumes without a name is deleted.
-func (p marathonAddress) confirmDeletion(ctx context.Context, id string) error {
+func confirmDeletion(ctx context.Context, client marathonapi.Client, id string) error {
 	if !terminal.IsAttended() {
 		return nil
 	}
-	volumes, err := p.ownVolumes(ctx, id, false)
+	volumes, err := ownVolumes(ctx, client, id, false)
 	if err != nil || len(volumes) == 0 {
 		return err
 	}
@@ -199,13 +190,13 @@ func (p marathonAddress) confirmDeletion(ctx context.Context, id string) error {
 }
 
 // confirmCancel is confirmDeletion for the rollback of a deployment, which deletes an app that it has created.
-func (p marathonAddress) confirmCancel(ctx context.Context, id string) error {
+func confirmCancel(ctx context.Context, client marathonapi.Client, id string) error {
 	if !terminal.IsAttended() {
 		return nil
 	}
-	found, err := p.versions(ctx, id)
+	found, err := readVersions(ctx, client, id)
 	if err != nil || len(found.Versions) > 1 {
 		return err
 	}
-	return p.confirmDeletion(ctx, id)
+	return confirmDeletion(ctx, client, id)
 }

@@ -133,7 +133,7 @@ func (d *blueGreen) group(ctx context.Context, name string) ([]bluegreen.App, er
 // begin starts the new app in addition to the old one, if there is one.
 func (d *blueGreen) begin(ctx context.Context, app *colouredApp, there []bluegreen.App) error {
 	if len(there) == 0 {
-		if plain, err := d.app(ctx, app.id()); err == nil {
+		if plain, err := d.App(ctx, app.id()); err == nil {
 			return fmt.Errorf("%s runs without the label %s, which the load balancer needs; add the label first", plain.ID, bluegreen.DeploymentGroup)
 		}
 		app.first()
@@ -229,14 +229,15 @@ func (d *blueGreen) runHook(ctx context.Context, swap *bluegreen.Swap, ids []str
 	if *d.hook == "" {
 		return nil
 	}
-	var outgoing, incoming struct{ App map[string]any }
-	if err := d.Get(ctx, builtin.AppPath(swap.Outgoing.ID, ""), &outgoing); err != nil {
+	outgoing, err := d.App(ctx, swap.Outgoing.ID)
+	if err != nil {
 		return err
 	}
-	if err := d.Get(ctx, builtin.AppPath(swap.Incoming.ID, ""), &incoming); err != nil {
+	incoming, err := d.App(ctx, swap.Incoming.ID)
+	if err != nil {
 		return err
 	}
-	hook := exec.CommandContext(ctx, *d.hook, encoded(outgoing.App), encoded(ids), encoded(incoming.App))
+	hook := exec.CommandContext(ctx, *d.hook, encoded(outgoing.Fields()), encoded(ids), encoded(incoming.Fields()))
 	hook.Stdout, hook.Stderr = d.out, d.out
 	if err := hook.Run(); err != nil {
 		return fmt.Errorf("flag --pre-kill-hook: %w; deployment stopped, continue with --resume", err)

@@ -28,7 +28,7 @@ func (f appFlags) buildImage(command *cobra.Command, id string, marathon maratho
 	case *f.image != "":
 		return cli.UsageError{Err: errors.New("--build and --image can't be used together")}
 	}
-	if _, err := marathon.app(ctx, id); err != nil && (f.mustExist || !cli.IsNotFound(err)) {
+	if _, err := marathon.App(ctx, id); err != nil && (f.mustExist || !cli.IsNotFound(err)) {
 		return err
 	}
 	leader := preflight.Leader(ctx, marathon.Service)
@@ -62,5 +62,5 @@ func (d Declared) nextImage(ctx context.Context, agents preflight.Agents, id, ta
 			return tag + "@" + built.Digest(), nil
 		}
 	}
-	return d.currentImage(ctx, agents, id, tag, hosts)
+	return currentImage(ctx, d.api, agents, id, tag, hosts)
 }

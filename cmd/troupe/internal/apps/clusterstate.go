@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -141,7 +142,7 @@ func (s *clusterState) Apps(group string) (ids []string) {
 }
 
 func (s *clusterState) History(id string) operation.History {
-	found, err := s.versions(s.ctx, id)
+	found, err := readVersions(s.ctx, s.api, id)
 	if !cli.IsNotFound(err) {
 		s.err = cmp.Or(s.err, err)
 	}
@@ -169,7 +170,7 @@ func (s *clusterState) Deployment(id string) *pb.Deployment {
 }
 
 func (s *clusterState) Abort(deploymentID string) *pb.Abort {
-	for _, a := range s.aborts(s.ctx) {
+	for _, a := range s.Aborts(s.ctx) {
 		if a.DeploymentID == deploymentID {
 			return &pb.Abort{DeploymentId: &a.DeploymentID, AppId: &a.AppID, Reason: &a.Reason, TaskId: &a.TaskID}
 		}
@@ -178,6 +179,6 @@ func (s *clusterState) Abort(deploymentID string) *pb.Abort {
 }
 
 func (s *clusterState) HasActiveRelease(deploymentID string) bool {
-	runs, _ := s.runs(s.ctx) // The original Marathon has none.
-	return slices.ContainsFunc(runs, func(r listedRun) bool { return r.Active && r.DeploymentID == deploymentID })
+	runs, _ := s.Runs(s.ctx, "") // The original Marathon has none.
+	return slices.ContainsFunc(runs, func(r marathonapi.Run) bool { return r.Active && r.DeploymentID == deploymentID })
 }

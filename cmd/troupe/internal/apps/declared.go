@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -110,7 +111,7 @@ func (d Declared) CheckBegin(ctx context.Context, definitions []Definition, chan
 	request := &pb.StartOperation{Settings: &pb.ChangeApps{Force: *d.force}}
 	// After an error, Marathon decides.
 	if refused := operation.Check(request, d.readCluster(ctx), changed, idsOf(definitions)); refused != nil {
-		return d.explainConflict(ctx, builtin.RefusalOf(refused))
+		return explainConflict(ctx, d.api, builtin.RefusalOf(refused))
 	}
 	return nil
 }
@@ -123,19 +124,18 @@ func (c *Change) StateOf(ctx context.Context, part *pb.Part, t *pb.Target) strin
 	if *c.detach {
 		return "deploying"
 	}
-	app, err := c.rolloutOf(ctx, t.Id)
+	app, err := c.App(ctx, t.Id, marathonapi.EmbedRollout)
 	if t.Pod {
-		var pod struct{ Rollout progress }
-		c.Get(ctx, "/v2/pods"+t.Id+"::status?embed=pod.rollout", &pod) // The operation has shown that it runs.
+		pod, _ := c.Pod(ctx, t.Id, marathonapi.EmbedPodRollout) // The operation has shown that it runs.
 		app.Rollout = pod.Rollout
 	}
 	switch {
-	case part.State == pb.Part_PAUSED && app.Rollout.awaitsPromotion():
-		return cli.Printable(app.gate()) + ". " + promotionAdvice(app.Rollout.Canaries[0].AppID)
+	case part.State == pb.Part_PAUSED && app.Rollout.AwaitsPromotion():
+		return cli.Printable(app.Gate()) + ". " + promotionAdvice(app.Rollout.Canaries[0].AppID)
 	case err != nil:
-	case app.TasksFinished >= max(app.Instances, 1) || app.isReleaseStep():
+	case app.TasksFinished >= max(app.Instances, 1) || app.IsReleaseStep():
 		return finished
-	case app.Instances == 0 && !app.computed(): // Somebody may have stopped it since the plan was made.
+	case app.Instances == 0 && !app.IsComputed(): // Somebody may have stopped it since the plan was made.
 		return stopped
 	}
 	return "running"
@@ -185,7 +185,7 @@ func (e Existing) AppliedInstances() map[string]int {
 
 // Existing reads all apps, pods and groups.
 func (d Declared) Existing(ctx context.Context) (Existing, error) {
-	all, err := d.services(ctx)
+	all, err := readServices(ctx, d.api)
 	found := Existing{Groups: map[string]map[string]any{}}
 	for _, one := range all.all {
 		found.Services = append(found.Services, *one)
@@ -198,7 +198,7 @@ func (d Declared) Existing(ctx context.Context) (Existing, error) {
 
 // AddHosts adds the hosts of an app's instances to a map, by the IDs of their agents.
 func (d Declared) AddHosts(ctx context.Context, id string, hosts map[string]string) error {
-	app, err := d.app(ctx, id)
+	app, err := d.App(ctx, id)
 	for _, task := range app.Tasks {
 		hosts[task.SlaveID] = task.Host
 	}
@@ -207,14 +207,13 @@ func (d Declared) AddHosts(ctx context.Context, id string, hosts map[string]stri
 
 // OutdatedDefinition returns the definition of an instance that an update of an app hasn't replaced yet; nil if there is none.
 func (d Declared) OutdatedDefinition(ctx context.Context, id string) (definition map[string]any, err error) {
-	app, err := d.app(ctx, id)
+	app, err := d.App(ctx, id)
 	for _, task := range app.Tasks {
 		if task.Version < app.VersionInfo.LastConfigChangeAt { // Versions are times.
-			err = d.Get(ctx, builtin.AppPath(id, "/versions/"+url.PathEscape(task.Version)), &definition)
-			break
+			return d.AppVersion(ctx, id, task.Version)
 		}
 	}
-	return definition, err
+	return nil, err
 }
 
 // SetGroup changes the dependencies or enforceRole of a group. The apps in it don't change.

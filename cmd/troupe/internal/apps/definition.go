@@ -2,7 +2,6 @@ package apps
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
@@ -98,7 +97,7 @@ func (f appFlags) addImageDefaults(command *cobra.Command, app map[string]any, m
 	if *f.image == "" || container["type"] != "DOCKER" {
 		return false, nil
 	}
-	if _, err := marathon.app(command.Context(), fmt.Sprint(app["id"])); !cli.IsNotFound(err) {
+	if _, err := marathon.App(command.Context(), fmt.Sprint(app["id"])); !cli.IsNotFound(err) {
 		return false, err
 	}
 	has := func(name string) bool { return app[name] != nil }
@@ -125,16 +124,13 @@ func (f appFlags) addCurrent(ctx context.Context, app map[string]any, marathon m
 	if len(fields) == 0 {
 		return nil
 	}
-	existing, err := marathon.app(ctx, fmt.Sprint(app["id"]))
+	existing, err := marathon.App(ctx, fmt.Sprint(app["id"]))
 	if cli.IsNotFound(err) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	var definition map[string]any
-	if err := json.Unmarshal(existing.text, &definition); err != nil {
-		return err
-	}
+	definition := existing.Fields()
 	for _, name := range fields {
 		if definition[name] != nil {
 			app[name] = definition[name]

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
@@ -26,7 +27,7 @@ func (p marathonAddress) deleteGroup(command *cobra.Command, id string, yes bool
 	if id = appid.Absolute(id); id == "/" {
 		return cli.UsageError{Err: errors.New("the group / contains all apps; delete its groups one by one")}
 	}
-	found, err := p.services(ctx)
+	found, err := readServices(ctx, p.api)
 	if err != nil {
 		return err
 	}
@@ -37,7 +38,7 @@ func (p marathonAddress) deleteGroup(command *cobra.Command, id string, yes bool
 	if !yes && terminal.IsAttended() {
 		var lost []string
 		for _, one := range members {
-			volumes, err := p.ownVolumes(ctx, one.ID, one.Pod)
+			volumes, err := ownVolumes(ctx, p.api, one.ID, one.Pod)
 			if lost = append(lost, volumes...); err != nil {
 				return err
 			}
@@ -54,21 +55,21 @@ func (p marathonAddress) deleteGroup(command *cobra.Command, id string, yes bool
 	for _, one := range members {
 		fmt.Fprintln(out, cli.Printable(one.ID)+": deleted")
 	}
-	if err := p.printRemains(ctx, out, id); err != nil { // The deletion itself has succeeded.
+	if err := printRemains(ctx, p.api, out, id); err != nil { // The deletion itself has succeeded.
 		fmt.Fprintf(command.ErrOrStderr(), "warning: volumes, jobs or secrets of %s may stay; failed to list them: %v\n", cli.Printable(id), err)
 	}
 	return nil
 }
 
 // printRemains lists the named volumes, jobs and secrets of a group.
-func (p marathonAddress) printRemains(ctx context.Context, out io.Writer, group string) error {
-	volumes, volumesErr := VolumesOf(ctx, p.Service)
+func printRemains(ctx context.Context, client marathonapi.Client, out io.Writer, group string) error {
+	volumes, volumesErr := client.Volumes(ctx)
 	for _, volume := range volumes {
 		if appid.Inside(volume.Name, group) {
 			fmt.Fprintf(out, "volume %s stays on %s; `troupe volume delete %[1]s` deletes its data\n", cli.Printable(volume.ID), cli.Printable(volume.Host))
 		}
 	}
-	jobs, jobsErr := jobsOf(ctx, p.Cluster)
+	jobs, jobsErr := jobsOf(ctx, client.Cluster)
 	for _, job := range jobs {
 		if job.group() == group || appid.Inside(job.group(), group) {
 			fmt.Fprintf(out, "job %s stays and keeps its schedule; `troupe job delete %[1]s` deletes it\n", cli.Printable(job.Name))
@@ -76,7 +77,7 @@ func (p marathonAddress) printRemains(ctx context.Context, out io.Writer, group 
 	}
 	var secretsErr error
 	stored := &local.SecretList{}
-	if leader, _ := p.Cluster.Leader(ctx); leader != nil {
+	if leader, _ := client.Cluster.Leader(ctx); leader != nil {
 		secretsErr = leader.Get(ctx, secretstore.Path, stored)
 	}
 	for _, secret := range stored.Secrets {

@@ -3,38 +3,26 @@ package apps
 import (
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
 // This file contains what commands show about the services that others depend on.
 
-// networkOwner returns the app whose network this one uses; empty if there is none.
-func (a shownApp) networkOwner() string {
-	for _, network := range a.Networks {
-		if id, isShared := strings.CutPrefix(network.Name, routing.SharedPrefix); isShared {
-			return id
-		}
-	}
-	return ""
-}
-
 // lacksNetwork reports whether an app uses the network of one that doesn't run.
-func (p marathonAddress) lacksNetwork(ctx context.Context, app shownApp) bool {
-	if app.networkOwner() == "" {
+func lacksNetwork(ctx context.Context, client marathonapi.Client, app marathonapi.App) bool {
+	if app.NetworkOwner() == "" {
 		return false
 	}
-	owner, err := p.app(ctx, app.networkOwner())
+	owner, err := client.App(ctx, app.NetworkOwner())
 	return err == nil && owner.TasksRunning == 0
 }
 
@@ -49,14 +37,14 @@ func (c *Change) AwaitSharers(ctx context.Context, part *pb.Part) {
 	ctx, cancel := context.WithTimeout(ctx, rejoinTime)
 	defer cancel()
 	for _, sharer := range c.sharers(ctx) {
-		if targetOf(part, sharer.networkOwner()) == nil || c.lacksNetwork(ctx, sharer) {
+		if targetOf(part, sharer.NetworkOwner()) == nil || lacksNetwork(ctx, c.api, sharer) {
 			continue
 		}
-		app, _ := c.app(ctx, sharer.ID) // The change itself has succeeded.
+		app, _ := c.App(ctx, sharer.ID) // The change itself has succeeded.
 		for id := app.ID; app.TasksRunning+app.TasksFinished < app.Instances && len(app.Deployments) == 0; {
 			var err error
-			sleep.For(ctx, lookAgain)
-			if app, err = c.rolloutOf(ctx, id); err != nil || app.Rollout.Failures >= operation.Tolerated {
+			sleep.For(ctx, marathonapi.PollInterval)
+			if app, err = c.App(ctx, id, marathonapi.EmbedRollout); err != nil || app.Rollout.Failures >= operation.Tolerated {
 				fmt.Fprintf(c.out, "warning: %s hasn't started again with the service whose network it uses. Show the cause: troupe why %[1]s\n", cli.Printable(id))
 				break
 			}
@@ -65,14 +53,14 @@ func (c *Change) AwaitSharers(ctx context.Context, part *pb.Part) {
 }
 
 // sharers returns the apps that use the network of another one in the groups of the operation. It reads them once.
-func (c *Change) sharers(ctx context.Context) []shownApp {
+func (c *Change) sharers(ctx context.Context) []marathonapi.App {
 	if c.sharing == nil {
-		c.sharing = []shownApp{}
+		c.sharing = []marathonapi.App{}
 		var groups []string
 		for _, id := range operation.Apps(c.op) {
 			if group := appid.Parent(id); group != "/" && !slices.Contains(groups, group) {
-				all, _ := c.apps(ctx, "?"+url.Values{"id": {group + "/"}}.Encode()) // The change itself has succeeded.
-				groups, c.sharing = append(groups, group), append(c.sharing, slices.DeleteFunc(all, func(app shownApp) bool { return app.networkOwner() == "" })...)
+				all, _ := c.AppsMatching(ctx, group+"/") // The change itself has succeeded.
+				groups, c.sharing = append(groups, group), append(c.sharing, slices.DeleteFunc(all, func(app marathonapi.App) bool { return app.NetworkOwner() == "" })...)
 			}
 		}
 	}
@@ -81,7 +69,7 @@ func (c *Change) sharers(ctx context.Context) []shownApp {
 
 // FailedStepsOf returns the optional release steps that have failed in complete parts, with the reasons, by ID.
 func (c *Change) FailedStepsOf(ctx context.Context, parts ...*pb.Part) (map[string]string, error) {
-	runs, err := c.runs(ctx)
+	runs, err := c.Runs(ctx, "")
 	failed := map[string]string{}
 	for _, run := range runs {
 		if run.State == "failed" && slices.ContainsFunc(parts, func(part *pb.Part) bool { return part.DeploymentId == run.DeploymentID && part.DeploymentId != "" }) {
@@ -89,16 +77,4 @@ func (c *Change) FailedStepsOf(ctx context.Context, parts ...*pb.Part) (map[stri
 		}
 	}
 	return failed, err
-}
-
-// listedRun is a release or a one-off command.
-type listedRun struct {
-	AppID, DeploymentID, State, Message string
-	Active                              bool
-}
-
-func (p marathonAddress) runs(ctx context.Context) ([]listedRun, error) {
-	var listed struct{ Runs []listedRun }
-	err := p.Get(ctx, "/v2/runs", &listed)
-	return listed.Runs, err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -80,46 +81,11 @@ func (f domainFlags) apply(app map[string]any) {
 	}
 }
 
-// shownDomain is a DomainStatus.
-type shownDomain struct {
-	Name, URL, Expires, Directory string
-	Certificate, RenewalError     string
-	Problems                      []domainProblem
-	Routes                        []shownRoute
+func warnOfDomain(warnings io.Writer, d marathonapi.Domain, problem marathonapi.DomainProblem) {
+	fmt.Fprintln(warnings, cli.Printable(strings.TrimSpace("warning: "+d.Title()+": "+problem.Text+". "+problem.Advice)))
 }
 
-// title returns the name with the path.
-func (d shownDomain) title() string {
-	if len(d.Routes) == 0 {
-		return d.Name
-	}
-	return d.Name + d.Routes[0].Path
-}
-
-func (d shownDomain) has(cause string) bool {
-	return slices.ContainsFunc(d.Problems, func(p domainProblem) bool { return p.Cause == cause })
-}
-
-func (d shownDomain) warn(warnings io.Writer, problem domainProblem) {
-	fmt.Fprintln(warnings, cli.Printable(strings.TrimSpace("warning: "+d.title()+": "+problem.Text+". "+problem.Advice)))
-}
-
-type domainProblem struct {
-	Cause, Text, Advice string
-	Pending             bool
-}
-
-type shownDomains []shownDomain
-
-const embedDomains = "embed=app.domains"
-
-func (all shownDomains) pending() bool {
-	return slices.ContainsFunc(all, func(d shownDomain) bool {
-		return slices.ContainsFunc(d.Problems, func(p domainProblem) bool { return p.Pending })
-	})
-}
-
-func (all shownDomains) print(out io.Writer) {
+func printDomains(out io.Writer, all ...marathonapi.Domain) {
 	for _, d := range all {
 		line := "domain: " + d.URL
 		if day, _, has := strings.Cut(d.Expires, "T"); has {
@@ -127,7 +93,7 @@ func (all shownDomains) print(out io.Writer) {
 		}
 		fmt.Fprintln(out, cli.Printable(line))
 		for _, r := range d.Routes {
-			if rules := r.describeRules(); rules != "" && len(d.Routes) > 1 {
+			if rules := describeRules(r); rules != "" && len(d.Routes) > 1 {
 				fmt.Fprintln(out, cli.Printable("  Version "+strings.Join(r.Versions, " or ")+":"+rules))
 			} else if rules != "" {
 				fmt.Fprintln(out, cli.Printable(" "+rules))
@@ -139,14 +105,14 @@ func (all shownDomains) print(out io.Writer) {
 	}
 }
 
-func (all shownDomains) explain(e *explain.Explanation) {
+func explainDomains(e *explain.Explanation, all []marathonapi.Domain) {
 	var working []string
 	for _, d := range all {
 		if len(d.Problems) == 0 {
 			working = append(working, d.URL)
 		}
 		for _, problem := range d.Problems {
-			e.Because(problem.Cause, "domain "+d.title()+": "+problem.Text, problem.Advice)
+			e.Because(problem.Cause, "domain "+d.Title()+": "+problem.Text, problem.Advice)
 		}
 	}
 	if len(working) > 0 {
@@ -164,7 +130,7 @@ const listenWait = 5 * time.Second
 // succeeded in either case.
 func (f rollouts) reportDomains(command *cobra.Command, id string) error {
 	ctx, warnings := command.Context(), command.ErrOrStderr()
-	app, err := f.appWith(ctx, id, "?"+embedDomains)
+	app, err := f.App(ctx, id, marathonapi.EmbedDomains)
 	if err != nil {
 		return nil // report has handled it.
 	}
@@ -177,17 +143,17 @@ func (f rollouts) reportDomains(command *cobra.Command, id string) error {
 	if len(app.Domains) == 0 {
 		fmt.Fprintln(warnings, "warning: the domains have no effect, because this version of Marathon doesn't support them; upgrade it")
 	}
-	if at := slices.IndexFunc(app.Domains, func(d shownDomain) bool { return d.Directory != "" }); at >= 0 && command.Flags().Changed("domain") {
+	if at := slices.IndexFunc(app.Domains, func(d marathonapi.Domain) bool { return d.Directory != "" }); at >= 0 && command.Flags().Changed("domain") {
 		fmt.Fprintf(warnings, "Certificates are ordered from %s, whose terms of service you accept with --domain.\n", cli.Printable(app.Domains[at].Directory))
 	}
-	if ports := app.undeclaredPorts(); len(ports) > 0 && command.Flags().Changed("domain") {
+	if ports := undeclaredPorts(app); len(ports) > 0 && command.Flags().Changed("domain") {
 		fmt.Fprintf(warnings, "warning: %d is not one of the app's ports; requests get status 502 unless it listens there\n", ports[0])
 	}
 	if !*f.detach {
 		if app, err = f.awaitDomains(ctx, app, time.Now()); err != nil {
 			return err
 		}
-		f.warnOfBypass(ctx, warnings, app)
+		warnOfBypass(ctx, f.api, warnings, app)
 	}
 	for _, d := range app.Domains {
 		if !*f.quiet {
@@ -195,7 +161,7 @@ func (f rollouts) reportDomains(command *cobra.Command, id string) error {
 		}
 		for _, problem := range d.Problems {
 			if !*f.detach || problem.Cause == "no_balancer" || problem.Cause == "not_in_haproxy" { // Otherwise, the instances haven't started yet.
-				d.warn(warnings, problem)
+				warnOfDomain(warnings, d, problem)
 			}
 		}
 	}
@@ -206,7 +172,7 @@ func (f rollouts) reportDomains(command *cobra.Command, id string) error {
 func (d Declared) ReportDomains(ctx context.Context, out, warnings io.Writer, ids []string) {
 	began := time.Now()
 	for _, id := range ids {
-		app, err := d.appWith(ctx, id, "?"+embedDomains)
+		app, err := d.App(ctx, id, marathonapi.EmbedDomains)
 		if err == nil {
 			app, err = d.awaitDomains(ctx, app, began)
 		}
@@ -214,36 +180,34 @@ func (d Declared) ReportDomains(ctx context.Context, out, warnings io.Writer, id
 			fmt.Fprintln(warnings, cli.Printable("warning: failed to check the domains of "+id+": "+err.Error()))
 			continue
 		}
-		d.warnOfBypass(ctx, warnings, app)
+		warnOfBypass(ctx, d.api, warnings, app)
 		for _, domain := range app.Domains {
 			fmt.Fprintln(out, cli.Printable("app "+id+": "+domain.URL))
 			for _, problem := range domain.Problems {
-				domain.warn(warnings, problem)
+				warnOfDomain(warnings, domain, problem)
 			}
 		}
 	}
 }
 
-func (f rollouts) awaitDomains(ctx context.Context, app shownApp, began time.Time) (_ shownApp, err error) {
+func (f rollouts) awaitDomains(ctx context.Context, app marathonapi.App, began time.Time) (_ marathonapi.App, err error) {
 	defer cli.ShowActivity(func() string { return "waiting for routes and certificates" })()
-	isStarting := func(d shownDomain) bool { return d.has("instance_down") && time.Since(began) < listenWait }
-	for err == nil && (app.Domains.pending() || slices.ContainsFunc(app.Domains, isStarting)) && time.Since(began) < domainsWait {
-		if !sleep.For(ctx, lookAgain) {
+	isStarting := func(d marathonapi.Domain) bool { return d.Has("instance_down") && time.Since(began) < listenWait }
+	for err == nil && (slices.ContainsFunc(app.Domains, marathonapi.Domain.IsPending) || slices.ContainsFunc(app.Domains, isStarting)) && time.Since(began) < domainsWait {
+		if !sleep.For(ctx, marathonapi.PollInterval) {
 			return app, context.Cause(ctx)
 		}
-		app, err = f.appWith(ctx, app.ID, "?"+embedDomains)
+		app, err = f.App(ctx, app.ID, marathonapi.EmbedDomains)
 	}
 	return app, err
 }
 
-func (a shownApp) isProtected() bool { return a.Labels[pb.PasswordLabel]+a.Labels[pb.AllowLabel] != "" }
-
 // reportOpened warns if a change has removed a protection from the domains of an app.
-func (p marathonAddress) reportOpened(ctx context.Context, warnings io.Writer, before shownApp) {
-	if !before.isProtected() {
+func reportOpened(ctx context.Context, client marathonapi.Client, warnings io.Writer, before marathonapi.App) {
+	if !before.IsProtected() {
 		return
 	}
-	after, err := p.appWith(ctx, before.ID, "")
+	after, err := client.App(ctx, before.ID, "")
 	if err != nil || after.Labels[pb.DomainLabel] == "" {
 		return
 	}
@@ -256,12 +220,13 @@ func (p marathonAddress) reportOpened(ctx context.Context, warnings io.Writer, b
 
 // undeclaredPorts returns the numbers in the app's domains that are not among its ports. They can still be right, because an
 // instance with its own address can listen on any port.
-func (a shownApp) undeclaredPorts() (numbers []int) {
+func undeclaredPorts(a marathonapi.App) (numbers []int) {
 	for _, item := range cli.SplitList(a.Labels[pb.DomainLabel]) {
 		address, _, _ := strings.Cut(item, "/")
 		_, port, _ := strings.Cut(address, ":")
 		number, err := strconv.Atoi(port)
-		if mappings := a.Container.PortMappings; err == nil && len(mappings) > 0 && !slices.Contains(mappings, struct{ ContainerPort int }{number}) {
+		isDeclared := func(m marathonapi.PortMapping) bool { return m.ContainerPort == number }
+		if mappings := a.Container.PortMappings; err == nil && len(mappings) > 0 && !slices.ContainsFunc(mappings, isDeclared) {
 			numbers = append(numbers, number)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/text"
@@ -40,7 +40,7 @@ func (c *Change) errorOf(ctx context.Context, n int) error {
 }
 
 func (c *Change) refusalOf(ctx context.Context, part *pb.Part) error {
-	return c.explainConflict(ctx, c.former.errorOf(part.Refusal))
+	return explainConflict(ctx, c.api, c.former.errorOf(part.Refusal))
 }
 
 func (c *Change) explainSkip(ctx context.Context, f *pb.Failure) error {
@@ -172,10 +172,10 @@ func describeRestored(t *pb.Target) string {
 // describeOther returns what a failure means for another app of its deployment; empty if nothing. restored is nil unless the rollback
 // includes the app.
 func (c *Change) describeOther(ctx context.Context, part *pb.Part, t, restored *pb.Target, failed string) string {
-	app, err := c.rolloutOf(ctx, t.Id)
+	app, err := c.App(ctx, t.Id, marathonapi.EmbedRollout)
 	incomplete := "not complete, because it is deployed together with " + failed + "."
 	switch abort := app.Rollout.Abort; {
-	case restored.GetReason() == pb.Target_RELATED && app.isReleaseStep():
+	case restored.GetReason() == pb.Target_RELATED && app.IsReleaseStep():
 		return describeRestored(restored) + " What its new version has done is not undone."
 	case restored.GetReason() == pb.Target_RELATED:
 		return describeRestored(restored) + " It shares its image or a port with a service that was restored."
@@ -198,7 +198,7 @@ func (c *Change) describeOther(ctx context.Context, part *pb.Part, t, restored *
 	case t.Complete:
 		return ""
 	}
-	if d, _ := c.deployment(ctx, t.DeploymentId); d.IsUpdating(t.Id) {
+	if d, _ := c.Deployment(ctx, t.DeploymentId); d.IsUpdating(t.Id) {
 		return "its update continues, because it doesn't wait until " + failed + " is ready."
 	}
 	return incomplete
@@ -208,10 +208,10 @@ func (c *Change) describeOther(ctx context.Context, part *pb.Part, t, restored *
 func (c *Change) reasonOf(ctx context.Context, t *pb.Target, f *pb.Failure) string {
 	switch f.Kind {
 	case pb.Failure_CRASHED:
-		return describeCrash(f.Task.GetMessage(), f.Task.GetState(), int(f.Count))
+		return DescribeCrash(f.Task.GetMessage(), f.Task.GetState(), int(f.Count))
 	case pb.Failure_STALLED:
 		if c.statuses[t.Id] == "" || !c.request.Rollback { // After a rollback, only the last status line has the reason.
-			waits, _ := c.waits(ctx) // The failure matters more.
+			waits, _ := readWaits(ctx, c.api) // The failure matters more.
 			c.describe(ctx, t, waits)
 		}
 		return strings.TrimSuffix(fmt.Sprintf("no progress for %v: %s", *c.timeout, c.statuses[t.Id]), ": ")
@@ -228,7 +228,8 @@ func (c *Change) reasonOf(ctx context.Context, t *pb.Target, f *pb.Failure) stri
 	return "another change has replaced this one before it was complete"
 }
 
-func describeCrash(message, state string, count int) string {
+// DescribeCrash describes the failures of an app's tasks by the last one.
+func DescribeCrash(message, state string, count int) string {
 	message = cli.Printable(cmp.Or(text.FirstLine(message), state, "unknown reason"))
 	if count < 2 {
 		return "failed: " + message
@@ -243,18 +244,18 @@ const abortedLines = 20
 func (c *Change) explain(ctx context.Context, t *pb.Target, f *pb.Failure) string {
 	var lines []string
 	if task := f.Abort.GetTaskId(); task != "" {
-		if leader, err := c.leader(ctx); err == nil {
+		if leader, err := c.Leader(ctx); err == nil {
 			lines = sandbox.LastLines(ctx, leader, "", task, abortedLines, "stdout", "stderr")
 		}
 	} else if f.Task.GetTaskId() != "" && f.Task.GetVersion() == t.Version {
-		lines = c.lastOutput(ctx, f.Task.GetTaskId())
+		lines = lastOutput(ctx, c.api, f.Task.GetTaskId())
 	}
 	explanation := cli.Printable(t.Id) + ": " + c.reasonOf(ctx, t, f) + quoted(lines)
 	if f.Kind != pb.Failure_CRASHED && f.Kind != pb.Failure_STALLED {
 		return explanation
 	}
 	requested := c.requested(t.Id)
-	explanation += c.suggestPushed(ctx, cmp.Or(append(requested.tags(), c.before[t.Id].Container.Docker.Image)...))
+	explanation += suggestPushed(ctx, c.api, cmp.Or(append(requested.tags(), c.before[t.Id].Container.Docker.Image)...))
 	if t.Before == nil && c.request.Kind == "apply" && requested.tags() != nil {
 		explanation += "\nIf you push a corrected image with the same tag, add --pull to the next apply."
 	}
@@ -269,6 +270,11 @@ func (c *Change) requested(id string) Definition {
 	return Definition{}
 }
 
+// QuoteOutput returns the end of a task's error output, as indented lines that follow a message.
+func QuoteOutput(ctx context.Context, client marathonapi.Client, task string) string {
+	return quoted(lastOutput(ctx, client, task))
+}
+
 func quoted(lines []string) (all string) {
 	for _, line := range lines {
 		all += "\n  > " + cli.Printable(line)
@@ -277,8 +283,8 @@ func quoted(lines []string) (all string) {
 }
 
 func (c *Change) describeAbort(ctx context.Context, t *pb.Target) string {
-	switch app, err := c.rolloutOf(ctx, t.Id); {
-	case app.isHalted():
+	switch app, err := c.App(ctx, t.Id, marathonapi.EmbedRollout); {
+	case app.IsHalted():
 		return haltAdvice(t.Id)
 	case t.Before == nil || cli.IsNotFound(err) && !t.Pod:
 		return "The app was not created. Fix it and run the command again."
@@ -288,18 +294,18 @@ func (c *Change) describeAbort(ctx context.Context, t *pb.Target) string {
 
 // advise tells what to do about a failed app that is not rolled back.
 func (c *Change) advise(ctx context.Context, t *pb.Target) string {
-	app, _ := c.rolloutOf(ctx, t.Id) // The failure matters more.
+	app, _ := c.App(ctx, t.Id, marathonapi.EmbedRollout) // The failure matters more.
 	id := cli.Printable(t.Id)
-	serving, before := len(app.running(t.Version, false)), int(t.Before.GetRunning())
+	serving, before := len(app.Running(t.Version, false)), int(t.Before.GetRunning())
 	if t.Repeated { // An instance of the failing version may have been running at the start.
 		before -= int(t.Before.GetCurrent())
 	}
-	found, _ := c.versions(ctx, t.Id)
+	found, _ := readVersions(ctx, c.api, t.Id)
 	version, state := found.history.LastWorking(false), "No old instance is running."
 	switch {
-	case app.Rollout.isAtGate():
+	case app.Rollout.IsAtGate():
 		return "The deployment continues, and no old instance has stopped. To abort it: troupe app cancel " + id
-	case app.lostHost() != "":
+	case app.LostHost() != "":
 		return "The deployment continues when the host returns. To see what else you can do: troupe why " + id
 	case before == 0 && (t.Before == nil || version == ""):
 		return "Fix it and run the command again, or delete the app: troupe app delete --force " + id
@@ -315,17 +321,8 @@ func (c *Change) advise(ctx context.Context, t *pb.Target) string {
 		return state
 	}
 	// The rollback that is advised for another app can include this one. Without a version, a second one would go further back.
-	if d, _ := c.deployment(ctx, t.DeploymentId); t.Repeated && len(c.op.Parts) > 1 && len(d.AffectedApps) > 1 {
+	if d, _ := c.Deployment(ctx, t.DeploymentId); t.Repeated && len(c.op.Parts) > 1 && len(d.AffectedApps) > 1 {
 		id = strings.TrimSpace(id + " " + version)
 	}
 	return state + " Fix it and update again, or go back: troupe app rollback " + id
-}
-
-// deployment returns a deployment in progress; zero if it has ended.
-func (p marathonAddress) deployment(ctx context.Context, id string) (builtin.Deployment, error) {
-	all, err := p.Deployments(ctx)
-	if at := slices.IndexFunc(all, func(d builtin.Deployment) bool { return d.ID == id }); at >= 0 {
-		return all[at], nil
-	}
-	return builtin.Deployment{}, err
 }

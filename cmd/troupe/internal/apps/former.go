@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -161,7 +162,7 @@ func (m *formerMarathon) send(ctx context.Context, step operation.Step) (begun b
 	}
 	for _, id := range step.Retry {
 		if err == nil { // This fails if no instance is missing. After other errors, the app starts when its delay ends.
-			m.Call(ctx, "DELETE", "/v2/queue"+id+"/delay", nil, nil)
+			m.ResetDelay(ctx, id)
 		}
 	}
 	return begun, err
@@ -198,8 +199,8 @@ func (m *formerMarathon) deploy(ctx context.Context, step operation.Step) (begun
 	}
 	for _, change := range others {
 		if step.IsAutomatic {
-			before, _ := way.app(ctx, change.App.GetId()) // The change reports errors.
-			defer way.reportOpened(ctx, m.out, before)
+			before, _ := way.App(ctx, change.App.GetId()) // The change reports errors.
+			defer reportOpened(ctx, way.api, m.out, before)
 		}
 	}
 	// Only /v2/apply accepts other writers of volumes, and it can't restore a version.
@@ -267,8 +268,8 @@ func (p marathonAddress) remove(ctx context.Context, id string, pod bool) error 
 		return err
 	}
 	all, err := p.Deployments(ctx)
-	if at := slices.IndexFunc(all, func(one builtin.Deployment) bool { return slices.Contains(one.AffectedPods, id) }); at >= 0 {
-		err = errors.Join(err, p.await(ctx, begunDeployment{DeploymentID: all[at].ID}))
+	if at := slices.IndexFunc(all, func(one marathonapi.Deployment) bool { return slices.Contains(one.AffectedPods, id) }); at >= 0 {
+		err = errors.Join(err, awaitDeployment(ctx, p.api, begunDeployment{DeploymentID: all[at].ID}))
 	}
 	return err
 }

@@ -2,7 +2,6 @@ package apps
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
@@ -14,18 +13,13 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // This file implements --pull. An agent asks the registry for the digests, and Marathon deploys those that an app lacks.
-
-// PullPolicyLabel contains the pull_policy of a Compose service.
-const PullPolicyLabel = pb.PullPolicyLabel
-
-// ComposeLabel marks the services of Compose files.
-const ComposeLabel = pb.ComposeLabel
 
 // ErrNotPinned means that Marathon doesn't know the digests of running images.
 var ErrNotPinned = errors.New("marathon doesn't record the digests of images; upgrade it, or start it with --pin_images")
@@ -38,7 +32,7 @@ func (d Declared) CurrentImages(ctx context.Context, agents preflight.Agents, se
 	}
 	var hosts []string // They have the app's credentials.
 	if !service.Pod {
-		app, err := d.appWith(ctx, service.ID, "?embed=app.images")
+		app, err := d.App(ctx, service.ID, marathonapi.EmbedImages)
 		if err != nil && !cli.IsNotFound(err) {
 			return nil, err
 		} else if err == nil && app.Images == nil {
@@ -73,8 +67,8 @@ func (d Declared) FirstImage(ctx context.Context, agents preflight.Agents, servi
 	}
 	// The launch may have credentials that the lookup lacks.
 	pullsItself := func(s Definition) bool {
-		docker := memberOf(s.Fields["container"], "docker")
-		return memberOf(docker, "pullConfig") != nil || memberOf(docker, "forcePullImage") == true
+		docker := s.spec().Container.Docker
+		return docker.PullConfig != nil || docker.ForcePullImage
 	}
 	if stored.Digest == "" || slices.ContainsFunc(services, pullsItself) {
 		return ""
@@ -101,31 +95,18 @@ func (d Declared) ProjectImages(ctx context.Context, group string) (found Projec
 	return found, err
 }
 
-func memberOf(of any, name string) any {
-	fields, _ := of.(map[string]any)
-	return fields[name]
-}
+func (s Definition) spec() marathonapi.Spec { return marathonapi.SpecOf(s.Fields) }
 
-// tags returns the names of the images that have no digest.
-func (s Definition) tags() (tags []string) {
-	names := []any{memberOf(memberOf(s.Fields["container"], "docker"), "image")}
-	containers, _ := s.Fields["containers"].([]any)
-	for _, container := range containers {
-		names = append(names, memberOf(memberOf(container, "image"), "id"))
-	}
-	for _, name := range names {
-		if tag, _ := name.(string); tag != "" && !strings.Contains(tag, "@") {
-			tags = append(tags, tag)
-		}
-	}
-	return tags
-}
+func (s Definition) tags() []string { return s.spec().Tags() }
 
-func (s Definition) neverPulls() bool {
-	return memberOf(s.Fields["labels"], PullPolicyLabel) == "never"
-}
+func (s Definition) neverPulls() bool { return s.spec().Labels[pb.PullPolicyLabel] == "never" }
 
-func (s Definition) isComposeService() bool { return memberOf(s.Fields["labels"], ComposeLabel) != nil }
+func (s Definition) isComposeService() bool { return isComposeService(s.spec()) }
+
+func isComposeService(spec marathonapi.Spec) bool {
+	_, has := spec.Labels[pb.ComposeLabel]
+	return has
+}
 
 // ImagesFor returns the images, as NAME@DIGEST, that a service gets from a request with the given ones. A Compose service also
 // gets those that were looked up for other services, whatever its pull policy is.
@@ -149,14 +130,14 @@ func (d Declared) WithImages(images []string) Declared {
 
 // ImagesOf returns the known images of an app's latest definition, as NAME@DIGEST.
 func (d Declared) ImagesOf(ctx context.Context, id string) ([]string, error) {
-	app, err := d.appWith(ctx, id, "?embed=app.images")
+	app, err := d.App(ctx, id, marathonapi.EmbedImages)
 	return app.Images, err
 }
 
 // pulledApp is an app with its known images.
 type pulledApp struct {
 	Definition
-	shown  shownApp
+	shown  marathonapi.App
 	images []string
 	// requested is false for the other services in the Compose project of a requested one.
 	requested bool
@@ -165,17 +146,17 @@ type pulledApp struct {
 }
 
 // pulledApps returns an app and the other services of its Compose project, or all apps of a group.
-func (p marathonAddress) pulledApps(ctx context.Context, id string, isGroup bool) (all []pulledApp, err error) {
+func pulledApps(ctx context.Context, client marathonapi.Client, id string, isGroup bool) (all []pulledApp, err error) {
 	read := func(id string) (pulledApp, error) {
-		app, err := p.appWith(ctx, id, "?embed=app.images&embed=app.rollout")
+		app, err := client.App(ctx, id, marathonapi.EmbedImages, marathonapi.EmbedRollout)
 		one := pulledApp{Definition: Definition{ID: app.ID}, shown: app, images: app.Images, requested: isGroup}
 		if err != nil {
 			return one, err
 		}
 		fails := app.Rollout.Failures > 0 && app.Rollout.Ready == 0 && app.TasksFinished < app.Instances
-		one.incomplete = len(app.Deployments) > 0 || app.isInterrupted() || fails
-		err = json.Unmarshal(app.text, &one.Fields)
-		return one, err
+		one.incomplete = len(app.Deployments) > 0 || app.IsInterrupted() || fails
+		one.Fields = app.Fields()
+		return one, nil
 	}
 	group := id
 	if !isGroup {
@@ -185,9 +166,9 @@ func (p marathonAddress) pulledApps(ctx context.Context, id string, isGroup bool
 			return all, err
 		}
 	}
-	members, err := p.members(ctx, group, true)
+	members, err := readMembers(ctx, client, group, true)
 	for _, member := range members {
-		if member.isInactiveTool() || !isGroup && (member.ID == id || appid.Parent(member.ID) != group) {
+		if isInactiveTool(member) || !isGroup && (member.ID == id || appid.Parent(member.ID) != group) {
 			continue
 		}
 		one, err := read(member.ID)
@@ -203,7 +184,7 @@ func (p marathonAddress) pulledApps(ctx context.Context, id string, isGroup bool
 
 // pullAndRestart asks the registries for the tags of an app or a group, and deploys the new images.
 func (p marathonAddress) pullAndRestart(command *cobra.Command, id string, isGroup bool) error {
-	all, err := p.pulledApps(command.Context(), id, isGroup)
+	all, err := pulledApps(command.Context(), p.api, id, isGroup)
 	if err != nil {
 		return err
 	}
@@ -230,7 +211,7 @@ func (p marathonAddress) pullRequest(command *cobra.Command, all []pulledApp, is
 			images = append(images, found...)
 		}
 	}
-	started, err := p.instancesToStart(ctx, all, isGroup)
+	started, err := instancesToStart(ctx, p.api, all, isGroup)
 	if err != nil {
 		return request, err
 	}
@@ -253,7 +234,7 @@ func (p marathonAddress) pullRequest(command *cobra.Command, all []pulledApp, is
 			others = append(others, change)
 		}
 		if app.requested && !*p.quiet {
-			fmt.Fprintf(command.OutOrStdout(), "%s: no new image%s\n", cli.Printable(app.ID), cli.Printable(p.adviceForBuilt(ctx, app.Definition)))
+			fmt.Fprintf(command.OutOrStdout(), "%s: no new image%s\n", cli.Printable(app.ID), cli.Printable(adviceForBuilt(ctx, p.api, app.Definition)))
 		}
 	}
 	for _, change := range changes {
@@ -272,27 +253,27 @@ func (p marathonAddress) pullRequest(command *cobra.Command, all []pulledApp, is
 }
 
 // neededBy returns an app and those among all on which it depends, directly or through others.
-func neededBy(app shownApp, all []pulledApp) []shownApp {
-	sorted := []shownApp{app}
+func neededBy(app marathonapi.App, all []pulledApp) []marathonapi.App {
+	sorted := []marathonapi.App{app}
 	for _, other := range all {
 		sorted = append(sorted, other.shown)
 	}
 	sorted = dependenciesFirst(sorted)
-	return sorted[:1+slices.IndexFunc(sorted, func(other shownApp) bool { return other.ID == app.ID })]
+	return sorted[:1+slices.IndexFunc(sorted, func(other marathonapi.App) bool { return other.ID == app.ID })]
 }
 
 // instancesToStart returns the last numbers of instances, by ID, of the requested services that are stopped, and of their stopped dependencies.
-func (p marathonAddress) instancesToStart(ctx context.Context, all []pulledApp, isGroup bool) (map[string]int, error) {
+func instancesToStart(ctx context.Context, client marathonapi.Client, all []pulledApp, isGroup bool) (map[string]int, error) {
 	instances := map[string]int{}
 	for _, app := range all {
-		if !app.requested || !app.shown.isStoppedService() || app.shown.isReleaseStep() || isGroup && app.shown.hasNoReplicas() {
+		if !app.requested || !app.shown.IsStoppedService() || app.shown.IsReleaseStep() || isGroup && app.shown.HasNoReplicas() {
 			continue
 		}
 		for _, needed := range neededBy(app.shown, all) {
-			if instances[needed.ID] > 0 || !needed.isStoppedService() || needed.hasNoReplicas() && needed.ID != app.ID {
+			if instances[needed.ID] > 0 || !needed.IsStoppedService() || needed.HasNoReplicas() && needed.ID != app.ID {
 				continue
 			}
-			found, err := p.versions(ctx, needed.ID)
+			found, err := readVersions(ctx, client, needed.ID)
 			if err != nil {
 				return nil, err
 			}
@@ -305,13 +286,13 @@ func (p marathonAddress) instancesToStart(ctx context.Context, all []pulledApp, 
 }
 
 // checkStoppedForRelease refuses the change of an app if it runs a release that depends on a service that stays stopped.
-func checkStoppedForRelease(all []pulledApp, app shownApp, started map[string]int) error {
+func checkStoppedForRelease(all []pulledApp, app marathonapi.App, started map[string]int) error {
 	for _, step := range neededBy(app, all) {
 		if step.Release == nil {
 			continue
 		}
 		for _, needed := range neededBy(step, all) {
-			if needed.ID != step.ID && needed.isStoppedService() && !needed.isReleaseStep() && !needed.hasNoReplicas() && started[needed.ID] == 0 {
+			if needed.ID != step.ID && needed.IsStoppedService() && !needed.IsReleaseStep() && !needed.HasNoReplicas() && started[needed.ID] == 0 {
 				return cli.ForScripts(cli.Refused(fmt.Errorf("the change runs %s, which depends on a stopped service; first run `troupe app start %s`",
 					cli.Printable(step.ID), cli.Printable(needed.ID))))
 			}
@@ -331,10 +312,10 @@ func shortDigests(images []string) string {
 }
 
 // dependenciesFirst sorts apps so that each one comes after those that it depends on.
-func dependenciesFirst(all []shownApp) (sorted []shownApp) {
+func dependenciesFirst(all []marathonapi.App) (sorted []marathonapi.App) {
 	seen := map[string]bool{}
-	var add func(app shownApp)
-	add = func(app shownApp) {
+	var add func(app marathonapi.App)
+	add = func(app marathonapi.App) {
 		if seen[app.ID] {
 			return
 		}
@@ -352,18 +333,8 @@ func dependenciesFirst(all []shownApp) (sorted []shownApp) {
 	return sorted
 }
 
-// isStoppedService reports whether an app is a service of Compose without instances, or a release step.
-func (a shownApp) isStoppedService() bool {
-	return a.Labels[pb.ComposeLabel] != "" && a.Instances == 0 && !a.computed()
-}
-
-// hasNoReplicas reports whether the file of an app has asked for 0 instances.
-func (a shownApp) hasNoReplicas() bool {
-	return a.VersionInfo.AppliedInstances != nil && *a.VersionInfo.AppliedInstances == 0
-}
-
 // isInactiveTool reports whether an app is a finished service of Compose, and COMPOSE_PROFILES has none of its profiles.
-func (a shownApp) isInactiveTool() bool {
+func isInactiveTool(a marathonapi.App) bool {
 	status := &pb.AppStatus{App: &pb.App{Labels: a.Labels, Instances: new(int32(a.Instances))}, Finished: int32(a.TasksFinished)}
 	return operation.IsInactiveTool(status, activeProfiles())
 }

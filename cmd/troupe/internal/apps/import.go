@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 )
 
 // NewImportCommand returns the command `troupe marathon import`.
@@ -29,7 +30,7 @@ apps, are not changed.`,
 		Args: cli.Arguments(1, cli.Any, "the URL of the other Marathon"),
 	}
 	set := flags.On(command.Flags())
-	here := defineMarathonPlace(set)
+	here := marathonapi.Define(set)
 	apply := set.Bool("apply", false, "import the differences; instances run on both Marathons")
 	move := set.Bool("move", false, "import the differences, and move instances: for each one started here, one is stopped there")
 	step := set.Uint32("step", 1, "number of instances of an app to move at a time")
@@ -37,7 +38,7 @@ apps, are not changed.`,
 		if *step == 0 {
 			return cli.UsageError{Err: errors.New("flag --step: must be greater than zero")}
 		}
-		i := importer{from: marathonAt(args[0]), to: here, out: command.OutOrStdout(), step: int(*step)}
+		i := importer{from: marathonAt(args[0]).api, to: here, out: command.OutOrStdout(), step: int(*step)}
 		return i.run(command.Context(), args[1:], *apply || *move, *move)
 	}
 	return command
@@ -45,17 +46,17 @@ apps, are not changed.`,
 
 // importer copies services from one Marathon instance to another.
 type importer struct {
-	from, to marathonAddress
+	from, to marathonapi.Client
 	out      io.Writer
 	step     int
 }
 
 func (i importer) run(ctx context.Context, only []string, apply, move bool) error {
-	there, err := i.from.services(ctx)
+	there, err := readServices(ctx, i.from)
 	if err != nil {
 		return err
 	}
-	here, err := i.to.services(ctx)
+	here, err := readServices(ctx, i.to)
 	if err != nil {
 		return err
 	}
@@ -106,7 +107,7 @@ func (i importer) take(ctx context.Context, old, present *Definition, difference
 		instances = 0
 	}
 	if difference != theSame {
-		if err := i.to.put(ctx, old.with(instances), present == nil); err != nil {
+		if err := putDefinition(ctx, i.to, old.with(instances), present == nil); err != nil {
 			return err
 		}
 	}
@@ -116,12 +117,12 @@ func (i importer) take(ctx context.Context, old, present *Definition, difference
 	for left := old.instances(); left > 0 && ctx.Err() == nil; {
 		n := min(i.step, left)
 		instances, left = instances+n, left-n
-		if err := i.to.put(ctx, old.scaled(instances), false); err != nil {
+		if err := putDefinition(ctx, i.to, old.scaled(instances), false); err != nil {
 			return err
 		}
 		// If the command is interrupted here, these instances would otherwise run twice.
 		finish, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
-		err := i.from.put(finish, old.scaled(left), false)
+		err := putDefinition(finish, i.from, old.scaled(left), false)
 		cancel()
 		if err != nil {
 			return fmt.Errorf("%d instances were started here, and as many must still be stopped there: %w", n, err)

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -15,12 +16,6 @@ const interruptedUpdate = "its update was interrupted, so instances of an earlie
 
 func resumeAdvice(id string) string {
 	return "To complete it, apply its file again, or run: troupe app restart " + cli.Printable(id)
-}
-
-// isInterrupted reports whether an app has outdated instances that no deployment replaces. Updates of an app with everyAgent
-// leave some on deactivated agents.
-func (a shownApp) isInterrupted() bool {
-	return len(a.Deployments) == 0 && a.Instances > 0 && !a.EveryAgent && a.hasOutdatedInstances()
 }
 
 // watchInterruptions is called before a change. The result warns of the updates that were interrupted since.
@@ -33,7 +28,7 @@ func (p marathonAddress) watchInterruptions(command *cobra.Command) (warn func()
 	return func() {
 		for _, d := range before {
 			for _, id := range d.AffectedApps {
-				if app, err := p.app(ctx, id); err == nil && app.isInterrupted() {
+				if app, err := p.App(ctx, id); err == nil && app.IsInterrupted() {
 					fmt.Fprintf(command.ErrOrStderr(), "warning: %s: %s. %s\n", cli.Printable(id), interruptedUpdate, resumeAdvice(id))
 				}
 			}
@@ -49,20 +44,20 @@ func (p marathonAddress) watchReversals(command *cobra.Command, id string) (warn
 	}
 	ctx, id := command.Context(), appid.Absolute(id)
 	deployments, _ := p.Deployments(ctx) // The change reports errors.
-	var others []shownApp
+	var others []marathonapi.App
 	for _, d := range deployments {
 		for _, other := range d.AffectedApps {
 			if other == id || !d.Affects(id) {
 				continue
 			}
-			if app, err := p.app(ctx, other); err == nil {
+			if app, err := p.App(ctx, other); err == nil {
 				others = append(others, app)
 			}
 		}
 	}
 	return func() {
 		for _, before := range others {
-			app, err := p.app(ctx, before.ID)
+			app, err := p.App(ctx, before.ID)
 			if cli.IsNotFound(err) || err == nil && app.VersionInfo.LastConfigChangeAt < before.VersionInfo.LastConfigChangeAt { // Versions are times.
 				effect := "its change was undone"
 				if before.Release != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/logsearch"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -93,8 +94,8 @@ type logSource struct {
 
 // find returns the apps and their tasks with readable output: those that run and, if one is missing, the last one that
 // ended.
-func (l instanceLogs) find(ctx context.Context) (apps []shownApp, sources []logSource, err error) {
-	if apps, err = l.way.members(ctx, l.id, l.isGroup); err != nil {
+func (l instanceLogs) find(ctx context.Context) (apps []marathonapi.App, sources []logSource, err error) {
+	if apps, err = readMembers(ctx, l.way.api, l.id, l.isGroup); err != nil {
 		return nil, nil, err
 	}
 	for _, app := range apps {
@@ -115,7 +116,7 @@ func isTaskOf(task, app string) bool {
 	return strings.HasPrefix(task, strings.ReplaceAll(strings.Trim(app, "/"), "/", "_")+".")
 }
 
-func (l instanceLogs) labelOf(app shownApp, task string) string {
+func (l instanceLogs) labelOf(app marathonapi.App, task string) string {
 	switch {
 	case app.Instances > 1:
 		return task + " | "
@@ -158,7 +159,7 @@ func (l instanceLogs) print(ctx context.Context) error {
 	if printed || unread != nil {
 		return unread
 	}
-	waits, err := l.way.waits(ctx)
+	waits, err := readWaits(ctx, l.way.api)
 	if err != nil {
 		return err
 	}
@@ -167,7 +168,7 @@ func (l instanceLogs) print(ctx context.Context) error {
 			err = errors.Join(err, fmt.Errorf("%s has no instances, and no host has output of earlier ones", app.ID))
 			continue
 		}
-		err = errors.Join(err, fmt.Errorf("no connected host has output of %s, which is %s; see `troupe why %[1]s`", app.ID, app.status(waits)))
+		err = errors.Join(err, fmt.Errorf("no connected host has output of %s, which is %s; see `troupe why %[1]s`", app.ID, app.Status(waits)))
 	}
 	return cli.NotFound(errors.Join(err, absent))
 }
@@ -213,8 +214,8 @@ func (l instanceLogs) follow(ctx context.Context, command *cobra.Command) error 
 const shownLines = 5
 
 // lastOutput returns the end of a task's error output; nil if it can't be read.
-func (p marathonAddress) lastOutput(ctx context.Context, task string) []string {
-	leader, err := p.Leader(ctx)
+func lastOutput(ctx context.Context, client marathonapi.Client, task string) []string {
+	leader, err := client.Leader(ctx)
 	if err != nil {
 		return nil
 	}

@@ -1,12 +1,10 @@
 package apps
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -17,25 +15,9 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/text"
 )
-
-// moves is the response of /v2/moves.
-type moves struct {
-	Moves       []move
-	Rebalancing []string
-	Moved       map[string]int
-}
-
-type move struct{ TaskID, AppID, Host, State, Reason string }
-
-func (m move) String() string {
-	return cli.Printable(fmt.Sprintf("%s on %s: %s", m.AppID, m.Host, text.FirstLine(m.Reason)))
-}
-
-// isStuck reports whether waiting for the move is pointless.
-func (m move) isStuck() bool { return m.State == "pinned" || m.State == "blocked" }
 
 // moveInterval is the interval between checks of moves.
 const moveInterval = 250 * time.Millisecond
@@ -45,14 +27,8 @@ func DefineMoveTimeout(set *flags.Set) *time.Duration {
 	return set.Duration("timeout", 10*time.Minute, "how long to wait for moving instances without progress; 0: no limit")
 }
 
-// moves lists the leaving instances, or all instances on some agents.
-func (p marathonAddress) moves(ctx context.Context, agents []string) (found moves, err error) {
-	err = p.Get(ctx, "/v2/moves?"+url.Values{"agentId": agents}.Encode(), &found)
-	return found, cmp.Or(p.Unsupported(err, "can't move instances"), err)
-}
-
 // awaitMoves calls look until it reports the end. If only stuck moves remain or nothing changes, the error names them.
-func awaitMoves(ctx context.Context, timeout time.Duration, look func() (open []move, done bool, err error)) error {
+func awaitMoves(ctx context.Context, timeout time.Duration, look func() (open []marathonapi.Move, done bool, err error)) error {
 	var status atomic.Pointer[string]
 	status.Store(new("looking for instances to move"))
 	defer cli.ShowActivity(func() string { return *status.Load() })()
@@ -69,7 +45,7 @@ func awaitMoves(ctx context.Context, timeout time.Duration, look func() (open []
 		if !slices.Equal(tasks, last) {
 			last, since = tasks, time.Now()
 		}
-		switch waiting := slices.IndexFunc(open, func(one move) bool { return !one.isStuck() }); {
+		switch waiting := slices.IndexFunc(open, func(one marathonapi.Move) bool { return !one.IsStuck() }); {
 		case len(open) == 0:
 			status.Store(new("looking for instances to move"))
 		case waiting < 0:
@@ -87,26 +63,26 @@ func awaitMoves(ctx context.Context, timeout time.Duration, look func() (open []
 
 // CheckMoves returns an error unless Marathon can move instances. Other versions would kill them instead.
 func CheckMoves(ctx context.Context, m Marathons) error {
-	_, err := clientOf(m.service).moves(ctx, nil)
+	_, err := marathonapi.Of(m.service).Moves(ctx, nil)
 	return err
 }
 
 // MoveFrom replaces the instances on deactivated agents elsewhere, and waits until they and the runs there have ended.
 // check is called before instances are marked.
 func MoveFrom(ctx context.Context, m Marathons, agents []string, timeout time.Duration, check func() error) error {
-	p := clientOf(m.service)
-	return awaitMoves(ctx, timeout, func() (open []move, done bool, err error) {
-		found, err := p.moves(ctx, agents)
+	p := marathonapi.Of(m.service)
+	return awaitMoves(ctx, timeout, func() (open []marathonapi.Move, done bool, err error) {
+		found, err := p.Moves(ctx, agents)
 		// An instance may also have been launched just before its agent was deactivated.
-		if err == nil && slices.ContainsFunc(found.Moves, func(one move) bool { return one.State == "movable" }) {
+		if err == nil && slices.ContainsFunc(found.Moves, func(one marathonapi.Move) bool { return one.State == "movable" }) {
 			if err = check(); err == nil {
-				err = p.Call(ctx, "POST", "/v2/tasks/delete?replace=true&minRunningTime="+minRunningTime, map[string]any{"agentIds": agents}, &found)
+				err = p.MoveFrom(ctx, agents)
 			}
 			if err == nil {
-				found, err = p.moves(ctx, agents)
+				found, err = p.Moves(ctx, agents)
 			}
 		}
-		open = slices.DeleteFunc(found.Moves, func(one move) bool { return one.State == "last" })
+		open = slices.DeleteFunc(found.Moves, func(one marathonapi.Move) bool { return one.State == "last" })
 		return open, len(open) == 0, err
 	})
 }
@@ -123,17 +99,18 @@ and has room. The upgradeStrategy of each app applies; by default, a replacement
 	way, timeout := defineMarathonPlace(set), DefineMoveTimeout(set)
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
-		return cli.ForScripts(way.rebalance(command.Context(), command.OutOrStdout(), appid.Absolute(strings.Join(args, "")), *timeout))
+		return cli.ForScripts(rebalance(command.Context(), way.api, command.OutOrStdout(), appid.Absolute(strings.Join(args, "")), *timeout))
 	}
 	return command
 }
 
-func (p marathonAddress) rebalance(ctx context.Context, out io.Writer, id string, timeout time.Duration) error {
-	var begun, found moves
-	if _, err := p.moves(ctx, nil); err != nil {
+func rebalance(ctx context.Context, client marathonapi.Client, out io.Writer, id string, timeout time.Duration) error {
+	var found marathonapi.Moves
+	if _, err := client.Moves(ctx, nil); err != nil {
 		return err
 	}
-	if err := p.Call(ctx, "POST", "/v2/moves/rebalance"+(&url.URL{Path: id}).EscapedPath()+"?minRunningTime="+minRunningTime, nil, &begun); err != nil {
+	begun, err := client.Rebalance(ctx, id)
+	if err != nil {
 		return err
 	}
 	for _, skipped := range begun.Moves {
@@ -143,9 +120,9 @@ func (p marathonAddress) rebalance(ctx context.Context, out io.Writer, id string
 		fmt.Fprintf(out, "%s: skipped, because %s\n", cli.Printable(skipped.AppID), skipped.Reason)
 	}
 	ours := func(app string) bool { return slices.Contains(begun.Rebalancing, app) }
-	err := awaitMoves(ctx, timeout, func() (open []move, done bool, err error) {
-		found, err = p.moves(ctx, nil)
-		open = slices.DeleteFunc(found.Moves, func(one move) bool { return !ours(one.AppID) })
+	err = awaitMoves(ctx, timeout, func() (open []marathonapi.Move, done bool, err error) {
+		found, err = client.Moves(ctx, nil)
+		open = slices.DeleteFunc(found.Moves, func(one marathonapi.Move) bool { return !ours(one.AppID) })
 		return open, len(open) == 0 && !slices.ContainsFunc(found.Rebalancing, ours), err
 	})
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/routing"
 )
@@ -92,13 +93,7 @@ func defaultNetwork(command *cobra.Command, marathon marathonAddress) []any {
 	return bridgeNetwork()
 }
 
-// shownNames describes how clients on the network "troupe" reach an app.
-type shownNames struct {
-	Address       string
-	Names, Groups []string
-}
-
-func (n shownNames) print(out io.Writer) {
+func printNames(out io.Writer, n marathonapi.Names) {
 	if len(n.Names) == 0 {
 		return
 	}

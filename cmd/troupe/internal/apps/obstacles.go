@@ -2,16 +2,14 @@ package apps
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"math"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 )
 
@@ -20,36 +18,22 @@ import (
 
 const stopFirstAdvice = "To stop the old instance first, set upgradeStrategy: {minimumHealthCapacity: 0}"
 
-// placement contains the fields of an app that determine whether a new instance fits next to an old one.
-type placement struct {
-	preflight.Demand
-	Instances       int
-	EveryAgent      bool
-	Constraints     [][]string
-	RequirePorts    bool
-	PortDefinitions []struct{ Port int }
-	Container       struct{ PortMappings []struct{ HostPort int } }
-	UpgradeStrategy struct{ MinimumHealthCapacity, MaximumOverCapacity float64 }
-}
-
-func placementOf(definition any) (p placement) {
-	encoded, _ := json.Marshal(definition) // It was decoded from JSON.
-	json.Unmarshal(encoded, &p)            // Fields that don't fit are no obstacle.
-	return p
-}
-
 // keepsOldInstances reports whether an update stops no instance before a new one is ready.
-func (p placement) keepsOldInstances() bool {
-	return !p.EveryAgent && p.Instances > 0 && p.UpgradeStrategy.MaximumOverCapacity > 0 &&
-		int(math.Ceil(float64(p.Instances)*p.UpgradeStrategy.MinimumHealthCapacity)) >= p.Instances
+func keepsOldInstances(app marathonapi.Spec) bool {
+	return !app.EveryAgent && app.Instances > 0 && app.UpgradeStrategy.MaximumOverCapacity > 0 &&
+		int(math.Ceil(float64(app.Instances)*app.UpgradeStrategy.MinimumHealthCapacity)) >= app.Instances
 }
 
-func (p placement) fixedPorts() (ports []int) {
-	for _, mapping := range p.Container.PortMappings {
+func demandOf(app marathonapi.Spec) preflight.Demand {
+	return preflight.Demand{Role: app.Role, CPUs: app.CPUs, Mem: app.Mem, Disk: app.Disk}
+}
+
+func fixedPorts(app marathonapi.Spec) (ports []int) {
+	for _, mapping := range app.Container.PortMappings {
 		ports = append(ports, mapping.HostPort)
 	}
-	for _, definition := range p.PortDefinitions {
-		if p.RequirePorts {
+	for _, definition := range app.PortDefinitions {
+		if app.RequirePorts {
 			ports = append(ports, definition.Port)
 		}
 	}
@@ -58,13 +42,13 @@ func (p placement) fixedPorts() (ports []int) {
 
 // blockingInstance returns an old instance whose place the next one needs, and a description of that; empty if there is none.
 // fitsElsewhere reports whether some agent seems to have room without it.
-func (a shownApp) blockingInstance(old, next placement, isOld func(version string) bool, agents preflight.Agents) (task, reason string, fitsElsewhere bool) {
+func blockingInstance(a marathonapi.App, old, next marathonapi.Spec, isOld func(version string) bool, agents preflight.Agents) (task, reason string, fitsElsewhere bool) {
 	isUnique := slices.ContainsFunc(next.Constraints, func(c []string) bool {
 		return len(c) == 2 && strings.TrimPrefix(c[0], "@") == "hostname" && c[1] == "UNIQUE"
 	})
-	ports := next.fixedPorts()
+	ports := fixedPorts(next)
 	for id, free := range agents.Free() {
-		fits := next.Within(free)
+		fits := demandOf(next).Within(free)
 		for _, instance := range a.Tasks {
 			if instance.SlaveID != id || instance.State != "TASK_RUNNING" {
 				continue
@@ -76,7 +60,7 @@ func (a shownApp) blockingInstance(old, next placement, isOld func(version strin
 				needed, fits = "the host", false
 			}
 			freed := preflight.Demand{CPUs: free.CPUs + old.CPUs, Mem: free.Mem + old.Mem, Disk: free.Disk + old.Disk}
-			if !fits && task == "" && isOld(instance.Version) && next.Within(freed) {
+			if !fits && task == "" && isOld(instance.Version) && demandOf(next).Within(freed) {
 				task, reason = instance.ID, fmt.Sprintf("the new instance needs %s of the old instance %s on %s", needed, instance.ID, instance.Host)
 			}
 		}
@@ -90,31 +74,35 @@ func (d Declared) Obstacles(ctx context.Context, id string, s PlannedService, ag
 	if len(s.BalancerPorts) > 0 {
 		notes = append(notes, "can't use "+strings.Join(s.BalancerPorts, ", ")+", which a load balancer has; use a domain instead of a fixed port")
 	}
-	next := placementOf(s.After)
-	if !s.Restart || s.Replaced == 0 || !next.keepsOldInstances() || next.Instances < s.Replaced {
+	next := marathonapi.SpecOf(s.After)
+	if !s.Restart || s.Replaced == 0 || !keepsOldInstances(next) || next.Instances < s.Replaced {
 		return notes
 	}
-	app, _ := d.app(ctx, id) // Without its instances, there is no advice.
-	if _, reason, fits := app.blockingInstance(placementOf(s.Before), next, func(string) bool { return true }, agents()); reason != "" && !fits {
+	app, _ := d.App(ctx, id) // Without its instances, there is no advice.
+	if _, reason, fits := blockingInstance(app, marathonapi.SpecOf(s.Before), next, func(string) bool { return true }, agents()); reason != "" && !fits {
 		notes = append(notes, "will wait, because "+reason+". "+stopFirstAdvice)
 	}
 	return notes
 }
 
 // explainBlockedUpdate names the old instance for whose place an update waits, and removes the advice to add resources.
-func (p marathonAddress) explainBlockedUpdate(ctx context.Context, leader cli.Endpoint, app shownApp, e *explain.Explanation) {
-	next, changed := placementOf(app), app.VersionInfo.LastConfigChangeAt
+func explainBlockedUpdate(ctx context.Context, client marathonapi.Client, leader cli.Endpoint, app marathonapi.App, e *explain.Explanation) {
+	next, changed := app.Spec, app.VersionInfo.LastConfigChangeAt
 	isOld := func(version string) bool { return version < changed } // Versions are times.
-	if len(app.Deployments) == 0 || app.Rollout.isAtGate() || !next.keepsOldInstances() {
+	if len(app.Deployments) == 0 || app.Rollout.IsAtGate() || !keepsOldInstances(next) {
 		return
 	}
-	var old placement
+	var old marathonapi.Spec
 	for _, task := range app.Tasks {
-		if isOld(task.Version) && p.Get(ctx, builtin.AppPath(app.ID, "/versions/"+url.PathEscape(task.Version)), &old) == nil {
+		if !isOld(task.Version) {
+			continue
+		}
+		if definition, err := client.AppVersion(ctx, app.ID, task.Version); err == nil {
+			old = marathonapi.SpecOf(definition)
 			break
 		}
 	}
-	task, reason, _ := app.blockingInstance(old, next, isOld, preflight.AgentsAt(ctx, leader))
+	task, reason, _ := blockingInstance(app, old, next, isOld, preflight.AgentsAt(ctx, leader))
 	if task == "" {
 		return
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -66,9 +67,9 @@ type Change struct {
 	// former carries out the operation if Marathon can't; otherwise it is nil.
 	former *formerMarathon
 	// before contains the apps of the request at its start, by ID.
-	before map[string]shownApp
+	before map[string]marathonapi.App
 	// sharing is nil until sharers has read it.
-	sharing []shownApp
+	sharing []marathonapi.App
 	// The other maps are by the index of a part, except for statuses, which is by the ID of an app.
 	announced, reported map[int]bool
 	heldSince           map[int]time.Time
@@ -79,7 +80,7 @@ type Change struct {
 // start sends a request, with the flags of the command.
 func (f rollouts) start(ctx context.Context, out io.Writer, request Request) (*Change, error) {
 	request.Rollback, request.TimeoutSeconds = *f.rollback, f.timeout.Seconds()
-	parameters := url.Values{"minRunningTime": {minRunningTime}}
+	parameters := url.Values{"minRunningTime": {marathonapi.MinRunningTime}}
 	for name, values := range request.Parameters {
 		parameters[name] = values
 	}
@@ -87,18 +88,18 @@ func (f rollouts) start(ctx context.Context, out io.Writer, request Request) (*C
 		parameters.Set("force", "true")
 	}
 	c := &Change{
-		rollouts: f, out: out, request: request, before: map[string]shownApp{},
+		rollouts: f, out: out, request: request, before: map[string]marathonapi.App{},
 		announced: map[int]bool{}, reported: map[int]bool{}, heldSince: map[int]time.Time{}, secrets: map[int]error{}, statuses: map[string]string{},
 	}
 	for _, id := range request.changedApps() {
-		c.before[id], _ = f.app(ctx, id) // The request reports errors.
+		c.before[id], _ = f.App(ctx, id) // The request reports errors.
 	}
 	err := c.call(ctx, "POST", "/v2/operations?"+parameters.Encode(), request)
 	if rest.CodeOf(err) == calls.CodeUnknownPath {
 		err = c.startFormer(ctx)
 	}
 	if err != nil {
-		return nil, f.explainConflict(ctx, err)
+		return nil, explainConflict(ctx, f.api, err)
 	}
 	c.announce(ctx)
 	return c, nil
@@ -153,7 +154,7 @@ func (c *Change) Follow(ctx context.Context, ended func(part *pb.Part, err error
 	line := c.newStatusLine()
 	defer line.end()
 	var all []error
-	for wait := lookAgain / 10; ; wait = lookAgain {
+	for wait := marathonapi.PollInterval / 10; ; wait = marathonapi.PollInterval {
 		c.announce(ctx)
 		isOver := *c.detach || !c.isActive()
 		for n, part := range c.op.Parts {
@@ -228,7 +229,7 @@ func (c *Change) announce(ctx context.Context) {
 			fmt.Fprintf(c.out, "%s: replacing the deployment in progress, because its new instances fail\n", cli.Printable(part.Targets[0].Id))
 		}
 		for _, t := range part.Targets {
-			if c.reportOpened(ctx, c.out, c.before[t.Id]); isPredecessor(part, t) && c.former == nil {
+			if reportOpened(ctx, c.api, c.out, c.before[t.Id]); isPredecessor(part, t) && c.former == nil {
 				fmt.Fprintf(c.out, "app %s: stopping before its successor starts\n", t.Id)
 			}
 		}
@@ -320,15 +321,15 @@ func (c *Change) notes(kind pb.Note_Kind) (ids []string) {
 }
 
 // cancelOperations cancels the operations in progress that contain an app. It reports whether there were any.
-func (p marathonAddress) cancelOperations(ctx context.Context, id string) (canceled bool, err error) {
+func cancelOperations(ctx context.Context, client marathonapi.Client, id string) (canceled bool, err error) {
 	var text json.RawMessage
 	found := &pb.OperationsFound{}
-	if err := p.Get(ctx, "/v2/operations", &text); err != nil || decodeMessage(text, found) != nil {
+	if err := client.Get(ctx, "/v2/operations", &text); err != nil || decodeMessage(text, found) != nil {
 		return false, nil // An earlier Marathon has none.
 	}
 	for _, op := range found.Operations {
 		if op.EndedAt == "" && slices.Contains(operation.Apps(op), id) {
-			canceled, err = true, errors.Join(err, p.Call(ctx, "DELETE", "/v2/operations/"+url.PathEscape(op.Id), nil, nil))
+			canceled, err = true, errors.Join(err, client.Call(ctx, "DELETE", "/v2/operations/"+url.PathEscape(op.Id), nil, nil))
 		}
 	}
 	return canceled, err

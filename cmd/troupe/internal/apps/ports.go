@@ -2,7 +2,6 @@ package apps
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/routing"
 )
@@ -35,15 +35,11 @@ func (f appFlags) keepPrivate(ctx context.Context, app map[string]any, marathon 
 	if *f.port == 0 {
 		return nil
 	}
-	existing, err := marathon.app(ctx, fmt.Sprint(app["id"]))
-	var definition map[string]any
-	if err == nil {
-		err = json.Unmarshal(existing.text, &definition)
-	}
+	existing, err := marathon.App(ctx, fmt.Sprint(app["id"]))
 	if err != nil && !cli.IsNotFound(err) {
 		return err
 	}
-	if err != nil || slices.ContainsFunc(portMappings(definition), func(mapping map[string]any) bool { return mapping[privateField] == true }) {
+	if err != nil || slices.ContainsFunc(existing.Container.PortMappings, func(m marathonapi.PortMapping) bool { return m.Private }) {
 		portMappings(app)[0][privateField] = true
 	}
 	return nil
@@ -92,11 +88,11 @@ func (f rollouts) reportPorts(command *cobra.Command, id string) {
 	if *f.quiet || *f.detach {
 		return
 	}
-	app, err := f.app(command.Context(), id)
+	app, err := f.App(command.Context(), id)
 	if err != nil { // report has handled errors.
 		return
 	}
-	all := f.portsOf(command.Context(), app)
+	all := portsOf(command.Context(), f.api, app)
 	var sentences []string
 	addresses := map[string][]string{} // by sentence
 	for _, task := range app.Tasks {
@@ -126,11 +122,11 @@ func (f rollouts) reportPorts(command *cobra.Command, id string) {
 }
 
 // warnOfBypass warns if clients can reach a protected app without a load balancer.
-func (p marathonAddress) warnOfBypass(ctx context.Context, warnings io.Writer, app shownApp) {
-	if !app.isProtected() {
+func warnOfBypass(ctx context.Context, client marathonapi.Client, warnings io.Writer, app marathonapi.App) {
+	if !app.IsProtected() {
 		return
 	}
-	for _, port := range p.portsOf(ctx, app) {
+	for _, port := range portsOf(ctx, client, app) {
 		if port.Access == routing.AccessAnyone || port.Access == routing.AccessBypass {
 			fmt.Fprintf(warnings, "warning: port %d of %s is open to anyone who can reach its host, without the protection of its domains. "+
 				"Set private: true in its port mapping; on the host's network, close it with a firewall.\n", port.Port, app.ID)
@@ -140,10 +136,10 @@ func (p marathonAddress) warnOfBypass(ctx context.Context, warnings io.Writer, a
 }
 
 // portsOf asks the leading master about the ports of an app, if it has any.
-func (p marathonAddress) portsOf(ctx context.Context, app shownApp) shownPorts {
+func portsOf(ctx context.Context, client marathonapi.Client, app marathonapi.App) shownPorts {
 	for _, task := range app.Tasks {
 		if len(task.Ports) > 0 {
-			return preflight.AppPorts(ctx, p.Service, app.ID)
+			return preflight.AppPorts(ctx, client.Service, app.ID)
 		}
 	}
 	return nil

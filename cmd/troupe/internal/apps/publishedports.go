@@ -8,18 +8,15 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 )
-
-// PublishedPortsLabel lists the service ports at which clients expect an app, separated by commas.
-const PublishedPortsLabel = pb.PublishedPortsLabel
 
 // unservedAdvice contains the ways to make a published port of several instances reachable.
 const unservedAdvice = "To serve it, give the service the label HAPROXY_GROUP=external, and set `proxy: haproxy` in /etc/troupe/lb.yaml. " +
 	"For other ways, see docs/compose.md."
 
-// unservedPorts describes the published ports of a running app that no balancer serves; empty if there are none. It needs embedDomains.
-func (a shownApp) unservedPorts() string {
+// unservedPorts describes the published ports of a running app that no balancer serves; empty if there are none. It needs EmbedDomains.
+func unservedPorts(a marathonapi.App) string {
 	if len(a.UnservedPorts) == 0 {
 		return ""
 	}
@@ -32,7 +29,7 @@ func (a shownApp) unservedPorts() string {
 
 // WarnOfUnservedPorts prints a warning if no balancer serves a published port of an app.
 func (d Declared) WarnOfUnservedPorts(ctx context.Context, out io.Writer, id string) {
-	if app, err := d.appWith(ctx, id, "?"+embedDomains); err == nil && app.unservedPorts() != "" {
-		fmt.Fprintf(out, "warning: app %s: %s. %s\n", cli.Printable(id), app.unservedPorts(), unservedAdvice)
+	if app, err := d.App(ctx, id, marathonapi.EmbedDomains); err == nil && unservedPorts(app) != "" {
+		fmt.Fprintf(out, "warning: app %s: %s. %s\n", cli.Printable(id), unservedPorts(app), unservedAdvice)
 	}
 }

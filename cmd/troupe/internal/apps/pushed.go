@@ -9,23 +9,26 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/images"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // A tag on the masters moves only when its team pushes it. So commands deploy its current image without --pull.
 
 // followsPushes reports whether an image is such a tag, and the pull policy allows a lookup.
-func followsPushes(image string, policy any) bool {
+func followsPushes(image, policy string) bool {
 	return images.IsPushed(image) && !strings.Contains(image, "@") && policy != "never" && policy != "missing"
 }
 
 // PushedTags returns the definition with only those images that are looked up without --pull.
 func (s Definition) PushedTags() (reduced Definition, found bool) {
 	var containers []any
-	for _, tag := range s.tags() {
-		if followsPushes(tag, memberOf(s.Fields["labels"], PullPolicyLabel)) {
+	spec := s.spec()
+	for _, tag := range spec.Tags() {
+		if followsPushes(tag, spec.Labels[pb.PullPolicyLabel]) {
 			containers = append(containers, map[string]any{"image": map[string]any{"id": tag}})
 		}
 	}
@@ -34,13 +37,13 @@ func (s Definition) PushedTags() (reduced Definition, found bool) {
 }
 
 // pushedDigest asks the leading master for the digest of an image. It returns an empty text if that fails.
-func (p marathonAddress) pushedDigest(ctx context.Context, image string) string {
+func pushedDigest(ctx context.Context, client marathonapi.Client, image string) string {
 	if !images.IsPushed(image) {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
 	defer cancel()
-	leader := preflight.Leader(ctx, p.Service)
+	leader := preflight.Leader(ctx, client.Service)
 	if leader == nil {
 		return ""
 	}
@@ -48,8 +51,8 @@ func (p marathonAddress) pushedDigest(ctx context.Context, image string) string 
 }
 
 // currentImage returns the image of a tag, as NAME@DIGEST. Agents look up those that the user can't read from the masters.
-func (p marathonAddress) currentImage(ctx context.Context, agents preflight.Agents, id, tag string, hosts []string) (image string, err error) {
-	digest := p.pushedDigest(ctx, tag)
+func currentImage(ctx context.Context, client marathonapi.Client, agents preflight.Agents, id, tag string, hosts []string) (image string, err error) {
+	digest := pushedDigest(ctx, client, tag)
 	if digest == "" {
 		if digest, err = agents.ImageDigest(ctx, tag, appid.Parent(appid.Absolute(id)), hosts); err != nil {
 			return "", fmt.Errorf("look up the image '%s' of %s: %w", cli.Printable(tag), cli.Printable(id), err)
@@ -60,13 +63,13 @@ func (p marathonAddress) currentImage(ctx context.Context, agents preflight.Agen
 
 // newPush returns the image, as NAME@DIGEST, that has replaced the one of an app under its tag; empty if there is none.
 // If tags are given, the app's tag must be among them.
-func (p marathonAddress) newPush(ctx context.Context, id string, tags ...string) (string, error) {
-	app, _ := p.appWith(ctx, id, "?embed=app.images") // The following change reports errors.
+func newPush(ctx context.Context, client marathonapi.Client, id string, tags ...string) (string, error) {
+	app, _ := client.App(ctx, id, marathonapi.EmbedImages) // The following change reports errors.
 	tag := app.Container.Docker.Image
-	if len(app.Images) == 0 || !followsPushes(tag, app.Labels[PullPolicyLabel]) || tags != nil && !slices.Contains(tags, tag) {
+	if len(app.Images) == 0 || !followsPushes(tag, app.Labels[pb.PullPolicyLabel]) || tags != nil && !slices.Contains(tags, tag) {
 		return "", nil
 	}
-	image, err := p.currentImage(ctx, preflight.ListAgents(ctx, p.Service), app.ID, tag, nil)
+	image, err := currentImage(ctx, client, preflight.ListAgents(ctx, client.Service), app.ID, tag, nil)
 	if slices.Contains(app.Images, image) {
 		return "", nil
 	}
@@ -82,7 +85,7 @@ func noteNewPush(command *cobra.Command, id, image string) {
 func (f rollouts) rollOutFlags(command *cobra.Command, given appFlags, kind, id string, app map[string]any) error {
 	ctx := command.Context()
 	if tags := (Definition{Fields: app}).tags(); slices.ContainsFunc(tags, images.IsPushed) && (*given.image != "" || *given.file != "") {
-		image, err := f.newPush(ctx, id, tags...)
+		image, err := newPush(ctx, f.api, id, tags...)
 		if err != nil {
 			return err
 		}
@@ -92,7 +95,7 @@ func (f rollouts) rollOutFlags(command *cobra.Command, given appFlags, kind, id 
 		noteNewPush(command, id, image)
 		request := changeOf(kind, id, app, image)
 		// The other services of its project get the image in the same deployment, with their release steps.
-		others, err := f.pulledApps(ctx, id, false)
+		others, err := pulledApps(ctx, f.api, id, false)
 		if err != nil {
 			return err
 		}
@@ -111,7 +114,7 @@ func (f rollouts) rollOutFlags(command *cobra.Command, given appFlags, kind, id 
 		return err
 	}
 	if *given.image == "" {
-		if image, _ := f.newPush(ctx, id); image != "" { // The change has succeeded.
+		if image, _ := newPush(ctx, f.api, id); image != "" { // The change has succeeded.
 			fmt.Fprintf(command.ErrOrStderr(), "note: %s keeps its image, although its tag has another one; `troupe app restart %[1]s` deploys that\n", cli.Printable(id))
 		}
 	}
@@ -119,35 +122,35 @@ func (f rollouts) rollOutFlags(command *cobra.Command, given appFlags, kind, id 
 }
 
 // adviceForBuilt tells how an app that names a pushed image by its digest gets a new one. It is empty for other apps.
-func (p marathonAddress) adviceForBuilt(ctx context.Context, app Definition) string {
-	image, _ := memberOf(memberOf(app.Fields["container"], "docker"), "image").(string)
+func adviceForBuilt(ctx context.Context, client marathonapi.Client, app Definition) string {
+	image := app.spec().Container.Docker.Image
 	tag, own, hasDigest := strings.Cut(image, "@")
 	if !hasDigest || !images.IsPushed(image) {
 		return ""
 	}
-	if digest := p.pushedDigest(ctx, tag); digest != "" && digest != own {
+	if digest := pushedDigest(ctx, client, tag); digest != "" && digest != own {
 		return fmt.Sprintf(", because the app names a digest; to deploy the last push: troupe app update %s --image=%s@%s", app.ID, tag, digest)
 	}
 	return ", because the app names a digest; to build it again, use `troupe apply --build` or `troupe app update --build`"
 }
 
 // suggestPushed returns a line with the name under which the masters have an image that an app expects in another registry.
-func (p marathonAddress) suggestPushed(ctx context.Context, image string) string {
+func suggestPushed(ctx context.Context, client marathonapi.Client, image string) string {
 	if image == "" || images.IsPushed(image) {
 		return ""
 	}
 	if host, rest, found := strings.Cut(image, "/"); found && strings.ContainsAny(host, ".:") {
 		image = rest
 	}
-	if image = images.Host + "/" + image; p.pushedDigest(ctx, image) == "" {
+	if image = images.Host + "/" + image; pushedDigest(ctx, client, image) == "" {
 		return ""
 	}
 	return "\nIf you mean the image that was pushed to the masters, name it " + image + "."
 }
 
 // mentionPrune returns a possible reason why an app lacks a version, as the end of an error.
-func (p marathonAddress) mentionPrune(ctx context.Context, id string) string {
-	if app, err := p.app(ctx, id); err != nil || !images.IsPushed(app.Container.Docker.Image) {
+func mentionPrune(ctx context.Context, client marathonapi.Client, id string) string {
+	if app, err := client.App(ctx, id); err != nil || !images.IsPushed(app.Container.Docker.Image) {
 		return ""
 	}
 	return "; if `troupe image prune` has removed the version with its image, build or push the earlier code again"

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -33,10 +34,10 @@ func (d Declared) Remove(ctx context.Context, id string, pod bool) error {
 // AwaitHealthy waits until an app has a ready instance, or none is wanted.
 func (d Declared) AwaitHealthy(ctx context.Context, _ io.Writer, id string) error {
 	for since := time.Now(); *d.timeout == 0 || time.Since(since) < *d.timeout; {
-		if app, err := d.rolloutOf(ctx, id); err != nil || app.TasksHealthy > 0 || app.Rollout.Ready > 0 && !app.Rollout.NeverHealthy || app.Instances == 0 {
+		if app, err := d.App(ctx, id, marathonapi.EmbedRollout); err != nil || app.TasksHealthy > 0 || app.Rollout.Ready > 0 && !app.Rollout.NeverHealthy || app.Instances == 0 {
 			return err
 		}
-		if !sleep.For(ctx, lookAgain) {
+		if !sleep.For(ctx, marathonapi.PollInterval) {
 			return context.Cause(ctx)
 		}
 	}
@@ -50,7 +51,7 @@ func (d Declared) FailedSteps(ctx context.Context, change *Change) (map[string]s
 
 // Retry ends the launch delay of an app.
 func (c *Change) Retry(ctx context.Context, id string) {
-	c.Call(ctx, "DELETE", "/v2/queue"+id+"/delay", nil, nil) // This fails if no instance is missing.
+	c.ResetDelay(ctx, id) // This fails if no instance is missing.
 }
 
 // IncludeSecrets makes a rollback call restore first, if the request has named secrets.

@@ -4,18 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -38,24 +35,28 @@ after a failed order. Authorities limit the number of certificates for a domain;
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		ctx := command.Context()
-		app, err := way.appOrDomain(ctx, args[0])
+		app, err := appOrDomain(ctx, way.api, args[0])
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		former, err := way.startRenewals(ctx, app.ID, args[0])
+		var domain string
+		if appid.Absolute(args[0]) != app.ID {
+			domain = args[0]
+		}
+		former, err := way.RenewCertificates(ctx, app.ID, domain)
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		current, err := way.awaitRenewals(ctx, app.ID, former, *timeout)
+		current, err := awaitRenewals(ctx, way.api, app.ID, former, *timeout)
 		if err != nil {
 			return cli.ForScripts(err)
 		}
 		var errs []error
 		for i, d := range current {
 			if d.Certificate != former[i].Certificate && d.Certificate != "" && d.RenewalError == "" {
-				shownDomains{d}.print(command.OutOrStdout())
+				printDomains(command.OutOrStdout(), d)
 			} else {
-				errs = append(errs, errors.New(cli.Printable("the certificate of "+d.Name+" was not renewed: "+d.whyNotRenewed())))
+				errs = append(errs, errors.New(cli.Printable("the certificate of "+d.Name+" was not renewed: "+whyNotRenewed(d))))
 			}
 		}
 		return errors.Join(errs...)
@@ -63,47 +64,30 @@ after a failed order. Authorities limit the number of certificates for a domain;
 	return command
 }
 
-// startRenewals returns the domains with their present certificates. target is the ID of the app, or one of its domains.
-func (p marathonAddress) startRenewals(ctx context.Context, id, target string) (shownDomains, error) {
-	suffix := "/renew"
-	if appid.Absolute(target) != id {
-		suffix += "?domain=" + url.QueryEscape(target)
-	}
-	var started struct{ Domains shownDomains }
-	err := p.Call(ctx, http.MethodPost, builtin.AppPath(id, suffix), nil, &started)
-	switch rest.StatusOf(err) {
-	case http.StatusConflict:
-		err = cli.Refused(err)
-	case http.StatusMethodNotAllowed:
-		err = cli.Refused(errors.New("this version of Marathon can't renew certificates on request; upgrade it"))
-	}
-	return started.Domains, err
-}
-
 // awaitRenewals returns the state of the same domains when their orders have ended, or after the timeout.
-func (p marathonAddress) awaitRenewals(ctx context.Context, id string, former shownDomains, timeout time.Duration) (shownDomains, error) {
+func awaitRenewals(ctx context.Context, client marathonapi.Client, id string, former []marathonapi.Domain, timeout time.Duration) ([]marathonapi.Domain, error) {
 	defer cli.ShowActivity(func() string { return "waiting for certificates" })()
-	for began := time.Now(); sleep.For(ctx, lookAgain); {
-		app, err := p.appWith(ctx, id, "?"+embedDomains)
+	for began := time.Now(); sleep.For(ctx, marathonapi.PollInterval); {
+		app, err := client.App(ctx, id, marathonapi.EmbedDomains)
 		if err != nil {
 			return nil, err
 		}
-		current := make(shownDomains, len(former))
+		current := make([]marathonapi.Domain, len(former))
 		for i, d := range former {
-			current[i] = shownDomain{Name: d.Name, RenewalError: "the app no longer has this domain"}
-			if at := slices.IndexFunc(app.Domains, func(one shownDomain) bool { return one.Name == d.Name }); at >= 0 {
+			current[i] = marathonapi.Domain{Name: d.Name, RenewalError: "the app no longer has this domain"}
+			if at := slices.IndexFunc(app.Domains, func(one marathonapi.Domain) bool { return one.Name == d.Name }); at >= 0 {
 				current[i] = app.Domains[at]
 			}
 		}
-		if !current.pending() || timeout > 0 && time.Since(began) >= timeout {
+		if !slices.ContainsFunc(current, marathonapi.Domain.IsPending) || timeout > 0 && time.Since(began) >= timeout {
 			return current, nil
 		}
 	}
 	return nil, context.Cause(ctx)
 }
 
-func (d shownDomain) whyNotRenewed() string {
-	if d.RenewalError == "" && (shownDomains{d}).pending() {
+func whyNotRenewed(d marathonapi.Domain) string {
+	if d.RenewalError == "" && d.IsPending() {
 		return "the order hasn't ended within the timeout, and continues; see `troupe why " + d.Name + "`"
 	}
 	return cmp.Or(d.RenewalError, "the order was interrupted, because Marathon or the load balancers have restarted; try again")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -26,7 +27,7 @@ func (d Declared) IsFinished(ctx context.Context, s Definition) bool {
 	if s.Pod {
 		return false
 	}
-	app, err := d.app(ctx, s.ID)
+	app, err := d.App(ctx, s.ID)
 	return err == nil && app.TasksFinished >= app.Instances && len(app.Deployments) == 0
 }
 
@@ -58,8 +59,8 @@ func Restart(ctx context.Context, d Declared, out io.Writer, secret string, all 
 // HasRejected reports whether the first deployment of an app since a secret has changed is incomplete, and the app hasn't
 // worked with that value later. hasNewTasks means that some of its tasks have the value.
 func (d Declared) HasRejected(ctx context.Context, id, changed string, hasNewTasks bool) bool {
-	app, err := d.rolloutOf(ctx, id)
-	found, other := d.versions(ctx, id)
+	app, err := d.App(ctx, id, marathonapi.EmbedRollout)
+	found, other := readVersions(ctx, d.api, id)
 	deploying := len(app.Deployments) > 0
 	if err != nil || other != nil || hasNewTasks && !deploying && app.Rollout.Failures == 0 {
 		return false

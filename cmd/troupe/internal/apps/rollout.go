@@ -1,7 +1,6 @@
 package apps
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -101,20 +100,4 @@ func statusOf(part *pb.Part, err error) error {
 func (p marathonAddress) withForce() marathonAddress {
 	p.force = new(true)
 	return p
-}
-
-// rolloutOf returns an app with the progress of its new instances.
-func (p marathonAddress) rolloutOf(ctx context.Context, id string) (shownApp, error) {
-	return p.appWith(ctx, id, "?embed=app.rollout")
-}
-
-// running returns the running tasks of a version, or of all others.
-func (a shownApp) running(version string, of bool) []string {
-	var ids []string
-	for _, task := range a.Tasks {
-		if task.State == "TASK_RUNNING" && (task.Version == version) == of {
-			ids = append(ids, task.ID)
-		}
-	}
-	return ids
 }

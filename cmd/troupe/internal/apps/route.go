@@ -9,21 +9,15 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // This file finds the app of a URL. It uses the routes that the balancers have, and their router.
 
-// shownRoute is an element of DomainStatus.routes.
-type shownRoute struct {
-	Path, Redirect, Password, Allow string
-	StripPath, Denied               bool
-	Versions                        []string
-}
-
 // site is a domain with its app.
 type site struct {
-	shownDomain
+	marathonapi.Domain
 	app string
 }
 
@@ -37,10 +31,10 @@ func IsUnrouted(err error) bool {
 }
 
 // appOrDomain returns the app with this ID or, if there is none, the one that serves this domain or URL.
-func (p marathonAddress) appOrDomain(ctx context.Context, name string) (app shownApp, err error) {
+func appOrDomain(ctx context.Context, client marathonapi.Client, name string) (app shownApp, err error) {
 	address := name
 	if !strings.Contains(name, "://") {
-		app, err = p.appOrPod(ctx, name)
+		app.App, err = appOrPod(ctx, client, name)
 		if host, _, _ := strings.Cut(name, "/"); !cli.IsNotFound(err) || !strings.Contains(host, ".") {
 			return app, err
 		}
@@ -51,38 +45,38 @@ func (p marathonAddress) appOrDomain(ctx context.Context, name string) (app show
 		return app, cli.NotFound(unroutedError{errors.New(cli.Printable("invalid URL: " + errors.Unwrap(err).Error()))})
 	}
 	host := strings.ToLower(strings.TrimSuffix(target.Hostname(), "."))
-	var found struct{ Apps []shownApp }
-	if err := p.Get(ctx, "/v2/apps?"+embedDomains+"&domain="+url.QueryEscape(host), &found); err != nil {
+	found, err := client.AppsOfDomain(ctx, host)
+	if err != nil {
 		return app, err
 	}
-	id, route := routeOf(found.Apps, host, cmp.Or(target.RawPath, target.EscapedPath()))
+	id, route := routeOf(found, host, cmp.Or(target.RawPath, target.EscapedPath()))
 	switch {
 	case route == "" && address != name:
 		return app, cli.NotFound(errors.New("no app has the ID or the domain " + name))
 	case id == "":
 		return app, cli.NotFound(unroutedError{errors.New(cli.Printable(cmp.Or(route, "no app has the domain "+host)))})
 	}
-	app, err = p.appOrPod(ctx, id)
+	app.App, err = appOrPod(ctx, client, id)
 	app.route = " " + route
 	return app, err
 }
 
 // routeOf returns the app of a URL, and what a balancer does with it. Without an app, route is the reason; it is empty for an
 // unknown host. An empty path stands for any app of the host.
-func routeOf(apps []shownApp, host, path string) (id, route string) {
+func routeOf(apps []marathonapi.App, host, path string) (id, route string) {
 	var router pb.Router[*site]
 	sites := map[string][]*site{}
 	for _, a := range apps {
-		for _, d := range a.routedDomains() {
+		for _, d := range routedDomains(a) {
 			one := &site{d, a.ID}
 			router.Add(d.Name, d.Routes[0].Path, one)
 			sites[d.Name] = append(sites[d.Name], one)
 		}
 	}
 	match := router.Find(host, path)
-	if at := slices.IndexFunc(sites[match.Name], func(one *site) bool { return one.has("not_in_haproxy") }); at >= 0 {
+	if at := slices.IndexFunc(sites[match.Name], func(one *site) bool { return one.Has("not_in_haproxy") }); at >= 0 {
 		differing := sites[match.Name][at]
-		return cmp.Or(match.Site, differing).app, "The URL may reach another app or none, because HAProxy doesn't follow the route " + differing.title() + " of " + differing.app + "."
+		return cmp.Or(match.Site, differing).app, "The URL may reach another app or none, because HAProxy doesn't follow the route " + differing.Title() + " of " + differing.app + "."
 	}
 	switch to := match.Site; {
 	case match.Name == "":
@@ -91,7 +85,7 @@ func routeOf(apps []shownApp, host, path string) (id, route string) {
 		return sites[match.Name][0].app, "The URL is an ACME challenge, which the load balancer answers itself."
 	case to != nil && to.Routes[0].Redirect != "":
 		domain, path := (&pb.Domain{Redirect: to.Routes[0].Redirect}).RedirectOf(cmp.Or(path, "/"))
-		return to.app, "The URL takes the route " + to.title() + ", which redirects to " + domain + path + "."
+		return to.app, "The URL takes the route " + to.Title() + ", which redirects to " + domain + path + "."
 	case match.Ambiguous:
 		return "", "the URL gets status 400, because its path contains .. and " + match.Name + " has routes by path"
 	case to != nil:
@@ -99,7 +93,7 @@ func routeOf(apps []shownApp, host, path string) (id, route string) {
 	}
 	var titles []string
 	for _, one := range sites[match.Name] {
-		titles = append(titles, one.title())
+		titles = append(titles, one.Title())
 	}
 	if path == "" {
 		return sites[match.Name][0].app, "The domain has only the routes " + strings.Join(titles, ", ") + "."
@@ -108,34 +102,34 @@ func routeOf(apps []shownApp, host, path string) (id, route string) {
 }
 
 // routedDomains returns the domains whose requests the app gets. Earlier versions of Marathon report no routes, and have no paths.
-func (a shownApp) routedDomains() (domains []shownDomain) {
+func routedDomains(a marathonapi.App) (domains []marathonapi.Domain) {
 	if len(a.Domains) > 0 {
-		return slices.DeleteFunc(slices.Clone(a.Domains), func(d shownDomain) bool { return len(d.Routes) == 0 })
+		return slices.DeleteFunc(slices.Clone(a.Domains), func(d marathonapi.Domain) bool { return len(d.Routes) == 0 })
 	}
 	for _, item := range cli.SplitList(strings.ToLower(a.Labels[pb.DomainLabel])) {
 		name, _, _ := strings.Cut(item, ":")
-		domains = append(domains, shownDomain{Name: name, Routes: []shownRoute{{}}})
+		domains = append(domains, marathonapi.Domain{Name: name, Routes: []marathonapi.Route{{}}})
 	}
 	return domains
 }
 
 func describeMatch(match pb.Match[*site], path string) string {
-	text := "The URL takes the route " + match.Site.title()
+	text := "The URL takes the route " + match.Site.Title()
 	if len(match.Site.Routes) > 1 {
 		text += ", and reaches only the versions whose protection it passes."
 	}
 	for _, r := range match.Site.Routes {
 		received := (&pb.Domain{Path: r.Path, StripPath: r.StripPath}).ForwardedPath(path)
 		if len(match.Site.Routes) == 1 {
-			text += ", and the app receives the path " + received + "." + r.describeProtection()
+			text += ", and the app receives the path " + received + "." + describeProtection(r)
 		} else {
-			text += " Version " + strings.Join(r.Versions, " or ") + " receives the path " + received + "." + cmp.Or(r.describeProtection(), " It is open to everyone.")
+			text += " Version " + strings.Join(r.Versions, " or ") + " receives the path " + received + "." + cmp.Or(describeProtection(r), " It is open to everyone.")
 		}
 	}
 	for _, guard := range match.Guards {
 		for _, r := range guard.Routes {
-			if protection := r.describeProtection(); protection != "" {
-				text += " The path is also a spelling of " + guard.title() + "." + protection
+			if protection := describeProtection(r); protection != "" {
+				text += " The path is also a spelling of " + guard.Title() + "." + protection
 			}
 		}
 	}
@@ -143,19 +137,19 @@ func describeMatch(match pb.Match[*site], path string) string {
 }
 
 // describeRules returns what the built-in balancer does in addition to passing requests on.
-func (r shownRoute) describeRules() string {
+func describeRules(r marathonapi.Route) string {
 	switch {
 	case r.Denied: // A problem of the domain explains it, unless HAProxy serves it.
 		return ""
 	case r.Redirect != "":
 		return " It redirects to " + r.Redirect + "."
 	case r.StripPath:
-		return " The app receives paths without " + r.Path + "." + r.describeProtection()
+		return " The app receives paths without " + r.Path + "." + describeProtection(r)
 	}
-	return r.describeProtection()
+	return describeProtection(r)
 }
 
-func (r shownRoute) describeProtection() (text string) {
+func describeProtection(r marathonapi.Route) (text string) {
 	if r.Denied {
 		return " It gets status 403."
 	}

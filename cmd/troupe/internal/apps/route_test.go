@@ -3,10 +3,12 @@ package apps
 import (
 	"encoding/json"
 	"testing"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 )
 
 func TestRouteOf(t *testing.T) {
-	var apps []shownApp
+	var apps []marathonapi.App
 	if err := json.Unmarshal([]byte(`[
 		{"id": "/web", "domains": [{"name": "a.test", "routes": [{}]}, {"name": "old.test", "routes": [{"redirect": "a.test"}]}]},
 		{"id": "/api", "domains": [{"name": "a.test", "routes": [{"path": "/api", "stripPath": true}]}, {"name": "*.b.test", "routes": [{"path": "/api"}]}]},

@@ -7,28 +7,20 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 )
 
-// scalingNotes are Marathon's explanations of everyAgent, autoscale and priority.
-type scalingNotes []struct{ Kind, Text, Advice string }
-
-// embedScaling requests them for an app or pod.
-const embedScaling = "?embed=scaling"
-
-func (notes scalingNotes) print(out io.Writer) {
+func printScaling(out io.Writer, notes []marathonapi.ScalingNote) {
 	for _, note := range notes {
 		fmt.Fprintln(out, cli.Printable(note.Text))
 	}
 }
 
-func (notes scalingNotes) explain(e *explain.Explanation) {
+func explainScaling(e *explain.Explanation, notes []marathonapi.ScalingNote) {
 	for _, note := range notes {
 		e.Because(note.Kind, note.Text, note.Advice)
 	}
 }
-
-// computed reports whether Marathon determines the number of the app's instances.
-func (a appFields) computed() bool { return a.EveryAgent || a.Autoscale != nil }
 
 // HasComputedInstances reports whether Marathon determines the number of instances of a definition.
 func HasComputedInstances(definition map[string]any) bool {
@@ -36,25 +28,20 @@ func HasComputedInstances(definition map[string]any) bool {
 }
 
 // appOrPod returns an app with its scaling notes, or else the corresponding facts about the pod with that ID.
-func (p marathonAddress) appOrPod(ctx context.Context, id string) (shownApp, error) {
-	app, err := p.appWith(ctx, id, embedScaling+"&embed=app.rollout&"+embedDomains+"&"+embedUnusedVolumes)
+func appOrPod(ctx context.Context, client marathonapi.Client, id string) (marathonapi.App, error) {
+	app, err := client.App(ctx, id, marathonapi.EmbedScaling, marathonapi.EmbedRollout, marathonapi.EmbedDomains, marathonapi.EmbedUnusedVolumes)
 	if !cli.IsNotFound(err) {
 		return app, err
 	}
-	var status struct {
-		ID        string
-		Spec      struct{ Scaling struct{ Instances int } }
-		Instances []struct{ Status string }
-		Scaling   scalingNotes
-	}
-	if p.Get(ctx, (&Definition{ID: id, Pod: true}).path()+"::status"+embedScaling, &status) != nil {
+	status, other := client.Pod(ctx, id, marathonapi.EmbedScaling)
+	if other != nil {
 		return app, err
 	}
-	pod := appFields{ID: status.ID, Instances: status.Spec.Scaling.Instances, Scaling: status.Scaling}
+	pod := marathonapi.App{Spec: marathonapi.Spec{ID: status.ID, Instances: status.Spec.Scaling.Instances}, Scaling: status.Scaling}
 	for _, instance := range status.Instances {
 		if instance.Status == "STABLE" || instance.Status == "DEGRADED" {
 			pod.TasksRunning++
 		}
 	}
-	return shownApp{appFields: pod}, nil
+	return pod, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -164,11 +165,11 @@ type services struct {
 	groups []serviceGroup
 }
 
-func (p marathonAddress) services(ctx context.Context) (services, error) {
+func readServices(ctx context.Context, client marathonapi.Client) (services, error) {
 	var root serviceGroup
 	const query = "/v2/groups?embed=group.groups&embed=group.apps&embed=group.pods"
-	if err := p.Get(ctx, query, &root); err != nil {
-		return services{}, fmt.Errorf("list apps of %s: %w", p.Name(), err)
+	if err := client.Get(ctx, query, &root); err != nil {
+		return services{}, fmt.Errorf("list apps of %s: %w", client.Name(), err)
 	}
 	var found services
 	found.collect(root)
@@ -205,9 +206,7 @@ func (s *services) sort() {
 // neededBy returns the apps and groups on which a service or one of its groups depends.
 func (s *services) neededBy(one *Definition) []string {
 	var names []string
-	own, _ := one.Fields["dependencies"].([]any)
-	for _, dependency := range own {
-		name, _ := dependency.(string)
+	for _, name := range one.spec().Dependencies {
 		names = append(names, appid.Under(appid.Parent(one.ID), name))
 	}
 	for _, group := range s.groups {
@@ -258,21 +257,21 @@ func (s services) find(wanted *Definition) *Definition {
 	return s.all[i]
 }
 
-// put changes or creates a service, and waits until its deployment is complete.
-func (p marathonAddress) put(ctx context.Context, s *Definition, create bool) error {
+// putDefinition changes or creates a service, and waits until its deployment is complete.
+func putDefinition(ctx context.Context, client marathonapi.Client, s *Definition, create bool) error {
 	method, path := "PUT", s.path()
 	if create && s.Pod {
 		method, path = "POST", "/v2/pods"
 	}
-	if err := p.Call(ctx, method, path+"?minRunningTime="+minRunningTime, s.Fields, nil); err != nil {
+	if err := client.Call(ctx, method, path+"?minRunningTime="+marathonapi.MinRunningTime, s.Fields, nil); err != nil {
 		return err
 	}
 	for {
-		deployments, err := p.Deployments(ctx)
-		if err != nil || !slices.ContainsFunc(deployments, func(d builtin.Deployment) bool { return d.Affects(s.ID) }) {
+		deployments, err := client.Deployments(ctx)
+		if err != nil || !slices.ContainsFunc(deployments, func(d marathonapi.Deployment) bool { return d.Affects(s.ID) }) {
 			return err
 		}
-		if !sleep.For(ctx, lookAgain) {
+		if !sleep.For(ctx, marathonapi.PollInterval) {
 			return fmt.Errorf("the deployment of %s continues without this command: %w", s.ID, context.Cause(ctx))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/images"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -23,26 +24,26 @@ import (
 
 // This file contains the commands that restart, stop and start an app, or all apps of a group.
 
-// members returns an app, or all apps in a group and its subgroups.
-func (p marathonAddress) members(ctx context.Context, id string, isGroup bool) ([]shownApp, error) {
+// readMembers returns an app, or all apps in a group and its subgroups.
+func readMembers(ctx context.Context, client marathonapi.Client, id string, isGroup bool) ([]marathonapi.App, error) {
 	if !isGroup {
-		app, err := p.app(ctx, id)
-		return []shownApp{app}, err
+		app, err := client.App(ctx, id)
+		return []marathonapi.App{app}, err
 	}
-	all, err := p.apps(ctx, "?embed=apps.tasks&embed=apps.lastTaskFailure")
+	all, err := client.Apps(ctx, marathonapi.EmbedTasks, marathonapi.EmbedLastFailure)
 	if err != nil {
 		return nil, err
 	}
 	return inGroup(all, id)
 }
 
-func inGroup(all []shownApp, group string) ([]shownApp, error) {
+func inGroup(all []marathonapi.App, group string) ([]marathonapi.App, error) {
 	group = appid.Absolute(group)
 	advice, converted := "`troupe app list` lists all apps", strings.ReplaceAll(strings.ToLower(group), "_", "-") // as for a Compose project
-	if slices.ContainsFunc(all, func(app shownApp) bool { return appid.Inside(app.ID, converted) }) {
+	if slices.ContainsFunc(all, func(app marathonapi.App) bool { return appid.Inside(app.ID, converted) }) {
 		advice = "did you mean " + cli.Printable(converted) + "?"
 	}
-	all = slices.DeleteFunc(all, func(app shownApp) bool { return !appid.Inside(app.ID, group) })
+	all = slices.DeleteFunc(all, func(app marathonapi.App) bool { return !appid.Inside(app.ID, group) })
 	if len(all) == 0 {
 		return nil, cli.NotFound(fmt.Errorf("no apps in the group %s; %s", cli.Printable(group), advice))
 	}
@@ -71,7 +72,7 @@ func newAppRestartCommand() *cobra.Command {
 		if pull {
 			return way.pullAndRestart(command, id, isGroup)
 		}
-		members, err := way.members(command.Context(), id, isGroup)
+		members, err := readMembers(command.Context(), way.api, id, isGroup)
 		if err != nil {
 			return err
 		}
@@ -93,14 +94,14 @@ func newAppRestartCommand() *cobra.Command {
 }
 
 // addPushedImages makes a restart deploy the images that were pushed under the tags of its apps.
-func (p marathonAddress) addPushedImages(command *cobra.Command, request *Request, members []shownApp) error {
+func (p marathonAddress) addPushedImages(command *cobra.Command, request *Request, members []marathonapi.App) error {
 	ctx := command.Context()
 	var outdated []string
 	for _, app := range members {
-		if !images.IsPushed(app.Container.Docker.Image) || app.Instances == 0 || request.Group != "" && app.isInactiveTool() {
+		if !images.IsPushed(app.Container.Docker.Image) || app.Instances == 0 || request.Group != "" && isInactiveTool(app) {
 			continue
 		}
-		if image, err := p.newPush(ctx, app.ID); err != nil {
+		if image, err := newPush(ctx, p.api, app.ID); err != nil {
 			fmt.Fprintf(command.ErrOrStderr(), "warning: the app keeps its image: %v\n", err)
 		} else if image != "" {
 			noteNewPush(command, app.ID, image)
@@ -110,7 +111,7 @@ func (p marathonAddress) addPushedImages(command *cobra.Command, request *Reques
 	if outdated == nil {
 		return nil
 	}
-	all, err := p.pulledApps(ctx, cmp.Or(request.Group, members[0].ID), request.Group != "")
+	all, err := pulledApps(ctx, p.api, cmp.Or(request.Group, members[0].ID), request.Group != "")
 	if err != nil {
 		return err
 	}
@@ -154,7 +155,7 @@ func (p marathonAddress) launch(command *cobra.Command, request Request) error {
 	}
 	for _, part := range c.op.Parts {
 		if t := part.Targets[0]; t.Change == nil && t.Goal == pb.Target_DEPLOYED { // It wasn't stopped, but didn't run.
-			if app, err := p.rolloutOf(ctx, t.Id); err == nil && app.Instances > 0 && app.TasksRunning+app.TasksFinished == 0 && !app.Rollout.isAtGate() {
+			if app, err := p.App(ctx, t.Id, marathonapi.EmbedRollout); err == nil && app.Instances > 0 && app.TasksRunning+app.TasksFinished == 0 && !app.Rollout.IsAtGate() {
 				return cli.ForScripts(cli.NotRunning(fmt.Errorf("%s has no running instance; to see the reason: troupe why %[1]s", cli.Printable(t.Id))))
 			}
 		}
@@ -163,9 +164,9 @@ func (p marathonAddress) launch(command *cobra.Command, request Request) error {
 }
 
 // confirmRestart calls confirmEffects for an app, or for the apps of a group that have instances.
-func (p marathonAddress) confirmRestart(command *cobra.Command, members []shownApp, isGroup bool) error {
+func (p marathonAddress) confirmRestart(command *cobra.Command, members []marathonapi.App, isGroup bool) error {
 	for _, app := range members {
-		if isGroup && (app.Instances == 0 || app.isInactiveTool()) {
+		if isGroup && (app.Instances == 0 || isInactiveTool(app)) {
 			continue
 		}
 		if err := (rollouts{marathonAddress: p}).confirmEffects(command, map[string]any{"id": app.ID}, p.refreshedImages(command.Context(), app)...); err != nil {
@@ -177,7 +178,7 @@ func (p marathonAddress) confirmRestart(command *cobra.Command, members []shownA
 
 func newAppStopCommand() *cobra.Command {
 	return newStackCommand("stop", "Scale an app to 0 instances; its volumes stay", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
-		members, err := way.members(command.Context(), id, isGroup)
+		members, err := readMembers(command.Context(), way.api, id, isGroup)
 		if err != nil {
 			return err
 		}
@@ -190,7 +191,7 @@ func newAppStopCommand() *cobra.Command {
 			for _, d := range part.Aborts {
 				fmt.Fprintf(c.out, "aborted the deployment of %s %s\n", cli.Printable(strings.Join(d.Apps, ", ")), abortedGates[d.Gate])
 			}
-			at := slices.IndexFunc(members, func(app shownApp) bool { return targetOf(part, app.ID).GetBefore() != nil })
+			at := slices.IndexFunc(members, func(app marathonapi.App) bool { return targetOf(part, app.ID).GetBefore() != nil })
 			if at < 0 {
 				return nil
 			}
@@ -213,40 +214,30 @@ var abortedGates = map[pb.GatedDeployment_Gate]string{
 }
 
 // reportStop prints the state of a stopped app, or returns why it may still run. before is the app at the start of the command.
-func (c *Change) reportStop(command *cobra.Command, t *pb.Target, before shownApp, isGroup bool) error {
+func (c *Change) reportStop(command *cobra.Command, t *pb.Target, before marathonapi.App, isGroup bool) error {
 	id := cli.Printable(t.Id)
 	if slices.Contains(c.notes(pb.Note_COMPUTED), t.Id) {
 		return fmt.Errorf("%s is not stopped, because everyAgent or autoscale sets its number of instances; change its definition, or delete it", id)
 	}
-	app, err := c.app(command.Context(), t.Id)
+	app, err := c.App(command.Context(), t.Id)
 	if err != nil && !cli.IsNotFound(err) {
 		return err
 	}
-	if unreachable := cmp.Or(app.unreachableHost(), c.abandonedHost(command.Context(), before)); unreachable != "" {
+	if unreachable := cmp.Or(app.UnreachableHost(), abandonedHost(command.Context(), c.api, before)); unreachable != "" {
 		return cli.ForScripts(cli.NotRunning(fmt.Errorf("%s may still run, because %s; it is killed when the host returns", id, cli.Printable(unreachable))))
 	}
-	if isGroup && before.Instances == 0 && !before.hasLiveTasks() {
+	if isGroup && before.Instances == 0 && !before.HasLiveTasks() {
 		return nil
 	}
 	return c.report(command, t.Id)
 }
 
-// hasLiveTasks reports whether an app has a task on a reachable host that hasn't ended.
-func (a shownApp) hasLiveTasks() bool {
-	for _, task := range a.Tasks {
-		if slices.Contains([]string{"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLING"}, task.State) {
-			return true
-		}
-	}
-	return false
-}
-
 // abandonedHost is like unreachableHost for the tasks that Marathon has given up since it has returned the app.
-func (p marathonAddress) abandonedHost(ctx context.Context, before shownApp) string {
-	if !before.hasLiveTasks() {
-		return before.unreachableHost()
+func abandonedHost(ctx context.Context, client marathonapi.Client, before marathonapi.App) string {
+	if !before.HasLiveTasks() {
+		return before.UnreachableHost()
 	}
-	agents := preflight.ListAgents(ctx, p.Service)
+	agents := preflight.ListAgents(ctx, client.Service)
 	for _, task := range before.Tasks {
 		if task.Version != "" && agents.Lacks(task.SlaveID) { // Without a version, only its volumes exist.
 			return "an instance is on the unreachable host " + task.Host
@@ -257,13 +248,9 @@ func (p marathonAddress) abandonedHost(ctx context.Context, before shownApp) str
 
 func newAppStartCommand() *cobra.Command {
 	return newStackCommand("start", "Start a stopped or finished app with its last number of instances", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
-		if _, err := way.members(command.Context(), id, isGroup); err != nil {
+		if _, err := readMembers(command.Context(), way.api, id, isGroup); err != nil {
 			return err
 		}
 		return way.launch(command, requestFor("start", id, isGroup))
 	})
-}
-
-func (a shownApp) isReleaseStep() bool {
-	return a.Instances == 0 && a.Release != nil && a.Release.Cmd == nil && a.Release.Args == nil
 }

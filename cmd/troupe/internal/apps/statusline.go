@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -51,7 +52,7 @@ func (l *statusLine) update(ctx context.Context) {
 		return
 	}
 	l.updated = time.Now()
-	waits, _ := l.waits(ctx) // The next request reports errors.
+	waits, _ := readWaits(ctx, l.api) // The next request reports errors.
 	var texts []string
 	for _, part := range l.op.Parts {
 		switch {
@@ -83,40 +84,40 @@ func (c *Change) describe(ctx context.Context, t *pb.Target, waits map[string]st
 	if t.Goal != pb.Target_DEPLOYED {
 		return "waiting for the instances of " + id + " to exit", false
 	}
-	app, err := c.rolloutOf(ctx, t.Id)
+	app, err := c.App(ctx, t.Id, marathonapi.EmbedRollout)
 	if err != nil { // It can be a pod.
 		return id + ": waiting for the deployment", false
 	}
-	check := app.failedCheck()
+	check := app.FailedCheck()
 	if check != "" {
 		check = "its health check fails: " + check
 	}
-	reason := cmp.Or(app.lostHost(), c.pullProgress(ctx, app, t.Version), app.Rollout.pulling(), waits[app.ID], check, app.unreachableHost())
+	reason := cmp.Or(app.LostHost(), pullProgress(ctx, c.api, app, t.Version), app.Rollout.Pulling(), waits[app.ID], check, app.UnreachableHost())
 	status, progress := reason, fmt.Sprintf("%d of %d new instances ready; ", app.Rollout.Ready, app.Instances)
-	switch gate := app.gate(); {
+	switch gate := app.Gate(); {
 	case gate != "" && reason != "" && len(app.Rollout.Canaries) > 0:
 		status, progress = gate+"; "+reason, ""
 	case gate != "":
 		status, progress = gate, ""
 	case reason != "":
-	case c.awaitedApps(ctx, app) != "":
-		status, progress = "its update waits for "+c.awaitedApps(ctx, app), ""
+	case awaitedApps(ctx, c.api, app) != "":
+		status, progress = "its update waits for "+awaitedApps(ctx, c.api, app), ""
 	default:
-		status = fmt.Sprintf("%d old instances still running", len(app.running(t.Version, false)))
+		status = fmt.Sprintf("%d old instances still running", len(app.Running(t.Version, false)))
 	}
 	c.statuses[t.Id] = cli.Printable(status)
 	return id + ": " + progress + c.statuses[t.Id], reason != ""
 }
 
 // pullProgress returns the agent's last report about the image of a new task that hasn't started, or "".
-func (p marathonAddress) pullProgress(ctx context.Context, app shownApp, version string) string {
+func pullProgress(ctx context.Context, client marathonapi.Client, app marathonapi.App, version string) string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // The agent may be unreachable from here.
 	defer cancel()
 	for _, task := range app.Tasks {
 		if task.Version != version || task.State != "TASK_STAGING" && task.State != "TASK_STARTING" {
 			continue
 		}
-		if lines := p.lastOutput(ctx, task.ID); len(lines) > 0 && strings.HasPrefix(lines[len(lines)-1], "Pulling image ") {
+		if lines := lastOutput(ctx, client, task.ID); len(lines) > 0 && strings.HasPrefix(lines[len(lines)-1], "Pulling image ") {
 			return "p" + lines[len(lines)-1][1:]
 		}
 	}
@@ -124,11 +125,11 @@ func (p marathonAddress) pullProgress(ctx context.Context, app shownApp, version
 }
 
 // awaitedApps lists the apps that the deployment updates before this one; empty if it has reached this one.
-func (p marathonAddress) awaitedApps(ctx context.Context, app shownApp) string {
+func awaitedApps(ctx context.Context, client marathonapi.Client, app marathonapi.App) string {
 	if len(app.Dependencies) == 0 || len(app.Deployments) == 0 {
 		return ""
 	}
-	d, _ := p.deployment(ctx, app.Deployments[0].ID) // The next request reports errors.
+	d, _ := client.Deployment(ctx, app.Deployments[0].ID) // The next request reports errors.
 	var ids []string
 	for _, action := range d.CurrentActions {
 		if action.App != "" && d.StepOf(app.ID) > d.CurrentStep && !slices.Contains(ids, action.App) {

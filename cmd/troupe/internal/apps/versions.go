@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -19,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -41,14 +41,14 @@ type versions struct {
 // VersionFormat is the layout of Marathon's versions. Times in UTC sort as text.
 const VersionFormat = "2006-01-02T15:04:05.000Z"
 
-func (p marathonAddress) versions(ctx context.Context, id string) (versions, error) {
+func readVersions(ctx context.Context, client marathonapi.Client, id string) (versions, error) {
 	var found versions
-	if err := p.Get(ctx, builtin.AppPath(id, "/versions?embed=definitions"), &found); err != nil {
+	if err := client.Get(ctx, builtin.AppPath(id, "/versions?embed=definitions"), &found); err != nil {
 		return found, err
 	}
 	for _, version := range found.Versions[len(found.Definitions):] { // Other Marathon implementations list only the names.
-		var definition map[string]any
-		if err := p.Get(ctx, builtin.AppPath(id, "/versions/"+version), &definition); err != nil {
+		definition, err := client.AppVersion(ctx, id, version)
+		if err != nil {
 			return found, err
 		}
 		found.Definitions = append(found.Definitions, definition)
@@ -97,8 +97,7 @@ func IsStopped(definition map[string]any) bool {
 
 // IsReleaseStep reports whether an app only runs as a release.
 func IsReleaseStep(definition map[string]any) bool {
-	release, has := definition["release"].(map[string]any)
-	return has && release["cmd"] == nil && release["args"] == nil
+	return marathonapi.SpecOf(definition).HasOnlyRelease()
 }
 
 func newAppVersionsCommand() *cobra.Command {
@@ -112,11 +111,11 @@ func newAppVersionsCommand() *cobra.Command {
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			app, err := way.app(ctx, args[0])
+			app, err := way.App(ctx, args[0])
 			if err != nil {
 				return cli.Listed{}, err
 			}
-			found, err := way.versions(ctx, args[0])
+			found, err := readVersions(ctx, way.api, args[0])
 			all := found.described(len(app.Deployments) > 0)
 			return cli.Listed{Objects: all, Names: found.Versions, Table: func(out io.Writer) error { return printVersions(out, all) }}, err
 		})
@@ -217,12 +216,12 @@ func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool
 	ctx := command.Context()
 	var notes strings.Builder // They are printed if Marathon accepts the change.
 	if last {
-		found, err := f.versions(ctx, id)
+		found, err := readVersions(ctx, f.api, id)
 		if err != nil {
 			return err
 		}
 		if version = found.history.LastWorking(found.isStopped(0)); version == "" {
-			return errors.New(id + " has no earlier version that worked" + f.mentionPrune(ctx, id))
+			return errors.New(id + " has no earlier version that worked" + mentionPrune(ctx, f.api, id))
 		}
 		if !*f.quiet {
 			fmt.Fprintf(&notes, "%s: restoring version %s%s\n", cli.Printable(id), cli.Printable(version), cli.Printable(found.changesTo(version)))
@@ -231,8 +230,7 @@ func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool
 			}
 		}
 	}
-	var former map[string]any
-	if f.Get(ctx, builtin.AppPath(id, "/versions/"+url.PathEscape(version)), &former) == nil { // The rollback reports errors.
+	if former, err := f.AppVersion(ctx, id, version); err == nil { // The rollback reports errors.
 		if err := f.confirmEffects(command, former); err != nil {
 			return err
 		}
@@ -241,7 +239,7 @@ func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool
 	request.Version = cmp.Or(version, " ") // An empty argument names no version.
 	c, err := f.start(ctx, command.ErrOrStderr(), request)
 	if cli.IsNotFound(err) {
-		return fmt.Errorf("%w%s", err, f.mentionPrune(ctx, id))
+		return fmt.Errorf("%w%s", err, mentionPrune(ctx, f.api, id))
 	} else if err != nil {
 		return err
 	}
@@ -281,14 +279,4 @@ func (c *Change) printIncluded(id string) {
 	for _, other := range c.notes(pb.Note_HOLDS_PORT) {
 		fmt.Fprintf(c.out, "warning: %s publishes a port of this version, so %s needs another host; to free the port: troupe app stop %[1]s\n", cli.Printable(other), cli.Printable(id))
 	}
-}
-
-// hasOutdatedInstances reports whether instances of an earlier configuration still run.
-func (a shownApp) hasOutdatedInstances() bool {
-	for _, task := range a.Tasks {
-		if task.State == "TASK_RUNNING" && task.Version < a.VersionInfo.LastConfigChangeAt { // Versions are times.
-			return true
-		}
-	}
-	return false
 }

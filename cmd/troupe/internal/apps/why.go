@@ -73,12 +73,12 @@ func (m Marathons) Explain(ctx context.Context, leader cli.Endpoint, id string) 
 	var without []string
 	for _, place := range places {
 		ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
-		explanation, err := place.explain(ctx, leader, id)
+		explanation, err := explainApp(ctx, place.api, leader, id)
 		if err != nil && !cli.IsNotFound(err) && m.service.Configured().Address == "" {
 			// Marathon may require a credential. The master forwards requests with the identity of its user.
 			through := clientOf(m.service)
 			through.Credential = cli.CredentialFlag{} // It is only for an address that the user has named.
-			if forwarded, other := through.explain(ctx, leader, id); other == nil || cli.IsNotFound(other) || isUntrusted(err) {
+			if forwarded, other := explainApp(ctx, through.api, leader, id); other == nil || cli.IsNotFound(other) || isUntrusted(err) {
 				explanation, err = forwarded, other
 			}
 		}
@@ -94,28 +94,28 @@ func (m Marathons) Explain(ctx context.Context, leader cli.Endpoint, id string) 
 	return nil, errors.New(strings.Join(without, "; "))
 }
 
-func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id string) (*explain.Explanation, error) {
-	app, err := p.appOrDomain(ctx, id)
+func explainApp(ctx context.Context, client marathonapi.Client, leader cli.Endpoint, id string) (*explain.Explanation, error) {
+	app, err := appOrDomain(ctx, client, id)
 	if IsUnrouted(err) {
 		return nil, err
 	} else if err != nil {
-		return p.explainNotCreated(ctx, id, err)
+		return explainNotCreated(ctx, client, id, err)
 	}
-	queue, err := p.queue(ctx)
+	queue, err := client.Queue(ctx)
 	if err != nil {
 		return nil, err
 	}
 	e := &explain.Explanation{About: "app", ID: app.ID, Name: app.ID, Summary: fmt.Sprintf("%d of %d instances are running.", app.TasksRunning, app.Instances), Reasons: []*explain.Reason{}}
-	if app.volumes, err = p.namedVolumes(ctx, app); err != nil {
+	if app.volumes, err = namedVolumes(ctx, client, app.App); err != nil {
 		return nil, err
 	}
-	if problem, advice := app.emptiedFolders(ctx, leader); problem != "" {
+	if problem, advice := emptiedFolders(ctx, app.App, leader); problem != "" {
 		defer e.Because("image_volume", problem, advice)
 	}
 	defer explainVolumes(e, app.volumes)
 	defer func() { e.Summary += app.route }()
-	defer app.Domains.explain(e)
-	if problem := app.unservedPorts(); problem != "" {
+	defer explainDomains(e, app.Domains)
+	if problem := unservedPorts(app.App); problem != "" {
 		defer e.Because("port_unserved", problem, unservedAdvice)
 	}
 	app.explainUnreachable(e)
@@ -123,39 +123,39 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 	for _, problem := range app.UnusedVolumes {
 		explainVolume(e, problem)
 	}
-	if app.isInterrupted() {
+	if app.IsInterrupted() {
 		defer e.Because("interrupted", interruptedUpdate, resumeAdvice(app.ID))
 	}
-	defer app.Scaling.explain(e)
+	defer explainScaling(e, app.Scaling)
 	defer app.explainRollout(e)
 	for _, item := range queue {
 		if item.App.ID == app.ID || item.Pod.ID == app.ID {
 			e.Summary = fmt.Sprintf("%d of %d instances are running, and %d %s to be launched.", app.TasksRunning, app.Instances, item.Count, map[bool]string{true: "waits", false: "wait"}[item.Count == 1])
-			item.explain(app, e)
-			preflight.ExplainShortage(ctx, leader, e, app.Demand, app.mayRunOn)
+			app.explainQueued(e, item)
+			preflight.ExplainShortage(ctx, leader, e, demandOf(app.Spec), app.mayRunOn)
 			if item.Delay.Overdue && item.VolumeProblem == "" {
-				p.explainBlockedUpdate(ctx, leader, app, e)
+				explainBlockedUpdate(ctx, client, leader, app.App, e)
 			}
 			return e, nil
 		}
 	}
 	switch {
-	case app.Instances == 0 && app.computed():
+	case app.Instances == 0 && app.IsComputed():
 	case app.Instances == 0 && len(app.UnusedVolumes) > 0:
 		e.Because("suspended", "it is scaled to 0 instances", "Decide which volume it should use before you start it.")
-	case app.isReleaseStep():
+	case app.IsReleaseStep():
 		e.Because("suspended", "it is a release step, which runs before changes of the apps that depend on it", "Show its output: troupe app logs "+app.ID)
 	case app.Instances == 0:
 		e.Because("suspended", "it is scaled to 0 instances", "troupe app scale "+app.ID+" 1")
 	case app.TasksFinished >= app.Instances:
 		e.Because("finished", "it has exited with status 0", "To run it again: troupe app start "+app.ID)
-	case p.lacksNetwork(ctx, app):
-		e.Because("starting", "it waits for "+app.networkOwner()+", whose network it uses", "Start that app, or explain it: troupe why "+app.networkOwner())
+	case lacksNetwork(ctx, client, app.App):
+		e.Because("starting", "it waits for "+app.NetworkOwner()+", whose network it uses", "Start that app, or explain it: troupe why "+app.NetworkOwner())
 	case app.TasksRunning+unreachable < app.Instances:
 		e.Because("starting", "the other instances are starting", "List them: troupe app show "+app.ID+". Then explain one: troupe why TASK")
-	case app.failedCheck() != "":
+	case app.FailedCheck() != "":
 		app.explainCheck(e)
-	case len(app.Deployments) > 0 && !app.Rollout.isAtGate() && !app.isHalted() && len(app.Rollout.Pulls) == 0:
+	case len(app.Deployments) > 0 && !app.Rollout.IsAtGate() && !app.IsHalted() && len(app.Rollout.Pulls) == 0:
 		e.Because("deploying", "a deployment is in progress", "It ends when all instances are healthy.")
 	default:
 		app.explainEarlierCheck(e)
@@ -168,7 +168,7 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 
 // mayRunOn reports whether an app's named volumes and its constraints on host names allow a host.
 func (a shownApp) mayRunOn(host string) bool {
-	for _, c := range placementOf(a).Constraints {
+	for _, c := range a.Constraints {
 		if len(c) != 3 || strings.TrimPrefix(c[0], "@") != "hostname" {
 			continue
 		}
@@ -178,7 +178,7 @@ func (a shownApp) mayRunOn(host string) bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(a.volumes, func(v Volume) bool { return v.IsCurrent() && v.Host != "" && v.Host != host })
+	return !slices.ContainsFunc(a.volumes, func(v marathonapi.Volume) bool { return v.IsCurrent() && v.Host != "" && v.Host != host })
 }
 
 // explainUnreachable adds a reason for each instance on an unreachable host.
@@ -247,16 +247,16 @@ func (a shownApp) explainFailure(e *explain.Explanation) {
 		if len(a.Tasks) > 0 && len(a.Tasks) >= a.Instances {
 			logs += " --previous"
 		}
-		if a.lastEnd().GetCause() == termination.Unhealthy {
+		if a.LastEnd().GetCause() == termination.Unhealthy {
 			logs += ". " + checkAdvice(failure.TaskID)
 		}
 		advice := "Show its output: " + logs
 		switch back := "restore an earlier version: troupe app rollback " + a.ID; { // A container that hasn't started has no output.
-		case a.lastEnd().GetCause() == termination.NoSpaceForImage:
+		case a.LastEnd().GetCause() == termination.NoSpaceForImage:
 			advice = "Free space on the disk of the host, or " + back
-		case a.lastEnd().LacksImage():
+		case a.LastEnd().LacksImage():
 			advice = "Check the name of the image, and that the host can reach the registry and has its credentials. Or " + back
-		case a.lastEnd().NeverStarted():
+		case a.LastEnd().NeverStarted():
 			advice = "Correct the setting that the message names, or " + back
 		}
 		e.Because("failed", fmt.Sprintf("the last finished instance, on %s, ended as %s: %s", failure.Host, failure.State, text.FirstLine(failure.Message)),
@@ -265,20 +265,16 @@ func (a shownApp) explainFailure(e *explain.Explanation) {
 }
 
 func (a shownApp) wasRefusedPort() bool {
-	return a.lastEnd().GetCause() == termination.PortRefused
+	return a.LastEnd().GetCause() == termination.PortRefused
 }
 
-func (a shownApp) lastEnd() *termination.Termination {
-	return a.LastTaskFailure.Termination.Or(a.LastTaskFailure.Message)
-}
-
-// explain adds the reasons why instances were not launched yet.
-func (w waiting) explain(app shownApp, e *explain.Explanation) {
+// explainQueued adds the reasons why instances were not launched yet.
+func (a shownApp) explainQueued(e *explain.Explanation, w marathonapi.QueueItem) {
 	if !w.Delay.Overdue {
 		left := time.Duration(w.Delay.TimeLeftSeconds+1) * time.Second
 		e.Because("delay", fmt.Sprintf("its instances fail, so the next one is delayed for %v", left), "A change of the app ends the delay.").
 			Until = time.Now().Add(left).UTC().Format(time.RFC3339)
-		app.explainFailure(e)
+		a.explainFailure(e)
 		return
 	}
 	if w.VolumeProblem != "" {
@@ -286,7 +282,7 @@ func (w waiting) explain(app shownApp, e *explain.Explanation) {
 		return
 	}
 	offers := w.ProcessedOffersSummary
-	if offers.ProcessedOffersCount == 0 && !app.EveryAgent { // Such an app counts only the offers of agents without an instance.
+	if offers.ProcessedOffersCount == 0 && !a.EveryAgent { // Such an app counts only the offers of agents without an instance.
 		e.Because("no_offers", "Marathon has received no offers since", "Run troupe why marathon, or use the name under which it is registered.")
 	}
 	for _, one := range offers.RejectSummaryLastOffers {
@@ -297,8 +293,8 @@ func (w waiting) explain(app shownApp, e *explain.Explanation) {
 		if !known {
 			words.text = "were not suitable: " + one.Reason
 		}
-		if one.Reason == "InsufficientPorts" && app.wasRefusedPort() {
-			app.explainFailure(e)
+		if one.Reason == "InsufficientPorts" && a.wasRefusedPort() {
+			a.explainFailure(e)
 		}
 		e.Because(one.Reason, fmt.Sprintf("%d of %d offers %s", one.Declined, one.Processed, words.text), words.advice)
 	}

@@ -2,14 +2,11 @@ package apps
 
 import (
 	"fmt"
-	"net/http"
-	"net/url"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 )
@@ -31,7 +28,7 @@ A new instance starts with empty volumes. Named volumes are kept.`,
 				return err
 			}
 		}
-		if err := way.Call(command.Context(), http.MethodDelete, builtin.AppPath(id, "/tasks/"+url.PathEscape(task)+"?wipe=true"), nil, nil); err != nil {
+		if err := way.WipeTask(command.Context(), id, task); err != nil {
 			return cli.ForScripts(err)
 		}
 		_, err := fmt.Fprintf(command.OutOrStdout(), "%s: given up\n", cli.Printable(task))

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/cluster/rest"
@@ -87,72 +86,6 @@ func Apps[App any](ctx context.Context, c MarathonClient, query string) ([]App, 
 	var found struct{ Apps []App }
 	err := c.Get(ctx, "/v2/apps"+query, &found)
 	return found.Apps, err
-}
-
-// Deployment is a change in progress.
-type Deployment struct {
-	ID                         string
-	AffectedApps, AffectedPods []string
-	CurrentStep, TotalSteps    int
-	CurrentActions             []struct{ Action, App string }
-	Steps                      []struct {
-		Actions []struct{ Action, App, Pod string }
-	}
-}
-
-// IsAtGate reports whether the deployment waits for a release or canaries.
-func (d Deployment) IsAtGate() bool {
-	return len(d.CurrentActions) > 0 && slices.Contains([]string{"ReleaseApplication", "CanaryApplication"}, d.CurrentActions[0].Action)
-}
-
-// AwaitsRelease reports whether the current step or a later one runs a release.
-func (d Deployment) AwaitsRelease() bool {
-	for i, step := range d.Steps {
-		if i+1 >= d.CurrentStep && len(step.Actions) > 0 && step.Actions[0].Action == "ReleaseApplication" {
-			return true
-		}
-	}
-	return false
-}
-
-// Awaits reports whether the current step or a later one has this action, such as ReleaseApplication, for an app.
-func (d Deployment) Awaits(kind, id string) bool {
-	for i, step := range d.Steps {
-		for _, action := range step.Actions {
-			if i+1 >= d.CurrentStep && action.Action == kind && action.App == id {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// IsUpdating reports whether the current step launches or kills instances of an app.
-func (d Deployment) IsUpdating(id string) bool {
-	return !d.IsAtGate() && slices.ContainsFunc(d.CurrentActions, func(action struct{ Action, App string }) bool { return action.App == id })
-}
-
-// Affects reports whether the deployment changes an app or a pod.
-func (d Deployment) Affects(id string) bool {
-	return slices.Contains(d.AffectedApps, id) || slices.Contains(d.AffectedPods, id)
-}
-
-// StepOf returns the number of the first step for an app or a pod, counted like CurrentStep; 0 if there is none.
-func (d Deployment) StepOf(id string) int {
-	for i, step := range d.Steps {
-		for _, action := range step.Actions {
-			if action.App == id || action.Pod == id {
-				return i + 1
-			}
-		}
-	}
-	return 0
-}
-
-// Deployments returns the changes in progress.
-func (c MarathonClient) Deployments(ctx context.Context) (all []Deployment, err error) {
-	err = c.Get(ctx, "/v2/deployments", &all)
-	return all, err
 }
 
 // Refusal is an error response of Marathon. Its text has one line for each mistake.

@@ -4,7 +4,8 @@
 //	client := marathonapi.Define(set)
 //	app, err := client.App(ctx, "/shop/web", marathonapi.EmbedRollout)
 //
-// A method sends a request and decodes its response. It doesn't wait for a state, and prints nothing.
+// A method of Client sends a request and decodes its response. It doesn't wait for a state, and prints nothing. Package builtin has
+// the transport and the errors.
 package marathonapi
 
 import (
@@ -24,6 +25,9 @@ type Client struct{ builtin.MarathonClient }
 
 // PollInterval is the interval at which a command checks whether a change is complete.
 const PollInterval = 100 * time.Millisecond
+
+// MinRunningTime is how long new instances without health checks must run before old instances are stopped.
+const MinRunningTime = "10s"
 
 // Of returns the client of a service.
 func Of(service cli.Service) Client { return Client{builtin.MarathonClient{Service: service}} }
@@ -50,11 +54,6 @@ func (c Client) Leader(ctx context.Context) (cli.Endpoint, error) {
 		return cli.Endpoint{}, err
 	}
 	return cli.Access{Scheme: leader.Scheme, Client: http.DefaultClient}.Endpoint(leader.Host)
-}
-
-// ForgetBalancers ends the problems of the load balancers on a host.
-func (c Client) ForgetBalancers(ctx context.Context, host string) error {
-	return c.Call(ctx, http.MethodDelete, "/v2/balancers/"+url.PathEscape(host), nil, nil)
 }
 
 // escaped returns an ID as a path, with a leading slash.

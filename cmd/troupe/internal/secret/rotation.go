@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -194,7 +194,7 @@ func (s *services) restart(command *cobra.Command, secret *local.SecretInfo) err
 		if !apps.IsReleaseStep(one.Fields) || !refersTo(one, secret.Name) {
 			continue
 		}
-		if deployments, _ := s.marathon.Deployments(ctx); slices.ContainsFunc(deployments, func(d builtin.Deployment) bool { return d.StepOf(one.ID) > d.CurrentStep }) {
+		if deployments, _ := s.marathon.Deployments(ctx); slices.ContainsFunc(deployments, func(d marathonapi.Deployment) bool { return d.StepOf(one.ID) > d.CurrentStep }) {
 			fmt.Fprintf(command.ErrOrStderr(), "note: the release step %s runs when the deployment in progress continues\n", cli.Printable(one.ID))
 		} else {
 			fmt.Fprintf(command.ErrOrStderr(), "note: the release step %s doesn't run now; it runs with the next change of the apps that depend on it, such as `troupe apply` of a Compose file\n", cli.Printable(one.ID))

@@ -18,7 +18,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/messages/calls"
@@ -238,14 +237,13 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 		if err := c.checkTarget(ctx, command.ErrOrStderr(), appid.Absolute(args[0]), archive); err != nil {
 			return err
 		}
-		former, _ := c.Volumes(ctx) // The restore reports this error.
-		users, err := builtin.Apps[restoreplan.App](ctx, c.MarathonClient, "")
+		before, err := c.readBeforeRestore(ctx)
 		if err != nil {
 			return cli.ForScripts(err)
 		}
 		volumes := make([]marathonapi.Volume, 1)
 		if o.choice != "" {
-			volumes, err = c.restoreChosen(ctx, out, args[0], settings, o, restoreplan.Define(users))
+			volumes, err = c.restoreChosen(ctx, out, args[0], settings, o, restoreplan.Define(before.apps))
 		} else {
 			volumes[0], err = c.restoreVolume(ctx, args[0], settings, archive)
 		}
@@ -265,7 +263,7 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 		if *detach {
 			return nil
 		}
-		err = apps.AwaitUsers(ctx, c.Client, *timeout, out, command.ErrOrStderr(), former, users, volumes)
+		err = c.awaitUsers(ctx, *timeout, out, command.ErrOrStderr(), before, volumes)
 		if err = cli.ForScripts(err); err != nil && cli.StatusOf(err) != cli.StatusNotRunning {
 			err = fmt.Errorf("%w\n%s is restored, but it is unknown whether its apps run; see `troupe app list`", err, cli.Printable(volumes[0].Name))
 		}

@@ -1,4 +1,4 @@
-package apps
+package volumes
 
 import (
 	"cmp"
@@ -15,25 +15,29 @@ import (
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 )
 
-// This file relates a restore to the apps of its volumes: what they need before it, and whether they run afterwards.
+// This file checks whether the apps of restored volumes run.
 
 // launchTime is how long Marathon may take to launch an app after its volume was switched. Afterwards, the app waits for something else.
 const launchTime = 15 * time.Second
 
 // volumeUser is an app that Marathon launches again after the restore of its volume.
 type volumeUser struct {
-	rollouts
+	marathonapi.Client
+	timeout     time.Duration // without progress; 0: no limit
 	id          string
-	before, app shownApp
+	before, app marathonapi.App
 	seen        map[string]time.Time // when running tasks were first seen
 }
 
 // launchError is the reason why an app doesn't run on the restored files.
 type launchError struct {
 	reason string
-	app    shownApp
+	app    marathonapi.App
 }
 
 func (e *launchError) Error() string { return e.reason }
@@ -42,20 +46,21 @@ func (e *launchError) Error() string { return e.reason }
 func (r *volumeUser) explain(ctx context.Context, failed *launchError) string {
 	explanation := r.id + ": " + failed.reason
 	if failure := failed.app.LastTaskFailure; failure.TaskID != "" && failure.Version == failed.app.Version {
-		explanation += quoted(r.lastOutput(ctx, failure.TaskID))
+		explanation += apps.QuoteOutput(ctx, r.Client, failure.TaskID)
 	}
 	return explanation
 }
 
-// isChecked reports whether an app certainly has a health check. An image may have none, and is then healthy as soon as it runs.
-func (a shownApp) isChecked() bool {
-	return slices.ContainsFunc(a.HealthChecks, func(check struct{ Protocol string }) bool { return check.Protocol != "IMAGE" })
-}
-
 // beforeRestore is the state that a restore is compared with.
 type beforeRestore struct {
-	volumes []Volume
+	volumes []marathonapi.Volume
 	apps    []restoreplan.App
+}
+
+func (c client) readBeforeRestore(ctx context.Context) (before beforeRestore, err error) {
+	before.volumes, _ = c.Volumes(ctx) // The restore reports this error.
+	before.apps, err = builtin.Apps[restoreplan.App](ctx, c.MarathonClient, "")
+	return before, err
 }
 
 func (b beforeRestore) wasRunning(id string) bool {
@@ -64,8 +69,8 @@ func (b beforeRestore) wasRunning(id string) bool {
 
 // awaitUsers waits until the apps of restored volumes run. If one fails, or was running and can't be launched again, the error has
 // the commands that undo the restore. An app that wasn't running causes only a warning if it still waits.
-func (f rollouts) awaitUsers(ctx context.Context, out, warnings io.Writer, before beforeRestore, restored []Volume) error {
-	now, err := VolumesOf(ctx, f.Service)
+func (c client) awaitUsers(ctx context.Context, timeout time.Duration, out, warnings io.Writer, before beforeRestore, restored []marathonapi.Volume) error {
+	now, err := c.Volumes(ctx)
 	if err != nil {
 		return err
 	}
@@ -75,8 +80,8 @@ func (f rollouts) awaitUsers(ctx context.Context, out, warnings io.Writer, befor
 			if slices.ContainsFunc(users, func(r *volumeUser) bool { return r.id == id }) {
 				continue
 			}
-			r := &volumeUser{rollouts: f, id: id, seen: map[string]time.Time{}}
-			if r.before, err = f.rolloutOf(ctx, id); err == nil && r.before.Instances > 0 {
+			r := &volumeUser{Client: c.Client, timeout: timeout, id: id, seen: map[string]time.Time{}}
+			if r.before, err = c.App(ctx, id, marathonapi.EmbedRollout); err == nil && r.before.Instances > 0 {
 				users = append(users, r)
 			} else if err != nil && !cli.IsNotFound(err) && cli.StatusOf(cli.ForScripts(err)) != cli.StatusRefused { // It can be in another group.
 				return err
@@ -97,14 +102,14 @@ func (f rollouts) awaitUsers(ctx context.Context, out, warnings io.Writer, befor
 		} else if waiting != "" {
 			fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s hasn't started on the restored files: %s; see `troupe why %[1]s`", r.id, waiting)))
 		} else {
-			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("%s: %s, %d of %d instances", r.id, r.app.status(nil), r.app.TasksRunning, r.app.Instances)))
+			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("%s: %s, %d of %d instances", r.id, r.app.Status(nil), r.app.TasksRunning, r.app.Instances)))
 		}
 	}
 	return nil
 }
 
 // absentVolume describes another volume for which an app waits, as between the restores of a lost host; empty if there is none.
-func absentVolume(app string, restored Volume, all []Volume) string {
+func absentVolume(app string, restored marathonapi.Volume, all []marathonapi.Volume) string {
 	for _, v := range all {
 		if v.IsCurrent() && slices.Contains(v.Apps, app) && v.Host != "" && (v.State == "unavailable" || v.AgentID != restored.AgentID) {
 			return "its volume " + v.Name + " is not available on " + restored.Host
@@ -121,7 +126,7 @@ func (r *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err err
 	defer cli.ShowActivity(func() string { return *doing.Load() })()
 	for progressed, active := time.Now(), time.Now(); ; {
 		ready := r.app.Rollout.Ready
-		if r.app, err = r.rolloutOf(ctx, r.id); err != nil {
+		if r.app, err = r.App(ctx, r.id, marathonapi.EmbedRollout); err != nil {
 			return "", err
 		}
 		done, starting, err := r.launchOutcome(time.Now())
@@ -137,16 +142,16 @@ func (r *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err err
 			return r.whyNotLaunched(ctx)
 		}
 		status := fmt.Sprintf("%d of %d instances ready", r.app.Rollout.Ready, r.app.Instances)
-		if check := r.app.failedCheck(); check != "" {
+		if check := r.app.FailedCheck(); check != "" {
 			status += "; its health check fails: " + cli.Printable(check)
 		} else if r.app.Rollout.Ready >= r.app.Instances {
 			status += "; checking that they keep running"
 		}
 		doing.Store(new(cli.Printable(r.id) + ": " + status))
-		if *r.timeout > 0 && time.Since(progressed) > *r.timeout {
-			return "", &launchError{reason: fmt.Sprintf("no progress for %v: %s", *r.timeout, status), app: r.app}
+		if r.timeout > 0 && time.Since(progressed) > r.timeout {
+			return "", &launchError{reason: fmt.Sprintf("no progress for %v: %s", r.timeout, status), app: r.app}
 		}
-		if !sleep.For(ctx, lookAgain) {
+		if !sleep.For(ctx, marathonapi.PollInterval) {
 			return "", context.Cause(ctx)
 		}
 	}
@@ -168,23 +173,23 @@ func (r *volumeUser) launchOutcome(now time.Time) (done, starting bool, err erro
 	for _, task := range app.Tasks {
 		if task.State == "TASK_RUNNING" {
 			r.seen[task.ID] = cmp.Or(r.seen[task.ID], now)
-			unproven = unproven || !app.isChecked() && now.Sub(r.seen[task.ID]) < operation.FirstMoments
+			unproven = unproven || !app.IsChecked() && now.Sub(r.seen[task.ID]) < operation.FirstMoments
 		}
 		if slices.Contains([]string{"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING"}, task.State) {
 			live++
 		}
 	}
-	return app.Rollout.Ready >= app.Instances && !unproven, unproven || live+app.TasksFinished > app.Rollout.Ready && !app.Rollout.isAtGate(), nil
+	return app.Rollout.Ready >= app.Instances && !unproven, unproven || live+app.TasksFinished > app.Rollout.Ready && !app.Rollout.IsAtGate(), nil
 }
 
 // launchFailure omits the number of failures, which includes those on the former files.
 func (r *volumeUser) launchFailure() error {
-	return &launchError{reason: describeCrash(r.app.LastTaskFailure.Message, r.app.LastTaskFailure.State, 1), app: r.app}
+	return &launchError{reason: apps.DescribeCrash(r.app.LastTaskFailure.Message, r.app.LastTaskFailure.State, 1), app: r.app}
 }
 
 // whyNotLaunched returns what an app waits for. The switch has ended all delays, so a delay shows a failure before the first request.
 func (r *volumeUser) whyNotLaunched(ctx context.Context) (string, error) {
-	queue, err := r.queue(ctx)
+	queue, err := r.Queue(ctx)
 	for _, item := range queue {
 		if item.App.ID == r.app.ID && !item.Delay.Overdue && r.app.Rollout.Failures > 0 {
 			return "", r.launchFailure()
@@ -196,17 +201,17 @@ func (r *volumeUser) whyNotLaunched(ctx context.Context) (string, error) {
 }
 
 // undoAdvice returns one command line that gives the apps their former files again, or the reason why there is none.
-func undoAdvice(users []*volumeUser, before, restored, now []Volume) string {
+func undoAdvice(users []*volumeUser, before, restored, now []marathonapi.Volume) string {
 	var stop, use, start []string
 	for _, r := range users {
 		stop, start = append(stop, "troupe app stop "+r.id), append(start, "troupe app start "+r.id)
 	}
 	for _, volume := range restored {
-		var former Volume
-		if at := slices.IndexFunc(before, func(v Volume) bool { return v.Name == volume.Name && v.IsCurrent() }); at >= 0 {
+		var former marathonapi.Volume
+		if at := slices.IndexFunc(before, func(v marathonapi.Volume) bool { return v.Name == volume.Name && v.IsCurrent() }); at >= 0 {
 			former = before[at]
 		}
-		at := slices.IndexFunc(now, func(v Volume) bool {
+		at := slices.IndexFunc(now, func(v marathonapi.Volume) bool {
 			return v.State != "deleting" && v.Available && v.PersistenceID == former.PersistenceID && v.AgentID == former.AgentID
 		})
 		if at < 0 {

@@ -1,0 +1,80 @@
+package apps
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+func newAppShowCommand() *cobra.Command {
+	command := &cobra.Command{Use: "show ID", Short: "Show the instances of an app, and what it is waiting for", Args: cli.Arguments(1, 1, "an app id")}
+	set := flags.On(command.Flags())
+	way, listing := defineMarathonPlace(set), cli.DefineListing(set)
+	command.ValidArgsFunction = way.complete
+	command.RunE = func(command *cobra.Command, args []string) error {
+		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
+			found, err := way.App(ctx, args[0], marathonapi.EmbedScaling, marathonapi.EmbedImages, marathonapi.EmbedNames,
+				marathonapi.EmbedRollout, marathonapi.EmbedDomains, marathonapi.EmbedUnusedVolumes)
+			if err != nil {
+				return cli.Listed{}, err
+			}
+			app := shownApp{App: found, oneOffs: oneOffs(ctx, way.api, found.ID), ports: portsOf(ctx, way.api, found)}
+			waits, err := readWaits(ctx, way.api)
+			if err == nil {
+				app.volumes, err = namedVolumes(ctx, way.api, found)
+			}
+			return cli.Listed{Objects: app, Names: []string{app.ID}, Table: func(out io.Writer) error { return app.print(out, waits) }}, err
+		})
+	}
+	return command
+}
+
+// shownApp is an app with what `troupe app show` and `troupe why` have read in addition.
+type shownApp struct {
+	marathonapi.App
+	volumes []marathonapi.Volume // its named volumes
+	oneOffs []string
+	ports   shownPorts
+	route   string // only for `troupe why URL`
+}
+
+func (a shownApp) print(out io.Writer, waits map[string]string) error {
+	fmt.Fprintf(out, "%s: %d of %d instances running, %s\n", cli.Printable(a.ID), a.TasksRunning, a.Instances, a.Status(waits))
+	for _, image := range a.Images {
+		fmt.Fprintln(out, "image", cli.Printable(image))
+	}
+	printNames(out, a.Names)
+	printScaling(out, a.Scaling)
+	printDomains(out, a.Domains...)
+	if failure := a.LastTaskFailure; failure.State == "TASK_FINISHED" && a.TasksFinished > 0 {
+		fmt.Fprintf(out, "finished at %s on %s\n", failure.Timestamp, cli.Printable(failure.Host))
+	} else if failure.State != "" {
+		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(failure.Host), failure.State, cli.Printable(text.FirstLine(failure.Message)))
+	}
+	a.printRollout(out)
+	for _, volume := range a.volumes {
+		fmt.Fprintln(out, "volume", volume)
+	}
+	for _, problem := range a.UnusedVolumes {
+		fmt.Fprintln(out, "warning:", cli.Printable(problem))
+	}
+	if len(a.Tasks) == 0 {
+		return nil
+	}
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "TASK\tSTATE\tHOST\tPORTS\tVERSION\tOPEN TO")
+	for _, task := range a.Tasks {
+		ports := strings.Trim(fmt.Sprint(task.Ports), "[]")
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", cli.Printable(task.ID), task.State, cli.Printable(task.Host), ports, task.Version, a.ports.column(task.ID, task.Ports))
+	}
+	return table.Flush()
+}

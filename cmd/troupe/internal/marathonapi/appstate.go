@@ -1,0 +1,156 @@
+package marathonapi
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/termination"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// This file derives the state of an app from its fields, so that all commands describe it in the same way.
+
+// Status describes the state of an app in a few words. waits contains what apps in the launch queue wait for, by ID.
+func (a App) Status(waits map[string]string) string {
+	switch {
+	case a.LostHost() != "":
+		return a.LostHost()
+	case a.Rollout.IsAtGate():
+		return cli.Printable(a.Gate())
+	case waits[a.ID] != "":
+		return waits[a.ID]
+	case len(a.Deployments) > 0:
+		return "deploying"
+	case a.Instances == 0 && a.IsComputed():
+		return "idle"
+	case a.Instances == 0:
+		return "suspended"
+	case a.TasksFinished >= a.Instances:
+		return "finished"
+	case a.TasksRunning+a.TasksFinished < a.Instances:
+		return "starting"
+	}
+	return "running"
+}
+
+// Gate describes the release or canaries for which the deployment of an app waits; empty if there are none.
+func (a App) Gate() string {
+	p := a.Rollout
+	of := func(id string) string {
+		if id == a.ID {
+			return ""
+		}
+		return " of " + id
+	}
+	switch at := slices.IndexFunc(p.Canaries, Canaries.AreIncomplete); {
+	case len(p.Releases) > 0 && p.Releases[0].State == "waiting":
+		return "the release" + of(p.Releases[0].AppID) + " is waiting: " + p.Releases[0].Message
+	case len(p.Releases) > 0:
+		return "the release" + of(p.Releases[0].AppID) + " is " + p.Releases[0].State + " on " + p.Releases[0].Host
+	case len(p.Canaries) == 0:
+		return ""
+	case at >= 0:
+		return fmt.Sprintf("%d of %d canaries%s ready", p.Canaries[at].Ready, p.Canaries[at].Instances, of(p.Canaries[at].AppID))
+	}
+	ready := "canaries ready"
+	if !slices.ContainsFunc(p.Canaries, func(c Canaries) bool { return c.AppID == a.ID }) {
+		ready = "canaries" + of(p.Canaries[0].AppID) + " ready"
+	}
+	if p.PromotionAt != "" {
+		return ready + ", promotion at " + p.PromotionAt
+	}
+	return ready + ", waiting for promotion"
+}
+
+// FailedCheck returns the cause of a failed health check of the first unhealthy instance; empty: none is known.
+func (a App) FailedCheck() string {
+	for _, task := range a.Tasks {
+		for _, result := range task.HealthCheckResults {
+			if !result.Alive && result.LastFailureCause != "" {
+				return text.FirstLine(result.LastFailureCause)
+			}
+		}
+	}
+	return ""
+}
+
+// LostHost describes the unreachable host that has the volumes of an instance; empty if there is none.
+func (a App) LostHost() string {
+	hasVolumes := slices.ContainsFunc(a.Container.Volumes, func(v Mount) bool { return v.Persistent != nil })
+	for _, task := range a.Tasks {
+		if task.State == "TASK_UNREACHABLE" && (hasVolumes || len(task.LocalVolumes) > 0) {
+			return "waiting for the unreachable host " + cli.Printable(task.Host) + ", which has its persistent volumes"
+		}
+	}
+	return ""
+}
+
+// UnreachableHost describes the first instance on an unreachable host; empty if there is none.
+func (a App) UnreachableHost() string {
+	for _, task := range a.Tasks {
+		if task.State == "TASK_UNREACHABLE" {
+			return "an instance is on the unreachable host " + task.Host
+		}
+	}
+	return ""
+}
+
+// Running returns the running tasks of a version, or of all others.
+func (a App) Running(version string, of bool) []string {
+	var ids []string
+	for _, task := range a.Tasks {
+		if task.State == "TASK_RUNNING" && (task.Version == version) == of {
+			ids = append(ids, task.ID)
+		}
+	}
+	return ids
+}
+
+// HasLiveTasks reports whether an app has a task on a reachable host that hasn't ended.
+func (a App) HasLiveTasks() bool {
+	for _, task := range a.Tasks {
+		if slices.Contains([]string{"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLING"}, task.State) {
+			return true
+		}
+	}
+	return false
+}
+
+// HasOutdatedInstances reports whether instances of an earlier configuration still run.
+func (a App) HasOutdatedInstances() bool {
+	for _, task := range a.Tasks {
+		if task.State == "TASK_RUNNING" && task.Version < a.VersionInfo.LastConfigChangeAt { // Versions are times.
+			return true
+		}
+	}
+	return false
+}
+
+// IsInterrupted reports whether an app has outdated instances that no deployment replaces. Updates of an app with everyAgent
+// leave some on deactivated agents.
+func (a App) IsInterrupted() bool {
+	return len(a.Deployments) == 0 && a.Instances > 0 && !a.EveryAgent && a.HasOutdatedInstances()
+}
+
+// IsHalted reports whether Marathon has stopped the app's deployment after a failure without undoing it.
+func (a App) IsHalted() bool {
+	abort := a.Rollout.Abort
+	return abort != nil && slices.ContainsFunc(a.Deployments, func(d struct{ ID string }) bool { return d.ID == abort.DeploymentID })
+}
+
+// IsStoppedService reports whether an app is a service of Compose without instances, or a release step.
+func (a App) IsStoppedService() bool {
+	return a.Labels[pb.ComposeLabel] != "" && a.Instances == 0 && !a.IsComputed()
+}
+
+// HasNoReplicas reports whether the file of an app has asked for 0 instances.
+func (a App) HasNoReplicas() bool {
+	return a.VersionInfo.AppliedInstances != nil && *a.VersionInfo.AppliedInstances == 0
+}
+
+// LastEnd returns how the task of LastTaskFailure has ended.
+func (a App) LastEnd() *termination.Termination {
+	return a.LastTaskFailure.Termination.Or(a.LastTaskFailure.Message)
+}

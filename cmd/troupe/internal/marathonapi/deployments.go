@@ -1,0 +1,112 @@
+package marathonapi
+
+import (
+	"context"
+	"net/http"
+	"slices"
+)
+
+// Deployment is a change in progress.
+type Deployment struct {
+	ID                         string
+	AffectedApps, AffectedPods []string
+	CurrentStep, TotalSteps    int
+	CurrentActions             []struct{ Action, App string }
+	Steps                      []struct {
+		Actions []struct{ Action, App, Pod string }
+	}
+}
+
+// IsAtGate reports whether the deployment waits for a release or canaries.
+func (d Deployment) IsAtGate() bool {
+	return len(d.CurrentActions) > 0 && slices.Contains([]string{"ReleaseApplication", "CanaryApplication"}, d.CurrentActions[0].Action)
+}
+
+// AwaitsRelease reports whether the current step or a later one runs a release.
+func (d Deployment) AwaitsRelease() bool {
+	for i, step := range d.Steps {
+		if i+1 >= d.CurrentStep && len(step.Actions) > 0 && step.Actions[0].Action == "ReleaseApplication" {
+			return true
+		}
+	}
+	return false
+}
+
+// Awaits reports whether the current step or a later one has this action, such as ReleaseApplication, for an app.
+func (d Deployment) Awaits(kind, id string) bool {
+	for i, step := range d.Steps {
+		for _, action := range step.Actions {
+			if i+1 >= d.CurrentStep && action.Action == kind && action.App == id {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// IsUpdating reports whether the current step launches or kills instances of an app.
+func (d Deployment) IsUpdating(id string) bool {
+	return !d.IsAtGate() && slices.ContainsFunc(d.CurrentActions, func(action struct{ Action, App string }) bool { return action.App == id })
+}
+
+// Affects reports whether the deployment changes an app or a pod.
+func (d Deployment) Affects(id string) bool {
+	return slices.Contains(d.AffectedApps, id) || slices.Contains(d.AffectedPods, id)
+}
+
+// StepOf returns the number of the first step for an app or a pod, counted like CurrentStep; 0 if there is none.
+func (d Deployment) StepOf(id string) int {
+	for i, step := range d.Steps {
+		for _, action := range step.Actions {
+			if action.App == id || action.Pod == id {
+				return i + 1
+			}
+		}
+	}
+	return 0
+}
+
+// Deployments returns the changes in progress.
+func (c Client) Deployments(ctx context.Context) (all []Deployment, err error) {
+	err = c.Get(ctx, "/v2/deployments", &all)
+	return all, err
+}
+
+// Deployment returns a deployment in progress; zero if it has ended.
+func (c Client) Deployment(ctx context.Context, id string) (Deployment, error) {
+	all, err := c.Deployments(ctx)
+	if at := slices.IndexFunc(all, func(d Deployment) bool { return d.ID == id }); at >= 0 {
+		return all[at], nil
+	}
+	return Deployment{}, err
+}
+
+// QueueItem is an app in the launch queue.
+type QueueItem struct {
+	App, Pod      struct{ ID string }
+	Count         int
+	VolumeProblem string
+	Delay         struct {
+		TimeLeftSeconds int
+		Overdue         bool
+	}
+	ProcessedOffersSummary struct {
+		ProcessedOffersCount    int
+		RejectSummaryLastOffers []struct {
+			Reason              string
+			Declined, Processed int
+		}
+	}
+}
+
+// Queue returns the apps and pods whose instances wait for their launch.
+func (c Client) Queue(ctx context.Context) ([]QueueItem, error) {
+	var found struct{ Queue []QueueItem }
+	err := c.Get(ctx, "/v2/queue", &found)
+	return found.Queue, err
+}
+
+// ResetDelay ends the launch delay of an app. It fails if no instance is missing.
+func (c Client) ResetDelay(ctx context.Context, id string) error {
+	return c.Call(ctx, http.MethodDelete, "/v2/queue"+escaped(id)+"/delay", nil, nil)
+}

@@ -1,0 +1,75 @@
+package marathonapi
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+)
+
+// Domain is the state of a domain of an app.
+type Domain struct {
+	Name, URL, Expires, Directory string
+	Certificate, RenewalError     string
+	Problems                      []DomainProblem
+	Routes                        []Route
+}
+
+// Title returns the name with the path.
+func (d Domain) Title() string {
+	if len(d.Routes) == 0 {
+		return d.Name
+	}
+	return d.Name + d.Routes[0].Path
+}
+
+// Has reports whether a problem has this cause.
+func (d Domain) Has(cause string) bool {
+	return slices.ContainsFunc(d.Problems, func(p DomainProblem) bool { return p.Cause == cause })
+}
+
+// DomainProblem is a reason why a domain doesn't work.
+type DomainProblem struct {
+	Cause, Text, Advice string
+	Pending             bool
+}
+
+// Route contains the rules for the requests to a domain, for some versions of its app.
+type Route struct {
+	Path, Redirect, Password, Allow string
+	StripPath, Denied               bool
+	Versions                        []string
+}
+
+// IsPending reports whether a problem may end by itself soon.
+func (d Domain) IsPending() bool {
+	return slices.ContainsFunc(d.Problems, func(p DomainProblem) bool { return p.Pending })
+}
+
+// RenewCertificates orders new certificates for a domain of an app; with an empty domain, for all. It returns the domains with their
+// present certificates.
+func (c Client) RenewCertificates(ctx context.Context, id, domain string) ([]Domain, error) {
+	suffix := "/renew"
+	if domain != "" {
+		suffix += "?domain=" + url.QueryEscape(domain)
+	}
+	var started struct{ Domains []Domain }
+	err := c.Call(ctx, http.MethodPost, builtin.AppPath(id, suffix), nil, &started)
+	switch rest.StatusOf(err) {
+	case http.StatusConflict:
+		err = cli.Refused(err)
+	case http.StatusMethodNotAllowed:
+		err = cli.Refused(errors.New("this version of Marathon can't renew certificates on request; upgrade it"))
+	}
+	return started.Domains, err
+}
+
+// ForgetBalancers ends the problems of the load balancers on a host.
+func (c Client) ForgetBalancers(ctx context.Context, host string) error {
+	return c.Call(ctx, http.MethodDelete, "/v2/balancers/"+url.PathEscape(host), nil, nil)
+}

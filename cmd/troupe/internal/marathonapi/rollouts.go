@@ -1,0 +1,94 @@
+package marathonapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+)
+
+// Rollout is the state of an app's new instances, and of the releases and canaries for which its deployment waits.
+type Rollout struct {
+	Ready, Failures int
+	NeverHealthy    bool
+	Releases        []struct{ AppID, State, Message, TaskID, Host string }
+	Canaries        []Canaries
+	Pulls           []struct{ Image, Host, TaskID string }
+	PromotionAt     string
+	Abort           *Abort
+}
+
+// IsAtGate reports whether the deployment waits for a release or canaries. Ready and Failures then refer to old instances.
+func (r Rollout) IsAtGate() bool { return len(r.Releases)+len(r.Canaries) > 0 }
+
+// AwaitsPromotion reports whether only `troupe app promote` continues the deployment.
+func (r Rollout) AwaitsPromotion() bool {
+	return len(r.Canaries) > 0 && r.PromotionAt == "" && !slices.ContainsFunc(r.Canaries, Canaries.AreIncomplete)
+}
+
+// Pulling describes the pulls for which a deployment waits; empty if there are none.
+func (r Rollout) Pulling() string {
+	if len(r.Pulls) == 0 {
+		return ""
+	}
+	first := fmt.Sprintf("waiting for %s to pull image '%s'", cmp.Or(r.Pulls[0].Host, "an agent"), r.Pulls[0].Image)
+	if len(r.Pulls) == 1 {
+		return first
+	}
+	return fmt.Sprintf("%s; %d pulls are unfinished", first, len(r.Pulls))
+}
+
+// Canaries are the first new instances of an app.
+type Canaries struct {
+	AppID            string
+	Instances, Ready int
+	Traffic          []Traffic
+}
+
+// AreIncomplete reports whether some aren't ready.
+func (c Canaries) AreIncomplete() bool { return c.Ready < c.Instances }
+
+// Traffic contains the requests that load balancers have sent to a version since the canaries have been ready.
+type Traffic struct {
+	Version                                   string
+	Canary                                    bool
+	Requests, Errors, MedianMillis, P95Millis float64
+}
+
+func (t Traffic) String() string {
+	name := "version " + t.Version
+	if t.Canary {
+		name = "the canary"
+	}
+	if t.Requests == 0 {
+		return name + ": no requests"
+	}
+	return fmt.Sprintf("%s: %.0f requests, %.0f errors (%.1f%%), median %.0f ms, 95%% within %.0f ms", name, t.Requests, t.Errors, 100*t.Errors/t.Requests, t.MedianMillis, t.P95Millis)
+}
+
+// Abort is the reason why a deployment was undone.
+type Abort struct{ DeploymentID, AppID, Reason, TaskID, Timestamp string }
+
+// Aborts returns the known aborts, oldest first; nil if they can't be read.
+func (c Client) Aborts(ctx context.Context) (all []Abort) {
+	c.Get(ctx, "/v2/deployments?aborted=true", &all)
+	return slices.DeleteFunc(all, func(a Abort) bool { return a.DeploymentID == "" }) // Other versions return deployments instead.
+}
+
+// Run is a release or a one-off command.
+type Run struct {
+	ID, AppID, DeploymentID, State, Message, TaskID, Host, EndedAt string
+	Active                                                         bool
+}
+
+// Runs returns the runs of an app; with an empty ID, those of all apps. The original Marathon has none.
+func (c Client) Runs(ctx context.Context, id string) ([]Run, error) {
+	path := "/v2/runs"
+	if id != "" {
+		path += "?appId=" + url.QueryEscape(id)
+	}
+	var found struct{ Runs []Run }
+	err := c.Get(ctx, path, &found)
+	return found.Runs, err
+}
