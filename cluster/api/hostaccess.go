@@ -9,13 +9,12 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/view"
-	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/messages/exposure"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/service"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -71,12 +70,12 @@ func (m *Master) definedJobs(ctx context.Context, frameworks []*view.Framework) 
 	listed, isDue := map[string][]exposure.Workload{}, !time.Now().Before(known.expiry)
 	for _, f := range frameworks {
 		info := f.Fact.GetFramework()
-		if secrets.FrameworkGroup(info) != "" || webui.ServiceKind(info.GetName()) != "chronos" || !m.isScheduler(info.GetName(), info.GetPrincipal()) {
+		if m.kindOf(info) != service.Chronos {
 			continue
 		}
 		listed[f.ID()] = known.listed[f.ID()]
 		if begun := time.Now(); isDue {
-			if jobs, err := m.definedWorkloads(ctx, info.GetName()); err == nil {
+			if jobs, err := m.definedWorkloads(ctx, info); err == nil {
 				listed[f.ID()], known.expiry = jobs, time.Now().Add(min(100*time.Since(begun), maxJobListAge))
 			}
 		}

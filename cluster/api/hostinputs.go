@@ -15,11 +15,10 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/cluster/webui"
-	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/exposure"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/service"
 )
 
 // Only an admin of / can change an input of a task or a definition with access to its host. The leading master decides this for its
@@ -79,8 +78,8 @@ func (m *Master) workloads(ctx context.Context) (all []exposure.Workload, unknow
 	frameworks, _ := m.view.Frameworks(nil)
 	volumeNames := m.volumeNames()
 	for _, f := range frameworks {
-		if info := f.Fact.GetFramework(); secrets.FrameworkGroup(info) == "" && m.isScheduler(info.GetName(), info.GetPrincipal()) {
-			defined, err := m.definedWorkloads(ctx, info.GetName())
+		if info := f.Fact.GetFramework(); m.kindOf(info) != "" {
+			defined, err := m.definedWorkloads(ctx, info)
 			all, unknown = append(all, defined...), cmp.Or(unknown, err)
 		}
 		for _, task := range slices.Concat(f.Tasks, f.Unreachable) {
@@ -92,7 +91,8 @@ func (m *Master) workloads(ctx context.Context) (all []exposure.Workload, unknow
 	return all, unknown
 }
 
-func (m *Master) definedWorkloads(ctx context.Context, scheduler string) (all []exposure.Workload, err error) {
+func (m *Master) definedWorkloads(ctx context.Context, info *mesos.FrameworkInfo) (all []exposure.Workload, err error) {
+	scheduler := info.GetName()
 	read := func(path string, into any) error {
 		body, err := m.callScheduler(ctx, scheduler, http.MethodGet, path, nil)
 		if err != nil {
@@ -101,14 +101,14 @@ func (m *Master) definedWorkloads(ctx context.Context, scheduler string) (all []
 		return json.Unmarshal(body, into)
 	}
 	var found struct{ Apps, Pods, Jobs []json.RawMessage }
-	switch webui.ServiceKind(scheduler) {
-	case "marathon":
+	switch service.ClaimedKind(info) {
+	case service.Marathon:
 		if err = read("/v2/apps", &found); err == nil {
 			err = read("/v2/pods", &found.Pods)
 		}
-	case "chronos":
+	case service.Chronos:
 		err = read("/v1/scheduler/jobs", &found.Jobs)
-	case batch.Service:
+	case service.Batch:
 		jobs, err := m.activeBatchJobs(ctx, scheduler)
 		return web.Convert(jobs, exposure.OfBatchJob), err
 	}

@@ -13,12 +13,11 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/imagestore"
-	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/service"
 )
 
 // imageUsers finds pushed images in the tasks of all frameworks, and in the definitions of Marathon, Chronos and the batch queue.
@@ -84,9 +83,8 @@ func reportedImage(task *mesos.Task, image string) string {
 // imagesOfDefinitions returns nothing for other frameworks than the built-in ones. The framework of a group doesn't count
 // as one of them, because its name could then prevent all removals.
 func (m imageUsers) imagesOfDefinitions(ctx context.Context, info *mesos.FrameworkInfo) (uses []imagestore.Use, err error) {
-	switch name := info.GetName(); {
-	case secrets.FrameworkGroup(info) != "":
-	case webui.ServiceKind(name) == "marathon":
+	switch name := info.GetName(); service.ClaimedKind(info) {
+	case service.Marathon:
 		found := &images.DefinitionsFound{}
 		err = m.askScheduler(ctx, name, marathonImagesPath, found)
 		for _, definition := range found.Definitions {
@@ -98,10 +96,10 @@ func (m imageUsers) imagesOfDefinitions(ctx context.Context, info *mesos.Framewo
 				uses = append(uses, imagestore.Use{User: user, Image: image, Scheduler: name})
 			}
 		}
-	case webui.ServiceKind(name) == "chronos":
+	case service.Chronos:
 		return m.imagesOfJobs(ctx, name)
-	case name == batch.Service:
-		return m.imagesOfBatchJobs(ctx)
+	case service.Batch:
+		return m.imagesOfBatchJobs(ctx, name)
 	}
 	return uses, err
 }
@@ -127,12 +125,12 @@ func (m imageUsers) imagesOfJobs(ctx context.Context, scheduler string) (uses []
 }
 
 // imagesOfBatchJobs returns those of the jobs that wait or run.
-func (m imageUsers) imagesOfBatchJobs(ctx context.Context) (uses []imagestore.Use, err error) {
-	jobs, err := m.activeBatchJobs(ctx, batch.Service)
+func (m imageUsers) imagesOfBatchJobs(ctx context.Context, scheduler string) (uses []imagestore.Use, err error) {
+	jobs, err := m.activeBatchJobs(ctx, scheduler)
 	for _, status := range jobs {
 		if images.IsPushed(status.Job.GetImage()) {
 			user := images.User{Kind: images.Job, ID: fmt.Sprint("batch-", status.Id)}
-			uses = append(uses, imagestore.Use{User: user, Image: status.Job.Image, Scheduler: batch.Service})
+			uses = append(uses, imagestore.Use{User: user, Image: status.Job.Image, Scheduler: scheduler})
 		}
 	}
 	return uses, err

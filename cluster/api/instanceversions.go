@@ -11,10 +11,10 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/sleep"
-	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/service"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -29,7 +29,7 @@ func (m *Master) awaitVersions(w http.ResponseWriter, r *http.Request, framework
 	for {
 		versions := m.versions(r.Context(), framework)
 		versions.Quotas, versions.DeactivatedAgents = m.quotasFor(access.Rights(r)), m.view.DeactivatedAgents()
-		if webui.ServiceKind(framework) == "marathon" {
+		if m.ServiceKind(framework) == service.Marathon {
 			versions.Firewalls = m.firewalls()
 		}
 		digest := digestOf(versions, m.namedVolumes(access.Rights(r), framework))

@@ -15,9 +15,10 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/messages/calls"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/service"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -27,7 +28,7 @@ import (
 // serviceTimeout is the timeout for the beginning of a service's response. Marathon answers within 30 seconds.
 const serviceTimeout = 40 * time.Second
 
-type service struct {
+type listedService struct {
 	Name        string `json:"name"`
 	Kind        string `json:"kind"`
 	Path        string `json:"path"`
@@ -37,30 +38,48 @@ type service struct {
 	registered  float64
 }
 
+// kindOf returns the kind of a framework; empty unless it is Marathon, Chronos or the batch queue of the cluster's operators.
+func (m *Master) kindOf(info *mesos.FrameworkInfo) string {
+	if isOpen := len(m.config.ServicePrincipals) == 0 && !m.config.Access.IsClosed(); isOpen || slices.Contains(m.config.ServicePrincipals, info.GetPrincipal()) {
+		return service.ClaimedKind(info)
+	}
+	return ""
+}
+
+// ServiceKind returns the kind of the service with a name, which may not have subscribed yet. It is not meant for use outside Troupe.
+func (m *Master) ServiceKind(name string) string {
+	for _, fact := range m.view.RegisteredFrameworks() {
+		if fact.Framework.GetName() == name && m.kindOf(fact.Framework) != "" {
+			return m.kindOf(fact.Framework)
+		}
+	}
+	return service.FormerKind(name)
+}
+
 // findServices returns the connected services that the client may use, sorted by name. Of several with the same name,
 // only the last one that registered is returned.
-func (m *Master) findServices(who rights.Set) []service {
-	found := []service{}
+func (m *Master) findServices(who rights.Set) []listedService {
+	found := []listedService{}
 	for _, fact := range m.view.ConnectedFrameworks() {
 		info := fact.GetFramework()
-		one := service{
-			Name: info.GetName(), Kind: webui.ServiceKind(info.GetName()), Path: "/services/" + url.PathEscape(info.GetName()) + "/",
+		one := listedService{
+			Name: info.GetName(), Kind: m.kindOf(info), Path: "/services/" + url.PathEscape(info.GetName()) + "/",
 			URL: info.GetWebuiUrl(), FrameworkID: info.GetId().GetValue(), principal: info.GetPrincipal(), registered: max(fact.RegisteredTime, fact.ReregisteredTime),
 		}
-		if one.URL != "" && slices.Contains(m.config.ServicePrincipals, one.principal) && mayUse(who, one.Name) {
+		if one.URL != "" && slices.Contains(m.config.ServicePrincipals, one.principal) && mayUse(who, one.Name, one.Kind) {
 			found = append(found, one)
 		}
 	}
-	slices.SortFunc(found, func(a, b service) int {
+	slices.SortFunc(found, func(a, b listedService) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(b.registered, a.registered))
 	})
-	return slices.CompactFunc(found, func(a, b service) bool { return a.Name == b.Name })
+	return slices.CompactFunc(found, func(a, b listedService) bool { return a.Name == b.Name })
 }
 
 // mayUse reports whether a user may read from a service. Only the built-in ones know groups.
-func mayUse(who rights.Set, name string) bool {
+func mayUse(who rights.Set, name, kind string) bool {
 	return who.CheckService(name) == nil || who.MayIn(rights.GetEndpoint, "/services/"+name, "/") ||
-		webui.ServiceKind(name) != "" && who.MaySomewhere(rights.GetEndpoint, "/services/"+name)
+		kind != "" && who.MaySomewhere(rights.GetEndpoint, "/services/"+name)
 }
 
 // services handles /services, which Mesos doesn't have: the list of services, and below it their APIs.
@@ -86,17 +105,17 @@ func (m *Master) services(w http.ResponseWriter, r *http.Request) {
 		web.Refuse(http.StatusForbidden, "Requests of other web sites are not allowed").Send(w)
 		return
 	}
-	to := service{Name: name}
+	to := listedService{Name: name, Kind: m.ServiceKind(name)}
 	all := m.findServices(nil)
-	if place := slices.IndexFunc(all, func(one service) bool { return one.Name == name }); place >= 0 {
+	if place := slices.IndexFunc(all, func(one listedService) bool { return one.Name == name }); place >= 0 {
 		to = all[place]
-	} else if mayUse(access.Rights(r), name) { // Other users must not learn whether it exists.
+	} else if mayUse(access.Rights(r), name, to.Kind) { // Other users must not learn whether it exists.
 		text := "There is no service '" + name + "'. A service is a connected framework whose principal is in --service_principals of the masters"
 		web.Refuse(http.StatusNotFound, text).Send(w)
 		return
 	}
 	path, _ := url.PathUnescape(rest) // splitServicePath has validated it
-	r, done, err := m.config.Access.Admit(r, access.Service{Name: name, Principal: to.principal, Groups: webui.ServiceKind(name) != ""}, path)
+	r, done, err := m.config.Access.Admit(r, access.Service{Name: name, Principal: to.principal, Groups: to.Kind != ""}, path)
 	if err != nil {
 		web.Refuse(http.StatusForbidden, err.Error()).Send(w)
 		return
@@ -161,7 +180,7 @@ func serviceTransport(to ToAgents) http.RoundTripper {
 	return transport
 }
 
-func (m *Master) passToService(w http.ResponseWriter, r *http.Request, to service, rest string) {
+func (m *Master) passToService(w http.ResponseWriter, r *http.Request, to listedService, rest string) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	request, err := serviceRequest(ctx, r, to, rest)
@@ -208,7 +227,7 @@ func (m *Master) passToService(w http.ResponseWriter, r *http.Request, to servic
 }
 
 // serviceRequest returns the request to a service, without credentials.
-func serviceRequest(ctx context.Context, r *http.Request, to service, rest string) (*http.Request, error) {
+func serviceRequest(ctx context.Context, r *http.Request, to listedService, rest string) (*http.Request, error) {
 	target, err := url.Parse(to.URL)
 	if err != nil {
 		return nil, errors.New("it can't be parsed")

@@ -31,20 +31,25 @@ func (m *Master) planRestore(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	var listed struct{ Apps []restoreplan.App }
-	body, err := m.callScheduler(r.Context(), "marathon", http.MethodGet, "/v2/apps", nil)
-	if err == nil {
-		err = json.Unmarshal(body, &listed)
-	}
-	if err != nil {
-		return web.Unavailable("the apps of the volume are unknown: " + err.Error())
+	var defined []restoreplan.App
+	managers, _ := m.volumeManagers()
+	for _, name := range managers {
+		var listed struct{ Apps []restoreplan.App }
+		body, err := m.callScheduler(r.Context(), name, http.MethodGet, "/v2/apps", nil)
+		if err == nil {
+			err = json.Unmarshal(body, &listed)
+		}
+		if err != nil {
+			return web.Unavailable("the apps of the volume are unknown: " + err.Error())
+		}
+		defined = append(defined, listed.Apps...)
 	}
 	m.noticeRestoredSecrets(r.Context())
 	stored, err := m.config.Secrets.List(r.Context())
 	if err != nil {
 		return err
 	}
-	apps := restoreplan.Define(slices.DeleteFunc(listed.Apps, func(app restoreplan.App) bool { return who.Level(path.Dir(app.ID)) < rights.Viewer }))
+	apps := restoreplan.Define(slices.DeleteFunc(defined, func(app restoreplan.App) bool { return who.Level(path.Dir(app.ID)) < rights.Viewer }))
 	stored = slices.DeleteFunc(stored, func(secret *local.SecretInfo) bool { return who.Level(secrets.Owner(secret.Name)) < rights.Viewer })
 	plan := restorePlan{apps.Plan(status.Snapshots, one), apps.ChangedSecrets([]string{one.Volume}, one.Time, restoreplan.ChangeTimes(stored))}
 	if len(plan.Companions) > 0 { // The command reports the secrets of the volumes that the user then chooses.

@@ -283,7 +283,7 @@ func (m *Master) setUpSnapshots(r *http.Request, request *snapshots.Setup) *snap
 
 // probeRepository writes to a target from one host, and reads the result from the others.
 func (m *Master) probeRepository(target *snapshots.Target, readOnly bool) (hosts []string, err error) {
-	agents, _ := m.snapshotAgents()
+	agents := m.snapshotAgents()
 	if len(agents) == 0 {
 		return nil, errors.New("no upgraded agent is connected to run restic; see `troupe agents`")
 	}
@@ -322,7 +322,7 @@ func (m *Master) snapshotTroubles() []*trouble.Trouble {
 	if report == nil || report.Settings != nil || time.Since(m.snapshots.began) < unprotectedTime {
 		return report.GetTroubles()
 	}
-	if _, haveVolumes := m.snapshotAgents(); !haveVolumes {
+	if _, haveVolumes := m.volumeManagers(); !haveVolumes {
 		return nil
 	}
 	return []*trouble.Trouble{{

@@ -18,11 +18,11 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/rest"
-	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/service"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/version"
 )
@@ -31,12 +31,6 @@ import (
 
 // maxStateSize limits the response of a service.
 const maxStateSize = 1 << 30
-
-// isScheduler reports whether a framework is a Marathon or Chronos instance of the cluster's operators.
-func (m *Master) isScheduler(name, principal string) bool {
-	isOpen := len(m.config.ServicePrincipals) == 0 && !m.config.Access.IsClosed()
-	return webui.ServiceKind(name) != "" && (isOpen || slices.Contains(m.config.ServicePrincipals, principal))
-}
 
 // askScheduler reads a resource of a connected scheduler, with the scheduler's own principal.
 func (m *Master) askScheduler(ctx context.Context, name, path string, into proto.Message) error {
@@ -51,7 +45,7 @@ func (m *Master) askScheduler(ctx context.Context, name, path string, into proto
 func (m *Master) callScheduler(ctx context.Context, name, method, path string, request any) ([]byte, error) {
 	for _, fact := range m.view.ConnectedFrameworks() {
 		info := fact.GetFramework()
-		if info.GetName() != name || info.GetWebuiUrl() == "" || !m.isScheduler(name, info.GetPrincipal()) {
+		if info.GetName() != name || info.GetWebuiUrl() == "" || m.kindOf(info) == "" {
 			continue
 		}
 		client := rest.Client{URL: info.GetWebuiUrl(), Header: http.Header{}, Limit: maxStateSize, HTTP: &http.Client{
@@ -82,11 +76,31 @@ func volumeLabels(total resources.Resources) map[string]namedvolume.Label {
 	return labels
 }
 
-// snapshotAgents returns the connected agents that can run jobs, and whether any agent has a named volume.
-func (m *Master) snapshotAgents() (agents []*snapshots.Agent, haveVolumes bool) {
+// volumeManagers returns the names of the Marathon frameworks that have volumes on an agent or are connected, the usual name first.
+// Without any, it returns the usual name, so that a request fails with an explanation.
+func (m *Master) volumeManagers() (names []string, haveVolumes bool) {
+	owners := map[string]bool{}
+	for _, a := range m.view.Agents(nil) {
+		for _, label := range volumeLabels(a.Total) {
+			owners[label.Framework] = true
+		}
+	}
+	for _, fact := range m.view.RegisteredFrameworks() {
+		if name := fact.Framework.GetName(); m.kindOf(fact.Framework) == service.Marathon && (fact.Connected || owners[name]) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	if names = slices.Compact(names); len(names) == 0 || slices.Contains(names, service.Marathon) {
+		names = append([]string{service.Marathon}, slices.DeleteFunc(names, func(name string) bool { return name == service.Marathon })...)
+	}
+	return names, len(owners) > 0
+}
+
+// snapshotAgents returns the connected agents that can run jobs.
+func (m *Master) snapshotAgents() (agents []*snapshots.Agent) {
 	_, outdated := m.view.AgentVersions(version.Reported())
 	for _, a := range m.view.Agents(nil) {
-		haveVolumes = haveVolumes || len(volumeLabels(a.Total)) > 0
 		if reported, differs := outdated[a.ID()]; a.Fact.Connected && (!differs || version.Level(reported) >= version.Snapshots.Level) {
 			agents = append(agents, &snapshots.Agent{Id: a.ID(), Host: a.Fact.Agent.GetHostname()})
 		}
@@ -94,17 +108,26 @@ func (m *Master) snapshotAgents() (agents []*snapshots.Agent, haveVolumes bool) 
 	slices.SortFunc(agents, func(a, b *snapshots.Agent) int {
 		return cmp.Or(strings.Compare(a.Host, b.Host), strings.Compare(a.Id, b.Id))
 	})
-	return agents, haveVolumes
+	return agents
 }
 
 func (m *Master) surveyVolumes(ctx context.Context) *snapshots.Surveyed {
-	agents, haveVolumes := m.snapshotAgents()
-	survey, found := &snapshots.Surveyed{Agents: agents}, &marathon.VolumesFound{}
-	if err := m.askScheduler(ctx, "marathon", "/v2/volumes", found); err != nil && haveVolumes {
-		survey.Error = "the volumes are unknown: " + strings.ToValidUTF8(err.Error(), "?")
-		return survey
+	managers, haveVolumes := m.volumeManagers()
+	survey, managerOf := &snapshots.Surveyed{Agents: m.snapshotAgents()}, map[string]string{}
+	var all []*marathon.VolumeStatus
+	for _, name := range managers {
+		found := &marathon.VolumesFound{}
+		if err := m.askScheduler(ctx, name, "/v2/volumes", found); err != nil && haveVolumes {
+			survey.Error = "the volumes are unknown: " + strings.ToValidUTF8(err.Error(), "?")
+			return survey
+		}
+		for _, v := range found.Volumes { // Snapshots have only the name of their volume, so the first framework keeps it.
+			if managerOf[v.Name] = cmp.Or(managerOf[v.Name], name); managerOf[v.Name] == name {
+				all = append(all, v)
+			}
+		}
 	}
-	for _, v := range found.Volumes {
+	for _, v := range all {
 		if v.State != "ready" && v.State != "unavailable" {
 			continue
 		}
@@ -135,8 +158,6 @@ func policyOf(backup *marathon.VolumeBackup) *snapshots.Policy {
 	return policy
 }
 
-var statePaths = map[string]string{"marathon": "/v2/backup", "chronos": "/v1/scheduler/backup", "troupe-batch": "/v1/backup"}
-
 // wholeState returns the file of `troupe backup`, and a digest of its entries. Unlike that command, it fails if a scheduler's
 // state is missing, because a restore takes the latest snapshot.
 func (m *Master) wholeState(ctx context.Context) (file []byte, digest string, err error) {
@@ -154,10 +175,10 @@ func (m *Master) wholeState(ctx context.Context) (file []byte, digest string, er
 		if !strings.HasPrefix(entry.Key, "framework/") || proto.Unmarshal(entry.Value, registered) != nil || registered.UnregisteredTime != nil {
 			continue
 		}
-		name := registered.Info.GetName()
-		if m.isScheduler(name, registered.Info.GetPrincipal()) && !slices.ContainsFunc(whole.Frameworks, func(f *local.FrameworkData) bool { return f.Framework == name }) {
+		name, kind := registered.Info.GetName(), m.kindOf(registered.Info)
+		if kind != "" && !slices.ContainsFunc(whole.Frameworks, func(f *local.FrameworkData) bool { return f.Framework == name }) {
 			state := &local.FrameworkData{}
-			if err := m.askScheduler(ctx, name, statePaths[webui.ServiceKind(name)], state); err != nil {
+			if err := m.askScheduler(ctx, name, service.StatePath(kind), state); err != nil {
 				return nil, "", err
 			}
 			whole.Frameworks = append(whole.Frameworks, state)

@@ -34,7 +34,7 @@ func (m *Master) ownTroubles() (all []*trouble.Trouble) {
 
 // withoutStandby finds instances of Marathon and Chronos whose host is a single point of failure, in a cluster whose
 // masters tolerate the loss of a host.
-func withoutStandby(services []service, known []trouble.Missing, masters []string, now time.Time) (found []*trouble.Trouble) {
+func withoutStandby(services []listedService, known []trouble.Missing, masters []string, now time.Time) (found []*trouble.Trouble) {
 	hosts := map[string]bool{}
 	for _, address := range masters {
 		host, _, _ := net.SplitHostPort(address)

@@ -76,7 +76,7 @@ func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
 }
 
 // isOpen reports whether a service responds to a client without credentials.
-func (m *Master) isOpen(ctx context.Context, one service) bool {
+func (m *Master) isOpen(ctx context.Context, one listedService) bool {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(one.URL, "/")+"/metrics", nil)
 	if err != nil {
 		return false

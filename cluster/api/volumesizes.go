@@ -49,7 +49,7 @@ func (m *Master) volumeSizes(ctx context.Context, who rights.Set) (visible []*sn
 			}
 		}
 	}
-	agents, _ := m.snapshotAgents()
+	agents := m.snapshotAgents()
 	var running []<-chan struct{}
 	for _, agent := range agents {
 		if wanted[agent.Id] != nil {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/service"
 )
 
 //go:embed static
@@ -63,28 +64,21 @@ func Chronos(api http.Handler, master func(context.Context) (string, error)) htt
 	return withPages(api, "chronos.html", master)
 }
 
-// ServiceKind returns the kind of a service by its name: marathon, chronos, troupe-batch, or "" for others.
-func ServiceKind(name string) string {
-	for _, kind := range []string{"marathon", "chronos", "troupe-batch"} {
-		if strings.Contains(strings.ToLower(name), kind) {
-			return kind
-		}
-	}
-	return ""
-}
-
 var servicePages = sync.OnceValue(func() map[string]http.Handler {
-	return map[string]http.Handler{"marathon": pages("marathon.html"), "chronos": pages("chronos.html")}
+	return map[string]http.Handler{service.Marathon: pages("marathon.html"), service.Chronos: pages("chronos.html")}
 })
 
-// ServicePage returns the handler of a master for the page of a service at /services/NAME/ and its files, and nil for
-// other paths, such as those of the service's API.
-func ServicePage(urlPath string) http.Handler {
+// PageOfService returns the handler of a master for the page of a service at /services/NAME/ and its files, and nil for
+// other paths, such as those of the service's API. kindOf returns the kind of the service with a name.
+func PageOfService(urlPath string, kindOf func(name string) string) http.Handler {
 	below, found := strings.CutPrefix(urlPath, "/services/")
 	name, rest, isBelow := strings.Cut(below, "/")
-	files := servicePages()[ServiceKind(name)]
+	if !found || !isBelow || rest != "" && !strings.HasPrefix(rest, "ui/") {
+		return nil
+	}
+	files := servicePages()[kindOf(name)]
 	switch {
-	case !found || !isBelow || files == nil || rest != "" && !strings.HasPrefix(rest, "ui/"):
+	case files == nil:
 		return nil
 	case rest == "ui/cluster":
 		return masterPage("")

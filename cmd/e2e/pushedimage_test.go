@@ -60,6 +60,7 @@ func TestAppRunsPushedImages(t *testing.T) {
 
 func testAppRunsPushedImages(t *testing.T, agentFlags ...string) {
 	c, agent := startImageCluster(t, agentFlags...)
+	c.renameMarathon("apps")
 	call := func(d *daemon, method, path string, body, result any, refusal string) {
 		t.Helper()
 		_, err := rest.Client{URL: "http://" + d.address}.Call(t.Context(), method, path, body, result)

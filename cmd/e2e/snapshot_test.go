@@ -43,12 +43,21 @@ func (c *volumeCluster) snapshotsOf(volume string) []string {
 	return strings.Fields(troupe(c.t, []string{"MESOS_MASTER=" + c.master.address}, "snapshot", "list", volume, "-o", "name").stdout)
 }
 
+// renameMarathon gives the framework a name that doesn't reveal its kind.
+func (c *volumeCluster) renameMarathon(name string) {
+	c.marathon.kill(syscall.SIGTERM)
+	c.marathon.args = append(c.marathon.args, "--framework_name="+name)
+	c.marathon.restart()
+	c.await(name+" +active", "frameworks")
+}
+
 // A volume is saved and restored with the real restic while its app runs, and restic alone can read the result with the kit.
 func TestSnapshotsRestoreVolume(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
 	needProgram(t, "restic")
 	c := startVolumeCluster(t)
+	c.renameMarathon("apps")
 	folder := t.TempDir()
 	repository, kit := filepath.Join(folder, "repository"), filepath.Join(folder, "recovery.kit")
 	definition := func(backup string) string {
@@ -61,6 +70,7 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	rows("x")
 	c.await(`"lastUsedAt": "2`, "volume", "list", "-o", "json")
 
+	c.succeeds("state of apps: ", "backup", filepath.Join(folder, "registry.backup"))
 	c.fails("not set up", "snapshot", "list")
 	c.fails("invalid repository", "snapshot", "setup", "--to=https://example.com", "--kit="+kit)
 	c.succeeds(`(?s)reached from host1, host2.* of state .* of /shop/data `, "snapshot", "setup", "--to="+repository, "--kit="+kit)

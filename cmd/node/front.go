@@ -59,12 +59,14 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.options.Join.ServeHTTP(w, r)
 		return
 	}
-	if page := webui.ServicePage(r.URL.Path); page != nil {
+	if page := webui.PageOfService(r.URL.Path, f.serviceKind); page != nil {
 		page.ServeHTTP(w, r)
 		return
 	}
 	f.current.Load().ServeHTTP(w, r)
 }
+
+func (f *front) serviceKind(name string) string { return f.current.Load().ServiceKind(name) }
 
 // refusingOtherSites exempts the requests of nodes for images. They need a token that no web page has, and use the names in the
 // list of masters, which can be aliases.
@@ -156,7 +158,7 @@ func (f *front) lead(t *term) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	f.services.Store(&termServices{Services: services, registrar: f.node.runtime.PID(registrarName), began: time.Now()})
+	f.services.Store(&termServices{Services: services, registrar: f.node.runtime.PID(registrarName), began: time.Now(), kindOf: f.serviceKind})
 	t.closers = append(t.closers, func() error { f.services.Store(nil); view.close(); return nil })
 	return view.messenger.Self().Text(), nil
 }

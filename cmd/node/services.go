@@ -27,6 +27,7 @@ type termServices struct {
 	*operator.Services
 	registrar actors.PID
 	began     time.Time
+	kindOf    func(framework string) string
 
 	mu     sync.Mutex           // held while stored is read or written
 	stored *local.KnownServices // nil: not read yet

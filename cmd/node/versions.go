@@ -14,7 +14,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/api/operator"
 	"github.com/troupe-project/troupe/cluster/rest"
-	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -129,7 +128,7 @@ func (t *termServices) versions(framework string) *local.ClusterVersions {
 	for _, one := range t.All() {
 		instance, isInstance := strings.CutPrefix(one.Name, operator.InstanceService)
 		at := strings.LastIndexByte(instance, ' ')
-		if isInstance && at >= 0 && !isLongMissing(one) && (instance[:at] == framework || webui.ServiceKind(instance[:at]) != "") {
+		if isInstance && at >= 0 && !isLongMissing(one) && (instance[:at] == framework || t.kindOf(instance[:at]) != "") {
 			versions.Servers = append(versions.Servers, &local.ServerVersion{
 				Name: instance[:at], Address: instance[at+1:], Version: one.Version, Missing: !one.Since.IsZero()})
 		}

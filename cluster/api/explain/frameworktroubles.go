@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/service"
 	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -60,13 +61,13 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 			gone.Next = "troupe restore --help"
 		} else if cause := cmp.Or(cause, s.lackedToken(f, now)); cause != "" {
 			gone.Text += " (" + cause + ")"
-		} else if slices.Contains(packagedFrameworks, info.GetName()) && info.GetHostname() != "" {
-			gone.Hosts, gone.Unit = []string{info.GetHostname()}, units.Of(info.GetName())
+		} else if service.ClaimedKind(info) != "" && info.GetHostname() != "" {
+			gone.Hosts, gone.Unit = []string{info.GetHostname()}, units.Of(service.ClaimedKind(info))
 			gone.Next = lastMessages(info.GetHostname(), gone.Unit)
 		}
 		if len(active) > 0 {
 			effect := "its tasks continue, but failed ones aren't replaced"
-			if f.Fact.Framework.GetName() == "chronos" {
+			if service.ClaimedKind(f.Fact.Framework) == service.Chronos {
 				effect = "its runs continue, but no jobs start"
 			}
 			gone.Text += "; " + effect
@@ -74,7 +75,9 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		} else if len(unattended) > 0 {
 			gone.Text += ", so its apps aren't restarted"
 		} else if isIdle {
-			work := map[string]string{"marathon": "no apps are started", "chronos": "no jobs run", "troupe-batch": "no batch jobs start"}[f.Fact.Framework.GetName()]
+			work := map[string]string{
+				service.Marathon: "no apps are started", service.Chronos: "no jobs run", service.Batch: "no batch jobs start",
+			}[service.ClaimedKind(f.Fact.Framework)]
 			gone.Severity, gone.Text = trouble.Severity_WARNING, gone.Text+", so "+work+" (if it is no longer needed: "+command("teardown", f.ID())+")"
 		}
 		found = append(append(found, gone), unattended...)
@@ -127,14 +130,14 @@ func appOf(task *view.Task) string {
 // jobs. A restart or a failover takes less than returnTime.
 func (s *snapshot) isExpected(f *view.Framework, now time.Time) bool {
 	info := f.Fact.Framework
-	return slices.Contains(packagedFrameworks, info.GetName()) && !secrets.IsConfined(info.Labels) && !s.hasNamesake(f) &&
+	return service.ClaimedKind(info) != "" && !s.hasNamesake(f) &&
 		now.Sub(s.view.Away(f.ID())) >= returnTime && now.Sub(atSeconds(s.self.ElectedTime)) >= returnTime
 }
 
 // hasNamesake reports whether a framework is Marathon or Chronos, and a connected one has the same name.
 func (s *snapshot) hasNamesake(f *view.Framework) bool {
 	name := f.Fact.Framework.GetName()
-	return slices.Contains(packagedFrameworks, name) && slices.ContainsFunc(s.registered, func(other *view.Framework) bool {
+	return service.ClaimedKind(f.Fact.Framework) != "" && slices.ContainsFunc(s.registered, func(other *view.Framework) bool {
 		return other.Fact.Connected && other.Fact.Framework.GetName() == name && other.Fact.Framework.GetPrincipal() == f.Fact.Framework.GetPrincipal()
 	})
 }
@@ -157,7 +160,7 @@ func crashingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 	for _, f := range s.registered {
 		info := f.Fact.Framework
 		recent := slices.DeleteFunc(slices.Clone(f.Disconnections), func(at time.Time) bool { return now.Sub(at) > crashWindow })
-		if len(recent) < manyCrashes || !slices.Contains(packagedFrameworks, info.GetName()) {
+		if len(recent) < manyCrashes || service.ClaimedKind(info) == "" {
 			continue
 		}
 		first, last := recent[0], recent[len(recent)-1]
@@ -170,7 +173,7 @@ func crashingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		}
 		if info.GetHostname() != "" {
 			crashing.Hosts = []string{info.GetHostname()}
-			crashing.Next = text.ShellLine("ssh", info.GetHostname()) + " journalctl --unit=" + units.Of(info.GetName()) + " --lines=50"
+			crashing.Next = text.ShellLine("ssh", info.GetHostname()) + " journalctl --unit=" + units.Of(service.ClaimedKind(info)) + " --lines=50"
 		}
 		found = append(found, crashing)
 	}

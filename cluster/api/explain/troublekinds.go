@@ -155,9 +155,6 @@ func lastMessages(host, unit string) string {
 	return text.ShellLine("ssh", host) + " journalctl --unit=" + unit + " --output=cat --lines=5"
 }
 
-// packagedFrameworks have a systemd unit.
-var packagedFrameworks = []string{"marathon", "chronos", "troupe-batch"}
-
 // returnTime is the time after a failover from which missing agents are reported. Most re-register within seconds.
 const returnTime = 30 * time.Second
 

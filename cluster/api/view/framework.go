@@ -200,6 +200,18 @@ func (v *OfMaster) ConnectedFrameworks() (connected []*local.FrameworkChanged) {
 	return connected
 }
 
+// RegisteredFrameworks is like ConnectedFrameworks, but includes those that are expected to return.
+func (v *OfMaster) RegisteredFrameworks() (registered []*local.FrameworkChanged) {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	for node := range v.frameworks.Read {
+		if node.fact != nil {
+			registered = append(registered, node.fact)
+		}
+	}
+	return registered
+}
+
 // Frameworks returns all frameworks that a reader may view, with their tasks.
 func (v *OfMaster) Frameworks(who rights.Set) (registered, completed []*Framework) {
 	registered, completed = v.snapshots()

@@ -258,9 +258,7 @@ func (e Endpoint) awaitsFramework(ctx context.Context, name string) bool {
 		return false
 	}
 	listed, _ := e.MasterCall(ctx, masterv1.Call_GET_FRAMEWORKS) // After an error, none is listed.
-	return slices.ContainsFunc(listed.GetGetFrameworks().GetFrameworks(), func(f *masterv1.Response_GetFrameworks_Framework) bool {
-		return f.GetRecovered() && strings.Contains(strings.ToLower(f.GetFrameworkInfo().GetName()), name)
-	})
+	return slices.ContainsFunc(frameworksFor(name, listed), (*masterv1.Response_GetFrameworks_Framework).GetRecovered)
 }
 
 // service returns the place of a service that is registered with the master.
@@ -289,20 +287,24 @@ func (e Endpoint) service(ctx context.Context, name string) (place, error) {
 
 // servicePath returns the path below which the master forwards requests to a service; empty if it doesn't, like Mesos.
 func (e Endpoint) servicePath(ctx context.Context, kind string) string {
-	var answer struct{ Services []struct{ Kind, Path string } }
+	type listed struct{ Name, Kind, Path string }
+	var answer struct{ Services []listed }
 	if err := e.Get(ctx, "/services", &answer); err != nil {
 		return ""
 	}
-	path := ""
-	for _, service := range answer.Services {
-		if service.Kind == kind && path != "" {
-			return "" // The user must choose one.
-		}
-		if service.Kind == kind {
-			path = service.Path
+	found := slices.DeleteFunc(answer.Services, func(one listed) bool { return one.Kind != kind })
+	hasOtherName := func(one listed) bool { return one.Name != "" && !isNamed(one.Name, kind) }
+	if slices.ContainsFunc(found, hasOtherName) {
+		frameworks, err := e.MasterCall(ctx, masterv1.Call_GET_FRAMEWORKS)
+		chosen := frameworksFor(kind, frameworks)
+		if err != nil || len(chosen) > 0 && isNamed(chosen[0].GetFrameworkInfo().GetName(), kind) || slices.ContainsFunc(found, func(one listed) bool { return !hasOtherName(one) }) {
+			found = slices.DeleteFunc(found, hasOtherName)
 		}
 	}
-	return path
+	if len(found) != 1 { // The user must choose one of several.
+		return ""
+	}
+	return found[0].Path
 }
 
 // answers reports whether something listens on an address of this host.

@@ -29,6 +29,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+	"github.com/troupe-project/troupe/messages/service"
 )
 
 // Endpoint is the HTTP API of a master or agent, which can also be one of Mesos.
@@ -470,16 +471,35 @@ func (c *Complaint) Suffix() string {
 	return ": " + c.last
 }
 
-// ServiceURLs returns the addresses of the active frameworks whose names contain a text, such as marathon. Any framework
+// frameworksFor returns the frameworks whose names contain a text, such as marathon, or else those of that kind. Commands therefore
+// don't turn to a second Marathon while the usual one is disconnected.
+func frameworksFor(text string, listed *masterv1.Response) []*masterv1.Response_GetFrameworks_Framework {
+	var named, declared []*masterv1.Response_GetFrameworks_Framework
+	for _, f := range listed.GetGetFrameworks().GetFrameworks() {
+		if info := f.GetFrameworkInfo(); isNamed(info.GetName(), text) && info.GetWebuiUrl() != "" {
+			named = append(named, f)
+		} else if service.ClaimedKind(info) == text {
+			declared = append(declared, f)
+		}
+	}
+	if len(named) > 0 {
+		return named
+	}
+	return declared
+}
+
+func isNamed(name, text string) bool { return strings.Contains(strings.ToLower(name), text) }
+
+// ServiceURLs returns the addresses of the active frameworks whose names contain a text, or else of those of that kind. Any framework
 // can claim an address, so don't send credentials there. After a failover, it waits until they have re-registered.
 func (e Endpoint) ServiceURLs(ctx context.Context, name string) ([]string, error) {
 	for began := time.Now(); ; {
 		answer, err := e.MasterCall(ctx, masterv1.Call_GET_FRAMEWORKS)
 		var found []string
 		isAwaited := false
-		for _, framework := range answer.GetGetFrameworks().GetFrameworks() {
+		for _, framework := range frameworksFor(name, answer) {
 			info := framework.GetFrameworkInfo()
-			if info.GetWebuiUrl() == "" || !strings.Contains(strings.ToLower(info.GetName()), name) {
+			if info.GetWebuiUrl() == "" {
 				continue
 			}
 			if framework.GetActive() {

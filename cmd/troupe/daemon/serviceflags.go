@@ -30,6 +30,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	services "github.com/troupe-project/troupe/messages/service"
 )
 
 // serviceFlags are the common flags of framework daemons with an API, such as Marathon. They configure the master, the
@@ -66,6 +67,7 @@ func newServiceFlags(set *flags.Set, daemon string, group clusteraccess.Group, m
 	}, more...) {
 		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: capability.Enum()})
 	}
+	services.Declare(info, frameworkOf(daemon))
 	return serviceFlags{
 		daemon: daemon, set: set, way: cli.DefineAccessFlags(set).WithoutProxy(), master: cli.DefineMasterPlace(set),
 		loggingFlags: defineLoggingFlags(set), traceFlags: defineTraceFlags(set), site: defineSiteFlags(set),

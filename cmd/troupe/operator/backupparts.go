@@ -18,28 +18,25 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
-	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/service"
 )
 
 // A cluster can only be restored with two things that may be outside of the masters' registry: the state of Marathon and
 // Chronos, and the data key of the secrets.
 
-// scheduler is Marathon, Chronos or the batch queue, with the path of its state.
-type scheduler struct {
-	cli.Service
-	path string
-}
+// scheduler is Marathon, Chronos or the batch queue. Its Flag is its kind.
+type scheduler struct{ cli.Service }
 
 func defineSchedulers(set *flags.Set, cluster *cli.Cluster) []scheduler {
-	all := []scheduler{{cli.Service{Flag: "marathon"}, "/v2/backup"}, {cli.Service{Flag: "chronos"}, "/v1/scheduler/backup"}}
+	all := []scheduler{{cli.Service{Flag: service.Marathon}}, {cli.Service{Flag: service.Chronos}}}
 	for i := range all {
 		all[i].Service = all[i].DefineAddress(set)
 		all[i].Cluster = cluster
 	}
 	// The batch queue is always reached through the master.
-	return append(all, scheduler{cli.Service{Flag: batch.Service, Cluster: cluster, Credential: cli.CredentialIn("BATCH_CREDENTIAL")}, "/v1/backup"})
+	return append(all, scheduler{cli.Service{Flag: service.Batch, Cluster: cluster, Credential: cli.CredentialIn("BATCH_CREDENTIAL")}})
 }
 
 // addState adds the state of a scheduler that is registered but doesn't store it in the masters.
@@ -50,13 +47,13 @@ func (s scheduler) addState(ctx context.Context, backup *registry.Backup) error 
 			return false
 		}
 		name := registered.Info.GetName()
-		return strings.Contains(strings.ToLower(name), s.Flag) &&
+		return service.ClaimedKind(registered.Info) == s.Flag &&
 			!slices.ContainsFunc(backup.Frameworks, func(stored *local.FrameworkData) bool { return stored.Framework == name })
 	}
 	if !slices.ContainsFunc(backup.Entries, isMissing) {
 		return nil
 	}
-	answer, err := s.Send(ctx, http.MethodGet, s.path, nil)
+	answer, err := s.Send(ctx, http.MethodGet, service.StatePath(s.Flag), nil)
 	state := &local.FrameworkData{}
 	if err == nil {
 		err = codec.UnmarshalJSON(answer, state)
@@ -65,7 +62,7 @@ func (s scheduler) addState(ctx context.Context, backup *registry.Backup) error 
 		backup.Frameworks = append(backup.Frameworks, state)
 	}
 	if err == nil && slices.ContainsFunc(backup.Entries, isMissing) {
-		err = fmt.Errorf("another framework with such a name is registered in addition to %s", cli.Printable(state.Framework))
+		err = fmt.Errorf("another framework of this kind is registered in addition to %s", cli.Printable(state.Framework))
 	}
 	return err
 }

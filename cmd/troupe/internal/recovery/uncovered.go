@@ -11,17 +11,18 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/service"
 )
 
 // A backup doesn't cover a service that stored its state outside of the masters, like those of a single master. A restore replaces
 // everything that the masters store, so it would erase that state if it has moved to them since.
 
-// uncovered returns the names of the frameworks that are registered in a backup, but have no state in it.
-func uncovered(backup registry.Backup) (names []string) {
+// uncovered returns the names of the frameworks that are registered in a backup, but have no state in it. It can be limited to
+// Marathon, Chronos and the batch queue.
+func uncovered(backup registry.Backup, onlyServices bool) (names []string) {
 	_ = each(&backup.Entries, keyFramework, func(f *local.RegisteredFramework) bool { // The restore reports a damaged backup.
-		if name := f.Info.GetName(); f.UnregisteredTime == nil && !hasState(backup, name) {
+		if name := f.Info.GetName(); f.UnregisteredTime == nil && !hasState(backup, name) && (!onlyServices || service.ClaimedKind(f.Info) != "") {
 			names = append(names, name)
 		}
 		return false
@@ -37,7 +38,7 @@ func hasState(backup registry.Backup, name string) bool {
 // KeepUncovered adds the present state of the services that a backup doesn't cover to it, and prints a note. A service that
 // wasn't registered at the time of the backup begins empty.
 func KeepUncovered(out io.Writer, backup *registry.Backup, present []*local.FrameworkData) {
-	names := uncovered(*backup)
+	names := uncovered(*backup, false)
 	for _, current := range present {
 		if slices.Contains(names, current.Framework) {
 			backup.Frameworks = append(backup.Frameworks, proto.CloneOf(current))
@@ -50,10 +51,8 @@ func KeepUncovered(out io.Writer, backup *registry.Backup, present []*local.Fram
 func WarnOfErased(out io.Writer, backup registry.Backup, present []*local.FrameworkData, unreadable error) {
 	var warnings []string
 	if unreadable != nil {
-		for _, name := range uncovered(backup) {
-			if kind := strings.ToLower(name); strings.Contains(kind, "marathon") || strings.Contains(kind, "chronos") || strings.Contains(kind, batch.Service) {
-				warnings = append(warnings, name+"; if the masters store it, the restore erases it")
-			}
+		for _, name := range uncovered(backup, true) {
+			warnings = append(warnings, name+"; if the masters store it, the restore erases it")
 		}
 	}
 	for _, current := range present {
