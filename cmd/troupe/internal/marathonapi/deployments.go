@@ -22,28 +22,6 @@ func (d Deployment) IsAtGate() bool {
 	return len(d.CurrentActions) > 0 && slices.Contains([]string{"ReleaseApplication", "CanaryApplication"}, d.CurrentActions[0].Action)
 }
 
-// AwaitsRelease reports whether the current step or a later one runs a release.
-func (d Deployment) AwaitsRelease() bool {
-	for i, step := range d.Steps {
-		if i+1 >= d.CurrentStep && len(step.Actions) > 0 && step.Actions[0].Action == "ReleaseApplication" {
-			return true
-		}
-	}
-	return false
-}
-
-// Awaits reports whether the current step or a later one has this action, such as ReleaseApplication, for an app.
-func (d Deployment) Awaits(kind, id string) bool {
-	for i, step := range d.Steps {
-		for _, action := range step.Actions {
-			if i+1 >= d.CurrentStep && action.Action == kind && action.App == id {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // IsUpdating reports whether the current step launches or kills instances of an app.
 func (d Deployment) IsUpdating(id string) bool {
 	return !d.IsAtGate() && slices.ContainsFunc(d.CurrentActions, func(action struct{ Action, App string }) bool { return action.App == id })
