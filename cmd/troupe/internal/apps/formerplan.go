@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protojson"
-
 	"github.com/troupe-project/troupe/actors/framework/marathon/effects"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
@@ -79,7 +77,7 @@ func typedApp(fields map[string]any) (*pb.App, error) {
 		return app, nil
 	}
 	text, _ := json.Marshal(fields) // It was decoded from JSON.
-	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(text, app); err != nil {
+	if err := decodeMessage(text, app); err != nil {
 		return nil, fmt.Errorf("read the definition of %s: %w", fields["id"], err)
 	}
 	return app, nil

@@ -12,8 +12,6 @@ import (
 	"strconv"
 	"strings"
 
-	"google.golang.org/protobuf/encoding/protojson"
-
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/pattern"
@@ -136,7 +134,7 @@ func (d Declared) plan(ctx context.Context, definitions []map[string]any, force 
 	}
 	for i, text := range answer.Unlisted {
 		plan.Unlisted[i] = &pb.UnlistedApp{}
-		if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(text, plan.Unlisted[i]); err != nil {
+		if err := decodeMessage(text, plan.Unlisted[i]); err != nil {
 			return GroupPlan{}, fmt.Errorf("unexpected response of %s to /v2/plan: %w", d.Name(), err)
 		}
 	}
