@@ -23,7 +23,7 @@ import (
 // debian is the path to which .ci/setup extracts the initial file system of each machine.
 const debian = "/usr/local/lib/troupe-debian"
 
-// patience is the timeout for a single command, much longer than any of them needs.
+// patience is how long a command may print nothing. On a busy machine, one that builds and pulls images needs longer in all.
 const patience = 2 * time.Minute
 
 //go:embed boot
@@ -192,9 +192,7 @@ func (m *Machine) Run(script string) (output string, status int, err error) {
 	if err := command.Start(); err != nil {
 		return "", 0, err
 	}
-	late := time.AfterFunc(patience, func() { command.Process.Kill() })
-	defer late.Stop()
-	err = command.Wait()
+	err = waitWhilePrinting(command, printed)
 	if _, ended := err.(*exec.ExitError); err != nil && !ended {
 		return "", 0, err
 	}
@@ -221,5 +219,23 @@ func (m *Machine) Put(from, to string) {
 	target := fmt.Sprintf("/proc/%d/root%s", m.init.Process.Pid, to)
 	if output, err := exec.Command("install", "-D", from, target).CombinedOutput(); err != nil {
 		m.t.Fatalf("copy %s into the machine: %v: %s", from, err, output)
+	}
+}
+
+// waitWhilePrinting waits for a command, and kills it when its output stops growing.
+func waitWhilePrinting(command *exec.Cmd, output *os.File) error {
+	ended := make(chan error, 1)
+	go func() { ended <- command.Wait() }()
+	for size := int64(0); ; {
+		select {
+		case err := <-ended:
+			return err
+		case <-time.After(patience):
+		}
+		if info, err := output.Stat(); err == nil && info.Size() > size {
+			size = info.Size()
+		} else {
+			command.Process.Kill()
+		}
 	}
 }
