@@ -666,6 +666,10 @@ func (w *world) see(effects actortest.Effects) {
 			w.showVolumes(msg)
 		case *pb.AppsChanged:
 			fmt.Fprintf(&w.out, "deployment %s\n", short(msg.DeploymentId))
+		case *pb.OperationsFound:
+			for _, op := range msg.Operations {
+				fmt.Fprintln(&w.out, describeOperation(op))
+			}
 		case *wire.ReportTroubles:
 			fmt.Fprintf(&w.out, "%s\n", codec.Describe(withoutRepetitions(msg)))
 		default:

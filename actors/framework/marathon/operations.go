@@ -20,8 +20,8 @@ import (
 // This file stores operations and carries out their steps, with the permissions that their senders had. Package operation decides.
 
 const (
-	// operationInterval is how often open operations are advanced, besides at the end of each deployment.
-	operationInterval = 250 * time.Millisecond
+	// Open operations are advanced at the end of each deployment, and at an interval that grows with the age of the newest one.
+	minOperationInterval, maxOperationInterval = 250 * time.Millisecond, 5 * time.Second
 	// operationMemory is how long clients can read the result of an operation.
 	operationMemory = 10 * time.Minute
 	// The limits of a top-level group, for users other than the admins of /. Ended operations are forgotten to stay within them.
@@ -33,6 +33,7 @@ type operations struct {
 	open, ended ordered.Map[string, *pb.Operation]
 	timer       actors.Timer
 	due         time.Time // of the timer
+	newest      time.Time // when the last one was started or loaded
 	isUrgent    bool      // A deployment has ended in this turn.
 }
 
@@ -58,6 +59,7 @@ func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) 
 			m.keepOperation(earlier)
 		}
 	}
+	m.operations.newest = s.Now()
 	m.keepOperation(op)
 	m.answerWithOperations(s, op)
 }
@@ -205,6 +207,7 @@ func (m *Marathon) restoreOperation(s *framework.Session, op *pb.Operation) erro
 	if op.Format > operation.Format {
 		return fmt.Errorf("the operation has the format %d of a newer version; upgrade this instance", op.Format)
 	}
+	m.operations.newest = s.Now()
 	if operation.Reload(op, s.Now()); op.EndedAt == "" {
 		m.operations.open.Set(op.Id, op)
 	} else {
@@ -221,7 +224,7 @@ func (m *Marathon) watchOperations(s *framework.Session) {
 	case o.open.Len() > 0 && o.isUrgent:
 		wait = 0
 	case o.open.Len() > 0:
-		wait = operationInterval
+		wait = min(max(s.Now().Sub(o.newest)/100, minOperationInterval), maxOperationInterval)
 	}
 	if o.isUrgent = false; o.open.Len()+o.ended.Len() == 0 || o.timer != 0 && !s.Now().Add(wait).Before(o.due) {
 		return

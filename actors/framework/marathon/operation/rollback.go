@@ -121,7 +121,7 @@ func hasStartingTask(t *pb.Target, app *pb.AppStatus) bool {
 			started++
 		}
 	}
-	return started > 0 && app.App.GetVersion() == t.Version && started+app.Finished > app.Rollout.GetReady()
+	return started > 0 && app.App.GetVersion() <= t.Version && started+app.Finished > app.Rollout.GetReady()
 }
 
 // toRestore returns the apps that the rollback of a part includes, with the reasons.
