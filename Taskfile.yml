@@ -23,6 +23,10 @@ vars:
     (Batch|Agent|CanariesIn)WebUI|NextSteps|FirstSessionInBrowser|TitlesContainClusterName|\
     ImageTransfersKeepLeader|LargestRequests|BackupsOfRunningSQLite|Image|CustomProgram|ReleasedPrograms|GuidesForMesos|SlurmOracle|\
     ToolsWithoutZooKeeper|MigrateFromZooKeeperAndBack|KitRestoresVolumeWithoutCurrentGeneration|KitStopsTasksOfReplacedCluster|Chronos|\
+    WebUI(Snapshots|Actions)|ChronosWebUI|MarathonWebUIActions|AppUsageAndRecentLogs|LoginFromStandby|AccessAtEveryPort|Certificates|\
+    BuildAndDeploy|PushNamesPinnedApps|FilesInDocker|VolumeIsFilledFromImage|PostgreSQLKeepsRows|DeletionOfVolumesIsConfirmed|\
+    RestoreFromKit|VolumesOfAnAppAreRestoredTogether|ComposeKeepsAnonymousVolumes|ComposeUpgradeWhileStopped|AppsOfGuides|BlueGreenDeployment|Scaling|\
+    ZooKeeperDataLoss|RestoreToZooKeeper|TakeOver(Marathon|Chronos)|WordCount|KilledRollback|Trouble(Frameworks|Masters)|Faults|SecondHost|\
     Packages|PackagesForEachProcessor|ShutdownAndPurge|Laptop|LostFirstMaster|RestoreOnNewHosts|KitOnOneHost|StacksUnder.*)$"
   LONG_TEST: go test -vet=off -count=1 -timeout 90m
   OPERATOR: go test -vet=off -count=1 -timeout 0 -v ./cmd/package -run TestRandomOperator -args --duration=30m
@@ -77,11 +81,8 @@ tasks:
   test:
     desc: Run all tests except those of release-check
     cmds:
-      # These begin first, because they take the longest. Most of them wait while others use the processors. `task lint`
-      # runs vet. In CI, `task race` runs most of the other packages. The listed ones of isolation also run here,
-      # because some of their tests need a static binary or measure memory.
-      - go test {{.TOOLS}} -vet=off -p {{.PACKAGES}} -timeout 40m -skip '{{.SLOW}}' {{.CLI_ARGS}} ./cmd/e2e ./cmd/chaos ./cmd/package ./actors/simulation/...
-        $(test -z "$CI" && echo ./... || go list ./... | grep -E '{{.WITHOUT_RACES}}|/isolation/(cgroups|container|disk)$')
+      # These begin first, because they take the longest. Most of them wait while others use the processors. `task lint` runs vet.
+      - go test {{.TOOLS}} -vet=off -p {{.PACKAGES}} -timeout 40m -skip '{{.SLOW}}' {{.CLI_ARGS}} ./cmd/e2e ./cmd/package ./cmd/chaos {{.ONLY | default "./..."}}
 
   race:
     desc: Run the tests with the race detector, except those without goroutines or with separate processes (needs a C compiler)
@@ -133,6 +134,7 @@ tasks:
     desc: Run the part of release-check that starts daemons and other programs on this machine (root)
     cmds:
       - ./.ci/setup --release
+      - task: race
       - '{{.LONG_TEST}} -p 1 ./... -run ''{{.SLOW}}'''
       - '{{.LONG_TEST}} ./cmd/e2e -run TestDistributionConformance -conformance'
       - TIME_LIMITS=1 {{.LONG_TEST}} ./cmd/e2e -run TestSlurmOracle

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 		os.Exit(runExecutor())
 	}
 	// Tests mostly wait for other processes. The flag -parallel overrides this.
-	flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0)))
+	flag.Set("test.parallel", strconv.Itoa(3*runtime.GOMAXPROCS(0)))
 	if flag.Parse(); testing.Short() {
 		flag.Set("test.run", "^(TestLocalCommand|TestExport)$") // .ci/run has these names, too
 	}
