@@ -35,6 +35,10 @@ type volumeCluster struct {
 }
 
 func startVolumeCluster(t *testing.T, agentFlags ...string) *volumeCluster {
+	return startNamedVolumeCluster(t, "marathon", agentFlags...)
+}
+
+func startNamedVolumeCluster(t *testing.T, framework string, agentFlags ...string) *volumeCluster {
 	c := &volumeCluster{t: t, hosts: map[string]*daemon{}, workDirs: map[string]string{}}
 	c.master = start(t, "master", "--work_dir="+processtest.TempDir(t), "--allocation_interval=10ms", "--agent_ping_timeout=2secs", "--max_agent_ping_timeouts=3")
 	for host, disk := range map[string]string{"host1": "2048", "host2": "1024"} { // New volumes prefer host1.
@@ -45,7 +49,7 @@ func startVolumeCluster(t *testing.T, agentFlags ...string) *volumeCluster {
 			"--resources=cpus:4;mem:1024;ports:[31000-31100];disk:" + disk, "--registration_backoff_factor=10ms"}, agentFlags...)...)
 	}
 	c.master.awaitAgents(2)
-	c.marathon = startMarathon(t, c.master, "--decline_offer_duration=100")
+	c.marathon = startMarathon(t, c.master, "--decline_offer_duration=100", "--framework_name="+framework)
 	return c
 }
 

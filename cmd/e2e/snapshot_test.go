@@ -43,21 +43,12 @@ func (c *volumeCluster) snapshotsOf(volume string) []string {
 	return strings.Fields(troupe(c.t, []string{"MESOS_MASTER=" + c.master.address}, "snapshot", "list", volume, "-o", "name").stdout)
 }
 
-// renameMarathon gives the framework a name that doesn't reveal its kind.
-func (c *volumeCluster) renameMarathon(name string) {
-	c.marathon.kill(syscall.SIGTERM)
-	c.marathon.args = append(c.marathon.args, "--framework_name="+name)
-	c.marathon.restart()
-	c.await(name+" +active", "frameworks")
-}
-
 // A volume is saved and restored with the real restic while its app runs, and restic alone can read the result with the kit.
 func TestSnapshotsRestoreVolume(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
 	needProgram(t, "restic")
-	c := startVolumeCluster(t)
-	c.renameMarathon("apps")
+	c := startNamedVolumeCluster(t, "apps") // The name doesn't reveal the kind.
 	folder := t.TempDir()
 	repository, kit := filepath.Join(folder, "repository"), filepath.Join(folder, "recovery.kit")
 	definition := func(backup string) string {
