@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
@@ -117,7 +118,9 @@ func nameBelow(r *http.Request, endpoint string) string {
 
 // permitted reports whether there is no refusal. Otherwise it responds with status 403.
 func permitted(w http.ResponseWriter, refusal error) bool {
-	if refusal != nil {
+	if complete, is := refusal.(*web.Refusal); is {
+		complete.Send(w)
+	} else if refusal != nil {
 		web.Refuse(http.StatusForbidden, refusal.Error()).Send(w)
 	}
 	return refusal == nil
@@ -154,7 +157,7 @@ func (m *Master) authenticated(require func(*http.Request) error) precondition {
 
 func (m *Master) onlyServices(r *http.Request) error {
 	if !slices.Contains(m.config.ServicePrincipals, m.config.Principal(r)) {
-		return errors.New("this request is only for masters and the services in --service_principals")
+		return web.Refuse(http.StatusForbidden, "this request is only for masters and the services in --service_principals").WithCode(calls.CodeNotService)
 	}
 	return nil
 }

@@ -10,8 +10,10 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/exposure"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // InputsPath is the endpoint at which the leading master decides about a list of exposure.Change. It refuses with the status 409.
@@ -28,14 +30,28 @@ func CheckInputs(ctx context.Context, leader rest.Client, changes []exposure.Cha
 	defer cancel()
 	_, err := leader.Call(ctx, http.MethodPost, InputsPath, InputsRequest{changes}, nil)
 	switch status := rest.StatusOf(err); {
-	case err == nil, status == http.StatusBadRequest, status == http.StatusNotFound: // The master has an earlier version.
+	case err == nil:
 		return nil
-	case status == http.StatusForbidden: // The sender is not a service, so its tasks get no volumes of groups.
+	case rest.CodeOf(err) == calls.CodeNotService: // The sender's tasks get no volumes of groups.
 		return nil
 	case status == http.StatusConflict:
 		return web.Refuse(http.StatusForbidden, rest.Refusal(err).Text())
+	case status == http.StatusForbidden && isBelow(ctx, leader, version.References.Level): // It has no code for that refusal.
+		return nil
+	case (status == http.StatusBadRequest || status == http.StatusNotFound) && isBelow(ctx, leader, inputsLevel):
+		return nil
 	}
 	return web.Unavailable("the leading master must check this change: " + err.Error())
+}
+
+// inputsLevel is the level in version.Features of the first release with InputsPath.
+const inputsLevel = 4
+
+// isBelow reports whether the leading master is known to have a lower level.
+func isBelow(ctx context.Context, leader rest.Client, level int) bool {
+	leader.Header = http.Header{version.Header: {version.Reported()}}
+	header, err := leader.Call(ctx, http.MethodGet, "/health", nil, nil)
+	return err == nil && version.Level(header.Get(version.Header)) < level
 }
 
 // checkVolumes asks the master, because only it knows the users of a volume in all frameworks.
