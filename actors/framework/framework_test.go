@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // teller launches one task on the first offer and logs all events.
@@ -116,7 +117,22 @@ func (k *keeper) Removed(*Session) { k.tell("removed") }
 
 var self = actors.PID{Name: "teller", Address: "10.0.0.9:0"}
 
-// TestScripts runs testdata/*.txt. `new [store] [keeps [records]] [adopts=TASK] [nameless] [repeats] [waits] [idle]`
+// referrer publishes, stores and answers each list that it receives.
+type referrer struct{ keeper }
+
+func (r *referrer) Restored(s *Session, _ []*local.Entry) error {
+	s.PublishReferences("/")
+	return nil
+}
+
+func (r *referrer) Receive(s *Session, msg actors.Message) {
+	group := msg.(*wire.PublishReferences).Groups[0]
+	s.PublishReferences(group.Name, group.Definitions...)
+	s.Store(nil, nil)
+	s.Reply(&local.EventsDelivered{})
+}
+
+// TestScripts runs testdata/*.txt. `new [store] [keeps [records]] [refers] [adopts=TASK] [nameless] [repeats] [waits] [idle]`
 // starts a framework, LeaveCluster makes its scheduler reconcile, `from NAME` delivers one message per line from
 // NAME@10.0.0.1:5050, and `wait D` advances the clock. The output shows the effects of the framework and the events
 // that its scheduler receives.
@@ -150,6 +166,10 @@ func runScripts(t *testing.T, images bool) {
 				var inside Scheduler = scheduler
 				if d.HasArg("keeps") {
 					inside = keeping
+				}
+				if d.HasArg("refers") {
+					referring := &referrer{}
+					inside, scheduler = referring, &referring.teller
 				}
 				rt = actortest.New(self, New(config, inside))
 				if images {

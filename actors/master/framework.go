@@ -19,6 +19,7 @@ import (
 type framework struct {
 	volumes     *volumeUse // nil until it publishes them
 	volumeWaits volumeWaits
+	references  published
 
 	id          string
 	frameworkID *mesos.FrameworkID
@@ -95,6 +96,7 @@ func (m *Master) newFramework(info *mesos.FrameworkInfo) *framework {
 	if f.describe(info); f.isConfined() {
 		f.completed.size = min(f.completed.size, maxConfinedCompleted)
 	}
+	m.expectReferences(f)
 	return f
 }
 
@@ -138,7 +140,7 @@ func timeOf(t *mesos.TimeInfo) time.Time { return time.Unix(0, t.GetNanoseconds(
 
 // registered returns the framework's entry for the registry.
 func (f *framework) registered() *local.RegisteredFramework {
-	r := &local.RegisteredFramework{Info: f.info, RegisteredTime: timeInfo(f.registeredTime), Libprocess: f.libprocess}
+	r := &local.RegisteredFramework{Info: f.info, RegisteredTime: timeInfo(f.registeredTime), Libprocess: f.libprocess, References: f.references.storedState()}
 	if !f.unregisteredTime.IsZero() {
 		r.UnregisteredTime = timeInfo(f.unregisteredTime)
 	}

@@ -94,6 +94,7 @@ func (m *Master) endFramework(ctx actors.Context, f *framework, then continuatio
 	m.frameworks.Delete(f.id)
 	ctx.Send(m.allocator, &local.RemoveFramework{FrameworkId: f.frameworkID})
 	m.completeFramework(ctx, f, then)
+	m.forgetReferences(ctx, f)
 	ctx.Log().Info().Str("framework", f.id).Msg("framework removed")
 }
 

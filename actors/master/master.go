@@ -29,10 +29,11 @@ type Master struct {
 
 	// recovered is set after the registry was read. Before that, calls are rejected, registrations of agents wait, and
 	// other messages are dropped.
-	recovered bool
-	waiting   ordered.Map[actors.PID, actors.Message] // last message of each agent that registered early
-	startTime time.Time
-	registry  pendingRegistry
+	recovered     bool
+	waiting       ordered.Map[actors.PID, actors.Message] // last message of each agent that registered early
+	startTime     time.Time
+	registry      pendingRegistry
+	referenceGate referenceGate
 
 	// Invariant: an agent's ID is in at most one of these four collections, and also in transitions during a write to
 	// the registry. An agent becomes unreachable or gone only after that write has succeeded.
@@ -159,6 +160,7 @@ func (m *Master) Receive(ctx actors.Context, msg actors.Message) {
 		if err := version.Network.Check(msg); err != nil {
 			m.network.outdated = err.Error()
 		}
+		m.reviewReferenceGate(ctx, msg)
 	case *local.UpdateWhitelist:
 		// Sent at the start and after each change.
 		m.whitelist = msg
@@ -208,6 +210,10 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.syncVolumes(ctx, caller{pid: ctx.Sender()}, msg)
 	case *local.HandleSyncVolumes:
 		m.syncVolumes(ctx, caller{principal: msg.Principal, http: true, streamID: msg.StreamId}, msg.Request)
+	case *wire.PublishReferences:
+		m.publishReferences(ctx, caller{pid: ctx.Sender()}, msg)
+	case *local.HandlePublishReferences:
+		m.publishReferences(ctx, caller{principal: msg.Principal, http: true, streamID: msg.StreamId}, msg.Request)
 
 	// Messages from the allocator.
 	case *local.ResourcesAllocated:

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/units"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -84,6 +85,7 @@ func (m *Master) recover(ctx actors.Context, msg *local.RegistryRecovered) {
 	}
 	m.recovered = true
 	m.recoverFrameworks(ctx, registry)
+	m.recoverReferences(ctx, registry.GetReferences())
 	ctx.After(time.Duration(m.config.GetRegistryGcIntervalNanos()), &local.RegistryPruningDue{})
 	if len(registry.GetAgents()) > 0 {
 		ctx.After(m.reregisterTimeout(), &local.RecoveredAgentsDue{})
@@ -128,6 +130,8 @@ func (m *Master) recoverFrameworks(ctx actors.Context, registry *local.Registry)
 		f := m.newFramework(known.GetInfo())
 		f.registeredTime, f.libprocess = timeOf(known.GetRegisteredTime()), known.GetLibprocess()
 		if known.GetUnregisteredTime() == nil {
+			f.references.state, f.references.isStored = known.GetReferences(), known.GetReferences() == references.State_COMPLETE
+			m.expectReferences(f)
 			m.awaitFramework(ctx, f)
 			continue
 		}

@@ -136,6 +136,7 @@ func (m *Master) subscribeAgain(ctx actors.Context, f *framework, from caller, i
 	ctx.Cancel(f.failover)
 	f.failover = 0
 	f.describe(info)
+	m.outdateReferences(f)
 	if f.registeredTime.IsZero() {
 		// Only earlier masters know the time of its first subscription.
 		f.registeredTime = ctx.Now()

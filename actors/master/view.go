@@ -77,6 +77,7 @@ func (m *Master) changedFramework(f *framework) {
 		UnregisteredTime: seconds(f.unregisteredTime),
 		SuppressedRoles:  f.suppressed, OfferConstraints: f.constraints,
 		Troubles: f.troubles, Reports: f.reports, Libprocess: f.recovered && f.libprocess, AwaitedVolumes: f.volumeWaits.awaited,
+		References: f.references.state, ReferencesRejection: f.references.rejection,
 	}
 	if f.streamID == "" {
 		changed.Pid = f.pid.String()

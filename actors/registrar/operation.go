@@ -83,6 +83,8 @@ func perform(o *overlay, msg *local.ApplyRegistryOperation) (changed bool, err e
 	case *local.ApplyRegistryOperation_SetSnapshotRecord:
 		o.put(snapshots.RegistryKey, op.SetSnapshotRecord.Value)
 		return true, nil
+	case *local.ApplyRegistryOperation_ChangeReferences:
+		return changeReferences(o, op.ChangeReferences), nil
 	case *local.ApplyRegistryOperation_AdmitAgent:
 		return admitAgent(o, op.AdmitAgent)
 	case *local.ApplyRegistryOperation_UpdateAgent:

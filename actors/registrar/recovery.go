@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
+	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
@@ -117,6 +118,9 @@ func decodeRegistry(entries map[string][]byte) (*local.Registry, error) {
 func decodeEntry(registry *local.Registry, key string, value []byte) error {
 	if key == snapshots.RegistryKey {
 		return decode(value, &snapshots.Record{})
+	}
+	if strings.HasPrefix(key, prefixReference) {
+		return decodeInto(&registry.References, &references.Stored{}, value)
 	}
 	prefix, _, _ := strings.Cut(key, "/")
 	switch prefix + "/" {

@@ -159,6 +159,7 @@ func messages() map[string]Rule {
 		"troupe.wire.TableConfirmed":        {},
 		"troupe.wire.PortProbed":            {},
 		"troupe.wire.ConsultMember":         {}, // only from masters, whose addresses are known
+		"troupe.wire.PublishReferences":     {}, // only from a subscribed framework
 		"troupe.wire.Resubscribe":           {}, // has a rule as a call
 		"mesos.v1.scheduler.Call":           {}, // see schedulerCalls
 	}

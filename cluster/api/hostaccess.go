@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/exposure"
@@ -22,14 +20,20 @@ import (
 // have chosen an input earlier, and their stored apps and jobs keep writing to its volumes.
 
 // exposedHosts returns a warning for each app, job or other task that has access to its host and an input that deployers control.
-// A task counts while it is active, and a job of Chronos while it is defined.
+// Apps and batch jobs count while their tasks are active, and the definitions of other frameworks while they exist.
 func (m *Master) exposedHosts(ctx context.Context, grantees []*local.Grantee) (found []*trouble.Trouble) {
 	deployers, volumeNames := limitedDeployers(grantees), m.volumeNames()
 	if len(deployers) == 0 {
 		return nil
 	}
 	frameworks, _ := m.view.Frameworks(nil)
-	workloads := m.definedJobs(ctx, frameworks)
+	published := m.view.References()
+	workloads := m.formerJobs(ctx, published)
+	for _, one := range published {
+		if kind := m.kindOf(one.Fact.Framework); !isFormer(one) && kind != service.Marathon && kind != service.Batch {
+			workloads = append(workloads, workloadsOf(one)...)
+		}
+	}
 	for _, f := range frameworks {
 		for _, task := range slices.Backward(f.Tasks) {
 			if !task.GetState().IsTerminal() && exposure.HostAccess(task.Task) != "" {
@@ -53,40 +57,6 @@ func (m *Master) exposedHosts(ctx context.Context, grantees []*local.Grantee) (f
 	}
 	return found
 }
-
-// jobDefinitions contains the jobs that each Chronos has last listed, by framework ID.
-type jobDefinitions struct {
-	sync.Mutex
-	listed map[string][]exposure.Workload
-	expiry time.Time
-}
-
-// definedJobs returns the jobs of Chronos. While it doesn't respond, its last list counts. Reading the lists is limited to one
-// percent of the time.
-func (m *Master) definedJobs(ctx context.Context, frameworks []*view.Framework) (all []exposure.Workload) {
-	known := &m.jobDefinitions
-	known.Lock()
-	defer known.Unlock()
-	listed, isDue := map[string][]exposure.Workload{}, !time.Now().Before(known.expiry)
-	for _, f := range frameworks {
-		info := f.Fact.GetFramework()
-		if m.kindOf(info) != service.Chronos {
-			continue
-		}
-		listed[f.ID()] = known.listed[f.ID()]
-		if begun := time.Now(); isDue {
-			if jobs, err := m.definedWorkloads(ctx, info); err == nil {
-				listed[f.ID()], known.expiry = jobs, time.Now().Add(min(100*time.Since(begun), maxJobListAge))
-			}
-		}
-		all = append(all, listed[f.ID()]...)
-	}
-	known.listed = listed
-	return all
-}
-
-// maxJobListAge keeps a single slow response from delaying the next list for long.
-const maxJobListAge = 30 * time.Second
 
 // limitedDeployers returns the level deployer for each group in which a principal has at least that level without being an admin of /.
 func limitedDeployers(grantees []*local.Grantee) rights.Set {

@@ -3,9 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,14 +11,14 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/imagestore"
-	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/service"
 )
 
-// imageUsers finds pushed images in the tasks of all frameworks, and in the definitions of Marathon, Chronos and the batch queue.
+// imageUsers finds pushed images in the tasks and the references of all frameworks.
 type imageUsers struct{ *Master }
 
 // ImageUsers returns the users of pushed images. It is not meant for use outside Troupe.
@@ -35,15 +33,51 @@ func (m imageUsers) Uses(ctx context.Context) (uses []imagestore.Use, unknown er
 	if len(m.view.RecoveringAgents(nil)) > 0 {
 		unknown = errors.New("some agents haven't reported their tasks to the new leading master yet; see `troupe agents`")
 	}
+	published := m.awaitReferences(ctx) // A task outlasts its definition, so the tasks are read later.
 	registered, completed := m.view.Frameworks(nil)
 	for _, framework := range slices.Concat(registered, completed) {
 		uses = append(uses, imagesOfTasks(framework)...)
 	}
-	for _, framework := range registered {
-		defined, err := m.imagesOfDefinitions(ctx, framework.Fact.GetFramework())
-		uses, unknown = append(uses, defined...), cmp.Or(unknown, err)
+	for _, one := range published {
+		switch info := one.Fact.Framework; {
+		case isFormer(one):
+			defined, err := m.formerImages(ctx, info)
+			uses, unknown = append(uses, defined...), cmp.Or(unknown, err)
+			continue
+		case isMissing(one) && secrets.FrameworkGroup(info) == "":
+			unknown = cmp.Or(unknown, missingError(one))
+		case isMissing(one):
+			uses = append(uses, imagestore.Use{User: images.User{Kind: imagestore.Framework, ID: info.GetName()}, Group: secrets.FrameworkGroup(info)})
+		}
+		uses = append(uses, m.imagesOfReferences(one)...)
 	}
 	return uses, unknown
+}
+
+// imagesOfReferences trusts only services to name apps and jobs, and only Marathon to remove earlier versions.
+func (m imageUsers) imagesOfReferences(one view.Published) (uses []imagestore.Use) {
+	name, kind := one.Fact.Framework.GetName(), m.kindOf(one.Fact.Framework)
+	add := func(user images.User, list []string) {
+		for _, image := range list {
+			uses = append(uses, imagestore.Use{User: user, Image: image, Scheduler: name})
+		}
+	}
+	for _, group := range one.Groups {
+		for _, definition := range group.Definitions {
+			switch kind {
+			case "":
+				add(images.User{Kind: imagestore.Framework, ID: name}, definition.AllImages())
+			case service.Marathon:
+				add(images.User{Kind: images.App, ID: definition.Id}, definition.Images)
+				for _, earlier := range definition.EarlierVersions {
+					add(images.User{Kind: images.Version, ID: definition.Id, Version: earlier.Version}, earlier.Images)
+				}
+			default:
+				add(images.User{Kind: images.Job, ID: definition.Id}, definition.AllImages())
+			}
+		}
+	}
+	return uses
 }
 
 func imagesOfTasks(framework *view.Framework) (uses []imagestore.Use) {
@@ -78,75 +112,6 @@ func reportedImage(task *mesos.Task, image string) string {
 		}
 	}
 	return image
-}
-
-// imagesOfDefinitions returns nothing for other frameworks than the built-in ones. The framework of a group doesn't count
-// as one of them, because its name could then prevent all removals.
-func (m imageUsers) imagesOfDefinitions(ctx context.Context, info *mesos.FrameworkInfo) (uses []imagestore.Use, err error) {
-	switch name := info.GetName(); service.ClaimedKind(info) {
-	case service.Marathon:
-		found := &images.DefinitionsFound{}
-		err = m.askScheduler(ctx, name, marathonImagesPath, found)
-		for _, definition := range found.Definitions {
-			user := images.User{Kind: images.Version, ID: definition.Id, Version: definition.Version}
-			if definition.Current {
-				user = images.User{Kind: images.App, ID: definition.Id}
-			}
-			for _, image := range definition.Images {
-				uses = append(uses, imagestore.Use{User: user, Image: image, Scheduler: name})
-			}
-		}
-	case service.Chronos:
-		return m.imagesOfJobs(ctx, name)
-	case service.Batch:
-		return m.imagesOfBatchJobs(ctx, name)
-	}
-	return uses, err
-}
-
-func (m imageUsers) imagesOfJobs(ctx context.Context, scheduler string) (uses []imagestore.Use, err error) {
-	body, err := m.callScheduler(ctx, scheduler, http.MethodGet, "/v1/scheduler/jobs", nil)
-	if err != nil {
-		return nil, err
-	}
-	var jobs []struct {
-		Name      string
-		Container struct{ Image string }
-	}
-	if err := json.Unmarshal(body, &jobs); err != nil {
-		return nil, fmt.Errorf("read the jobs of %s: %w", scheduler, err)
-	}
-	for _, job := range jobs {
-		if images.IsPushed(job.Container.Image) {
-			uses = append(uses, imagestore.Use{User: images.User{Kind: images.Job, ID: job.Name}, Image: job.Container.Image, Scheduler: scheduler})
-		}
-	}
-	return uses, nil
-}
-
-// imagesOfBatchJobs returns those of the jobs that wait or run.
-func (m imageUsers) imagesOfBatchJobs(ctx context.Context, scheduler string) (uses []imagestore.Use, err error) {
-	jobs, err := m.activeBatchJobs(ctx, scheduler)
-	for _, status := range jobs {
-		if images.IsPushed(status.Job.GetImage()) {
-			user := images.User{Kind: images.Job, ID: fmt.Sprint("batch-", status.Id)}
-			uses = append(uses, imagestore.Use{User: user, Image: status.Job.Image, Scheduler: scheduler})
-		}
-	}
-	return uses, err
-}
-
-// activeBatchJobs returns the jobs of a batch queue that wait or run.
-func (m *Master) activeBatchJobs(ctx context.Context, scheduler string) (jobs []*batch.Status, err error) {
-	for after := uint32(0); ; after = jobs[len(jobs)-1].Id {
-		page := &batch.JobsFound{}
-		if err := m.askScheduler(ctx, scheduler, fmt.Sprint("/v1/jobs?active=true&after=", after), page); err != nil {
-			return nil, err
-		}
-		if jobs = append(jobs, page.Jobs...); !page.More || len(page.Jobs) == 0 {
-			return jobs, nil
-		}
-	}
 }
 
 func (m imageUsers) Forget(ctx context.Context, versions []imagestore.Use) error {

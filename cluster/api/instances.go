@@ -27,6 +27,10 @@ func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
 		m.syncVolumes(w, r, media, call.GetSyncVolumes())
 		return
 	}
+	if refusal == nil && call.GetPublishReferences() != nil {
+		m.publishReferences(w, r, media, call.GetPublishReferences())
+		return
+	}
 	onlyRecorded := call.GetStand().GetElectedElsewhere()
 	if refusal == nil && m.config.Quorum == nil && !onlyRecorded && call.GetVersions() == nil && call.GetVolumes() == nil {
 		refusal = refuseNoQuorum()

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -135,21 +134,20 @@ type MasterConfig struct {
 // Master is the master's http.Handler.
 type Master struct {
 	common
-	config           MasterConfig
-	view             *view.OfMaster
-	schedulers       *scheduler.Gateway
-	calls            *operator.Master
-	troubles         *explain.Troubles
-	toServices       http.RoundTripper
-	tickets          expiring.Map[string, *terminal]
-	probes           agentProbes
-	secretSurvey     secretSurvey
-	listingWorkloads sync.Mutex
-	jobDefinitions   jobDefinitions
-	reachable        reachability
-	ports            portTables
-	sender           *notify.Sender
-	snapshots        *snapshotRunner
+	config       MasterConfig
+	view         *view.OfMaster
+	schedulers   *scheduler.Gateway
+	calls        *operator.Master
+	troubles     *explain.Troubles
+	toServices   http.RoundTripper
+	tickets      expiring.Map[string, *terminal]
+	probes       agentProbes
+	secretSurvey secretSurvey
+	former       formerServices
+	reachable    reachability
+	ports        portTables
+	sender       *notify.Sender
+	snapshots    *snapshotRunner
 	// failingReceivers are the problems that the alerter has last reported.
 	failingReceivers atomic.Pointer[[]*trouble.Trouble]
 }

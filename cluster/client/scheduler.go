@@ -126,6 +126,8 @@ func (s *Scheduler) Receive(messenger actors.Messenger, from actors.PID, msg act
 		messenger.Send(from, s.joinNetwork(msg))
 	case *wire.SyncVolumes:
 		go func(name string) { messenger.Send(from, s.syncVolumes(msg, name)) }(s.frameworkName)
+	case *wire.PublishReferences:
+		s.publishReferences(messenger, from, msg)
 	case *wire.ReportTroubles:
 		s.report(msg)
 	case *schedulerv1.Call:

@@ -24,11 +24,16 @@ type Users interface {
 type Use struct {
 	images.User
 	Image string
+	// Group replaces Image for a user that may need any image of this group and its subgroups.
+	Group string
 	// Scheduler is the name of the framework that has the definition.
 	Scheduler string
 	// Ended is set for a task that no longer runs. It only delays the expiry of the image.
 	Ended time.Time
 }
+
+// Framework is the kind of a user that is none of the built-in services.
+const Framework = "framework"
 
 // inventory relates the images of a moment to their tags and users. It is ordered by repository, newest first.
 type inventory []*item
@@ -64,6 +69,14 @@ func (s *Store) inventory(uses []Use) inventory {
 		}
 	}
 	for _, use := range uses {
+		if use.Group != "" {
+			for _, image := range all {
+				if (rights.Share{Group: use.Group}).Contains(images.Group(image.Repository)) {
+					image.uses = append(image.uses, use)
+				}
+			}
+			continue
+		}
 		name, _ := images.Parse(use.Image) // An invalid name finds nothing.
 		switch image := cmp.Or(byKey[key{imageKind, name.Repository, name.Digest}], byKey[key{tagKind, name.Repository, name.Reference()}]); {
 		case image == nil:

@@ -95,6 +95,9 @@ func (i *item) checkDeletion(reference string) error {
 	if reference == i.Name && len(i.indexes) > 0 {
 		return refuse(http.StatusConflict, "DENIED", "%s is a part of %s; delete that image instead", name, i.indexes[0].name())
 	}
+	if at := slices.IndexFunc(i.uses, func(use Use) bool { return use.Group != "" }); at >= 0 {
+		return refuse(http.StatusConflict, "DENIED", "framework %q may use %s, and its references are unknown; see `troupe trouble`", i.uses[at].ID, name)
+	}
 	uses := slices.DeleteFunc(slices.Clone(i.uses), func(use Use) bool {
 		used, _ := images.Parse(use.Image)
 		return reference != i.Name && reference != used.Reference()

@@ -77,6 +77,20 @@ func TestWeekBeginsAgain(t *testing.T) {
 	}
 }
 
+// A framework whose references are missing blocks only its own group.
+func TestUnknownUserOfGroup(t *testing.T) {
+	c := startCluster(t, 1)
+	m := c.masters[0]
+	for _, tag := range []string{"lab/web:1", "lab/vision/web:1", "lab2/web:1"} {
+		m.push(tag, newImage())
+	}
+	c.users.uses = []Use{{User: images.User{Kind: Framework, ID: "train"}, Group: "/lab"}}
+	m.expect("409 references are unknown", "DELETE /v2/lab/web/manifests/1", "")
+	if removal := must(m.Prune(t.Context(), images.Prune{Keep: new(0)}, nil, &c.users)); len(removal.Images) != 1 || removal.Images[0].Repository != "lab2/web" {
+		t.Errorf("got %+v, want only lab2/web", removal)
+	}
+}
+
 func TestPartsStayWithTheirIndex(t *testing.T) {
 	c, index := startCluster(t, 1), must(random.Index(100, 1, 2))
 	m, part := c.masters[0], must(index.Image(must(index.IndexManifest()).Manifests[0].Digest))

@@ -63,6 +63,7 @@ func (b Backup) Write(out io.Writer) error {
 		}
 	}
 	header := proto.CloneOf(b.Header)
+	b.Entries = withoutReferences(b.Entries)
 	header.Magic, header.Format, header.Entries, header.Frameworks = backupMagic, 1, uint64(len(b.Entries)), uint64(len(parts))
 	if header.Frameworks > 0 {
 		header.Format = formatWithFrameworks
@@ -131,6 +132,7 @@ func ReadWholeBackup(in io.Reader) (whole Backup, err error) {
 	if err != nil {
 		return whole, fmt.Errorf("%w: %w", ErrDamagedBackup, err)
 	}
+	read.Entries = withoutReferences(read.Entries) // An earlier command copies them from the log of a master.
 	for _, part := range parts {
 		if n := len(read.Frameworks); n > 0 && read.Frameworks[n-1].Framework == part.Framework {
 			read.Frameworks[n-1].Entries = append(read.Frameworks[n-1].Entries, part.Entries...)

@@ -117,12 +117,43 @@ func TestInputsOfHostTasksAreProtected(t *testing.T) {
 	expect(false, "ann", "POST", marathon+"/volumes/tools/data::restore", "{}")
 	expect(false, "ann", "PUT", marathon+"/volumes/tools/data", "{}")
 
-	// Without Chronos, the users of an input are unknown. A stored writer doesn't depend on them.
+	// The references of a stopped Chronos still count, also for the next master.
 	c.chronos.kill(syscall.SIGKILL)
 	expect(true, "ann", "PUT", marathon+"/apps/tools/db?force=true", fmt.Sprintf(volumeUser, "/tools/db", "v2", "RW"))
-	if status, text := c.ask(t, "ann", "PUT", c.master.address+"/secrets/tools/job", "second"); status != http.StatusServiceUnavailable {
-		t.Errorf("without Chronos: %d %s", status, text)
+	awaitStatus := func(path string, want int) {
+		t.Helper()
+		eventually(t, fmt.Sprint("the status for ", path, " is ", want), func() error {
+			status, text := c.ask(t, "ann", "PUT", c.master.address+path, "second")
+			if path == "/secrets/tools/job" && status < 300 {
+				t.Fatal("the secret of the job was changed")
+			}
+			return errorUnless(status == want, status, text)
+		})
 	}
+	expect(false, "ann", "PUT", "/secrets/tools/job", "second")
+	expect(true, "ann", "PUT", "/secrets/tools/other", "second")
+	c.master.kill(syscall.SIGKILL)
+	c.master.restart()
+	awaitStatus("/secrets/tools/job", http.StatusForbidden)
+	awaitStatus("/secrets/tools/other", http.StatusOK)
+
+	// After a restore, they are missing until Chronos returns.
+	c.must(t, "ops", "backup", "--only_masters", c.dir+"/backup")
+	c.master.kill(syscall.SIGTERM)
+	if got := troupe(t, nil, "restore", "--force", "--work_dir="+c.dir+"/master.d", c.dir+"/backup"); got.status != 0 {
+		t.Fatal(got)
+	}
+	c.master.restart()
+	eventually(t, "the refusal names Chronos", func() error {
+		status, text := c.ask(t, "ann", "PUT", c.master.address+"/secrets/tools/new", "first")
+		if status < 300 {
+			t.Fatal("a secret was set while the references of Chronos are missing")
+		}
+		return errorUnless(strings.Contains(text, "the references of framework chronos are unknown"), status, text)
+	})
+	c.chronos.restart()
+	awaitStatus("/secrets/tools/job", http.StatusForbidden)
+	awaitStatus("/secrets/tools/other", http.StatusOK)
 }
 
 // The secret of an admin's batch job on the hosts is protected before the job has a task.

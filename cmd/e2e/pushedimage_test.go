@@ -59,8 +59,11 @@ func TestAppRunsPushedImages(t *testing.T) {
 }
 
 func testAppRunsPushedImages(t *testing.T, agentFlags ...string) {
-	c, agent := startImageCluster(t, agentFlags...)
-	c.renameMarathon("apps")
+	hosttest.NeedRoot(t, "to unpack and mount images")
+	master, agents := cluster(t, 1, agentFlags...)
+	marathon := startMarathon(t, master, "--pin_images", "--decline_offer_duration=100", "--framework_name=apps") // The name doesn't reveal the kind.
+	c, agent := &volumeCluster{t: t, master: master, marathon: marathon}, agents[0]
+	c.await("apps +active", "frameworks")
 	call := func(d *daemon, method, path string, body, result any, refusal string) {
 		t.Helper()
 		_, err := rest.Client{URL: "http://" + d.address}.Call(t.Context(), method, path, body, result)
@@ -122,8 +125,11 @@ func testAppRunsPushedImages(t *testing.T, agentFlags ...string) {
 		t.Errorf("backup: %v", got)
 	}
 
+	// The image of a stopped app stays while Marathon is disconnected.
+	c.succeeds("", "app", "stop", "shop/web")
 	c.marathon.kill(syscall.SIGKILL)
-	call(c.master, "POST", images.PrunePath, images.Prune{Keep: new(0)}, nil, "no image is removed while its users are unknown")
+	call(c.master, "POST", images.PrunePath, images.Prune{Keep: new(0)}, nil, "")
+	call(c.master, "DELETE", "/images/shop/web:live", nil, nil, "used by app /shop/web")
 }
 
 // A standby accepts a push. After its loss, an agent runs the image, and still reaches it when a single master is left.

@@ -31,8 +31,8 @@ type termServices struct {
 
 	mu     sync.Mutex           // held while stored is read or written
 	stored *local.KnownServices // nil: not read yet
-	// outdated lists the servers that prevent the first use of the network, as last sent to the master. mu protects it.
-	outdated string
+	// outdated lists the servers that prevent each feature of the master's actor, as last sent to it. mu protects it.
+	outdated []string
 	// masters contains the masters that were last asked for their versions; nil before that.
 	masters atomic.Pointer[[]*local.ServerVersion]
 }

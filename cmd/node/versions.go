@@ -81,7 +81,8 @@ func (f *front) askMasters(ctx context.Context, term *termServices) {
 	})
 	term.masters.Store(&masters)
 	versions := term.versions("")
-	if outdated := version.Outdated(versions, version.Network.Level); outdated != term.outdated {
+	outdated := []string{version.Outdated(versions, version.Network.Level), version.Outdated(versions, version.References.Level)}
+	if !slices.Equal(outdated, term.outdated) {
 		term.outdated = outdated
 		f.node.runtime.Messenger().Send(f.node.runtime.PID(masterName), versions)
 	}

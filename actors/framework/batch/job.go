@@ -29,6 +29,8 @@ type job struct {
 	dependents []uint32
 	// holds counts the reasons for which no item may start after a restore.
 	holds int
+	// isReferred means that the job counts for the published references.
+	isReferred bool
 	// line is nil unless an item can start.
 	line *line
 }
@@ -140,6 +142,7 @@ func (q *queue) reviewJobs(s *framework.Session) {
 		q.resolveDependencies(s, j)
 		q.dirty.Delete(id)
 		q.updateLine(s, j)
+		q.refer(j)
 		switch {
 		case !j.state().Ended():
 			j.progress.Ended = 0

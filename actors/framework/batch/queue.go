@@ -36,6 +36,8 @@ type Config struct {
 	Retention time.Duration
 	// Refuse is how long unsuitable offers are declined.
 	Refuse time.Duration
+	// PublishReferences tells the master which images, secrets and volumes the jobs need.
+	PublishReferences bool `json:",omitempty"`
 }
 
 // queue is the scheduler.
@@ -49,6 +51,7 @@ type queue struct {
 	ended  ordered.Map[uint32, *job] // in the order of their ends
 	dirty  ordered.Map[uint32, *job] // changed in this turn
 	byKey  map[string]*job           // see submissionKey
+	alike  map[string]*alikeJobs     // see referencesOf
 	// attempts contains the running items, by pb.AttemptID.
 	attempts ordered.Map[string, attempt]
 	// stored is the size of the jobs in each group, including its subgroups.
@@ -95,7 +98,7 @@ const (
 func New(config Config) framework.Scheduler {
 	return &queue{
 		config: config, byKey: map[string]*job{}, stored: map[string]int{}, running: map[string]int{}, counters: map[string]int64{},
-		used:  map[string]size{},
+		used: map[string]size{}, alike: map[string]*alikeJobs{},
 		kills: framework.Deadlines{Name: "kills"}, losses: framework.Deadlines{Name: "losses"}, orphanEnds: framework.Deadlines{Name: "orphans"},
 		lastEnds: map[string]float64{}, sightings: map[string]sighting{},
 		gatherings: framework.Deadlines{Name: "gatherings"}, chores: framework.Deadlines{Name: "chores"},

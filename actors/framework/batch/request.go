@@ -102,6 +102,9 @@ func (q *queue) submit(s *framework.Session, who rights.Set, msg *pb.Submit) (*j
 		}
 		j.progress.Awaited = append(j.progress.Awaited, proto.CloneOf(d))
 	}
+	if refused := q.requireMaster(j); refused != nil {
+		return nil, refused
+	}
 	if refused := q.makeSpace(who, j, j.size()); refused != nil {
 		return nil, refused
 	}
@@ -155,6 +158,9 @@ func (q *queue) change(s *framework.Session, who rights.Set, j *job, msg *pb.Cha
 		q.cancel(s, j, items, msg.Items == "", "canceled by "+cmp.Or(msg.Caller.GetPrincipal(), "a client"))
 		return nil
 	case pb.ChangeJob_RETRY:
+		if refused := q.requireMaster(j); refused != nil {
+			return refused
+		}
 		return q.retry(j, items, msg.Items == "")
 	case pb.ChangeJob_REQUEUE:
 		return q.requeue(s, j, items)

@@ -45,6 +45,7 @@ func (q *queue) Restored(s *framework.Session, entries []*local.Entry) (err erro
 			q.ended.Set(j.id(), j)
 		}
 	}
+	q.restoreReferences(s)
 	q.restored = true
 	return nil
 }

@@ -42,20 +42,21 @@ import (
 type Chronos struct {
 	config Config
 
-	restored bool
-	drill    bool // see keyDrill
-	jobs     map[string]*job
-	children map[string]map[string]bool   // names, by name of the parent
-	runs     map[string]*job              // by task ID
-	doomed   ordered.Map[string, *pb.Run] // unneeded runs that must be killed, by task ID
-	dirty    ordered.Map[string, bool]    `image:"own"` // jobs changed in this turn
-	waiting  ordered.Map[string, bool]    `image:"own"` // jobs that wait for an offer
-	agenda   agenda
-	volumes  namedVolumes
-	levels   ordered.Map[string, int32] // stored under keyLevel, by job
-	clock    int64                      // time of the previous turn, in milliseconds since 1970
-	journal  journal.Journal
-	counts   map[string]int64 // for /metrics, since this instance became the leader
+	restored  bool
+	connected bool // to the master
+	drill     bool // see keyDrill
+	jobs      map[string]*job
+	children  map[string]map[string]bool   // names, by name of the parent
+	runs      map[string]*job              // by task ID
+	doomed    ordered.Map[string, *pb.Run] // unneeded runs that must be killed, by task ID
+	dirty     ordered.Map[string, bool]    `image:"own"` // jobs changed in this turn
+	waiting   ordered.Map[string, bool]    `image:"own"` // jobs that wait for an offer
+	agenda    agenda
+	volumes   namedVolumes
+	levels    ordered.Map[string, int32] // stored under keyLevel, by job
+	clock     int64                      // time of the previous turn, in milliseconds since 1970
+	journal   journal.Journal
+	counts    map[string]int64 // for /metrics, since this instance became the leader
 	// more: more jobs are waiting than at the last request for offers. suppressed: the master sends no offers.
 	more, suppressed bool
 	lostCalls        framework.LostCalls
@@ -101,6 +102,8 @@ type Config struct {
 	History int
 	// MinUnreachableTime is how long a run must be unreachable before the next one may replace it.
 	MinUnreachableTime time.Duration `json:",omitempty"`
+	// PublishReferences tells the master which images, secrets and volumes the jobs need.
+	PublishReferences bool `json:",omitempty"`
 	// Reclaim makes the master stop batch tasks for tasks that find no room.
 	Reclaim bool `json:",omitempty"`
 }
@@ -119,7 +122,7 @@ func New(config Config) *Chronos {
 
 // Subscribed asks the master about every run, and kills unneeded runs again.
 func (c *Chronos) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscribed) {
-	c.suppressed = false
+	c.connected, c.suppressed = true, false
 	c.rolesLost = len(c.groupRoles) > 0 // They may have changed while the subscription was pending.
 	c.troubles.Begin(s)
 	c.network.Subscribed(s)
@@ -329,6 +332,7 @@ func (c *Chronos) Restored(s *framework.Session, entries []*local.Entry) error {
 		}
 	}
 	c.clockSetBack(s.Now().UnixMilli()) // The clock may have been set back in the meantime.
+	c.restoreReferences(s)
 	c.restored = true
 	c.settle(s)
 	return nil

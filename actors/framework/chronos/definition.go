@@ -59,6 +59,10 @@ func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
 	if refused := c.checkLevel(job, before); refused != nil {
 		return refused
 	}
+	if refused := c.requireMaster(job); refused != nil {
+		return refused
+	}
+	c.refer(job)
 	if before != nil {
 		c.unlink(before)
 		before.record, before.lastWait = r, nil
@@ -286,7 +290,7 @@ func (c *Chronos) markSuccess(s *framework.Session, msg *pb.MarkSuccess) *pb.Ref
 // planJobs returns the effect of changes. It makes them on a copy, so that a job can follow one that doesn't exist yet.
 func (c *Chronos) planJobs(s *framework.Session, msg *pb.PlanJobs) {
 	trial := New(c.config)
-	trial.caller, trial.versions = c.caller, c.versions
+	trial.caller, trial.versions, trial.config.PublishReferences = c.caller, c.versions, false
 	for _, name := range sortedKeys(c.jobs) {
 		j := newJob(c.jobs[name].record)
 		trial.jobs[name] = j

@@ -127,6 +127,7 @@ func (c *Chronos) deleteJob(s *framework.Session, msg *pb.DeleteJob) *pb.Refused
 	delete(c.jobs, msg.Name)
 	c.waiting.Delete(msg.Name)
 	c.journal.Forget(keyJob + msg.Name)
+	c.journal.Refer(msg.Name, "")
 	c.keepLevel(msg.Name, nil)
 	c.reviewClaims(msg.Name, nil)
 	return nil

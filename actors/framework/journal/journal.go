@@ -19,9 +19,10 @@ import (
 
 // Journal is part of a scheduler's state. The zero value is ready to use.
 type Journal struct {
-	changes ordered.Map[string, entry]
-	follows []consequence // of the current turn
-	held    []consequence // oldest first; see PersistBeforeSend
+	changes    ordered.Map[string, entry]
+	follows    []consequence // of the current turn
+	held       []consequence // oldest first; see PersistBeforeSend
+	references referenceTable
 }
 
 // Source creates the message to store. It is called once at the end of the turn, not for each change.
@@ -67,6 +68,7 @@ func (j *Journal) Accept(offer *mesos.Offer, operations []*mesos.Offer_Operation
 
 // Write ends a turn. If nothing has changed, all consequences take effect immediately.
 func (j *Journal) Write(s *framework.Session) {
+	j.references.publish(s)
 	if j.changes.Len() > 0 {
 		var put []*local.Entry
 		var remove []string

@@ -98,6 +98,7 @@ func (a *app) uses(version string) bool {
 func (m *Marathon) keep(a *app) {
 	m.journal.Keep(keyApp+a.id(), a.record)
 	delete(m.sizes, a.id())
+	m.reviewReferences(a.id())
 	m.keepLevel(a)
 	m.indexServicePorts(a)
 	m.watchPublishedPorts(a)

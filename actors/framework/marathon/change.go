@@ -130,6 +130,9 @@ func (m *Marathon) admit(p *problems, changes []change, groups map[string]*pb.Gr
 	if refused := m.authorizePrerequisites(changes, groups); refused != nil {
 		return refused
 	}
+	if refused := m.requireMaster(changes); refused != nil {
+		return refused
+	}
 	if refused := m.locked(changes); refused != nil && !force {
 		return refused
 	}

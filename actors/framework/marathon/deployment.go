@@ -391,6 +391,7 @@ func (m *Marathon) end(s *framework.Session, ended *deployment) {
 	for _, id := range affected(ended.record) {
 		if m.locks[id] == ended {
 			delete(m.locks, id)
+			m.reviewVersions(id)
 		}
 	}
 	m.stopGates(s, ended)

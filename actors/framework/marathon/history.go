@@ -123,6 +123,7 @@ func (m *Marathon) removeVersion(record *pb.AppRecord, version string) {
 	}
 	dropVersion(record, version)
 	delete(m.sizes, record.GetId())
+	m.reviewReferences(record.GetId())
 	m.journal.Keep(keyApp+record.GetId(), record)
 }
 

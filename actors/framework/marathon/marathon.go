@@ -73,6 +73,7 @@ type Marathon struct {
 	// Invariant: both are empty.
 	dirtyApps, dirtyDeployments ordered.Map[string, bool]
 	queued                      ordered.Map[string, bool] // apps whose queues have changed in this turn
+	unreviewed                  ordered.Map[string, bool] // apps whose references may have changed in this turn
 	roles                       ordered.Map[string, *role]
 	inventory                   inventory
 	preemption                  preemption
@@ -164,6 +165,8 @@ type Config struct {
 	Reclaim bool `json:",omitempty"`
 	// PinImages makes all tasks of a version run the same images, even if their tags move.
 	PinImages bool `json:",omitempty"`
+	// PublishReferences tells the master which images, secrets and volumes the apps need.
+	PublishReferences bool `json:",omitempty"`
 	// ACMEDirectory is the URL at which the Certifier orders certificates for domains; empty means that it doesn't.
 	ACMEDirectory string `json:",omitempty"`
 
@@ -372,6 +375,7 @@ func (m *Marathon) settle(s *framework.Session) {
 				m.followPolicies(s, a)
 				m.balance(s, a)
 			}
+			m.reviewVersions(id)
 			m.noteProgress(id)
 			m.noteShortfall(s, id)
 			m.ingress.Reroute(id, m.apps.Get(id).definition())
@@ -380,6 +384,7 @@ func (m *Marathon) settle(s *framework.Session) {
 	}
 	m.watchOperations(s)
 	m.ingress.Settle(s, &m.journal, routedApps{m})
+	m.updateReferences()
 	m.journal.Write(s)
 	m.sendServices(s)
 	m.volumes.link.Send(s, func() *wire.SyncVolumes { return &wire.SyncVolumes{Managed: m.volumes.Request()} })

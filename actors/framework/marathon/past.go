@@ -29,6 +29,7 @@ func (m *Marathon) retire(a *app) {
 	if oldest, _, _ := m.past.Oldest(); m.past.Len() > rememberedApps {
 		m.past.Delete(oldest)
 		delete(m.sizes, oldest)
+		m.reviewReferences(oldest)
 		m.journal.Forget(keyApp + oldest)
 	}
 }

@@ -46,30 +46,37 @@ func (m *Marathon) currentVersions(record *pb.AppRecord) []string {
 	return current
 }
 
+// imagesOfVersions returns the versions of an app that name pushed images.
+func (m *Marathon) imagesOfVersions(record *pb.AppRecord) (found []*images.Definition) {
+	var current []string
+	for _, definition := range record.GetVersions() {
+		names := pushedImages(definition)
+		if len(names) == 0 {
+			continue
+		}
+		if current == nil {
+			current = m.currentVersions(record)
+		}
+		one := &images.Definition{Id: record.GetId(), Version: definition.GetVersion(), Current: slices.Contains(current, definition.GetVersion())}
+		for _, name := range names {
+			image := pinned(record, definition, name)
+			if image != nil {
+				one.Images = append(one.Images, name+"@"+image.GetDigest())
+			}
+			if image == nil || one.Current { // The next change of the app can look up the tag again.
+				one.Images = append(one.Images, name)
+			}
+		}
+		found = append(found, one)
+	}
+	return found
+}
+
+// findDefinitions also serves masters of version 0.2.0, which get no references.
 func (m *Marathon) findDefinitions(s *framework.Session) {
 	found := &images.DefinitionsFound{}
 	for _, record := range m.histories("/") {
-		var current []string
-		for _, definition := range record.Versions {
-			names := pushedImages(definition)
-			if len(names) == 0 {
-				continue
-			}
-			if current == nil {
-				current = m.currentVersions(record)
-			}
-			one := &images.Definition{Id: record.GetId(), Version: definition.GetVersion(), Current: slices.Contains(current, definition.GetVersion())}
-			for _, name := range names {
-				image := pinned(record, definition, name)
-				if image != nil {
-					one.Images = append(one.Images, name+"@"+image.GetDigest())
-				}
-				if image == nil || one.Current { // The next change of the app can look up the tag again.
-					one.Images = append(one.Images, name)
-				}
-			}
-			found.Definitions = append(found.Definitions, one)
-		}
+		found.Definitions = append(found.Definitions, m.imagesOfVersions(record)...)
 	}
 	s.Reply(found)
 }

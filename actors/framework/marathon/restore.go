@@ -29,6 +29,7 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 	}
 	m.restorePast()
 	m.restoreServices()
+	m.restoreReferences(s)
 	m.auditApps()
 	m.restored, m.rolesChanged = true, true
 	for _, a := range m.apps {

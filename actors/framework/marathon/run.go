@@ -121,6 +121,7 @@ func (m *Marathon) addRun(s *framework.Session, definition *pb.App, settings *pb
 		settings.Cmd, settings.Args = fmt.Sprintf("%.200s…", cmp.Or(settings.Cmd, strings.Join(settings.Args, " "))), nil
 	}
 	m.runs.Set(r.id(), r)
+	m.reviewVersions(r.record.Run.AppId)
 	m.count("runs.started.counter")
 	m.setRunState(s, r, runWaiting, "")
 	m.watchRun(s, r)
@@ -302,6 +303,7 @@ func (m *Marathon) closeRun(s *framework.Session, r *run) {
 	m.journal.Keep(keyRun+r.id(), r.record)
 	m.runs.Delete(r.id()) // Finished runs are in the order of their ends.
 	m.runs.Set(r.id(), r)
+	m.reviewVersions(r.record.Run.AppId)
 	m.watchRun(s, r)
 	var finished []*run
 	for other := range m.runs.Values() {
@@ -323,6 +325,7 @@ func (m *Marathon) canForget(r *run) bool {
 
 func (m *Marathon) forgetRun(r *run) {
 	m.runs.Delete(r.id())
+	m.reviewVersions(r.record.Run.AppId)
 	m.journal.Forget(keyRun + r.id())
 }
 

@@ -30,7 +30,9 @@ func missingReferences(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		if rejection != "" {
 			cause = "the master has rejected them: " + rejection
 		} else if !f.Fact.Connected {
-			cause = "start it, or remove it with " + command("teardown", f.ID())
+			if cause = "start it"; len(f.Tasks)+len(f.Unreachable) == 0 {
+				cause += " (if it is no longer needed: " + command("teardown", f.ID()) + ")"
+			}
 		}
 		found = append(found, &trouble.Trouble{
 			Kind: "references_missing", Key: name + ": ", Observer: observerOf(f), Group: group, Since: since, Next: command("why", f.ID()),

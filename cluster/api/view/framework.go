@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/offers"
+	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -47,6 +48,7 @@ type frameworkNode struct {
 	disconnections []time.Time // replaced, never modified
 	agents         ordered.Set[string, *agentCount, byID]
 	executors      ordered.Map[executorKey, *Executor]
+	references     ordered.Map[string, *references.Group]
 	offers         offerList
 	pages          taskPages
 	forms          *[forms]taskPages // for the v1 API; nil: not requested yet
@@ -138,6 +140,7 @@ func (v *OfMaster) frameworkChanged(fact *local.FrameworkChanged) {
 	node.fact = fact
 	v.tallyAll(node, +1)
 	if fact.Completed {
+		node.references = ordered.Map[string, *references.Group]{}
 		v.frameworks.Delete(node.id)
 		v.completed.Set(node.id, node)
 	} else {

@@ -144,6 +144,8 @@ func (v *OfMaster) apply(fact *local.MasterFact) {
 		v.operations.changed(fact.Operation)
 	case *local.MasterFact_OperationForgotten:
 		v.operations.forgotten(fact.OperationForgotten)
+	case *local.MasterFact_References:
+		v.referencesChanged(fact.References)
 	case *local.MasterFact_Roles:
 		v.rolesChanged(fact.Roles)
 	case *local.MasterFact_Maintenance:

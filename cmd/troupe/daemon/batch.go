@@ -59,7 +59,7 @@ func newBatchFlags(set *flags.Set) *batchFlags {
 	defer set.Section("")()
 	f := &batchFlags{
 		serviceFlags: newServiceFlags(set, "batch", batchapi.Endpoints, mesos.FrameworkInfo_Capability_GPU_RESOURCES),
-		queue:        batch.Config{Retention: 7 * 24 * time.Hour},
+		queue:        batch.Config{Retention: 7 * 24 * time.Hour, PublishReferences: true},
 	}
 	info := framework.SetPreemptible(f.options.Info)
 	info.Name, info.Roles = new(pb.Service), []string{resources.AnyRole}

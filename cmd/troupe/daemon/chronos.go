@@ -149,7 +149,7 @@ func (f *chronosFlags) start(ctx context.Context, log zerolog.Logger, tell func(
 			KeyFormer: chronos.KeyFormer, KeyTakeover: chronos.KeyTakeover,
 		}).Succeed
 	}
-	f.options.Info.Roles = []string{f.scheduler.Role}
+	f.options.Info.Roles, f.scheduler.PublishReferences = []string{f.scheduler.Role}, true
 	f.scheduler.Retry, f.scheduler.Refuse = time.Duration(f.retry)*time.Millisecond, time.Duration(f.refuse)*time.Millisecond
 	for _, chat := range []string{f.slack, f.mattermost} {
 		if chat != "" {

@@ -150,7 +150,7 @@ func (f *marathonFlags) derive() {
 	f.scheduler.Draining, f.scheduler.EnforceNewGroups = time.Duration(f.draining)*time.Second, f.newGroups == "top"
 	f.scheduler.FirstPort, f.scheduler.LastPort = int32(f.firstPort), int32(f.lastPort)
 	f.scheduler.MaxApps, f.scheduler.LaunchesPerOffer = int(f.maxApps), int(f.launchesPerOffer)
-	f.scheduler.ACMEDirectory = f.acme.directory
+	f.scheduler.ACMEDirectory, f.scheduler.PublishReferences = f.acme.directory, true
 	f.scheduler.Refuse = time.Duration(f.refuse) * time.Millisecond
 }
 

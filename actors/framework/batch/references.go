@@ -1,0 +1,95 @@
+package batch
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/batch"
+	"github.com/troupe-project/troupe/messages/references"
+)
+
+// The queue publishes the references of the jobs that wait or run. Thousands of them can be alike, so one stands for all with the
+// same references.
+
+// alikeJobs contains the IDs of active jobs with the same references.
+type alikeJobs struct {
+	ids       ordered.Map[uint32, bool]
+	published uint32
+}
+
+// referencesOf returns those of a job, and a key that is the same for the jobs that are like it.
+func referencesOf(j *job) (key string, definition *references.Definition) {
+	definition = &references.Definition{Kind: "job", Id: fmt.Sprint("batch-", j.id()), Name: fmt.Sprint("batch job ", j.id())}
+	switch image := j.spec().Image; {
+	case strings.HasPrefix(image, "troupe.internal/"):
+		definition.Images = []string{image}
+	case image == "" && !j.submission.Confined: // A job with an image stays in its container.
+		definition.HostAccess = "runs without an image"
+	}
+	for _, source := range slices.Sorted(maps.Values(j.spec().SecretEnv)) {
+		definition.Secrets = append(definition.Secrets, strings.TrimPrefix(source, "/"))
+	}
+	return fmt.Sprintf("%q %q %q %q", j.spec().Group, definition.HostAccess, definition.Images, definition.Secrets), definition
+}
+
+// refer updates the references for a new or changed job.
+func (q *queue) refer(j *job) {
+	isActive := !j.state().Ended()
+	if !q.config.PublishReferences || j.isReferred == isActive {
+		return
+	}
+	j.isReferred = isActive
+	key, definition := referencesOf(j)
+	if definition.IsEmpty() {
+		return
+	}
+	group, alike := path.Join("/", j.spec().Group), q.alike[key]
+	switch {
+	case alike == nil:
+		alike = &alikeJobs{published: j.id()}
+		q.alike[key] = alike
+		q.Refer(key, group, definition)
+		fallthrough
+	case isActive:
+		alike.ids.Set(j.id(), true)
+		return
+	}
+	if alike.ids.Delete(j.id()); alike.ids.Len() == 0 {
+		delete(q.alike, key)
+		q.Refer(key, group)
+	} else if alike.published == j.id() {
+		for id := range alike.ids.All() { // The latest job usually ends last.
+			alike.published = id
+		}
+		_, definition = referencesOf(q.jobs.Get(alike.published))
+		q.Refer(key, group, definition)
+	}
+}
+
+// restoreReferences is called when the stored state was loaded.
+func (q *queue) restoreReferences(s *framework.Session) {
+	if !q.config.PublishReferences {
+		return
+	}
+	s.PublishReferences("/")
+	for j := range q.jobs.Values() {
+		q.refer(j)
+	}
+	q.Write(s)
+}
+
+// requireMaster refuses to start a job that could only be stored after the next subscription. All other requests would wait behind it.
+func (q *queue) requireMaster(j *job) *pb.Refused {
+	if !q.config.PublishReferences || q.connected {
+		return nil
+	}
+	if key, definition := referencesOf(j); references.NeedConfirmation(q.References(key), []*references.Definition{definition}) {
+		return refuse(statusUnavailable, "the master must confirm the image and the secrets of the job, but the batch queue is not connected to it; see `troupe trouble`")
+	}
+	return nil
+}

@@ -1,0 +1,87 @@
+package marathon
+
+import (
+	"slices"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/messages/exposure"
+	"github.com/troupe-project/troupe/messages/images"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/references"
+)
+
+// With Config.PublishReferences, each app has two entries among the references: one for its latest definition, and one for the pushed
+// images of all its versions.
+
+// reviewReferences marks an app whose record has changed.
+func (m *Marathon) reviewReferences(id string) {
+	if m.config.PublishReferences {
+		m.unreviewed.Set(id, true)
+	}
+}
+
+// reviewVersions marks an app that may need other versions than before, because its instances, runs or deployment have changed.
+func (m *Marathon) reviewVersions(id string) {
+	if slices.ContainsFunc(m.journal.References(id), func(d *references.Definition) bool { return len(d.Images)+len(d.EarlierVersions) > 0 }) {
+		m.unreviewed.Set(id, true)
+	}
+}
+
+// restoreReferences is called when the stored state was loaded.
+func (m *Marathon) restoreReferences(s *framework.Session) {
+	if !m.config.PublishReferences {
+		return
+	}
+	s.PublishReferences("/")
+	for _, record := range m.histories("/") {
+		m.reviewReferences(record.GetId())
+	}
+}
+
+// updateReferences precedes the journal's Write.
+func (m *Marathon) updateReferences() {
+	for id := range m.unreviewed.All() {
+		m.unreviewed.Delete(id)
+		a, record := m.apps.Get(id), m.past.Get(id)
+		if a != nil {
+			record = a.record
+		}
+		versions := &references.Definition{Kind: images.App, Id: id}
+		for _, one := range m.imagesOfVersions(record) {
+			if one.Current {
+				versions.Images = append(versions.Images, one.Images...)
+			} else {
+				versions.EarlierVersions = append(versions.EarlierVersions, &references.Version{Version: one.Version, Images: one.Images})
+			}
+		}
+		slices.Sort(versions.Images)
+		versions.Images = slices.Compact(versions.Images)
+		var latest *references.Definition
+		if len(record.GetVersions()) > 0 {
+			latest = referencesOf(a.definition())
+		}
+		m.journal.Refer(id, appid.Parent(id), latest, versions)
+	}
+}
+
+// referencesOf returns nil for a deleted app.
+func referencesOf(definition *pb.App) *references.Definition {
+	switch {
+	case definition == nil:
+		return nil
+	case isPod(definition):
+		return exposure.ReferencesOfPod(definition.Pod)
+	}
+	return exposure.ReferencesOfApp(definition)
+}
+
+// requireMaster refuses changes that could only be stored after the next subscription. All other requests would wait behind them.
+func (m *Marathon) requireMaster(changes []change) *pb.Refused {
+	for _, c := range changes {
+		if m.config.PublishReferences && !m.connected && references.NeedConfirmation(m.journal.References(c.id), []*references.Definition{referencesOf(c.after)}) {
+			return refuse(unavailable, "The master must confirm the images, secrets and volumes of %s, but Marathon is not connected to it; see `troupe trouble`", c.id)
+		}
+	}
+	return nil
+}

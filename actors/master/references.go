@@ -1,0 +1,340 @@
+package master
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/image"
+	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/references"
+	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/service"
+	"github.com/troupe-project/troupe/messages/version"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// Frameworks publish the images, secrets and volumes that their stored definitions need. The master confirms a request when the
+// registry either has all these references, or says that they are missing. No later master can therefore rely on too few.
+
+// published contains the references of a framework.
+type published struct {
+	state     references.State
+	rejection string
+	revision  uint64 // of the last request in this subscription
+	groups    ordered.Map[string, []*references.Definition]
+	size      int // of the groups, if the framework belongs to one
+	// keys are those of the registry's entries, by group. isStored means that they match the groups.
+	keys     ordered.Map[string, []string]
+	isStored bool
+}
+
+// storedState returns the state for the framework's entry in the registry.
+func (p *published) storedState() references.State {
+	if p.state == references.State_COMPLETE && !p.isStored {
+		return references.State_MISSING
+	}
+	return p.state
+}
+
+// referenceGate keeps references out of the registry while a server of an earlier version may have to read it.
+type referenceGate struct{ isUpgraded, isUsed bool }
+
+func (g referenceGate) isOpen() bool { return g.isUpgraded || g.isUsed }
+
+// Limits in bytes: for the framework of a group, and together with the confined frameworks of its top-level group.
+const (
+	maxFrameworkReferences = 128 << 10
+	maxGroupReferences     = 1 << 20
+)
+
+// expectReferences is called for a new or recovered framework. A service that declares its kind has definitions.
+func (m *Master) expectReferences(f *framework) {
+	if f.references.state == references.State_UNPUBLISHED && service.ClaimedKind(f.info) != "" && !service.IsFormer(f.info) && m.isService(f) {
+		f.references.state = references.State_MISSING
+	}
+}
+
+// outdateReferences is called before a subscription is stored. The new scheduler may have other definitions.
+func (m *Master) outdateReferences(f *framework) {
+	p := &f.references
+	if p.revision, p.rejection = 0, ""; p.state == references.State_COMPLETE {
+		p.state = references.State_MISSING
+	}
+	if service.IsFormer(f.info) { // It was downgraded, and publishes nothing. Its entries go with the next request or with the framework.
+		p.state = references.State_UNPUBLISHED
+	}
+	m.expectReferences(f)
+}
+
+// publishReferences handles the request of a framework.
+func (m *Master) publishReferences(ctx actors.Context, from caller, msg *wire.PublishReferences) {
+	f, response := m.frameworks.Get(msg.GetFrameworkId()), &wire.ReferencesPublished{Revision: new(msg.GetRevision())}
+	switch a := authenticate(f, from); {
+	case a != accepted:
+		response.Error = &a.message
+	case f.returning > 0:
+		response.Error = new("the framework is subscribing again")
+	case msg.GetRevision() < f.references.revision:
+		response.Error = new(replacedRequest)
+	case !msg.GetComplete() && f.references.state != references.State_COMPLETE:
+		response.Error = new("the master needs the references of all groups")
+	}
+	if response.Error != nil {
+		ctx.Reply(response)
+		return
+	}
+	p := &f.references
+	p.revision, p.state, p.rejection = msg.GetRevision(), references.State_COMPLETE, ""
+	if changes, size, err := m.admitReferences(f, msg); err != nil {
+		p.state, p.rejection = references.State_MISSING, shortened(err.Error(), longestText)
+		response.Rejection = new(p.rejection)
+	} else {
+		p.size = size
+		for _, group := range changes {
+			m.setReferences(f, group)
+		}
+		m.storeReferences(ctx, f, changes)
+	}
+	m.changedFramework(f)
+	m.store(ctx, f.remember(), &publication{ctx.Sender(), response})
+}
+
+// publication confirms a request after the changes of the registry. The registrar keeps their order.
+type publication struct {
+	asker    actors.PID
+	response *wire.ReferencesPublished
+}
+
+var _ = image.Types(&publication{})
+
+func (p *publication) stored(_ actors.Context, m *Master, _ bool) { m.tell(p.asker, p.response) }
+
+// admitReferences returns the new lists of the groups that a request replaces, and the resulting size.
+func (m *Master) admitReferences(f *framework, msg *wire.PublishReferences) (changes []*references.Group, size int, err error) {
+	named := map[string]bool{}
+	for _, group := range msg.Groups {
+		name := group.GetName()
+		if named[name] || !isAbsolute(name) {
+			return nil, 0, fmt.Errorf("the group %.200q is repeated, or not a path such as /shop", name)
+		}
+		named[name] = true
+		change := &references.Group{Name: name, Definitions: slices.DeleteFunc(slices.Clone(group.Definitions), (*references.Definition).IsEmpty)}
+		for _, definition := range change.Definitions {
+			if err := f.checkReferences(name, definition); err != nil {
+				return nil, 0, fmt.Errorf("definition %.200q: %w", definition.Id, err)
+			}
+		}
+		if len(change.Definitions) > 0 || f.references.groups.Has(name) {
+			changes = append(changes, change)
+		}
+	}
+	for name := range f.references.groups.All() {
+		if msg.GetComplete() && !named[name] {
+			changes = append(changes, &references.Group{Name: name})
+		}
+	}
+	if f.group() == "" {
+		return changes, 0, nil
+	}
+	if size = f.references.size; len(changes) > 0 { // It has only one group.
+		size = sizeOfReferences(changes[0].Definitions)
+	}
+	total := size
+	for _, other := range m.confinedNeighbors(f.group()) {
+		if other != f {
+			total += other.references.size
+		}
+	}
+	if size > maxFrameworkReferences || total > maxGroupReferences {
+		return nil, 0, fmt.Errorf("they have %d KB, and %d KB with those of the top-level group, over the limits of %d and %d KB; remove some definitions",
+			size>>10, total>>10, maxFrameworkReferences>>10, maxGroupReferences>>10)
+	}
+	return changes, size, nil
+}
+
+// sizeOfReferences includes the keys of the entries, so that it also limits their number.
+func sizeOfReferences(definitions []*references.Definition) (size int) {
+	for _, definition := range definitions {
+		size += 100 + proto.Size(definition)
+	}
+	return size
+}
+
+func isAbsolute(name string) bool { return path.IsAbs(name) && path.Clean(name) == name }
+
+// checkReferences returns an error unless the tasks of a framework could use everything that a definition names.
+func (f *framework) checkReferences(group string, definition *references.Definition) error {
+	for _, volume := range definition.Volumes {
+		switch name := volume.GetName(); {
+		case !isAbsolute(name):
+			return fmt.Errorf("the volume %.200q needs an absolute name, such as /shop/data", name)
+		case f.isConfined() && path.Dir(name) != f.group():
+			return fmt.Errorf("a confined framework of %s can use only the volumes of that group", f.group())
+		}
+	}
+	switch {
+	case f.group() == "":
+		return nil
+	case group != f.group():
+		return fmt.Errorf("a framework of %s can publish only for that group", f.group())
+	case f.isConfined() && definition.HostAccess != "":
+		return fmt.Errorf("a confined framework of %s has no access to hosts", group)
+	}
+	for _, name := range definition.AllImages() {
+		if err := images.CheckUse(name, group); err != nil {
+			return err
+		}
+	}
+	for _, name := range definition.Secrets {
+		if err := secrets.CheckScope(name, group, f.isConfined()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *Master) setReferences(f *framework, group *references.Group) {
+	if f.references.groups.Set(group.Name, group.Definitions); len(group.Definitions) == 0 {
+		f.references.groups.Delete(group.Name)
+	}
+	m.fact(&local.MasterFact_References{References: &local.ReferencesChanged{FrameworkId: f.id, Group: group}})
+}
+
+// storeReferences updates the registry's entries for changed groups, or for all if it lacks some. It sets isStored, which the caller
+// must then store with the framework.
+func (m *Master) storeReferences(ctx actors.Context, f *framework, changes []*references.Group) {
+	p := &f.references
+	var names []string
+	for _, group := range changes {
+		names = append(names, group.Name)
+	}
+	if !p.isStored {
+		for name := range p.groups.All() {
+			names = append(names, name)
+		}
+		for name := range p.keys.All() {
+			names = append(names, name)
+		}
+	}
+	if p.isStored = m.referenceGate.isOpen() || p.groups.Len() == 0; !p.isStored {
+		return
+	}
+	var put []*references.Stored
+	var obsolete []string
+	for _, name := range distinct(names) {
+		entries, fit := entriesOf(f.id, name, p.groups.Get(name))
+		p.isStored = p.isStored && fit
+		had, keys := p.keys.Get(name), make([]string, len(entries))
+		for i, entry := range entries {
+			if keys[i] = entry.Key; !isListed(had, entry.Key) {
+				put = append(put, entry)
+			}
+		}
+		obsolete = append(obsolete, slices.DeleteFunc(slices.Clone(had), func(key string) bool { return isListed(keys, key) })...)
+		if p.keys.Set(name, keys); len(keys) == 0 {
+			p.keys.Delete(name)
+		}
+	}
+	m.changeReferences(ctx, put, obsolete)
+}
+
+func isListed(sorted []string, key string) bool {
+	_, found := slices.BinarySearch(sorted, key)
+	return found
+}
+
+// entriesOf returns an entry for each definition, sorted by key. A key depends on the content, so a change writes only the definitions
+// that differ. fit is false if the registry can't store one of them.
+func entriesOf(framework, group string, definitions []*references.Definition) (entries []*references.Stored, fit bool) {
+	fit = true
+	for _, definition := range definitions {
+		entry := &references.Stored{FrameworkId: framework, Group: group, Definition: definition}
+		encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(entry)
+		if err != nil || len(encoded) > largestInfo {
+			fit = false
+			continue
+		}
+		sum := sha256.Sum256(encoded)
+		entry.Key = hex.EncodeToString(sum[:16])
+		entries = append(entries, entry)
+	}
+	slices.SortFunc(entries, func(a, b *references.Stored) int { return strings.Compare(a.Key, b.Key) })
+	return slices.CompactFunc(entries, func(a, b *references.Stored) bool { return a.Key == b.Key }), fit
+}
+
+// changeReferences uses operations of a size that all registries support. The deletions come last, so a crash leaves too many
+// references instead of too few.
+func (m *Master) changeReferences(ctx actors.Context, put []*references.Stored, obsolete []string) {
+	send := func(change *local.ChangeReferences) {
+		m.store(ctx, &local.ApplyRegistryOperation_ChangeReferences{ChangeReferences: change}, &response{})
+	}
+	for len(put) > 0 {
+		n, size := 1, proto.Size(put[0])
+		for ; n < min(len(put), changedAtOnce) && size+proto.Size(put[n]) <= largestInfo; n++ {
+			size += proto.Size(put[n])
+		}
+		send(&local.ChangeReferences{Put: put[:n]})
+		put, m.referenceGate.isUsed = put[n:], true
+	}
+	for keys := range slices.Chunk(obsolete, changedAtOnce) {
+		send(&local.ChangeReferences{Delete: keys})
+	}
+}
+
+const changedAtOnce = 500
+
+// reviewReferenceGate stores the references that have waited for the end of an upgrade.
+func (m *Master) reviewReferenceGate(ctx actors.Context, versions *local.ClusterVersions) {
+	if m.referenceGate.isUpgraded = version.References.Check(versions) == nil; !m.referenceGate.isUpgraded {
+		return
+	}
+	for _, f := range m.frameworks.All() {
+		if f.references.state == references.State_COMPLETE && !f.references.isStored {
+			m.storeReferences(ctx, f, nil)
+			m.store(ctx, f.remember(), &response{})
+		}
+	}
+}
+
+// forgetReferences is called after the removal of a framework was sent to the registrar.
+func (m *Master) forgetReferences(ctx actors.Context, f *framework) {
+	var keys []string
+	for list := range f.references.keys.Values() {
+		keys = append(keys, list...)
+	}
+	f.references = published{}
+	m.changeReferences(ctx, nil, keys)
+}
+
+// recoverReferences is called after the frameworks were recovered. The entries are sorted by key.
+func (m *Master) recoverReferences(ctx actors.Context, entries []*references.Stored) {
+	m.referenceGate.isUsed = len(entries) > 0
+	var orphans []string
+	for _, entry := range entries {
+		f := m.frameworks.Get(entry.FrameworkId)
+		if f == nil || entry.Definition == nil { // The former master has failed during a removal.
+			orphans = append(orphans, entry.Key)
+			continue
+		}
+		p := &f.references
+		p.groups.Set(entry.Group, append(p.groups.Get(entry.Group), entry.Definition))
+		p.keys.Set(entry.Group, append(p.keys.Get(entry.Group), entry.Key))
+	}
+	for _, f := range m.frameworks.All() {
+		for name, definitions := range f.references.groups.All() {
+			if m.setReferences(f, &references.Group{Name: name, Definitions: definitions}); f.group() != "" {
+				f.references.size += sizeOfReferences(definitions)
+			}
+		}
+	}
+	m.changeReferences(ctx, nil, orphans)
+}

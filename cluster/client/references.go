@@ -1,0 +1,49 @@
+package client
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/version"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// publicationTimeout is the default time that the master waits for its registry.
+const publicationTimeout = 20 * time.Second
+
+// publishReferences sends a request in the background. It belongs to the current subscription, even if another one follows.
+func (s *Scheduler) publishReferences(messenger actors.Messenger, from actors.PID, request *wire.PublishReferences) {
+	var stream, master string
+	s.mu.Lock()
+	if s.stream != nil {
+		stream, master = s.stream.id, s.stream.at
+	}
+	s.mu.Unlock()
+	go func() {
+		call := &local.InstanceCall{Call: &local.InstanceCall_PublishReferences{PublishReferences: request}}
+		answer, _, err := s.askInstances(call, "", stream, publicationTimeout)
+		response := answer.GetReferencesPublished()
+		switch {
+		case err == nil && response != nil:
+		case err == nil:
+			response = &wire.ReferencesPublished{Revision: request.Revision, Error: new("unexpected response")}
+		case statusOf(err) < http.StatusInternalServerError && s.isBelow(master, version.References.Level):
+			response = &wire.ReferencesPublished{Revision: request.Revision, Unsupported: new(true)}
+		default:
+			response = &wire.ReferencesPublished{Revision: request.Revision, Error: new(err.Error())}
+		}
+		messenger.Send(from, response)
+	}()
+}
+
+// isBelow reports whether a master is known to have a lower level. A refusal doesn't show this: it can come from an outdated standby.
+func (s *Scheduler) isBelow(master string, level int) bool {
+	e := s.send(askFor)
+	defer s.end(e)
+	node := rest.Client{HTTP: s.http, URL: s.config.Scheme + "://" + master, Header: http.Header{version.Header: {version.Reported()}}}
+	header, err := node.Call(e, http.MethodGet, "/health", nil, nil)
+	return err == nil && version.Level(header.Get(version.Header)) < level
+}
