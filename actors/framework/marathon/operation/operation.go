@@ -188,6 +188,13 @@ func (o *operation) note(kind pb.Note_Kind, id string) {
 // next updates the state of a part, and returns its next step; nil if it needs none.
 func (o *operation) next(n int) *Step {
 	part := o.Parts[n]
+	if IsOpen(part) { // If the clock was set back, waits begin again.
+		now := o.now()
+		part.Since = min(part.Since, now)
+		for _, t := range part.Targets {
+			t.RunningSince = min(t.RunningSince, now)
+		}
+	}
 	if part.State == pb.Part_WAITING && o.isReady(part) {
 		return o.begin(part)
 	}

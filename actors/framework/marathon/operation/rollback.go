@@ -9,6 +9,7 @@ import (
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // This file decides what a rollback restores. Apps whose update is complete keep their new versions, which may have changed their
@@ -64,7 +65,7 @@ func (o *operation) undo(n int) {
 	}
 	reasons := o.toRestore(part)
 	for _, t := range part.Targets {
-		if _, isRestored := reasons[t.Id]; isRestored && o.isStartingOnVolume(t) && (t.Id != part.Failure.AppId || part.Failure.Kind != pb.Failure_CRASHED) {
+		if _, isRestored := reasons[t.Id]; isRestored && o.isStartingOnVolume(t) {
 			part.Hold = &pb.Hold{Kind: pb.Hold_STARTING_ON_VOLUME, AppId: t.Id}
 			return
 		}
@@ -94,8 +95,7 @@ func (o *operation) undo(n int) {
 func (o *operation) holdOf(t *pb.Target) *pb.Hold {
 	app := o.cluster.App(t.Id)
 	isUnreachable := func(task *pb.Task) bool { return task.GetState() == "TASK_UNREACHABLE" }
-	last := app.GetLastFailure()
-	hasLostTask := last.GetTaskId() != t.Before.GetFailedTask() && slices.Contains(lostStates, last.GetState()) && !hasStartingTask(t, app)
+	hasLostTask := app.GetLastFailure().GetTaskId() != t.Before.GetFailedTask() && endedWithHost(app) && !hasStartingTask(t, app)
 	switch {
 	case hasLostTask || slices.ContainsFunc(app.GetTasks(), isUnreachable):
 		return &pb.Hold{Kind: pb.Hold_LOST_HOST, AppId: t.Id}
@@ -105,8 +105,19 @@ func (o *operation) holdOf(t *pb.Target) *pb.Hold {
 	return nil
 }
 
-// lostStates are those of tasks whose host has been lost.
-var lostStates = []string{"TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_GONE_BY_OPERATOR", "TASK_UNKNOWN"}
+// endedWithHost reports whether the last failure of an app is the loss or the reboot of a host.
+func endedWithHost(app *pb.AppStatus) bool {
+	last := app.GetLastFailure()
+	cause := termination.Stored(last.GetTermination(), last.GetMessage()).GetCause()
+	switch last.GetState() {
+	case "TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_GONE_BY_OPERATOR", "TASK_UNKNOWN":
+		return true
+	case "TASK_FAILED": // The built-in executor names a cause unless it has vanished itself. The version can explain that only if it recurs.
+		isBuiltIn := app.App.GetExecutor() == "" || app.App.GetExecutor() == "//cmd"
+		return cause == termination.StatusLost || cause == "" && isBuiltIn && app.Rollout.GetFailures() < Tolerated
+	}
+	return false
+}
 
 func (o *operation) isStartingOnVolume(t *pb.Target) bool {
 	app := o.cluster.App(t.Id)

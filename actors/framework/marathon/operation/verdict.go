@@ -41,6 +41,9 @@ func (o *operation) judge(part *pb.Part) {
 		if ready, old := app.GetRollout().GetReady(), countRunning(app, t.Version, false); ready != t.Ready || old != t.Old || endsByItself(app.GetRollout()) {
 			t.Ready, t.Old, part.Since, part.Hold = ready, old, o.now(), nil
 		}
+		if lost := app.GetLastFailure().GetTimestamp(); o.Request.Rollback && endedWithHost(app) && lost > part.Since && lost <= o.now() {
+			part.Since = lost // The replacement gets the whole timeout.
+		}
 		if !t.Done {
 			open = append(open, t)
 		}
@@ -59,13 +62,19 @@ func (o *operation) isPaused(t *pb.Target) bool {
 	return t.Goal == pb.Target_DEPLOYED && awaitsPromotion(o.cluster.App(t.Id).GetRollout())
 }
 
-// stall fails a part without progress. If a rollback would follow, the part continues while a hold applies.
+// stall fails a part without progress. If a rollback would follow, the part continues while a hold applies, and its timeout begins again
+// when a lost host has returned.
 func (o *operation) stall(part *pb.Part, open []*pb.Target) {
 	if o.Request.Rollback && part.Undoes == nil {
+		awaitedHost := part.Hold != nil && part.Hold.Kind == pb.Hold_LOST_HOST
 		for _, t := range open {
 			if part.Hold = o.holdOf(t); part.Hold != nil {
 				return
 			}
+		}
+		if awaitedHost {
+			part.Since = o.now()
+			return
 		}
 	}
 	d := o.cluster.Deployment(part.DeploymentId)
@@ -157,7 +166,7 @@ func failuresOf(t *pb.Target, app *pb.AppStatus, deploying bool) (count int32, h
 	isKnown := last.GetTaskId() == t.Before.GetFailedTask()
 	// While an app waits for its step, its previous configuration may still be failing.
 	isFormer := deploying && configurationOf(app.App) != t.Before.GetConfiguration() && last.GetVersion() != "" && last.GetVersion() < t.Version
-	if isFormer || t.Retry && (isKnown || slices.Contains(t.Before.GetTasks(), last.GetTaskId())) {
+	if isFormer || endedWithHost(app) || t.Retry && (isKnown || slices.Contains(t.Before.GetTasks(), last.GetTaskId())) {
 		return 0, false
 	}
 	return app.Rollout.GetFailures(), !isKnown && last.GetVersion() == t.Version && (last.GetState() == "TASK_FAILED" || last.GetState() == "TASK_ERROR")
