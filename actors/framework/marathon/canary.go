@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // The canary step of a deployment starts additional instances of an app's new version, while the old version remains the
@@ -134,7 +135,7 @@ func (m *Marathon) wasLost(i *instance, status *mesos.TaskStatus) bool {
 	case mesos.TaskState_TASK_LOST, mesos.TaskState_TASK_GONE, mesos.TaskState_TASK_GONE_BY_OPERATOR:
 		return i.started != 0
 	case mesos.TaskState_TASK_FAILED: // A reconciliation omits the cause, and a custom executor is a part of the version.
-		return i.started != 0 && (status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION ||
+		return i.started != 0 && (status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION || termination.Of(status).GetCause() == termination.StatusLost ||
 			status.GetReason() == mesos.TaskStatus_REASON_EXECUTOR_TERMINATED && m.config.ownExecutor(i.app.definition()) == "")
 	}
 	return false
