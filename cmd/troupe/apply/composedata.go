@@ -59,7 +59,7 @@ func (p planner) planSecrets(ctx context.Context) (changes []change, err error) 
 		if err != nil {
 			return nil, fmt.Errorf("secret %s: %w", name, err)
 		}
-		if secret.IsRejected(ctx, p.marathon, info) {
+		if isUntried(info) || secret.IsRejected(ctx, p.marathon, info) {
 			p.project.rejected = append(p.project.rejected, name)
 		}
 		c := change{Kind: storedSecret, ID: name, Action: modify, Note: "changed", newValue: !info.Unchanged}
@@ -84,6 +84,12 @@ func outdatedApps(info *local.SecretInfo) (ids []string) {
 		}
 	}
 	return ids
+}
+
+// isUntried reports whether an interrupted command has stored the value of a secret, and all tasks still have the previous one.
+func isUntried(info *local.SecretInfo) bool {
+	hasNewTasks := func(user *local.SecretUser) bool { return user.Tasks > user.Outdated }
+	return info.Unchanged && info.HasPrevious && len(outdatedApps(info)) > 0 && !slices.ContainsFunc(info.Users, hasNewTasks)
 }
 
 func (p planner) planVolumes(ctx context.Context) (changes []change, err error) {
