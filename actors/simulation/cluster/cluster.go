@@ -28,10 +28,11 @@ type Cluster struct {
 	frameworks   []*frameworkHost
 	operators    *operators
 	storm        *storm
-	apps         *apps.Client    // nil without Marathon
-	jobs         *jobs.Client    // nil without Chronos
-	volumes      *volumeWorkload // nil without Options.Volumes
-	alerts       *alertWorkload  // nil without Options.Alerts
+	apps         *apps.Client       // nil without Marathon
+	jobs         *jobs.Client       // nil without Chronos
+	volumes      *volumeWorkload    // nil without Options.Volumes
+	alerts       *alertWorkload     // nil without Options.Alerts
+	operations   *operationWorkload // nil without Options.Operations
 }
 
 // New returns a cluster in which nothing has happened yet. It returns the same errors as Options.Validate, except for
@@ -51,6 +52,10 @@ func New(options Options) (*Cluster, error) {
 	if options.Chronos {
 		c.jobs = jobs.NewClient()
 		options.Recorders = append(options.Recorders, c.jobs)
+	}
+	if options.Operations {
+		c.operations = newOperationWorkload(c)
+		options.Recorders = append(options.Recorders, c.operations)
 	}
 	network := &networkChecker{cluster: c, removed: map[string]bool{}}
 	if options.Network {
@@ -92,6 +97,9 @@ func New(options Options) (*Cluster, error) {
 	}
 	if c.alerts != nil {
 		c.alerts.start()
+	}
+	if c.operations != nil {
+		c.operations.start()
 	}
 	if options.Faults.Has(Operators) {
 		c.operators = c.addOperators()

@@ -23,5 +23,6 @@
 //	faults_*.go   the effects of each fault
 //	operators.go  calls of operators
 //	alert*.go     incidents, the alerter and its checks
+//	operation*.go operations of Marathon, and their checks
 //	run.go        the phases of a run
 package cluster

@@ -34,6 +34,9 @@ type Options struct {
 	// Alerts adds the alerter, and Marathon and Chronos with problems that begin and end at random. It returns the lister for a
 	// new term of a master with this clock. The cluster has its own checks, and no other frameworks.
 	Alerts func(now func() time.Time) ProblemLister
+	// Operations adds Marathon with an operator that renames apps, stops, starts and restarts a group, and updates apps with
+	// rollbacks. Marathon, masters and hosts also fail between the steps. The cluster has no other frameworks.
+	Operations bool
 	// Secrets contains the names of the secrets that exist, such as lab/token. A task fails if it uses another one.
 	Secrets []string
 	// Storm is the duration of the phase with faults. Calm is the time to converge afterwards.
@@ -96,6 +99,8 @@ func (o Options) validateSizes() error {
 		return errors.New("the operator of volumes requires at least one agent, and no other frameworks")
 	case o.Alerts != nil && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Frameworks > 0):
 		return errors.New("the checks of alerts require at least one agent, and no other frameworks")
+	case o.Operations && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Frameworks > 0):
+		return errors.New("the checks of operations require at least one agent, and no other frameworks")
 	case o.Snapshots && !o.Volumes:
 		return errors.New("snapshots require the operator of volumes")
 	case o.Frameworks > 0 && o.Agents == 0:

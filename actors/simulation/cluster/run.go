@@ -69,6 +69,9 @@ func (c *Cluster) Run(ctx context.Context, tell func(Progress)) error {
 	if err := c.pass(ctx, c.Options.Calm, tell); err != nil {
 		return err
 	}
+	if c.operations != nil {
+		c.operations.finish()
+	}
 	if err := c.World.Finish(); err != nil {
 		return err
 	}

@@ -179,6 +179,9 @@ func (f *simulateFlags) command(o cluster.Options) string {
 	if o.Alerts != nil {
 		line += " --alerts"
 	}
+	if o.Operations {
+		line += " --operations"
+	}
 	if *f.twice {
 		line += " --twice"
 	}
