@@ -21,7 +21,7 @@ vars:
     WebUI(Pictures.*|OnBadDay|WithLargeCluster|WithManyJobs|States|Terminal|Keyboard|AfterFailover|BehindProxy|ReleasesConnections|MenuGrows)|\
     WebUI(FormsOfDeployer|HidesForbiddenActions|LinksToOutputOfBatchJob|FormWithSecretAndVolume|Secrets)|\
     (Batch|Agent|CanariesIn)WebUI|NextSteps|FirstSessionInBrowser|TitlesContainClusterName|\
-    ImageTransfersKeepLeader|LargestRequests|BackupsOfRunningSQLite|Image|CustomProgram|ReleasedPrograms|GuidesForMesos|SlurmOracle|\
+    ImageTransfersKeepLeader|LargestRequests|BackupsOfRunningSQLite|Image|CustomProgram|ReleasedPrograms|MixedVersions|KilledCommands|GuidesForMesos|SlurmOracle|\
     ToolsWithoutZooKeeper|MigrateFromZooKeeperAndBack|KitRestoresVolumeWithoutCurrentGeneration|KitStopsTasksOfReplacedCluster|Chronos|\
     WebUI(Snapshots|Actions)|ChronosWebUI|MarathonWebUIActions|AppUsageAndRecentLogs|LoginFromStandby|AccessAtEveryPort|Certificates|\
     BuildAndDeploy|PushNamesPinnedApps|FilesInDocker|VolumeIsFilledFromImage|PostgreSQLKeepsRows|DeletionOfVolumesIsConfirmed|\
@@ -112,6 +112,7 @@ tasks:
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=4 --frameworks=0 --marathon --network --hours=0.1 --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --volumes --pause=1mins --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --alerts --hours=1 --pause=1mins --calm=20mins {{.CLI_ARGS}}
+      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --operations --hours=0.08 --pause=1mins --calm=8mins {{.CLI_ARGS}}
 
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)
@@ -157,7 +158,7 @@ tasks:
     internal: true
     cmds:
       - task: simulate
-        vars: {SEEDS: 250} # for each of six kinds of cluster, so 1,500 new seeds in all
+        vars: {SEEDS: 250} # for each of seven kinds of cluster, so 1,750 new seeds in all
       - go run ./cmd/troupe simulate --seeds=250 --agents=5 --frameworks=0 --volumes --snapshots --pause=1mins --calm=20mins
       - '{{.LONG_TEST}} ./actors/framework/batch -run TestPromises -seeds 1000 -first_seed $(date +%s)'
       - '{{.LONG_TEST}} ./cmd/package -run TestRelease -release'
