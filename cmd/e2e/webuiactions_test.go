@@ -113,6 +113,16 @@ func TestMarathonWebUIActions(t *testing.T) {
 	b.press("Scale")
 	b.awaitText("2 of 2")
 	settled(t, marathon, "/shop/web", 2)
+
+	// As with `troupe app restart`, a stopped service of Compose starts with its last number of instances.
+	marathon.request("PUT", "/v2/apps/shop/web", `{"instances": 0, "labels": {"TROUPE_COMPOSE": "2"}}`, 200, nil)
+	settled(t, marathon, "/shop/web", 0)
+	b.visit("#/apps/shop/web")
+	b.press("Restart…")
+	b.press("Restart")
+	settled(t, marathon, "/shop/web", 2)
+
+	b.visit("#/group/shop")
 	b.press("Destroy…")
 	b.press("Destroy")
 	b.awaitText("No apps yet")

@@ -17,21 +17,12 @@ let list;
 const escaped = (path) => path.split('/').map(encodeURIComponent).join('/');
 
 /** Begins to replace the instances that have another value. @param {Secret} secret */
-async function restartUsers({users = []}) {
-  const outdated = users.filter((user) => user.kind !== 'job' && user.outdated);
-  const [apps, pods] = ['app', 'pod'].map((kind) => outdated.filter((user) => user.kind === kind).map((user) => user.id));
-  // Earlier versions lack this request, and it fails if one of the apps has a deployment.
-  if (outdated.length > 1 && await send('POST', '/v2/moves/restart?minRunningTime=10s&keepImages=true', {apps, pods}).then(() => true, () => false)) return;
-  const failed = [];
-  for (const {kind, id} of outdated) {
-    const path = kind === 'pod' ? `/v2/pods${escaped(id)}::restart` : `/v2/apps${escaped(id)}/restart`;
-    try {
-      await send('POST', `${path}?minRunningTime=10s&keepImages=true`);
-    } catch (error) {
-      failed.push(`${id}: ${/** @type {Error} */ (error).message}`);
-    }
-  }
-  if (failed.length > 0) throw new Error(['The value is stored, but these apps were not restarted:', ...failed].join('\n'));
+async function restartUsers({name, users = []}) {
+  const apps = users.filter((user) => user.kind !== 'job' && user.outdated).map((user) => user.id);
+  if (apps.length === 0) return;
+  await send('POST', '/v2/operations?minRunningTime=10s&keepImages=true', {kind: 'restart', apps, secrets: [name]}).catch((error) => {
+    throw new Error(`The value is stored, but no app was restarted: ${error.message}`);
+  });
 }
 
 /** @param {Secret} [secret] */
