@@ -231,7 +231,7 @@ func TestStoredSecrets(t *testing.T) {
 		t.Errorf("the same value restarts current tasks: %s", printed)
 	}
 
-	c.run(6, "bad", "secret set shop/db", "Old instances that still serve: 1 of 1", "troupe secret rollback shop/db")
+	c.run(6, "bad", "secret set shop/db", "The old instance still serves", "troupe secret rollback shop/db")
 	if now := c.tasks("/shop/web"); !slices.Contains(now, serving[0]) {
 		t.Errorf("after a wrong value the tasks are %v, want %v among them", now, serving)
 	}
@@ -524,7 +524,7 @@ func TestSecretChangedDuringRestart(t *testing.T) {
 	c.run(0, "first", "secret set shop/db --no_restart", "unchanged")
 }
 
-// Marathon restarts the users of a secret in one deployment. A wrong value reaches only the first, and the restarts continue
+// Marathon restarts the users of a secret in one operation. A wrong value reaches only the first, and the restarts continue
 // without the command.
 func TestRestartOfSecretUsers(t *testing.T) {
 	t.Parallel()

@@ -115,13 +115,19 @@ func Advance(op *pb.Operation, c Cluster, send func(Step) (*pb.AppsChanged, *pb.
 	return changed
 }
 
-// Supersede drops the waiting parts of an earlier operation that contain apps of a later one. It reports whether there were any.
+// Supersede drops the waiting parts of an earlier operation that contain apps of a later one. It reports whether there were any. If
+// the two have an app in common, it also drops the removals, because the later request may come from files that keep these apps.
 func Supersede(earlier, later *pb.Operation) (changed bool) {
 	taken := setOf(Apps(later))
+	isTaken := func(t *pb.Target) bool { return taken[t.Id] && t.Goal != pb.Target_NONE }
+	var common string
 	for _, part := range earlier.Parts {
-		at := slices.IndexFunc(part.Targets, func(t *pb.Target) bool { return taken[t.Id] && t.Goal != pb.Target_NONE })
-		if at >= 0 && part.State == pb.Part_WAITING {
-			skip(part, &pb.Failure{Kind: pb.Failure_REPLACED, AppId: part.Targets[at].Id})
+		at := slices.IndexFunc(part.Targets, isTaken)
+		if at >= 0 {
+			common = part.Targets[at].Id
+		}
+		if part.State == pb.Part_WAITING && (at >= 0 || common != "" && slices.ContainsFunc(part.Targets, isRemoved)) {
+			skip(part, &pb.Failure{Kind: pb.Failure_REPLACED, AppId: common})
 			changed = true
 		}
 	}

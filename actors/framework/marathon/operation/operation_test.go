@@ -146,6 +146,20 @@ func TestLaterOperationTakesOver(t *testing.T) {
 	}
 }
 
+// A removal doesn't outlive a later apply, whose files may contain the app again.
+func TestLaterApplyKeepsRemovedApp(t *testing.T) {
+	s := stateOf(t, `id: "/s/old"`)
+	apply := func(remove ...string) *pb.Operation {
+		op, _ := New(&pb.StartOperation{Changes: []*pb.AppChange{{}}, Remove: remove}, []*pb.PlannedChange{{After: reference("/s/web", false)}}, s)
+		return op
+	}
+	pruning := apply("/s/old")
+	Advance(pruning, s, func(Step) (*pb.AppsChanged, *pb.Refused) { return &pb.AppsChanged{}, nil })
+	if !Supersede(pruning, apply()) || pruning.Parts[0].State != pb.Part_DEPLOYING || pruning.Parts[1].State != pb.Part_SKIPPED {
+		t.Errorf("got %v", pruning.Parts)
+	}
+}
+
 // Each case is the state of an app an hour after its update to version 2, with a timeout of a minute.
 func TestVerdictAndRollback(t *testing.T) {
 	const deploying, volume = `deployments: "d" `, `container { volumes { persistent { name: "data" } } }`

@@ -20,11 +20,8 @@ const secretsWait = 10 * time.Second
 
 // fail ends a part, or lets it wait for its rollback.
 func (o *operation) fail(part *pb.Part, failure *pb.Failure) {
-	part.State, part.Failure, part.Since, part.Hold = pb.Part_FAILED, failure, o.now(), nil
-	for _, t := range part.Targets {
-		app := o.cluster.App(t.Id)
-		t.Complete = t.Id != failure.AppId && app != nil && !wasUndone(t, app) && o.isComplete(app)
-	}
+	part.State, part.Since, part.Hold = pb.Part_FAILED, o.now(), nil
+	o.noteFailure(part, failure)
 	switch {
 	case part.Undoes != nil || !o.isFaultOfVersion(failure):
 	case o.Request.Rollback:
@@ -34,6 +31,15 @@ func (o *operation) fail(part *pb.Part, failure *pb.Failure) {
 			o.note(pb.Note_MOVED_PORT, t.Id)
 		}
 		o.returnPredecessors(part)
+	}
+}
+
+// noteFailure records a failure, and which updates are complete at its time.
+func (o *operation) noteFailure(part *pb.Part, failure *pb.Failure) {
+	part.Failure = failure
+	for _, t := range part.Targets {
+		app := o.cluster.App(t.Id)
+		t.Complete = t.Id != failure.AppId && app != nil && !wasUndone(t, app) && o.isComplete(app)
 	}
 }
 

@@ -39,7 +39,7 @@ func (o *operation) judge(part *pb.Part) {
 			return
 		}
 		if ready, old := app.GetRollout().GetReady(), countRunning(app, t.Version, false); ready != t.Ready || old != t.Old || endsByItself(app.GetRollout()) {
-			t.Ready, t.Old, part.Since, part.Hold = ready, old, o.now(), nil
+			t.Ready, t.Old, part.Since, part.Hold, part.Failure = ready, old, o.now(), nil, nil
 		}
 		if lost := app.GetLastFailure().GetTimestamp(); o.Request.Rollback && endedWithHost(app) && lost > part.Since && lost <= o.now() {
 			part.Since = lost // The replacement gets the whole timeout.
@@ -50,9 +50,9 @@ func (o *operation) judge(part *pb.Part) {
 	}
 	switch {
 	case open == nil && slices.ContainsFunc(part.Targets, o.isPaused):
-		part.State = pb.Part_PAUSED
+		part.State, part.Failure = pb.Part_PAUSED, nil
 	case open == nil:
-		part.State = pb.Part_SUCCEEDED
+		part.State, part.Failure = pb.Part_SUCCEEDED, nil
 	case o.hasTimedOut(part):
 		o.stall(part, open)
 	}
@@ -62,10 +62,11 @@ func (o *operation) isPaused(t *pb.Target) bool {
 	return t.Goal == pb.Target_DEPLOYED && awaitsPromotion(o.cluster.App(t.Id).GetRollout())
 }
 
-// stall fails a part without progress. If a rollback would follow, the part continues while a hold applies, and its timeout begins again
-// when a lost host has returned.
+// stall handles a part without progress. It fails only if a rollback follows, and no hold applies. Otherwise it continues, and
+// tells clients that they needn't wait. The timeout begins again when a lost host has returned.
 func (o *operation) stall(part *pb.Part, open []*pb.Target) {
-	if o.Request.Rollback && part.Undoes == nil {
+	rollsBack := o.Request.Rollback && part.Undoes == nil
+	if rollsBack {
 		awaitedHost := part.Hold != nil && part.Hold.Kind == pb.Hold_LOST_HOST
 		for _, t := range open {
 			if part.Hold = o.holdOf(t); part.Hold != nil {
@@ -80,7 +81,12 @@ func (o *operation) stall(part *pb.Part, open []*pb.Target) {
 	d := o.cluster.Deployment(part.DeploymentId)
 	at := slices.IndexFunc(open, func(t *pb.Target) bool { return stepOf(d, t.Id, isUpdate) <= d.GetCurrentStep() }) // The others wait for it.
 	id := open[max(at, 0)].Id
-	o.fail(part, &pb.Failure{Kind: pb.Failure_STALLED, AppId: id, Task: o.cluster.App(id).GetLastFailure()})
+	failure := &pb.Failure{Kind: pb.Failure_STALLED, AppId: id, Task: o.cluster.App(id).GetLastFailure()}
+	if rollsBack {
+		o.fail(part, failure)
+	} else {
+		o.noteFailure(part, failure)
+	}
 }
 
 // outcome reports whether an app has reached its goal, or why it won't.

@@ -35,6 +35,10 @@ func (c *Change) errorOf(ctx context.Context, n int) error {
 		return nil
 	case part.State == pb.Part_WAITING:
 		return ErrHeldBack
+	case part.Hold == nil && c.waiting() != nil:
+		return cli.NotRunning(errors.Join(c.explainFailure(ctx, n), errors.New(c.continuation())))
+	case part.Hold == nil:
+		return cli.NotRunning(c.explainFailure(ctx, n))
 	}
 	return cli.NotRunning(c.explainHold(ctx, part))
 }

@@ -191,7 +191,7 @@ func (c *Change) isActive() bool {
 	for n, part := range c.op.Parts {
 		switch {
 		case part.State == pb.Part_WAITING && slices.ContainsFunc(part.After, func(earlier int32) bool { return operation.IsOpen(c.op.Parts[earlier]) }):
-		case !operation.IsOpen(part), part.State == pb.Part_DEPLOYING && part.Hold != nil:
+		case !operation.IsOpen(part), part.State == pb.Part_DEPLOYING && (part.Hold != nil || part.Failure != nil):
 		case part.Hold == nil:
 			return true
 		default:
@@ -273,28 +273,41 @@ func (c *Change) interruption(ctx context.Context) error {
 		return nil
 	}
 	var advice string
-	var waiting []string
 	for _, part := range c.op.Parts {
 		for _, t := range part.Targets {
-			if part.State == pb.Part_WAITING && t.Goal != pb.Target_NONE {
-				waiting = append(waiting, t.Id)
-			}
 			if advice == "" && operation.IsOpen(part) && t.Goal != pb.Target_NONE && t.Goal != pb.Target_REMOVED && !t.Pod {
 				advice = "; run `troupe app cancel " + cli.Printable(t.Id) + "` to cancel it and roll back"
 			}
 		}
 	}
-	continues := "the deployment continues"
-	switch {
-	case waiting != nil && c.former != nil:
-		continues += ", but this Marathon needs the command for " + listOf(waiting) + ", so run it again"
-	case waiting != nil:
-		continues += ", and then Marathon changes " + listOf(waiting)
-	}
 	if c.request.Rollback && c.former == nil {
-		continues += "; Marathon rolls back if new instances fail"
+		advice = "; Marathon rolls back if new instances fail" + advice
 	}
-	return fmt.Errorf("%s%s: %w", continues, advice, context.Cause(ctx))
+	return fmt.Errorf("%s%s: %w", c.continuation(), advice, context.Cause(ctx))
+}
+
+// continuation says what happens after the command has stopped waiting.
+func (c *Change) continuation() string {
+	switch waiting := c.waiting(); {
+	case waiting == nil:
+		return "the deployment continues"
+	case c.former != nil:
+		return "the deployment continues, but this Marathon needs the command for " + listOf(waiting) + ", so run it again"
+	default:
+		return "the deployment continues, and then Marathon changes " + listOf(waiting)
+	}
+}
+
+// waiting returns the apps whose changes haven't begun.
+func (c *Change) waiting() (ids []string) {
+	for _, part := range c.op.Parts {
+		for _, t := range part.Targets {
+			if part.State == pb.Part_WAITING && t.Goal != pb.Target_NONE {
+				ids = append(ids, t.Id)
+			}
+		}
+	}
+	return ids
 }
 
 // listOf names the first few apps.
