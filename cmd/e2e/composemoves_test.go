@@ -24,6 +24,8 @@ func TestComposeMovedPort(t *testing.T) {
 	p.succeeds("/shop/web needs its port", "plan", p.with(single, "web", good))
 	p.fails("/shop/web: Deleted", "apply", "--prune", "--rollback", p.with(single, "web", bad))
 	p.succeeds("/shop/old +1/1", "app", "list")
+	p.fails("/shop/old: stays removed.*troupe app cancel /shop/web", "apply", "--prune", p.with(single, "web", bad))
+	p.succeeds("", "app", "cancel", "shop/web")
 	p.succeeds("/shop/web takes over its port", "apply", "--prune", p.with(single, "web", good))
 
 	p.fails("/shop/web: .*Restored", "apply", "--rollback", p.with(`services: {web: {%s}, proxy: {%s, ports: ["31005:80"]}}`, good, bad))

@@ -304,6 +304,9 @@ func TestComposeWrongSecret(t *testing.T) {
 	for range 2 {
 		p.fails("(?s)/shop/web: failed.*troupe secret rollback shop/key\n$", "apply", with("bad", "1"))
 	}
+	// The worker has accepted the value, so it isn't part of the next change.
+	p.fails("Restored the previous value", "apply", "--rollback", with("bad", "1"))
+	p.await("^good$", "exec", "shop/worker", "--", "cat", "/run/secrets/key")
 }
 
 // A rollback after a migration includes the services that have waited, and the migration's definition.

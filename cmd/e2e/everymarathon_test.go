@@ -58,6 +58,7 @@ var marathonRequests = []marathonRequest{
 	{"GET", "/v2/operations", "", ok},
 	{"POST", "/v2/operations", `{"kind": "stop", "apps": ["/applied"]}`, http.StatusCreated},
 	{"POST", "/v2/operations", `{"kind": "pause"}`, http.StatusUnprocessableEntity},
+	{"POST", "/v2/operations", `{"kind": "stop", "apps": ["/applied"], "rolback": true}`, http.StatusBadRequest},
 	{"GET", "/v2/operations/none", "", http.StatusNotFound},
 	{"GET", "/v2/moves", "", ok},
 	{"POST", "/v2/moves/rebalance", "", ok},

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"bytes"
 	"encoding/json"
 	"maps"
 	"net/http"
@@ -29,7 +30,7 @@ func (g *Gateway) operations(w http.ResponseWriter, r *http.Request, path []stri
 			return
 		}
 		if found, ok := gateway.Ask[*pb.OperationsFound](g.API, w, r, &pb.FindOperations{}); ok {
-			web.Value(w, http.StatusOK, object{"operations": objectsOf(found.Operations)})
+			web.Value(w, http.StatusOK, object{"operations": web.Convert(found.Operations, operationJSON)})
 		}
 	case len(path) == 1 && r.Method == http.MethodDelete:
 		g.sendOperation(w, r, http.StatusOK, &pb.CancelOperation{Id: strings.ToValidUTF8(path[0], "?")})
@@ -65,7 +66,11 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 		Rollback                                   bool
 		TimeoutSeconds                             float64
 	}
-	if !g.readInto(w, r, &body) {
+	if !g.read(w, r, func(text []byte) error {
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.DisallowUnknownFields() // A misspelled rollback must not be ignored.
+		return decoder.Decode(&body)
+	}) {
 		return
 	}
 	kind, isKnown := operationKinds[body.Kind]
@@ -103,6 +108,14 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 
 func (g *Gateway) sendOperation(w http.ResponseWriter, r *http.Request, status int, call proto.Message) {
 	if found, ok := gateway.Ask[*pb.OperationsFound](g.API, w, r, call); ok {
-		web.Value(w, status, objectOf(found.Operations[0]))
+		web.Value(w, status, operationJSON(found.Operations[0]))
 	}
+}
+
+func operationJSON(op *pb.Operation) object {
+	shown := objectOf(op)
+	if op.EndedAt == "" {
+		delete(shown, "endedAt")
+	}
+	return shown
 }

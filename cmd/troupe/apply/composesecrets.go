@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -162,18 +163,63 @@ func withStoredSecrets(failure error, services, stored []change) error {
 	return failure
 }
 
-// restoreSecrets returns secrets to their previous values, and describes the result.
-func (p planner) restoreSecrets(ctx context.Context, names []string) (string, error) {
-	leader, err := p.leader(ctx)
+// revokedSecrets rolls back secrets, which only a client can do.
+type revokedSecrets struct {
+	planner
+	// holders contains the apps that had tasks with the withdrawn value, by the name of the secret.
+	holders map[string][]string
+}
+
+// restore returns secrets to their previous values, and describes the result.
+func (r revokedSecrets) restore(ctx context.Context, names []string) (string, error) {
+	leader, err := r.leader(ctx)
+	if err != nil {
+		return "", err
+	}
+	list, err := r.listSecrets(ctx)
 	if err != nil {
 		return "", err
 	}
 	for _, name := range names {
 		if _, failure := secret.Rollback(ctx, leader, name); failure != nil {
 			err = errors.Join(err, fmt.Errorf("secret %s: %w; to try again: troupe secret rollback %[1]s", name, failure))
+		} else {
+			r.holders[name] = appsUsing(list, name, func(user *local.SecretUser) bool { return user.Tasks > user.Outdated })
 		}
 	}
 	return "Restored the previous value of the secret " + strings.Join(names, " and ") + ".", err
+}
+
+// restartHolders restarts the apps that the rollback has left with a withdrawn value, as those that got it from an interrupted command.
+func (r revokedSecrets) restartHolders(ctx context.Context, out io.Writer) error {
+	for _, name := range sortedKeys(r.holders) {
+		list, err := r.listSecrets(ctx)
+		var outdated []apps.Definition
+		for _, id := range appsUsing(list, name, func(user *local.SecretUser) bool {
+			return user.Outdated > 0 && slices.Contains(r.holders[name], user.Id)
+		}) {
+			outdated = append(outdated, apps.Definition{ID: id})
+		}
+		if err == nil {
+			err = apps.Restart(ctx, r.marathon, out, name, outdated, func(one apps.Definition) { fmt.Fprintln(out, "app "+cli.Printable(one.ID)+": restarted") })
+		}
+		if err != nil {
+			return fmt.Errorf("secret %s: apps may still have the withdrawn value; `troupe secret list` shows them: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// appsUsing returns the IDs of the matching apps whose tasks have a secret.
+func appsUsing(list *local.SecretList, name string, matches func(*local.SecretUser) bool) (ids []string) {
+	for _, info := range list.GetSecrets() {
+		for _, user := range info.Users {
+			if info.Name == name && user.Kind == app && matches(user) {
+				ids = append(ids, user.Id)
+			}
+		}
+	}
+	return ids
 }
 
 // withSecretAdvice adds the way back to the failure of services whose secrets have changed, because a rollback of an app keeps them.

@@ -27,7 +27,8 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 	if len(changes)+len(removals) == 0 {
 		return result, nil
 	}
-	request := apps.Request{Remove: idsOf(removals), Secrets: idsOf(stored), Revocable: p.revocableSecrets(stored), RestoreSecrets: p.restoreSecrets}
+	revoked := revokedSecrets{planner: p, holders: map[string][]string{}}
+	request := apps.Request{Remove: idsOf(removals), Secrets: idsOf(stored), Revocable: p.revocableSecrets(stored), RestoreSecrets: revoked.restore}
 	var writers, images []string
 	byID := map[string]change{}
 	for _, c := range slices.Concat(changes, removals) {
@@ -63,6 +64,14 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 		result.paused = result.paused || part.State == pb.Part_PAUSED
 		return p.printPart(ctx, out, begun, part, connected)
 	})
+	if ctx.Err() == nil && !p.marathon.IsDetached() {
+		return result, errors.Join(err, revoked.restartHolders(ctx, out))
+	}
+	for _, name := range request.Revocable {
+		if _, isRestored := revoked.holders[name]; !isRestored && begun.RollsBack() {
+			fmt.Fprintf(out, "note: only this command can roll back the secret %s. If the deployment fails, run it again, or: troupe secret rollback %[1]s\n", name)
+		}
+	}
 	return result, err
 }
 

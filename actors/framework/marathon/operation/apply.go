@@ -126,7 +126,7 @@ func (p *project) linkPredecessors() (others []*pb.Target) {
 			others = append(others, t)
 			continue
 		}
-		t.Definition = former
+		t.Definition = p.workingDefinition(id)
 		for _, other := range p.cluster.Apps("/" + strings.Split(id, "/")[1]) {
 			if definition := p.cluster.App(other).GetApp(); other != id && takeover(former, nil, definition) != None {
 				t.Partners = append(t.Partners, other)
@@ -134,6 +134,20 @@ func (p *project) linkPredecessors() (others []*pb.Target) {
 		}
 	}
 	return others
+}
+
+// workingDefinition returns the definition that a rollback of a rename restores; nil if none has worked. If the former app is the
+// incomplete result of another rename, this is the one that it has replaced.
+func (o *operation) workingDefinition(id string) *pb.App {
+	app := o.cluster.App(id)
+	if len(app.Deployments) == 0 {
+		return app.App
+	}
+	h := o.cluster.History(id)
+	if at := h.index(h.LastWorking(false)); at >= 0 {
+		return h.Versions[at]
+	}
+	return o.cluster.Replaced(id)
 }
 
 func removal(id string, pod bool) *pb.Target {

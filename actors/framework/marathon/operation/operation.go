@@ -13,7 +13,7 @@
 //
 //   - A part begins after all parts in its list `after` have succeeded, and these precede it in the operation.
 //   - An app is deleted in the deployment of the apps that take over its data or addresses, and otherwise after all other parts.
-//     It returns if its successors are undone.
+//     If its successors are undone, it returns with a version that has worked.
 //   - A failed part is rolled back at most once, by a part of its own, and only if the request says so. A rollback changes no app
 //     that somebody else has changed since.
 //   - A lost host causes no rollback, and none interrupts a new instance that is starting on a writable volume.
@@ -46,6 +46,8 @@ type Cluster interface {
 	Deployment(id string) *pb.Deployment
 	// Abort returns why a deployment that has created apps was undone; nil if it wasn't.
 	Abort(deploymentID string) *pb.Abort
+	// Replaced returns the earlier definition of the app that another one replaces in its deployment; nil if there is none.
+	Replaced(id string) *pb.App
 	// HasActiveRelease reports whether the task of a deployment's release may still run.
 	HasActiveRelease(deploymentID string) bool
 }

@@ -21,6 +21,8 @@ import (
 type state struct {
 	now  time.Time
 	apps map[string]*pb.AppStatus
+	// replaced contains the predecessors of apps that have no earlier version.
+	replaced map[string]*pb.App
 }
 
 func parse[M proto.Message](t *testing.T, into M, text string) M {
@@ -45,6 +47,7 @@ func (s *state) App(id string) *pb.AppStatus      { return s.apps[id] }
 func (s *state) Deployments() []*pb.Deployment    { return nil }
 func (s *state) Deployment(string) *pb.Deployment { return nil }
 func (s *state) Abort(string) *pb.Abort           { return nil }
+func (s *state) Replaced(id string) *pb.App       { return s.replaced[id] }
 func (s *state) HasActiveRelease(string) bool     { return false }
 
 func (s *state) Apps(group string) []string {
@@ -52,6 +55,9 @@ func (s *state) Apps(group string) []string {
 }
 
 func (s *state) History(id string) History {
+	if _, isNew := s.replaced[id]; isNew || s.apps[id] == nil {
+		return History{}
+	}
 	return History{Versions: []*pb.App{s.apps[id].App, {Id: &id, Version: new("1"), Cmd: new("earlier"), Instances: new(int32(2))}}}
 }
 
@@ -201,6 +207,43 @@ func TestVerdictAndRollback(t *testing.T) {
 		}
 		if got += restored; got != test.want {
 			t.Errorf("%s: got %s, want %s", name, got, test.want)
+		}
+	}
+}
+
+// A database has been renamed, and its client crashes.
+func TestRollbackOfRename(t *testing.T) {
+	database := func(id, image string) string {
+		return fmt.Sprintf(`id: %q version: "1" instances: 1 container { docker { image: %q } volumes { persistent { name: "data" } } }`, id, image)
+	}
+	for name, test := range map[string]struct {
+		image    string
+		replaced map[string]*pb.App // by /s/db, whose own deployment is incomplete
+		want     string
+	}{
+		"same image":                {"pg:16", nil, "/s/web /s/db -/s/pg"},
+		"another image on the data": {"pg:17", nil, "/s/web"},
+		"second rename":             {"pg:16", map[string]*pb.App{"/s/db": parse(t, &pb.App{}, database("/s/first", "pg:16"))}, "/s/web /s/first -/s/pg"},
+		"former app never worked":   {"pg:16", map[string]*pb.App{"/s/db": nil}, "/s/web"},
+	} {
+		s := stateOf(t, database("/s/db", "pg:16"), `id: "/s/web" version: "1" instances: 1`)
+		if s.replaced = test.replaced; test.replaced != nil {
+			s.apps["/s/db"].Deployments = []string{"earlier"}
+		}
+		pg, web := parse(t, &pb.App{}, database("/s/pg", test.image)), parse(t, &pb.App{}, `id: "/s/web" instances: 1 dependencies: "/s/pg"`)
+		request := &pb.StartOperation{Changes: []*pb.AppChange{{}, {}}, Remove: []string{"/s/db"}, Rollback: true}
+		op, _ := New(request, []*pb.PlannedChange{{After: pg}, {Before: s.apps["/s/web"].App, After: web}}, s)
+		send := func(Step) (*pb.AppsChanged, *pb.Refused) {
+			return &pb.AppsChanged{DeploymentId: "d", Version: "2"}, nil
+		}
+		Advance(op, s, send)
+		pg.Version, web.Version = new("2"), new("2")
+		s.apps = map[string]*pb.AppStatus{
+			"/s/pg":  {App: pg, Deployments: []string{"d"}, Rollout: &pb.Rollout{Ready: 1}},
+			"/s/web": {App: web, Deployments: []string{"d"}, Rollout: &pb.Rollout{Failures: Tolerated}, LastFailure: &pb.TaskFailure{Version: new("2")}},
+		}
+		if Advance(op, s, send); outline(op) != "/s/pg /s/web -/s/db | "+test.want {
+			t.Errorf("%s: got %s, want the rollback %s", name, outline(op), test.want)
 		}
 	}
 }

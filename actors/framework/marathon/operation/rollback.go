@@ -79,18 +79,19 @@ func (o *operation) undo(n int) {
 	part.State, part.Hold = pb.Part_FAILED, nil
 	rollback := &pb.Part{Undoes: new(int32(n)), SecretsRestored: part.SecretsRestored}
 	withdrawn := o.withdrawnVersions(part)
-	var deleted []string
+	var deleted, undone []string
 	for _, t := range part.Targets {
 		reason, isRestored := reasons[t.Id]
 		if isRestored && t.Before == nil {
-			deleted = append(deleted, t.Id)
+			deleted, undone = append(deleted, t.Id), append(undone, t.Id)
 		} else if restored := o.restoring(part, t, reason, withdrawn); isRestored && restored != nil {
-			rollback.Targets = append(rollback.Targets, restored)
+			rollback.Targets, undone = append(rollback.Targets, restored), append(undone, t.Id)
 		}
 	}
-	rollback.Targets = append(rollback.Targets, o.returning(part, deleted)...)
+	rollback.Targets = append(rollback.Targets, o.returning(part, undone)...)
 	for _, id := range deleted {
-		rollback.Targets = append(rollback.Targets, removal(id, false))
+		t := removal(id, false)
+		t.Reason, rollback.Targets = reasons[id], append(rollback.Targets, t)
 	}
 	if rollback.Targets != nil {
 		o.add(rollback)
@@ -152,12 +153,14 @@ func (o *operation) toRestore(part *pb.Part) map[string]pb.Target_Reason {
 		isUndone := app == nil || wasUndone(t, app)
 		switch {
 		case t.Goal != pb.Target_DEPLOYED || t.Pod, !isUndone && app.App.GetVersion() > t.Version:
-		case usesSecret(app.GetApp(), part.Secrets) && (t.Complete || isUndone):
+		case part.SecretsRestored && usesSecret(app.GetApp(), part.Secrets) && (t.Complete || isUndone):
 			reasons[t.Id], restored = pb.Target_USES_SECRET, append(restored, t)
 		case isUndone:
 			restored = append(restored, t)
 		case !t.Complete:
 			reasons[t.Id], restored = pb.Target_INCOMPLETE, append(restored, t)
+		case isReversibleSuccessor(part, app.App):
+			reasons[t.Id], restored = pb.Target_PREDECESSOR, append(restored, t)
 		case isReleaseStep(app.App):
 			steps = append(steps, t)
 		default:
@@ -186,6 +189,18 @@ func (o *operation) toRestore(part *pb.Part) map[string]pb.Target_Reason {
 		}
 	}
 	return reasons
+}
+
+// isReversibleSuccessor reports whether an app has replaced another one, which the restored apps may know by its name, and can give
+// way to it again. That is not so if another image has started on the data.
+func isReversibleSuccessor(part *pb.Part, app *pb.App) bool {
+	return slices.ContainsFunc(part.Targets, func(former *pb.Target) bool {
+		return former.Definition != nil && isSuccessor(former, app) && (!writesData(app) || imageOf(app) == imageOf(former.Definition))
+	})
+}
+
+func isSuccessor(former *pb.Target, app *pb.App) bool {
+	return !slices.Contains(former.Partners, app.GetId()) && takeover(former.Definition, nil, app) != None
 }
 
 // withdrawnVersions returns the versions that a rollback skips: that of the part, and those of earlier attempts of the failed app. The
@@ -238,19 +253,20 @@ func (o *operation) returnPredecessors(part *pb.Part) {
 	}
 }
 
-// returning returns the targets for the predecessors in a part that have no successor once these apps are deleted.
-func (o *operation) returning(part *pb.Part, deleted []string) (targets []*pb.Target) {
+// returning returns the targets for the predecessors in a part that have no successor once the changes of these apps are undone.
+func (o *operation) returning(part *pb.Part, undone []string) (targets []*pb.Target) {
 	for _, former := range part.Targets {
-		if former.Definition == nil || o.cluster.App(former.Id) != nil {
+		id := former.Definition.GetId()
+		if former.Definition == nil || o.cluster.App(former.Id) != nil || o.cluster.App(id) != nil {
 			continue
 		}
 		isReplaced := slices.ContainsFunc(part.Targets, func(t *pb.Target) bool {
 			app := o.cluster.App(t.Id)
-			return app != nil && !slices.Contains(deleted, t.Id) && !slices.Contains(former.Partners, t.Id) && takeover(former.Definition, nil, app.App) != None
+			return app != nil && !slices.Contains(undone, t.Id) && isSuccessor(former, app.App)
 		})
 		if !isReplaced {
-			change := &pb.AppChange{App: former.Definition, Kind: pb.AppChange_RESTORE, AcceptedWriters: slices.Concat(former.Partners, deleted)}
-			targets = append(targets, &pb.Target{Id: former.Id, Change: change, Reason: pb.Target_PREDECESSOR})
+			change := &pb.AppChange{App: former.Definition, Kind: pb.AppChange_RESTORE, AcceptedWriters: slices.Concat(former.Partners, undone, []string{former.Id})}
+			targets = append(targets, &pb.Target{Id: id, Change: change, Reason: pb.Target_PREDECESSOR})
 		}
 	}
 	return targets

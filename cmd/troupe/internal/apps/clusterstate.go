@@ -178,6 +178,9 @@ func (s *clusterState) Abort(deploymentID string) *pb.Abort {
 	return nil
 }
 
+// Replaced returns nil, because an earlier Marathon deletes a predecessor in a deployment of its own.
+func (s *clusterState) Replaced(string) *pb.App { return nil }
+
 func (s *clusterState) HasActiveRelease(deploymentID string) bool {
 	runs, _ := s.Runs(s.ctx, "") // The original Marathon has none.
 	return slices.ContainsFunc(runs, func(r marathonapi.Run) bool { return r.Active && r.DeploymentID == deploymentID })

@@ -104,7 +104,7 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 	case failed.Pod: // Marathon can't roll back pods.
 		explanation += "\nFix the pod, or restore its previous file, and run the command again."
 	case !c.request.Rollback:
-		explanation += "\n" + c.advise(ctx, failed)
+		explanation += "\n" + c.advise(ctx, part, failed)
 	}
 	all := []error{errors.New(explanation), c.secrets[n]}
 	if c.request.Rollback && part.Secrets != nil && c.secrets[n] == nil && rollback != nil {
@@ -130,7 +130,25 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 	if hasRolledBack {
 		all = append(all, c.explainPredecessors(ctx, rollback))
 	}
-	return errors.Join(all...)
+	return errors.Join(append(all, c.explainRemoved(ctx, part))...)
+}
+
+// explainRemoved names the predecessors that stay removed after a failure.
+func (c *Change) explainRemoved(ctx context.Context, part *pb.Part) (err error) {
+	for _, t := range part.Targets {
+		if !isPredecessor(part, t) {
+			continue
+		}
+		if _, missing := c.App(ctx, t.Id); !cli.IsNotFound(missing) {
+			continue
+		}
+		advice := "To get it back, apply its former file with --prune."
+		if d, _ := c.Deployment(ctx, part.DeploymentId); d.Affects(t.Id) {
+			advice = "To get it back: troupe app cancel " + cli.Printable(part.Targets[0].Id)
+		}
+		err = errors.Join(err, fmt.Errorf("app %s: stays removed, and other apps can't reach it by its name. %s", t.Id, advice))
+	}
+	return err
 }
 
 func (c *Change) explainFailedRollback(ctx context.Context, rollback *pb.Part) string {
@@ -152,7 +170,7 @@ func (c *Change) explainFailedRollback(ctx context.Context, rollback *pb.Part) s
 func (c *Change) explainPredecessors(ctx context.Context, rollback *pb.Part) (err error) {
 	for _, t := range rollback.GetTargets() {
 		switch {
-		case t.Reason != pb.Target_PREDECESSOR:
+		case t.Reason != pb.Target_PREDECESSOR || t.Goal == pb.Target_REMOVED || t.RestoredVersion != "":
 		case rollback.Refusal != nil || rollback.Failure != nil:
 			return fmt.Errorf("app %s: failed to create it again, although no app has replaced it: %s", t.Id, c.explainFailedRollback(ctx, rollback))
 		default:
@@ -165,6 +183,8 @@ func (c *Change) explainPredecessors(ctx context.Context, rollback *pb.Part) (er
 func describeRestored(t *pb.Target) string {
 	restored := "Restored version " + t.RestoredVersion + "."
 	switch {
+	case t.Goal == pb.Target_REMOVED && t.Reason == pb.Target_PREDECESSOR:
+		return "Deleted the app, because the one that it has replaced returns."
 	case t.Goal == pb.Target_REMOVED:
 		return "Deleted the app, because it has no version that worked."
 	case t.Reason == pb.Target_REPEATED:
@@ -297,7 +317,7 @@ func (c *Change) describeAbort(ctx context.Context, t *pb.Target) string {
 }
 
 // advise tells what to do about a failed app that is not rolled back.
-func (c *Change) advise(ctx context.Context, t *pb.Target) string {
+func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string {
 	app, _ := c.App(ctx, t.Id, marathonapi.EmbedRollout) // The failure matters more.
 	id := cli.Printable(t.Id)
 	serving, before := len(app.Running(t.Version, false)), int(t.Before.GetRunning())
@@ -311,6 +331,8 @@ func (c *Change) advise(ctx context.Context, t *pb.Target) string {
 		return "The deployment continues, and no old instance has stopped. To abort it: troupe app cancel " + id
 	case app.LostHost() != "":
 		return "The deployment continues when the host returns. To see what else you can do: troupe why " + id
+	case t.Before == nil && slices.ContainsFunc(part.Targets, func(other *pb.Target) bool { return isPredecessor(part, other) }):
+		return "Fix it and run the command again."
 	case before == 0 && (t.Before == nil || version == ""):
 		return "Fix it and run the command again, or delete the app: troupe app delete --force " + id
 	case before == 0 || serving == 0:

@@ -158,12 +158,12 @@ func (c *Change) Follow(ctx context.Context, ended func(part *pb.Part, err error
 		c.announce(ctx)
 		isOver := *c.detach || !c.isActive()
 		for n, part := range c.op.Parts {
-			if !c.reported[n] && part.Undoes == nil && (isOver || c.isSettled(n)) {
+			if !c.reported[n] && part.Undoes == nil && ctx.Err() == nil && (isOver || c.isSettled(n)) {
 				line.end()
 				c.reported[n], all = true, append(all, ended(part, c.errorOf(ctx, n)))
 			}
 		}
-		if isOver {
+		if isOver && ctx.Err() == nil {
 			return errors.Join(all...)
 		}
 		line.update(ctx)
@@ -264,6 +264,9 @@ func (c *Change) restoreSecrets(ctx context.Context) error {
 	return nil
 }
 
+// RollsBack reports whether the user has set --rollback.
+func (c *Change) RollsBack() bool { return c.request.Rollback }
+
 // HasRestoredSecrets reports whether a rollback has included secrets.
 func (c *Change) HasRestoredSecrets() bool { return len(c.secrets) > 0 }
 
@@ -279,6 +282,9 @@ func (c *Change) interruption(ctx context.Context) error {
 				advice = "; run `troupe app cancel " + cli.Printable(t.Id) + "` to cancel it and roll back"
 			}
 		}
+	}
+	if c.request.Kind == "stop" { // A cancellation would start only the app that is stopping.
+		advice = "; `troupe app start` undoes it when it is complete"
 	}
 	if c.request.Rollback && c.former == nil {
 		advice = "; Marathon rolls back if new instances fail" + advice

@@ -36,7 +36,7 @@ func TestWaitNamesUnreachableHost(t *testing.T) {
 // An instance of the failing version, which runs for a moment when a change is repeated, doesn't count as an old one.
 func TestFailureCountsOnlyOldInstances(t *testing.T) {
 	c := changeWith(t, `{"id": "/db", "version": "2", "tasks": [{"state": "TASK_RUNNING", "version": "1"}, {"state": "TASK_RUNNING", "version": "2"}]}`)
-	got := c.advise(t.Context(), &pb.Target{Id: "/db", Version: "2", Repeated: true, Before: &pb.Before{Running: 2, Current: 1}})
+	got := c.advise(t.Context(), &pb.Part{}, &pb.Target{Id: "/db", Version: "2", Repeated: true, Before: &pb.Before{Running: 2, Current: 1}})
 	if !strings.HasPrefix(got, "The old instance still serves.") {
 		t.Errorf("got %q", got)
 	}
