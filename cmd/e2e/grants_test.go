@@ -459,7 +459,7 @@ func (c *shared) testAudit(t *testing.T) {
 		*daemon
 		parts []string
 	}{
-		{c.master, []string{"token:ci", "127.0.0.1:", "POST", "/services/marathon/v2/apply", `"status":200`}},
+		{c.master, []string{"token:ci", "127.0.0.1:", "POST", "/services/marathon/v2/operations", `"status":201`}},
 		{c.marathon, []string{"token:ci", "/v2/operations /shop/api", `"status":201`}},
 		{c.master, []string{"ops", "token:once admin /"}},
 		{c.master, []string{"token:once", "UPDATE_WEIGHTS", "role=audited"}},
