@@ -14,7 +14,6 @@ import (
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // operationBugs are errors in Marathon, for the checks of operations. Most of them need a failover between two steps.
@@ -46,16 +45,19 @@ var operationBugs = []*bug{
 		plant: misloadParts(func(request *pb.StartOperation, _ *pb.Part) { request.Rollback = false }),
 	},
 	{
-		name: "takes a lost host for a failing build", checker: "rollback", says: "doesn't have the good build",
-		plant: func() mistake {
-			return mistake{received: misread("blog_", mesos.TaskState_TASK_UNREACHABLE, mesos.TaskState_TASK_FAILED)}
-		},
-	},
-	{
-		name: "takes a failover for a crash of the new instances", checker: "starting", says: "while it was starting",
+		name: "takes a failover for a crash", checker: "rollback", says: "doesn't have the good build",
 		plant: misloadParts(func(request *pb.StartOperation, part *pb.Part) {
 			if request.Rollback && part.State == pb.Part_DEPLOYING && part.Undoes == nil {
 				part.State, part.Failure = pb.Part_FAILING, &pb.Failure{AppId: part.Targets[0].Id}
+			}
+		}),
+	},
+	{
+		name: "rolls back without looking at the instances", checker: "starting", says: "while it was starting",
+		plant: misloadParts(func(request *pb.StartOperation, part *pb.Part) {
+			if t := part.Targets[0]; request.Rollback && part.State == pb.Part_DEPLOYING && part.Undoes == nil && t.Id == "/blog/db" {
+				part.State, part.Undoes = pb.Part_WAITING, new(int32(0))
+				t.Change = &pb.AppChange{App: &pb.App{Id: &t.Id, Version: &t.Before.Version}, Fields: []string{"id", "version"}}
 			}
 		}),
 	},
