@@ -163,9 +163,7 @@ func (k killedCommand) run(t *testing.T, c *sharedCluster, point int) int {
 	got := proxy.run(t, c, folder, expand(k.command))
 	what := fmt.Sprintf("%s, killed at point %d of %q", expand(k.command), point, proxy.points)
 	if wasKilled := got.status < 0 && point > 0; wasKilled && k.spansServers {
-		if k.status != 0 { // A repetition is refused if the rollback begins between its plan and its request.
-			eventually(t, what, func() error { return c.checkNoOperation(group) })
-		}
+		eventually(t, what, func() error { return c.checkNoOperation(group) }) // Until then, a repetition can be refused.
 		if again := (&killer{}).run(t, c, folder, expand(k.command)); again.status != k.status {
 			t.Fatalf("%s, and repeated: %v\nwant status %d", what, again, k.status)
 		}
