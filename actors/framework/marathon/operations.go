@@ -238,10 +238,10 @@ func (m *Marathon) watchOperations(s *framework.Session) {
 func (m *Marathon) operationsDue(s *framework.Session) {
 	m.operations.timer = 0
 	for _, op := range slices.Collect(m.operations.open.Values()) {
-		if !m.connected && op.Request.Rollback { // No task can start, which is no fault of a version.
+		// Without a master, no task can start, which is no fault of a version, and a step may be refused.
+		if !m.connected && (op.Request.Rollback || slices.ContainsFunc(op.Parts, func(part *pb.Part) bool { return part.State == pb.Part_WAITING })) {
 			operation.Reload(op, s.Now())
-		}
-		if m.stepThrough(s, op) {
+		} else if m.stepThrough(s, op) {
 			m.keepOperation(op)
 		}
 	}
