@@ -227,7 +227,7 @@ func explainConflict(ctx context.Context, client marathonapi.Client, refused err
 func explainLock(ctx context.Context, client marathonapi.Client, locked *lockedError) error {
 	waits, err := readWaits(ctx, client)
 	if err != nil {
-		return locked
+		return cli.ForScripts(cli.Refused(locked))
 	}
 	all, _ := client.Deployments(ctx) // Marathon's message is sufficient.
 	text := "another deployment is in progress"
@@ -242,7 +242,7 @@ func explainLock(ctx context.Context, client marathonapi.Client, locked *lockedE
 		}
 	}
 	if len(locked.deployments) == 0 {
-		return locked
+		return cli.ForScripts(cli.Refused(locked))
 	}
 	next := cancelAdvice(locked.deployments[0])
 	if app := gateOf(ctx, client, locked.deployments[0]); app.Rollout.AwaitsPromotion() {
