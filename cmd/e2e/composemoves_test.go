@@ -130,3 +130,33 @@ func TestComposeNetworkOwner(t *testing.T) {
 	})
 	p.succeeds("/shop/app: running, 1 of 1", "app", "start", "--group", "shop")
 }
+
+// Each way back from a failed rename ends with the services that have worked together, under their former names.
+func TestComposeUndoneRenames(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	good, bad := checkedService(true), checkedService(false)
+	with := func(db, web, webSettings string, migrates bool) string {
+		return p.with(`volumes: {data: {}}, services: {%s: {%s, volumes: ["data:/data"]}, migrate: {BASE, command: "sh -c %v", depends_on: [%[1]s]},
+  %[4]s: {%[5]s, ports: ["31005:80"], depends_on: {migrate: {condition: service_completed_successfully}}}}`, db, good, migrates, web, webSettings)
+	}
+	first := func() string { return with("db", "web", good, true) }
+	isUnchanged := func() {
+		t.Helper()
+		p.await("(?s)/shop/db +1/1 [^/]*running\\n/shop/migrate[^\\n]*\\n/shop/web +1/1 [^/]*running\\n$", "app", "list")
+	}
+	p.succeeds("", "apply", first())
+	p.fails("/shop/db: created again", "apply", "--prune", "--rollback", with("pg", "web", good, false))
+	isUnchanged()
+
+	p.fails("/shop/db: stays removed", "apply", "--prune", with("pg", "web", bad, true))
+	p.succeeds("/shop/db: creating it again", "app", "rollback", "shop/web")
+	isUnchanged()
+
+	p.succeeds("", "apply", first())
+	p.fails("/shop/web: stays removed", "apply", "--prune", with("db", "front", bad, true))
+	p.fails("was aborted", "apply", "--prune", "--force", "--rollback", with("db", "third", good, false))
+	isUnchanged()
+}

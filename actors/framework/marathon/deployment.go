@@ -114,6 +114,8 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 	d := m.plan(all, m.groups)
 	d.Id = new(s.NewID())
 	releases := m.handOverReleases(replaced, d, all)
+	replacements := replacementsOf(changes)
+	returning := m.inheritReplacements(replacements)
 	m.giveUp(s, replaced, all)
 	for _, c := range inherited { // Their versions aren't given up.
 		a := m.apps.Get(c.id)
@@ -124,7 +126,7 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 		m.keep(a)
 		m.markDirty(c.id) // It may get back a port; see portTaker.
 	}
-	record := &pb.DeploymentRecord{Deployment: d, MinRunningTimes: minimums, Replacements: replacementsOf(changes)}
+	record := &pb.DeploymentRecord{Deployment: d, MinRunningTimes: minimums, Replacements: replacements}
 	m.changeRunningVersions(s, d, changes)
 	d.Version = new(m.version(s))
 	for n, c := range all {
@@ -138,7 +140,7 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 		if before == nil {
 			before = &pb.App{Id: new(c.id)}
 		}
-		record.Before = append(record.Before, before)
+		record.Before = append(record.Before, cmp.Or(returning[c.id], before))
 		if n < len(changes) { // The definitions of the others are already stored.
 			m.apply(s, c, d.GetVersion())
 			m.startInDrill(c)

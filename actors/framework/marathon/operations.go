@@ -378,17 +378,7 @@ func (v appsView) Abort(deploymentID string) *pb.Abort {
 	return ordered.First(v.m.aborts(), func(abort *pb.Abort) bool { return abort.GetDeploymentId() == deploymentID })
 }
 
-func (v appsView) Replaced(id string) *pb.App {
-	d := v.m.locks[id]
-	if d == nil {
-		return nil
-	}
-	return ordered.First(d.record.Before, func(before *pb.App) bool {
-		return before.Version != nil && v.m.sees(before.GetId()) && slices.ContainsFunc(d.record.Replacements, func(r *pb.Replacement) bool {
-			return r.GetFormer() == before.GetId() && slices.Contains(r.Successors, id)
-		})
-	})
-}
+func (v appsView) Replaced(id string) *pb.App { return v.m.replacedBy(id) }
 
 func (v appsView) HasActiveRelease(deploymentID string) bool {
 	return slices.ContainsFunc(v.m.sortedRuns(), func(r *run) bool { return r.record.Run.DeploymentId == deploymentID && r.record.Run.Active })

@@ -6,7 +6,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // A rename is one deployment that deletes the former app and creates its successors, so it doesn't depend on its client.
@@ -14,6 +16,7 @@ import (
 //   - No successor starts before all instances of the former app have ended, because plan puts deletions first.
 //   - If a gate fails and all successors are undone, the former app returns. If that would lift a restriction, the deployment halts.
 //   - Canceling the deployment restores the former app like any other.
+//   - If a successor is renamed again before it has worked, the first app is the one that returns.
 
 // replacementsOf returns the replacements that a request asks for.
 func replacementsOf(changes []change) (all []*pb.Replacement) {
@@ -23,6 +26,31 @@ func replacementsOf(changes []change) (all []*pb.Replacement) {
 		}
 	}
 	return all
+}
+
+// replacedBy returns the earlier definition of the app of the same group that another one replaces in its deployment; nil if there is none.
+func (m *Marathon) replacedBy(id string) *pb.App {
+	d := m.locks[id]
+	if d == nil {
+		return nil
+	}
+	return ordered.First(d.record.Before, func(before *pb.App) bool {
+		return before.Version != nil && appid.Parent(before.GetId()) == appid.Parent(id) && slices.ContainsFunc(d.record.Replacements, func(r *pb.Replacement) bool {
+			return r.GetFormer() == before.GetId() && slices.Contains(r.Successors, id)
+		})
+	})
+}
+
+// inheritReplacements gives the replacement of an app that has never worked the app that this one was to replace. It returns their
+// definitions by the IDs of the deleted apps.
+func (m *Marathon) inheritReplacements(all []*pb.Replacement) map[string]*pb.App {
+	inherited := map[string]*pb.App{}
+	for _, r := range all {
+		if earlier := m.replacedBy(r.GetFormer()); earlier != nil && m.apps.Get(r.GetFormer()).readyInstances() == 0 && !slices.Contains(r.Successors, earlier.GetId()) {
+			inherited[r.GetFormer()], r.Former = earlier, earlier.Id
+		}
+	}
+	return inherited
 }
 
 // checkSuccessors rejects a replacement by an app that the request doesn't define.
@@ -41,7 +69,7 @@ func checkSuccessors(p *problems, changes []change) {
 func (m *Marathon) returningApps(d *deployment) (former []*pb.App, liftsRestriction bool) {
 	for _, r := range d.record.Replacements {
 		at := slices.IndexFunc(d.record.Before, func(before *pb.App) bool { return before.GetId() == r.GetFormer() && before.Version != nil })
-		if at < 0 || slices.ContainsFunc(r.Successors, func(id string) bool { return !m.isUntried(m.apps.Get(id).definition()) }) {
+		if at < 0 || m.apps.Get(r.GetFormer()).definition() != nil || slices.ContainsFunc(r.Successors, func(id string) bool { return !m.isUntried(m.apps.Get(id).definition()) }) {
 			continue
 		}
 		before := d.record.Before[at]

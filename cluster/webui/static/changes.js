@@ -69,7 +69,7 @@ export async function planJob(definition) {
   return all.length === 0 ? h('p', null, 'Nothing to change.') : changeList(all);
 }
 
-/** Describes effects on data. Risks need a confirmation. @param {{text: string, warning: boolean}[]} effects */
+/** Describes effects on data. Risks need a confirmation. @param {{text: string, warning: boolean}[]} list */
 const dataEffects = (list) => list.map(({text, warning}, index) =>
   warning ? field(`effect${index}`, `I understand that the app ${text}`, {type: 'checkbox', required: true}) : h('p', null, `The app ${text}.`));
 

@@ -140,7 +140,7 @@ func (p *project) linkPredecessors() (others []*pb.Target) {
 // incomplete result of another rename, this is the one that it has replaced.
 func (o *operation) workingDefinition(id string) *pb.App {
 	app := o.cluster.App(id)
-	if len(app.Deployments) == 0 {
+	if len(app.Deployments) == 0 || o.isComplete(app) {
 		return app.App
 	}
 	h := o.cluster.History(id)

@@ -195,8 +195,12 @@ func (o *operation) toRestore(part *pb.Part) map[string]pb.Target_Reason {
 // way to it again. That is not so if another image has started on the data.
 func isReversibleSuccessor(part *pb.Part, app *pb.App) bool {
 	return slices.ContainsFunc(part.Targets, func(former *pb.Target) bool {
-		return former.Definition != nil && isSuccessor(former, app) && (!writesData(app) || imageOf(app) == imageOf(former.Definition))
+		return former.Definition != nil && isSuccessor(former, app) && canGiveWay(app, former.Definition)
 	})
+}
+
+func canGiveWay(successor, former *pb.App) bool {
+	return !writesData(successor) || imageOf(successor) == imageOf(former)
 }
 
 func isSuccessor(former *pb.Target, app *pb.App) bool {
@@ -224,7 +228,7 @@ func (o *operation) restoring(part *pb.Part, t *pb.Target, reason pb.Target_Reas
 	h.Failed = slices.Concat(h.Failed, withdrawn)
 	version := h.LastWorking(t.Before.GetInstances() == 0)
 	hasOtherSecrets := part.SecretsRestored && len(h.Versions) > 0 && usesSecret(h.Versions[0], part.Secrets)
-	if hasOtherSecrets && !t.Before.GetDeploying() && !slices.Contains(withdrawn, t.Before.GetVersion()) { // Its failures were those of the secret.
+	if hasOtherSecrets && (version == "" || !t.Before.GetDeploying() && !slices.Contains(withdrawn, t.Before.GetVersion())) { // The secret has caused its failures.
 		version = t.Before.GetVersion()
 	}
 	at := h.index(version)
@@ -296,7 +300,7 @@ func tradePorts(a, b *pb.Target) bool {
 func contentOf(image string) string { return image[strings.IndexByte(image, '@')+1:] }
 
 // planRestore plans a rollback that a user has requested. If the app's new instances fail, it also restores the apps whose updates
-// its deployment leaves incomplete.
+// its deployment leaves incomplete, and undoes its renames.
 func (o *operation) planRestore() *pb.Refused {
 	app, refused := o.onlyApp()
 	if refused != nil {
@@ -320,7 +324,13 @@ func (o *operation) planRestore() *pb.Refused {
 	planned := setOf(Apps(o.Operation))
 	for _, other := range o.cluster.Deployment(first(app.Deployments)).GetAffectedApps() {
 		status, h := o.cluster.App(other), o.cluster.History(other)
-		if earlier := h.LastWorking(h.isStopped(0)); !planned[other] && status != nil && earlier != "" && !o.isComplete(status) {
+		switch earlier, former := h.LastWorking(h.isStopped(0)), o.cluster.Replaced(other); {
+		case planned[other] || status == nil:
+		case former != nil && earlier == "" && !planned[former.GetId()] && canGiveWay(status.App, former):
+			change := &pb.AppChange{App: former, Kind: pb.AppChange_RESTORE, AcceptedWriters: o.cluster.Deployment(first(app.Deployments)).AffectedApps}
+			part.Targets = append(part.Targets, &pb.Target{Id: former.GetId(), Change: change, Reason: pb.Target_PREDECESSOR}, removal(other, false))
+			planned[former.GetId()] = true
+		case earlier != "" && !o.isComplete(status):
 			part.Targets = append(part.Targets, restoration(other, earlier, pb.Target_INCOMPLETE))
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
@@ -62,17 +61,6 @@ func (d *Declared) DefineChanges(set *flags.Set) {
 	d.detach = set.Bool("detach", false, "don't wait until the changes are complete")
 	d.rollback = set.Bool("rollback", false, "if new instances of an app fail, restore its last version that worked")
 	d.timeout = set.Duration("timeout", 10*time.Minute, "how long to wait without progress; 0: no limit")
-}
-
-func (d Declared) path(path string, force bool, writers []string) string {
-	query := url.Values{"writer": writers, "image": d.images}
-	if d.files != nil {
-		query.Set("files", strings.Join(d.files, "."))
-	}
-	if force {
-		query.Set("instances", "force")
-	}
-	return strings.TrimSuffix(path+"?"+query.Encode(), "?")
 }
 
 // plain returns definitions without the fields that describe the state of an app.

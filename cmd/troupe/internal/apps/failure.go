@@ -90,6 +90,9 @@ func targetOf(part *pb.Part, id string) *pb.Target {
 	return nil
 }
 
+// rollbackFailure returns a line of an explanation.
+func rollbackFailure(reason string) error { return errors.New("Rollback failed: " + reason) }
+
 func (c *Change) explainFailure(ctx context.Context, n int) error {
 	part, rollback := c.op.Parts[n], c.rollbackOf(n)
 	f := part.Failure
@@ -113,11 +116,11 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 	hasRolledBack := rollback.GetState() == pb.Part_SUCCEEDED || rollback.GetState() == pb.Part_PAUSED
 	switch restored := targetOf(rollback, failed.Id); {
 	case rollback != nil && !hasRolledBack:
-		all = append(all, errors.New("Rollback failed: "+c.explainFailedRollback(ctx, rollback)))
+		all = append(all, rollbackFailure(c.explainFailedRollback(ctx, rollback)))
 	case restored != nil:
 		all = append(all, errors.New(failed.Id+": "+describeRestored(restored)))
 	case isVerdict && c.request.Rollback && !failed.Pod:
-		all = append(all, errors.New("Rollback failed: no earlier version worked"))
+		all = append(all, rollbackFailure("no earlier version worked"))
 	}
 	for _, t := range part.Targets {
 		if t == failed || t.Goal != pb.Target_DEPLOYED || rollback != nil && !hasRolledBack {
@@ -136,7 +139,7 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 // explainRemoved names the predecessors that stay removed after a failure.
 func (c *Change) explainRemoved(ctx context.Context, part *pb.Part) (err error) {
 	for _, t := range part.Targets {
-		if !isPredecessor(part, t) {
+		if !isPredecessor(part, t) || t.Before.GetDeploying() { // The latter is the failed result of an earlier rename.
 			continue
 		}
 		if _, missing := c.App(ctx, t.Id); !cli.IsNotFound(missing) {
@@ -331,7 +334,7 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 		return "The deployment continues, and no old instance has stopped. To abort it: troupe app cancel " + id
 	case app.LostHost() != "":
 		return "The deployment continues when the host returns. To see what else you can do: troupe why " + id
-	case t.Before == nil && slices.ContainsFunc(part.Targets, func(other *pb.Target) bool { return isPredecessor(part, other) }):
+	case slices.ContainsFunc(part.Targets, func(other *pb.Target) bool { return isPredecessor(part, other) }): // explainRemoved names the way back.
 		return "Fix it and run the command again."
 	case before == 0 && (t.Before == nil || version == ""):
 		return "Fix it and run the command again, or delete the app: troupe app delete --force " + id

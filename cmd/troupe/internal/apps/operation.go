@@ -241,7 +241,8 @@ func hasBegun(part *pb.Part) bool {
 }
 
 func isPredecessor(part *pb.Part, t *pb.Target) bool {
-	return t.Goal == pb.Target_REMOVED && part.Undoes == nil && part.Targets[0].Goal != pb.Target_REMOVED
+	first := part.Targets[0]
+	return t.Goal == pb.Target_REMOVED && part.Undoes == nil && first.Goal != pb.Target_REMOVED && first.RestoredVersion == ""
 }
 
 // restoreSecrets restores the secrets of the parts that wait for their rollback.
@@ -283,8 +284,11 @@ func (c *Change) interruption(ctx context.Context) error {
 			}
 		}
 	}
-	if c.request.Kind == "stop" { // A cancellation would start only the app that is stopping.
-		advice = "; `troupe app start` undoes it when it is complete"
+	switch { // A cancellation would start only the app that is stopping, and would keep the new values of secrets.
+	case c.request.Kind == "stop" && c.request.Group != "":
+		advice = "; `troupe app start --group " + cli.Printable(c.request.Group) + "` undoes it when it is complete"
+	case c.request.Revocable != nil || c.request.Secrets != nil:
+		advice = ""
 	}
 	if c.request.Rollback && c.former == nil {
 		advice = "; Marathon rolls back if new instances fail" + advice

@@ -269,6 +269,8 @@ func (c *Change) printIncluded(id string) {
 			switch {
 			case t.Goal == pb.Target_STOPPED:
 				fmt.Fprintln(c.out, cli.Printable(t.Id+": stopping"+port+"; to start it with the next apply, add --instances=file"))
+			case t.Reason == pb.Target_PREDECESSOR:
+				fmt.Fprintln(c.out, cli.Printable(t.Id+": creating it again, because it was renamed in the same deployment"))
 			case t.Reason == pb.Target_RELATED:
 				fmt.Fprintln(c.out, cli.Printable(t.Id+": restoring version "+t.RestoredVersion+port))
 			case t.Reason == pb.Target_INCOMPLETE:
