@@ -341,6 +341,11 @@ func (v appsView) App(id string) *pb.AppStatus {
 	}
 	status := v.m.status(a, !isPod(a.definition()))
 	status.Rollout = v.m.rollout(v.s, a)
+	for n, task := range status.Tasks { // An agent that is down doesn't report that.
+		if a.instances[n].record.GetKilling() && task.GetState() == "TASK_RUNNING" {
+			task.State = new("TASK_KILLING")
+		}
+	}
 	return status
 }
 

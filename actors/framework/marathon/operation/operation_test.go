@@ -179,6 +179,7 @@ func TestVerdictAndRollback(t *testing.T) {
 		"starting on a volume":          {volume, starting, "DEPLOYING STARTING_ON_VOLUME"},
 		"starting on a readable volume": {`container { volumes { mode: "RO" persistent { name: "data" } } }`, starting, "FAILED STALLED, restores 1"},
 		"unreachable":                   {"", deploying + `tasks { state: "TASK_UNREACHABLE" version: "1" }`, "DEPLOYING LOST_HOST"},
+		"old instance doesn't end":      {"", deploying + `tasks { state: "TASK_KILLING" version: "1" }`, "DEPLOYING LOST_HOST"},
 		"lost and without another host": {"", deploying + `last_failure { task_id: "t" state: "TASK_GONE" }`, "DEPLOYING LOST_HOST"},
 		"stopped while it was failing":  {"instances: 0", strings.TrimPrefix(crashed, deploying), "SUCCEEDED"},
 	} {

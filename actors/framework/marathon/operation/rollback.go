@@ -101,7 +101,10 @@ func (o *operation) undo(n int) {
 // holdOf returns why the lack of progress of an app is no reason for a rollback; nil if it is one.
 func (o *operation) holdOf(t *pb.Target) *pb.Hold {
 	app := o.cluster.App(t.Id)
-	isUnreachable := func(task *pb.Task) bool { return task.GetState() == "TASK_UNREACHABLE" }
+	// An old task that doesn't end is usually on a host whose loss isn't known yet.
+	isUnreachable := func(task *pb.Task) bool {
+		return task.GetState() == "TASK_UNREACHABLE" || task.GetState() == "TASK_KILLING" && task.GetVersion() < configurationOf(app.App)
+	}
 	hasLostTask := app.GetLastFailure().GetTaskId() != t.Before.GetFailedTask() && endedWithHost(app) && !hasStartingTask(t, app)
 	switch {
 	case hasLostTask || slices.ContainsFunc(app.GetTasks(), isUnreachable):

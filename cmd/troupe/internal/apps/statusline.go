@@ -141,7 +141,7 @@ func awaitedApps(ctx context.Context, client marathonapi.Client, app marathonapi
 
 func describeHold(hold *pb.Hold) string {
 	if hold.Kind == pb.Hold_LOST_HOST {
-		return cli.Printable(hold.AppId) + " has lost a host"
+		return cli.Printable(hold.AppId) + " waits for a lost host, or for the end of an old instance"
 	}
 	return "the new version of " + cli.Printable(hold.AppId) + " is still starting on a volume, whose files it may be upgrading"
 }
