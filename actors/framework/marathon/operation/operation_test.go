@@ -175,6 +175,7 @@ func TestVerdictAndRollback(t *testing.T) {
 		"complete":                      {"", `tasks { state: "TASK_RUNNING" version: "2" }`, "SUCCEEDED"},
 		"crashes":                       {"", crashed, "FAILED CRASHED, restores 1"},
 		"crashes on a volume":           {volume, crashed, "FAILED CRASHED, restores 1"},
+		"failures of a deleted app":     {"", deploying + `rollout { failures: 3 }`, "FAILED STALLED, restores 1"},
 		"never ready":                   {"", starting, "FAILED STALLED, restores 1"},
 		"starting on a volume":          {volume, starting, "DEPLOYING STARTING_ON_VOLUME"},
 		"starting on a readable volume": {`container { volumes { mode: "RO" persistent { name: "data" } } }`, starting, "FAILED STALLED, restores 1"},

@@ -170,8 +170,8 @@ func launchesNothing(t *pb.Target, definition *pb.App) bool {
 func failuresOf(t *pb.Target, app *pb.AppStatus, deploying bool) (count int32, hasCrashed bool) {
 	last := app.LastFailure
 	isKnown := last.GetTaskId() == t.Before.GetFailedTask()
-	// While an app waits for its step, its previous configuration may still be failing.
-	isFormer := deploying && configurationOf(app.App) != t.Before.GetConfiguration() && last.GetVersion() != "" && last.GetVersion() < t.Version
+	// While an app waits for its step, it still has the count of its previous configuration, or of a deleted app with its ID.
+	isFormer := deploying && configurationOf(app.App) != t.Before.GetConfiguration() && last.GetVersion() < t.Version
 	if isFormer || endedWithHost(app) || t.Retry && (isKnown || slices.Contains(t.Before.GetTasks(), last.GetTaskId())) {
 		return 0, false
 	}
