@@ -89,7 +89,7 @@ func TestAppFromImage(t *testing.T) {
 		t.Errorf("an image with a check: %v\n%s", got, app("list").stdout)
 	}
 	missing := strings.Replace(image, "/web:", "/missing:", 1)
-	if got := app("run", "bad", "--image="+missing, "--cpus=0.1"); got.status != 6 || !strings.Contains(got.stderr, "failed to pull image '"+missing) || !strings.Contains(got.stderr, "troupe app delete --force bad") {
+	if got := app("run", "bad", "--image="+missing, "--cpus=0.1"); got.status != 6 || !strings.Contains(got.stderr, "failed to pull image '"+missing) || !strings.Contains(got.stderr, "troupe app delete --force /bad") {
 		t.Errorf("a missing image: %v", got)
 	}
 	// Marathon keeps starting the app, and a task that is still pulling its image has not failed yet.
