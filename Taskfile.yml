@@ -112,7 +112,7 @@ tasks:
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=4 --frameworks=0 --marathon --network --hours=0.1 --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --volumes --pause=1mins --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --alerts --hours=1 --pause=1mins --calm=20mins {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --operations --hours=0.08 --pause=1mins --calm=8mins {{.CLI_ARGS}}
+      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --operations --hours=0.08 --pause=1mins --calm=20mins {{.CLI_ARGS}}
 
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)
