@@ -94,6 +94,8 @@ type AgentConfig struct {
 	TroupeVersion string `protobuf:"bytes,39,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
 	// The router of the network "troupe"; see network.proto. Empty: the agent has none.
 	RouterPid string `protobuf:"bytes,56,opt,name=router_pid,json=routerPid" json:"router_pid,omitempty"`
+	// The receiver of the port table; see ports.proto. Empty: the agent has none.
+	GuardPid string `protobuf:"bytes,57,opt,name=guard_pid,json=guardPid" json:"guard_pid,omitempty"`
 	// Reported to the master: tasks can name ports outside the agent's resources.
 	NamedPorts bool `protobuf:"varint,80,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
 	// After ShutdownAgent.retired, no agent with this work directory registers until the operator allows it.
@@ -433,6 +435,13 @@ func (x *AgentConfig) GetTroupeVersion() string {
 func (x *AgentConfig) GetRouterPid() string {
 	if x != nil {
 		return x.RouterPid
+	}
+	return ""
+}
+
+func (x *AgentConfig) GetGuardPid() string {
+	if x != nil {
+		return x.GuardPid
 	}
 	return ""
 }
@@ -1322,7 +1331,7 @@ var File_local_agent_proto protoreflect.FileDescriptor
 
 const file_local_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"\x88\x14\n" +
+	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"\xa5\x14\n" +
 	"\vAgentConfig\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x12B\n" +
 	"\fcapabilities\x18\x02 \x03(\v2\x1e.mesos.v1.AgentInfo.CapabilityR\fcapabilities\x12\x18\n" +
@@ -1371,7 +1380,8 @@ const file_local_agent_proto_rawDesc = "" +
 	"\rsecret_access\x18F \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\x12%\n" +
 	"\x0etroupe_version\x18' \x01(\tR\rtroupeVersion\x12\x1d\n" +
 	"\n" +
-	"router_pid\x188 \x01(\tR\trouterPid\x12\x1f\n" +
+	"router_pid\x188 \x01(\tR\trouterPid\x12\x1b\n" +
+	"\tguard_pid\x189 \x01(\tR\bguardPid\x12\x1f\n" +
 	"\vnamed_ports\x18P \x01(\bR\n" +
 	"namedPorts\x12\x1b\n" +
 	"\tstay_gone\x18Q \x01(\bR\bstayGone\x1aO\n" +

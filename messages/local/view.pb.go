@@ -13,6 +13,7 @@ import (
 	quota "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 	scheduler "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	references "github.com/troupe-project/troupe/messages/references"
+	routing "github.com/troupe-project/troupe/messages/routing"
 	trouble "github.com/troupe-project/troupe/messages/trouble"
 	wire "github.com/troupe-project/troupe/messages/wire"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -696,6 +697,8 @@ type AgentChanged struct {
 	SecretAccess *wire.SecretAccess `protobuf:"bytes,40,opt,name=secret_access,json=secretAccess" json:"secret_access,omitempty"`
 	// See version.Reported; empty if the agent reports none.
 	TroupeVersion string `protobuf:"bytes,18,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
+	// Unset until the agent has sent one to this master.
+	Host          *routing.HostReport `protobuf:"bytes,19,opt,name=host" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -861,6 +864,13 @@ func (x *AgentChanged) GetTroupeVersion() string {
 		return x.TroupeVersion
 	}
 	return ""
+}
+
+func (x *AgentChanged) GetHost() *routing.HostReport {
+	if x != nil {
+		return x.Host
+	}
+	return nil
 }
 
 // An agent in the registry that has not re-registered after a failover yet.
@@ -2681,7 +2691,7 @@ var File_local_view_proto protoreflect.FileDescriptor
 
 const file_local_view_proto_rawDesc = "" +
 	"\n" +
-	"\x10local/view.proto\x12\ftroupe.local\x1a\"mesos/v1/allocator/allocator.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x11local/offer.proto\x1a\x1breferences/references.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"C\n" +
+	"\x10local/view.proto\x12\ftroupe.local\x1a\"mesos/v1/allocator/allocator.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x11local/offer.proto\x1a\x1breferences/references.proto\x1a\x13routing/ports.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"C\n" +
 	"\x11MasterViewChanged\x12.\n" +
 	"\x05facts\x18\x01 \x03(\v2\x18.troupe.local.MasterFactR\x05facts\"\xdb\t\n" +
 	"\n" +
@@ -2720,7 +2730,7 @@ const file_local_view_proto_rawDesc = "" +
 	"\n" +
 	"leaderless\x18\x06 \x01(\tR\n" +
 	"leaderless\x12\x1c\n" +
-	"\telsewhere\x18\a \x01(\tR\telsewhere\"\xcb\x06\n" +
+	"\telsewhere\x18\a \x01(\tR\telsewhere\"\xfb\x06\n" +
 	"\fAgentChanged\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12\x18\n" +
@@ -2744,7 +2754,8 @@ const file_local_view_proto_rawDesc = "" +
 	"impediment\x123\n" +
 	"\btroubles\x18\x11 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12>\n" +
 	"\rsecret_access\x18( \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\x12%\n" +
-	"\x0etroupe_version\x18\x12 \x01(\tR\rtroupeVersion\"\xb2\x01\n" +
+	"\x0etroupe_version\x18\x12 \x01(\tR\rtroupeVersion\x12.\n" +
+	"\x04host\x18\x13 \x01(\v2\x1a.troupe.routing.HostReportR\x04host\"\xb2\x01\n" +
 	"\x0fAgentRecovering\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12 \n" +
 	"\vdeactivated\x18\x02 \x01(\bR\vdeactivated\x122\n" +
@@ -2968,25 +2979,26 @@ var file_local_view_proto_goTypes = []any{
 	(*allocator.InverseOfferStatus)(nil), // 39: mesos.v1.allocator.InverseOfferStatus
 	(*trouble.Trouble)(nil),              // 40: troupe.trouble.Trouble
 	(*wire.SecretAccess)(nil),            // 41: troupe.wire.SecretAccess
-	(*v1.AgentID)(nil),                   // 42: mesos.v1.AgentID
-	(*v1.FrameworkInfo)(nil),             // 43: mesos.v1.FrameworkInfo
-	(*scheduler.OfferConstraints)(nil),   // 44: mesos.v1.scheduler.OfferConstraints
-	(references.State)(0),                // 45: troupe.references.State
-	(*references.Group)(nil),             // 46: troupe.references.Group
-	(*v1.FrameworkID)(nil),               // 47: mesos.v1.FrameworkID
-	(*v1.Task)(nil),                      // 48: mesos.v1.Task
-	(*v1.TaskStatus)(nil),                // 49: mesos.v1.TaskStatus
-	(*v1.TaskID)(nil),                    // 50: mesos.v1.TaskID
-	(*v1.ExecutorInfo)(nil),              // 51: mesos.v1.ExecutorInfo
-	(*v1.ExecutorID)(nil),                // 52: mesos.v1.ExecutorID
-	(*v1.Operation)(nil),                 // 53: mesos.v1.Operation
-	(*v1.UUID)(nil),                      // 54: mesos.v1.UUID
-	(*v1.WeightInfo)(nil),                // 55: mesos.v1.WeightInfo
-	(*quota.QuotaConfig)(nil),            // 56: mesos.v1.quota.QuotaConfig
-	(*maintenance.Schedule)(nil),         // 57: mesos.v1.maintenance.Schedule
-	(*v1.MachineInfo)(nil),               // 58: mesos.v1.MachineInfo
-	(*v1.DrainConfig)(nil),               // 59: mesos.v1.DrainConfig
-	(*v1.ContainerID)(nil),               // 60: mesos.v1.ContainerID
+	(*routing.HostReport)(nil),           // 42: troupe.routing.HostReport
+	(*v1.AgentID)(nil),                   // 43: mesos.v1.AgentID
+	(*v1.FrameworkInfo)(nil),             // 44: mesos.v1.FrameworkInfo
+	(*scheduler.OfferConstraints)(nil),   // 45: mesos.v1.scheduler.OfferConstraints
+	(references.State)(0),                // 46: troupe.references.State
+	(*references.Group)(nil),             // 47: troupe.references.Group
+	(*v1.FrameworkID)(nil),               // 48: mesos.v1.FrameworkID
+	(*v1.Task)(nil),                      // 49: mesos.v1.Task
+	(*v1.TaskStatus)(nil),                // 50: mesos.v1.TaskStatus
+	(*v1.TaskID)(nil),                    // 51: mesos.v1.TaskID
+	(*v1.ExecutorInfo)(nil),              // 52: mesos.v1.ExecutorInfo
+	(*v1.ExecutorID)(nil),                // 53: mesos.v1.ExecutorID
+	(*v1.Operation)(nil),                 // 54: mesos.v1.Operation
+	(*v1.UUID)(nil),                      // 55: mesos.v1.UUID
+	(*v1.WeightInfo)(nil),                // 56: mesos.v1.WeightInfo
+	(*quota.QuotaConfig)(nil),            // 57: mesos.v1.quota.QuotaConfig
+	(*maintenance.Schedule)(nil),         // 58: mesos.v1.maintenance.Schedule
+	(*v1.MachineInfo)(nil),               // 59: mesos.v1.MachineInfo
+	(*v1.DrainConfig)(nil),               // 60: mesos.v1.DrainConfig
+	(*v1.ContainerID)(nil),               // 61: mesos.v1.ContainerID
 }
 var file_local_view_proto_depIdxs = []int32{
 	4,  // 0: troupe.local.MasterViewChanged.facts:type_name -> troupe.local.MasterFact
@@ -3018,68 +3030,69 @@ var file_local_view_proto_depIdxs = []int32{
 	39, // 26: troupe.local.AgentChanged.inverse_offers:type_name -> mesos.v1.allocator.InverseOfferStatus
 	40, // 27: troupe.local.AgentChanged.troubles:type_name -> troupe.trouble.Trouble
 	41, // 28: troupe.local.AgentChanged.secret_access:type_name -> troupe.wire.SecretAccess
-	34, // 29: troupe.local.AgentRecovering.agent:type_name -> mesos.v1.AgentInfo
-	37, // 30: troupe.local.AgentRecovering.drain_info:type_name -> mesos.v1.DrainInfo
-	42, // 31: troupe.local.AgentForgotten.agent_id:type_name -> mesos.v1.AgentID
-	0,  // 32: troupe.local.AgentForgotten.reason:type_name -> troupe.local.AgentForgotten.Reason
-	43, // 33: troupe.local.FrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
-	44, // 34: troupe.local.FrameworkChanged.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	40, // 35: troupe.local.FrameworkChanged.troubles:type_name -> troupe.trouble.Trouble
-	11, // 36: troupe.local.FrameworkChanged.awaited_volumes:type_name -> troupe.local.AwaitedVolume
-	45, // 37: troupe.local.FrameworkChanged.references:type_name -> troupe.references.State
-	46, // 38: troupe.local.ReferencesChanged.group:type_name -> troupe.references.Group
-	47, // 39: troupe.local.FrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	48, // 40: troupe.local.TaskChanged.task:type_name -> mesos.v1.Task
-	1,  // 41: troupe.local.TaskChanged.shelf:type_name -> troupe.local.TaskChanged.Shelf
-	49, // 42: troupe.local.TaskChanged.status:type_name -> mesos.v1.TaskStatus
-	47, // 43: troupe.local.TaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	50, // 44: troupe.local.TaskForgotten.task_id:type_name -> mesos.v1.TaskID
-	42, // 45: troupe.local.TaskForgotten.agent_id:type_name -> mesos.v1.AgentID
-	1,  // 46: troupe.local.TaskForgotten.shelf:type_name -> troupe.local.TaskChanged.Shelf
-	42, // 47: troupe.local.ExecutorAdded.agent_id:type_name -> mesos.v1.AgentID
-	51, // 48: troupe.local.ExecutorAdded.executor:type_name -> mesos.v1.ExecutorInfo
-	42, // 49: troupe.local.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
-	47, // 50: troupe.local.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	52, // 51: troupe.local.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
-	53, // 52: troupe.local.OperationChanged.operation:type_name -> mesos.v1.Operation
-	54, // 53: troupe.local.OperationForgotten.uuid:type_name -> mesos.v1.UUID
-	55, // 54: troupe.local.RolesChanged.weights:type_name -> mesos.v1.WeightInfo
-	56, // 55: troupe.local.RolesChanged.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	57, // 56: troupe.local.MaintenanceChanged.schedules:type_name -> mesos.v1.maintenance.Schedule
-	58, // 57: troupe.local.MaintenanceChanged.machines:type_name -> mesos.v1.MachineInfo
-	24, // 58: troupe.local.AgentViewChanged.facts:type_name -> troupe.local.AgentFact
-	25, // 59: troupe.local.AgentFact.agent:type_name -> troupe.local.AgentSelfChanged
-	26, // 60: troupe.local.AgentFact.framework:type_name -> troupe.local.LocalFrameworkChanged
-	27, // 61: troupe.local.AgentFact.executor:type_name -> troupe.local.LocalExecutorChanged
-	28, // 62: troupe.local.AgentFact.task:type_name -> troupe.local.LocalTaskChanged
-	29, // 63: troupe.local.AgentFact.framework_forgotten:type_name -> troupe.local.LocalFrameworkForgotten
-	30, // 64: troupe.local.AgentFact.executor_forgotten:type_name -> troupe.local.LocalExecutorForgotten
-	31, // 65: troupe.local.AgentFact.task_forgotten:type_name -> troupe.local.LocalTaskForgotten
-	19, // 66: troupe.local.AgentFact.operation:type_name -> troupe.local.OperationChanged
-	20, // 67: troupe.local.AgentFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
-	34, // 68: troupe.local.AgentSelfChanged.agent:type_name -> mesos.v1.AgentInfo
-	36, // 69: troupe.local.AgentSelfChanged.total:type_name -> mesos.v1.Resource
-	59, // 70: troupe.local.AgentSelfChanged.drain_config:type_name -> mesos.v1.DrainConfig
-	35, // 71: troupe.local.AgentSelfChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	43, // 72: troupe.local.LocalFrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
-	51, // 73: troupe.local.LocalExecutorChanged.executor:type_name -> mesos.v1.ExecutorInfo
-	60, // 74: troupe.local.LocalExecutorChanged.container_id:type_name -> mesos.v1.ContainerID
-	36, // 75: troupe.local.LocalExecutorChanged.resources:type_name -> mesos.v1.Resource
-	48, // 76: troupe.local.LocalTaskChanged.task:type_name -> mesos.v1.Task
-	2,  // 77: troupe.local.LocalTaskChanged.shelf:type_name -> troupe.local.LocalTaskChanged.Shelf
-	60, // 78: troupe.local.LocalTaskChanged.container_id:type_name -> mesos.v1.ContainerID
-	47, // 79: troupe.local.LocalFrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	47, // 80: troupe.local.LocalExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	52, // 81: troupe.local.LocalExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	60, // 82: troupe.local.LocalExecutorForgotten.container_id:type_name -> mesos.v1.ContainerID
-	47, // 83: troupe.local.LocalTaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	52, // 84: troupe.local.LocalTaskForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	50, // 85: troupe.local.LocalTaskForgotten.task_id:type_name -> mesos.v1.TaskID
-	86, // [86:86] is the sub-list for method output_type
-	86, // [86:86] is the sub-list for method input_type
-	86, // [86:86] is the sub-list for extension type_name
-	86, // [86:86] is the sub-list for extension extendee
-	0,  // [0:86] is the sub-list for field type_name
+	42, // 29: troupe.local.AgentChanged.host:type_name -> troupe.routing.HostReport
+	34, // 30: troupe.local.AgentRecovering.agent:type_name -> mesos.v1.AgentInfo
+	37, // 31: troupe.local.AgentRecovering.drain_info:type_name -> mesos.v1.DrainInfo
+	43, // 32: troupe.local.AgentForgotten.agent_id:type_name -> mesos.v1.AgentID
+	0,  // 33: troupe.local.AgentForgotten.reason:type_name -> troupe.local.AgentForgotten.Reason
+	44, // 34: troupe.local.FrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
+	45, // 35: troupe.local.FrameworkChanged.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	40, // 36: troupe.local.FrameworkChanged.troubles:type_name -> troupe.trouble.Trouble
+	11, // 37: troupe.local.FrameworkChanged.awaited_volumes:type_name -> troupe.local.AwaitedVolume
+	46, // 38: troupe.local.FrameworkChanged.references:type_name -> troupe.references.State
+	47, // 39: troupe.local.ReferencesChanged.group:type_name -> troupe.references.Group
+	48, // 40: troupe.local.FrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	49, // 41: troupe.local.TaskChanged.task:type_name -> mesos.v1.Task
+	1,  // 42: troupe.local.TaskChanged.shelf:type_name -> troupe.local.TaskChanged.Shelf
+	50, // 43: troupe.local.TaskChanged.status:type_name -> mesos.v1.TaskStatus
+	48, // 44: troupe.local.TaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	51, // 45: troupe.local.TaskForgotten.task_id:type_name -> mesos.v1.TaskID
+	43, // 46: troupe.local.TaskForgotten.agent_id:type_name -> mesos.v1.AgentID
+	1,  // 47: troupe.local.TaskForgotten.shelf:type_name -> troupe.local.TaskChanged.Shelf
+	43, // 48: troupe.local.ExecutorAdded.agent_id:type_name -> mesos.v1.AgentID
+	52, // 49: troupe.local.ExecutorAdded.executor:type_name -> mesos.v1.ExecutorInfo
+	43, // 50: troupe.local.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
+	48, // 51: troupe.local.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	53, // 52: troupe.local.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
+	54, // 53: troupe.local.OperationChanged.operation:type_name -> mesos.v1.Operation
+	55, // 54: troupe.local.OperationForgotten.uuid:type_name -> mesos.v1.UUID
+	56, // 55: troupe.local.RolesChanged.weights:type_name -> mesos.v1.WeightInfo
+	57, // 56: troupe.local.RolesChanged.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	58, // 57: troupe.local.MaintenanceChanged.schedules:type_name -> mesos.v1.maintenance.Schedule
+	59, // 58: troupe.local.MaintenanceChanged.machines:type_name -> mesos.v1.MachineInfo
+	24, // 59: troupe.local.AgentViewChanged.facts:type_name -> troupe.local.AgentFact
+	25, // 60: troupe.local.AgentFact.agent:type_name -> troupe.local.AgentSelfChanged
+	26, // 61: troupe.local.AgentFact.framework:type_name -> troupe.local.LocalFrameworkChanged
+	27, // 62: troupe.local.AgentFact.executor:type_name -> troupe.local.LocalExecutorChanged
+	28, // 63: troupe.local.AgentFact.task:type_name -> troupe.local.LocalTaskChanged
+	29, // 64: troupe.local.AgentFact.framework_forgotten:type_name -> troupe.local.LocalFrameworkForgotten
+	30, // 65: troupe.local.AgentFact.executor_forgotten:type_name -> troupe.local.LocalExecutorForgotten
+	31, // 66: troupe.local.AgentFact.task_forgotten:type_name -> troupe.local.LocalTaskForgotten
+	19, // 67: troupe.local.AgentFact.operation:type_name -> troupe.local.OperationChanged
+	20, // 68: troupe.local.AgentFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
+	34, // 69: troupe.local.AgentSelfChanged.agent:type_name -> mesos.v1.AgentInfo
+	36, // 70: troupe.local.AgentSelfChanged.total:type_name -> mesos.v1.Resource
+	60, // 71: troupe.local.AgentSelfChanged.drain_config:type_name -> mesos.v1.DrainConfig
+	35, // 72: troupe.local.AgentSelfChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	44, // 73: troupe.local.LocalFrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
+	52, // 74: troupe.local.LocalExecutorChanged.executor:type_name -> mesos.v1.ExecutorInfo
+	61, // 75: troupe.local.LocalExecutorChanged.container_id:type_name -> mesos.v1.ContainerID
+	36, // 76: troupe.local.LocalExecutorChanged.resources:type_name -> mesos.v1.Resource
+	49, // 77: troupe.local.LocalTaskChanged.task:type_name -> mesos.v1.Task
+	2,  // 78: troupe.local.LocalTaskChanged.shelf:type_name -> troupe.local.LocalTaskChanged.Shelf
+	61, // 79: troupe.local.LocalTaskChanged.container_id:type_name -> mesos.v1.ContainerID
+	48, // 80: troupe.local.LocalFrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	48, // 81: troupe.local.LocalExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	53, // 82: troupe.local.LocalExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	61, // 83: troupe.local.LocalExecutorForgotten.container_id:type_name -> mesos.v1.ContainerID
+	48, // 84: troupe.local.LocalTaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	53, // 85: troupe.local.LocalTaskForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	51, // 86: troupe.local.LocalTaskForgotten.task_id:type_name -> mesos.v1.TaskID
+	87, // [87:87] is the sub-list for method output_type
+	87, // [87:87] is the sub-list for method input_type
+	87, // [87:87] is the sub-list for extension type_name
+	87, // [87:87] is the sub-list for extension extendee
+	0,  // [0:87] is the sub-list for field type_name
 }
 
 func init() { file_local_view_proto_init() }

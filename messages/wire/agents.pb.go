@@ -633,6 +633,8 @@ type AgentConnection struct {
 	Cluster *string `protobuf:"bytes,100,opt,name=cluster" json:"cluster,omitempty"`
 	// The master provides the network "troupe"; see network.proto. Not in Mesos.
 	Network *bool `protobuf:"varint,101,opt,name=network" json:"network,omitempty"`
+	// The master sends the port table; see ports.proto. Not in Mesos.
+	PortTable *bool `protobuf:"varint,102,opt,name=port_table,json=portTable" json:"port_table,omitempty"`
 	// Random ID of the cluster, for the records of volumes; see volumes.proto. Not in Mesos.
 	ClusterId     *string `protobuf:"bytes,140,opt,name=cluster_id,json=clusterId" json:"cluster_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -686,6 +688,13 @@ func (x *AgentConnection) GetCluster() string {
 func (x *AgentConnection) GetNetwork() bool {
 	if x != nil && x.Network != nil {
 		return *x.Network
+	}
+	return false
+}
+
+func (x *AgentConnection) GetPortTable() bool {
+	if x != nil && x.PortTable != nil {
+		return *x.PortTable
 	}
 	return false
 }
@@ -1372,11 +1381,13 @@ const file_wire_agents_proto_rawDesc = "" +
 	"schedulers\x1aW\n" +
 	"\tScheduler\x128\n" +
 	"\fframework_id\x18\x01 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12\x10\n" +
-	"\x03pid\x18\x02 \x02(\tR\x03pid\"\xa2\x01\n" +
+	"\x03pid\x18\x02 \x02(\tR\x03pid\"\xc1\x01\n" +
 	"\x0fAgentConnection\x12;\n" +
 	"\x1atotal_ping_timeout_seconds\x18\x01 \x01(\x01R\x17totalPingTimeoutSeconds\x12\x18\n" +
 	"\acluster\x18d \x01(\tR\acluster\x12\x18\n" +
-	"\anetwork\x18e \x01(\bR\anetwork\x12\x1e\n" +
+	"\anetwork\x18e \x01(\bR\anetwork\x12\x1d\n" +
+	"\n" +
+	"port_table\x18f \x01(\bR\tportTable\x12\x1e\n" +
 	"\n" +
 	"cluster_id\x18\x8c\x01 \x01(\tR\tclusterId\"\xde\x01\n" +
 	"\x0eReconcileTasks\x128\n" +
