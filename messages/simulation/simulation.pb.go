@@ -458,7 +458,9 @@ type ContenderConfig struct {
 	Allocator           *local.AllocatorConfig `protobuf:"bytes,4,opt,name=allocator" json:"allocator,omitempty"`
 	Master              *local.MasterConfig    `protobuf:"bytes,5,opt,name=master" json:"master,omitempty"`
 	// Each term also has an alerter.
-	Alerts        bool `protobuf:"varint,6,opt,name=alerts" json:"alerts,omitempty"`
+	Alerts bool `protobuf:"varint,6,opt,name=alerts" json:"alerts,omitempty"`
+	// Each term also has a snapshotter.
+	Snapshotter   bool `protobuf:"varint,7,opt,name=snapshotter" json:"snapshotter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -531,6 +533,13 @@ func (x *ContenderConfig) GetMaster() *local.MasterConfig {
 func (x *ContenderConfig) GetAlerts() bool {
 	if x != nil {
 		return x.Alerts
+	}
+	return false
+}
+
+func (x *ContenderConfig) GetSnapshotter() bool {
+	if x != nil {
+		return x.Snapshotter
 	}
 	return false
 }
@@ -1080,14 +1089,15 @@ const file_simulation_simulation_proto_rawDesc = "" +
 	"\x06delete\x18\x04 \x03(\tR\x06delete\"B\n" +
 	"\x0eRegistryStored\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\"\xb6\x02\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\"\xd8\x02\n" +
 	"\x0fContenderConfig\x12)\n" +
 	"\x10coordination_pid\x18\x01 \x01(\tR\x0fcoordinationPid\x122\n" +
 	"\x15session_timeout_nanos\x18\x02 \x01(\x03R\x13sessionTimeoutNanos\x12;\n" +
 	"\tregistrar\x18\x03 \x01(\v2\x1d.troupe.local.RegistrarConfigR\tregistrar\x12;\n" +
 	"\tallocator\x18\x04 \x01(\v2\x1d.troupe.local.AllocatorConfigR\tallocator\x122\n" +
 	"\x06master\x18\x05 \x01(\v2\x1a.troupe.local.MasterConfigR\x06master\x12\x16\n" +
-	"\x06alerts\x18\x06 \x01(\bR\x06alerts\"\xca\x01\n" +
+	"\x06alerts\x18\x06 \x01(\bR\x06alerts\x12 \n" +
+	"\vsnapshotter\x18\a \x01(\bR\vsnapshotter\"\xca\x01\n" +
 	"\x0eDetectorConfig\x12)\n" +
 	"\x10coordination_pid\x18\x01 \x01(\tR\x0fcoordinationPid\x122\n" +
 	"\x15session_timeout_nanos\x18\x02 \x01(\x03R\x13sessionTimeoutNanos\x12#\n" +
