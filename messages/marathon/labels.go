@@ -35,7 +35,6 @@ const (
 	byUser          = "you"
 	byUserOrCompose = "you, or the translation of Compose"
 	byCompose       = "the translation of Compose"
-	byApply         = "`troupe apply`"
 )
 
 // AppLabels returns all labels of apps that have an effect in Troupe. The check for typing errors and docs/labels.md
@@ -60,7 +59,7 @@ func AppLabels() []AppLabel {
 		{ProfilesLabel, byCompose, "lists the profiles of the service, with commas"},
 		{AnonymousVolumesLabel, byCompose, "lists the paths at which an app with one instance gets volumes, with colons"},
 		{BuiltImageLabel, byCompose, "contains the key `image` of a service whose image was built instead of pulled"},
-		{SecretsLabel, byApply, "contains the time of the last change of a secret for which the service was updated"},
+		{SecretsLabel, byCompose, "contains the time of the last change of a secret for which the service was updated"},
 		{RefilledLabel, byCompose, "lists the generations of the volumes that a release step reads, if they were filled again"},
 	}
 }

@@ -32,8 +32,6 @@ type composeProject struct {
 	lookups map[string]imageLookup
 	// newVolumes are the volumes to create, by name.
 	newVolumes map[string]compose.NewVolume
-	// newSecrets are the secrets for whose values the apps are updated, by ID.
-	newSecrets map[string][]string
 	// rejected are the secrets whose stored values have never worked.
 	rejected []string
 }
@@ -156,6 +154,10 @@ func (p planner) existingFor(ctx context.Context, group string) (found compose.E
 		return found, err
 	}
 	found.Apps, found.AppliedInstances = existing.ByID(), existing.AppliedInstances()
+	found.ConfiguredAt = map[string]string{}
+	for _, service := range existing.Services {
+		found.ConfiguredAt[service.ID] = service.ConfiguredAt
+	}
 	found.Confined = preflight.Confines(ctx, p.marathon.Service, group)
 	if found.Volumes, err = (composeCluster{planner: p}).Volumes(ctx); err != nil && !cli.IsNotFound(err) { // A Marathon can lack named volumes.
 		return found, err

@@ -226,7 +226,7 @@ func (p planner) restartOutdated(ctx context.Context, out io.Writer, stored []ch
 		}
 		var outdated []apps.Definition
 		for _, id := range outdatedApps(info) {
-			if p.project.newSecrets[id] == nil {
+			if p.project.NewSecrets[id] == nil {
 				outdated = append(outdated, apps.Definition{ID: id})
 			}
 		}

@@ -10,79 +10,43 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// This file makes a changed secret a change of the services that use it. They get the time of the change in a label, so Marathon
-// deploys them like any other update: in the order of their dependencies, with release steps and finished services.
+// This file stores the secrets of a Compose project, and restores them after a failure.
 
-// pendingTime is the value of the label until applyData has stored the secret.
-const pendingTime = "now"
-
-// labelSecretUsers sets the label of each service that lacks the value of a secret. The other services keep theirs. data contains
-// the planned changes of secrets.
-func (p planner) labelSecretUsers(ctx context.Context, existing apps.Existing, services []definition, data []change) error {
-	services = slices.DeleteFunc(slices.Clone(services), func(one definition) bool { return !one.fromCompose })
+// describeSecrets passes the state of the secrets to the translation. data contains their planned changes.
+func (p planner) describeSecrets(ctx context.Context, data []change) error {
 	if p.withoutCluster || p.project == nil {
 		return nil
 	}
-	stored, err := p.storedSecrets(ctx, services)
-	if err != nil {
-		return err
-	}
-	p.project.newSecrets = map[string][]string{}
-	for _, one := range services {
-		at := slices.IndexFunc(existing.Services, func(other apps.Definition) bool { return other.ID == one.id })
-		labels, hasLabels := one.fields["labels"].(object)
-		if at < 0 || !hasLabels {
-			continue
+	byName := map[string]compose.Secret{}
+	if p.project.UsesSecrets() {
+		list, err := p.listSecrets(ctx)
+		if err != nil {
+			return err
 		}
-		before := existing.Services[at]
-		last, _ := field(before.Fields, "labels", pb.SecretsLabel).(string)
-		next := last
-		for _, name := range one.secretNames() {
-			switch info := stored[name]; {
-			case slices.ContainsFunc(data, func(c change) bool { return c.ID == name && c.newValue }):
-				next = pendingTime // It sorts after all times.
-			case info != nil && secret.ChangeTime(info) > last && lacksValue(before, info):
-				next = max(next, secret.ChangeTime(info))
-			default:
-				continue
+		for _, info := range list.GetSecrets() {
+			isOutdated := map[string]bool{}
+			for _, user := range info.Users {
+				if user.Kind == app {
+					isOutdated[user.Id] = user.Outdated > 0
+				}
 			}
-			p.project.newSecrets[one.id] = append(p.project.newSecrets[one.id], name)
-		}
-		if next != "" {
-			labels[pb.SecretsLabel] = next
+			byName[info.Name] = compose.Secret{ChangedAt: secret.ChangeTime(info), IsOutdated: isOutdated}
 		}
 	}
+	for _, c := range data {
+		if c.newValue {
+			byName[c.ID] = compose.Secret{ChangedAt: compose.Pending}
+		}
+	}
+	p.project.LabelSecretUsers(byName)
 	return nil
-}
-
-// storedSecrets returns the secrets of the cluster by name, if the services use any.
-func (p planner) storedSecrets(ctx context.Context, services []definition) (map[string]*local.SecretInfo, error) {
-	if !slices.ContainsFunc(services, func(one definition) bool { return one.secretNames() != nil }) {
-		return nil, nil
-	}
-	list, err := p.listSecrets(ctx)
-	byName := map[string]*local.SecretInfo{}
-	for _, info := range list.GetSecrets() {
-		byName[info.Name] = info
-	}
-	return byName, err
-}
-
-// lacksValue reports whether the tasks of an app have started before the last change of a secret. Without tasks, its
-// configuration counts.
-func lacksValue(one apps.Definition, info *local.SecretInfo) bool {
-	for _, user := range info.Users {
-		if user.Kind == app && user.Id == one.ID {
-			return user.Outdated > 0
-		}
-	}
-	return one.ConfiguredAt < secret.ChangeTime(info)
 }
 
 // checkUnlocked refuses to store secrets while a deployment keeps the services from being updated. Only some of their
@@ -113,11 +77,7 @@ func (p planner) storeSecret(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	for _, one := range p.project.apps {
-		if slices.Contains(p.project.newSecrets[one.id], name) {
-			one.fields["labels"].(object)[pb.SecretsLabel] = secret.ChangeTime(info)
-		}
-	}
+	p.project.SecretStored(name, secret.ChangeTime(info))
 	return nil
 }
 

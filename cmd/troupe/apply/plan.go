@@ -77,7 +77,7 @@ type planner struct {
 	marathon apps.Declared
 	chronos  jobs.Chronos
 	leader   func(context.Context) (cli.Endpoint, error)
-	// force means that the numbers of instances in the files count even if somebody has scaled the apps since.
+	// force means that the numbers of instances in the files count even if the apps were scaled since.
 	force bool
 	// pull means that the registries are asked for all tags.
 	pull bool
@@ -126,7 +126,7 @@ func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]cha
 		return p.planServices(ctx, all, unlisted, existing)
 	}
 	all, err := p.planData(ctx)
-	wrong := []error{err, p.labelSecretUsers(ctx, existing, of(app), all)}
+	wrong := []error{err, p.describeSecrets(ctx, all)}
 	for _, part := range []struct {
 		plan  func(context.Context, []definition) ([]change, error)
 		kinds []string
@@ -317,7 +317,7 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 			}
 		}
 		if p.project != nil {
-			if c.secrets = p.project.newSecrets[one.id]; c.secrets != nil {
+			if c.secrets = p.project.NewSecrets[one.id]; c.secrets != nil {
 				c.Note = strings.TrimSuffix("gets the new value of the secret "+strings.Join(c.secrets, " and ")+"; "+c.Note, "; ")
 			} else if service.Unfinished {
 				c.secrets = one.secretNames()

@@ -15,7 +15,9 @@ type Existing struct {
 	Apps map[string]map[string]any
 	// AppliedInstances contains their numbers of instances in the file that was applied last.
 	AppliedInstances map[string]int
-	Volumes          []Volume
+	// ConfiguredAt contains the versions of their last changes other than scaling.
+	ConfiguredAt map[string]string
+	Volumes      []Volume
 	// Images are those that new services of the project get, as NAME@DIGEST; nil if Marathon doesn't record digests.
 	Images []string
 	// Builds contains the results of the project's builds, by their names in the file without the tag latest.

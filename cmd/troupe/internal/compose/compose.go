@@ -72,6 +72,8 @@ type Project struct {
 	// SecretValues are the secrets to store, by name. UnreadableSecrets matters only to a caller that stores them.
 	SecretValues      map[string][]byte
 	UnreadableSecrets []error
+	// NewSecrets are the secrets for whose values the apps are updated, by ID.
+	NewSecrets map[string][]string
 	// Variables contains the secret values that variables have inserted, so that a plan can hide them.
 	Variables diff.Secrets
 	// Images are those that Adapt has chosen for the tags that are new in the project, as NAME@DIGEST.

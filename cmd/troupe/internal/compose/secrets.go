@@ -1,0 +1,75 @@
+package compose
+
+import (
+	"slices"
+
+	"github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/secrets"
+)
+
+// This file makes a changed secret a change of the services that use it. They get the time of the change in a label, so Marathon
+// deploys them like any other update: in the order of their dependencies, with release steps and finished services.
+
+// Secret is the state of a secret in the cluster.
+type Secret struct {
+	// ChangedAt is the time of its last change in the format of versions, or Pending.
+	ChangedAt string
+	// IsOutdated contains the apps whose tasks have the secret, by ID. It is true if a task has an earlier value.
+	IsOutdated map[string]bool
+}
+
+// Pending is the time of a change that isn't stored yet. It sorts after all times.
+const Pending = "now"
+
+// UsesSecrets reports whether a service refers to a secret.
+func (p *Project) UsesSecrets() bool {
+	return slices.ContainsFunc(p.Apps, func(one App) bool { return secretsOf(one.Fields) != nil })
+}
+
+// LabelSecretUsers changes the label of each existing service that lacks the value of a secret, and sets NewSecrets. The other services
+// keep their labels.
+func (p *Project) LabelSecretUsers(byName map[string]Secret) {
+	p.NewSecrets = map[string][]string{}
+	for _, one := range p.Apps {
+		before := p.existing.Apps[one.ID]
+		labels, hasLabels := one.Fields["labels"].(object)
+		if before == nil || !hasLabels {
+			continue
+		}
+		last, _ := field(before, "labels", marathon.SecretsLabel).(string)
+		next := last
+		for _, name := range secretsOf(one.Fields) {
+			secret := byName[name]
+			isOutdated, hasTasks := secret.IsOutdated[one.ID]
+			if !hasTasks {
+				isOutdated = p.existing.ConfiguredAt[one.ID] < secret.ChangedAt
+			}
+			if secret.ChangedAt == Pending || isOutdated && secret.ChangedAt > last {
+				next, p.NewSecrets[one.ID] = max(next, secret.ChangedAt), append(p.NewSecrets[one.ID], name)
+			}
+		}
+		if next != "" {
+			labels[marathon.SecretsLabel] = next
+		}
+	}
+}
+
+// SecretStored replaces Pending by the time at which a secret was stored.
+func (p *Project) SecretStored(name, changedAt string) {
+	for _, one := range p.Apps {
+		if slices.Contains(p.NewSecrets[one.ID], name) {
+			one.Fields["labels"].(object)[marathon.SecretsLabel] = changedAt
+		}
+	}
+}
+
+// secretsOf returns the names of the secrets that an app refers to.
+func secretsOf(app object) (names []string) {
+	declared, _ := app["secrets"].(object)
+	for _, key := range sortedKeys(declared) {
+		if source, _ := field(declared[key], "source").(string); source != "" {
+			names = append(names, secrets.Name(source))
+		}
+	}
+	return names
+}
