@@ -57,7 +57,7 @@ func (m *Marathon) predecessorOn(mount appdata.Mount, c change, all []change) *p
 		hasItsPath := func(other change) bool { return hasMount(appdata.Mounts(other.after), before) }
 		switch {
 		case !wrote:
-		case former.GetId() == c.id, hasItsPath(c) && appdata.Command(former).Name() == appdata.Command(c.after).Name():
+		case former.GetId() == c.id, hasItsPath(c) && appdata.Command(former).Program().Name == appdata.Command(c.after).Program().Name:
 			return former
 		case hasItsPath(c), !slices.ContainsFunc(all, hasItsPath):
 			possible = cmp.Or(possible, former)

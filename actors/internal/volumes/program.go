@@ -16,26 +16,26 @@ type Command struct {
 	Args  []string
 }
 
-// Program is equal for versions of one image with the same command, or with the same well-known database server. The arguments of
-// other programs often select another function, as in `shop --cleanup`.
-type Program struct{ repository, server, command string }
+// Program identifies what a command runs. It is equal for versions of one image with the same command, or with the same well-known
+// database server. The arguments of other programs often select another function, as in `shop --cleanup`.
+type Program struct {
+	// Name is that of the image without its registry and folder, or else the server or the command. It is all that remains equal after the
+	// edits that often accompany the renaming of an app, such as another flag or a mirror.
+	Name string
+
+	repository, server, command string
+}
 
 // Program returns the identity of the command.
 func (c Command) Program() Program {
-	program := Program{repository: Repository(c.Image), server: c.server()}
+	program := Program{Name: path.Base(Repository(c.Image)), repository: Repository(c.Image), server: c.server()}
 	if program.server == "" {
 		program.command = fmt.Sprintf("%q %q %q", c.Entrypoint, c.Shell, c.Args)
 	}
-	return program
-}
-
-// Name returns the name of the program: that of its image without the registry and folder, or else the whole command. Unlike Program,
-// it survives the edits that often accompany the renaming of an app, such as another flag or a mirror.
-func (c Command) Name() string {
 	if c.Image == "" {
-		return fmt.Sprintf("%q %q", c.Shell, c.Args)
+		program.Name = cmp.Or(program.server, program.command)
 	}
-	return path.Base(Repository(c.Image))
+	return program
 }
 
 // spells reports whether a command starts the program of another one, perhaps by another path or without its wrapper.

@@ -79,7 +79,7 @@ func divide(plan *pb.AppsPlanned, existing []*pb.App, remove, unlisted []string)
 		case !isFormer:
 			others = append(others, a)
 		default:
-			f := former{&pb.UnlistedApp{Id: a.GetId()}, a, removed, appdata.Command(a).Name(), appdata.HostPaths(a)}
+			f := former{&pb.UnlistedApp{Id: a.GetId()}, a, removed, appdata.Command(a).Program().Name, appdata.HostPaths(a)}
 			f.Successors = successors(a, before, after)
 			for _, mount := range appdata.Mounts(a) {
 				if !isWritten[mount.Name] && !slices.Contains(f.LeftVolumes, mount.Name) {

@@ -16,7 +16,7 @@ const maxNamed = 3
 
 // leftDataWarnings warns if a new app gets an empty volume, or has none, while the data of a former app stays behind.
 func leftDataWarnings(c *pb.PlannedChange, formers []former) (warnings []*pb.VolumeEffect) {
-	program := appdata.Command(c.After).Name()
+	program := appdata.Command(c.After).Program().Name
 	if len(appdata.Mounts(c.After)) == 0 {
 		left := describeLeft(formers, "of %s, because it lacks the volume %s", func(f former, _ appdata.Mount) bool { return f.removed && f.program == program })
 		if left != "" {
@@ -94,7 +94,7 @@ func setsHostname(a *pb.App) bool {
 // secondWriter returns the field and the reason if a new app would run the program of a former one that stays, on the same files.
 // Unlike for two apps of different files, other arguments and variables don't excuse that, because one file can declare both.
 func secondWriter(created *pb.App, formers []former) (path, text string) {
-	program := appdata.Command(created).Name()
+	program := appdata.Command(created).Program().Name
 	for _, own := range appdata.Mounts(created) {
 		if first, _ := appdata.MountOf(created, own.Name); own != first {
 			continue

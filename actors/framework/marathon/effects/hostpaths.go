@@ -19,7 +19,7 @@ func writersByHostPath(apps []*pb.App) hostPathWriters {
 	writers := hostPathWriters{}
 	for _, a := range apps {
 		for _, at := range appdata.HostPaths(a) {
-			key := programOnPath{appdata.Command(a).Name(), at}
+			key := programOnPath{appdata.Command(a).Program().Name, at}
 			writers[key] = append(writers[key], a)
 		}
 	}
@@ -33,7 +33,7 @@ func (w hostPathWriters) warnings(c *pb.PlannedChange) (warnings []*pb.VolumeEff
 			continue
 		}
 		own, named := pinnedHost(c.After), 0
-		for _, other := range w[programOnPath{appdata.Command(c.After).Name(), at}] {
+		for _, other := range w[programOnPath{appdata.Command(c.After).Program().Name, at}] {
 			if theirs := pinnedHost(other); own != "" && theirs != "" && own != theirs {
 				continue
 			}
