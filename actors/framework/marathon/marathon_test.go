@@ -176,6 +176,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		}
 		w.settings.PullBeforeUpdate = w.settings.PullBeforeUpdate || d.HasArg("pull_before_update")
 		w.settings.PinImages = w.settings.PinImages || d.HasArg("pin_images")
+		w.settings.PublishReferences = w.settings.PublishReferences || d.HasArg("references")
 		if d.HasArg("acme") {
 			w.settings.ACMEDirectory = "https://acme.test"
 		}
@@ -583,6 +584,13 @@ func (w *world) see(effects actortest.Effects) {
 			w.hear(msg)
 		case *wire.SyncVolumes:
 			w.sync(msg)
+		case *wire.PublishReferences:
+			for _, group := range msg.Groups {
+				for _, definition := range group.Definitions {
+					fmt.Fprintln(&w.out, "reference", definition.Id, definition.AllImages())
+				}
+			}
+			w.receive(master, &wire.ReferencesPublished{Revision: msg.Revision})
 		case *pb.MeasureLoad:
 			w.measure(msg)
 		case *pb.AppsFound:

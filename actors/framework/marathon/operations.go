@@ -75,7 +75,7 @@ func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) (*
 		}
 		changes, refused := m.changesOf(trial)
 		if refused == nil {
-			refused = m.check(&problems{}, changes, m.groups, msg.Settings.GetForce())
+			refused = cmp.Or(m.check(&problems{}, changes, m.groups, msg.Settings.GetForce()), m.requireMaster(changes))
 		}
 		if refused != nil {
 			return nil, refused
@@ -189,13 +189,18 @@ func (m *Marathon) checkRestrictionsStay(changes []change) *pb.Refused {
 }
 
 func (m *Marathon) keepOperation(op *pb.Operation) {
+	m.listOperation(op)
+	m.journal.Keep(keyOperation+op.Id, op)
+}
+
+func (m *Marathon) listOperation(op *pb.Operation) {
+	m.referToWaitingImages(op)
 	if op.EndedAt == "" {
 		m.operations.open.Set(op.Id, op)
 	} else {
 		m.operations.open.Delete(op.Id)
 		m.operations.ended.Set(op.Id, op)
 	}
-	m.journal.Keep(keyOperation+op.Id, op)
 }
 
 func (m *Marathon) forgetOperation(op *pb.Operation) {
@@ -208,11 +213,8 @@ func (m *Marathon) restoreOperation(s *framework.Session, op *pb.Operation) erro
 		return fmt.Errorf("the operation has the format %d of a newer version; upgrade this instance", op.Format)
 	}
 	m.operations.newest = s.Now()
-	if operation.Reload(op, s.Now()); op.EndedAt == "" {
-		m.operations.open.Set(op.Id, op)
-	} else {
-		m.operations.ended.Set(op.Id, op)
-	}
+	operation.Reload(op, s.Now())
+	m.listOperation(op)
 	return nil
 }
 
@@ -238,7 +240,7 @@ func (m *Marathon) watchOperations(s *framework.Session) {
 func (m *Marathon) operationsDue(s *framework.Session) {
 	m.operations.timer = 0
 	for _, op := range slices.Collect(m.operations.open.Values()) {
-		// Without a master, no task can start, which is no fault of a version, and a step may be refused.
+		// Without a master, tasks can't start and steps may be refused. That must not count as the failure of a version.
 		if !m.connected && (op.Request.Rollback || slices.ContainsFunc(op.Parts, func(part *pb.Part) bool { return part.State == pb.Part_WAITING })) {
 			operation.Reload(op, s.Now())
 		} else if m.stepThrough(s, op) {

@@ -1,7 +1,9 @@
 package marathon
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/messages/exposure"
@@ -62,6 +64,29 @@ func (m *Marathon) updateReferences() {
 			latest = referencesOf(a.definition())
 		}
 		m.journal.Refer(id, appid.Parent(id), latest, versions)
+	}
+}
+
+// referToWaitingImages keeps the pushed images of the definitions that an operation hasn't deployed yet.
+func (m *Marathon) referToWaitingImages(op *pb.Operation) {
+	if !m.config.PublishReferences {
+		return
+	}
+	for n, part := range op.Parts {
+		for _, t := range part.Targets {
+			waiting := &references.Definition{Kind: images.App, Id: t.Id}
+			if part.State == pb.Part_WAITING {
+				for _, name := range pushedImages(t.Change.GetApp()) {
+					waiting.Images = append(waiting.Images, name)
+					for _, image := range op.Request.Settings.GetImages() {
+						if strings.HasPrefix(image, name+"@") {
+							waiting.Images = append(waiting.Images, image)
+						}
+					}
+				}
+			}
+			m.journal.Refer(fmt.Sprint(keyOperation, op.Id, "/", n, t.Id), appid.Parent(t.Id), waiting)
+		}
 	}
 }
 

@@ -26,7 +26,7 @@ func isReleaseStep(a *pb.App) bool {
 	return a.GetRelease() != nil && a.Release.Cmd == nil && len(a.Release.Args) == 0
 }
 
-// isStopped reports whether an app runs nothing until somebody scales it.
+// isStopped reports whether an app runs nothing until it is scaled.
 func isStopped(a *pb.App) bool { return a.GetInstances() == 0 && !isComputed(a) && !isReleaseStep(a) }
 
 // isChecked reports whether an app certainly has a health check. An image may have none, and is then healthy as soon as it runs.

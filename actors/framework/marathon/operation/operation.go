@@ -15,7 +15,7 @@
 //   - An app is deleted in the deployment of the apps that take over its data or addresses, and otherwise after all other parts.
 //     If its successors are undone, it returns with a version that has worked.
 //   - A failed part is rolled back at most once, by a part of its own, and only if the request says so. A rollback changes no app
-//     that somebody else has changed since.
+//     that another request has changed since.
 //   - A lost host causes no rollback, and none interrupts a new instance that is starting on a writable volume.
 //   - A later operation takes over its apps from the parts of earlier ones that haven't begun.
 package operation

@@ -98,7 +98,7 @@ func (o *operation) undo(n int) {
 	}
 }
 
-// holdOf returns why the lack of progress of an app is no reason for a rollback; nil if it is one.
+// holdOf returns why the lack of progress of an app must not cause a rollback; nil if it may.
 func (o *operation) holdOf(t *pb.Target) *pb.Hold {
 	app := o.cluster.App(t.Id)
 	// An old task that doesn't end is usually on a host whose loss isn't known yet.

@@ -78,7 +78,7 @@ func (d Declared) Obstacles(ctx context.Context, id string, s PlannedService, ag
 	if !s.Restart || s.Replaced == 0 || !keepsOldInstances(next) || next.Instances < s.Replaced {
 		return notes
 	}
-	app, _ := d.App(ctx, id) // Without its instances, there is no advice.
+	app, _ := d.App(ctx, id) // Without its instances, the note is omitted.
 	if _, reason, fits := blockingInstance(app, marathonapi.SpecOf(s.Before), next, func(string) bool { return true }, agents()); reason != "" && !fits {
 		notes = append(notes, "will wait, because "+reason+". "+stopFirstAdvice)
 	}

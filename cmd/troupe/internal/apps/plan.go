@@ -63,7 +63,7 @@ type Invalid struct {
 var mistakePath = pattern.Of(`^\((\d+)\)(.*)$`)
 
 // Plan compares definitions with the existing apps and pods. force means that the numbers of instances in the
-// definitions count even if somebody has scaled the apps since. The apps in writers don't count as other writers of volumes.
+// definitions count even if the apps were scaled since. The apps in writers don't count as other writers of volumes.
 func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force bool, writers ...string) ([]PlannedService, []Invalid, error) {
 	plan, err := d.plan(ctx, definitions, force, url.Values{"writer": writers})
 	return plan.Services, plan.Invalid, err

@@ -90,7 +90,7 @@ func (v versions) isStopped(i int) bool {
 	return i < len(v.Definitions) && IsStopped(v.Definitions[i])
 }
 
-// IsStopped reports whether the definition of an app has 0 instances, and runs nothing until somebody scales it.
+// IsStopped reports whether the definition of an app has 0 instances, and runs nothing until it is scaled.
 func IsStopped(definition map[string]any) bool {
 	return fmt.Sprint(definition["instances"]) == "0" && !HasComputedInstances(definition) && !IsReleaseStep(definition)
 }

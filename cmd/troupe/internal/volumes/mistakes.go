@@ -180,7 +180,7 @@ func (c client) warnOfOtherVolumes(ctx context.Context, warnings io.Writer, volu
 // volume that keeps a Compose service on its host even has no files at all.
 func (c client) warnOfHostPaths(ctx context.Context, warnings io.Writer, volume marathonapi.Volume) {
 	for _, id := range volume.Apps {
-		app, _ := c.App(ctx, id) // Without the definition, there is no warning.
+		app, _ := c.App(ctx, id) // Without the definition, the warning is omitted.
 		for _, mount := range app.Container.Volumes {
 			if source := namedvolume.WrittenHostPath(mount.HostPath, mount.Mode); path.IsAbs(source) {
 				fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s also writes to %s on its host; these files are not in %s, "+
