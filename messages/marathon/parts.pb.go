@@ -1847,7 +1847,9 @@ type PersistentVolume struct {
 	// Leave a new volume empty, instead of filling it with the files that the image has at its path. Default: false.
 	NoCopy *bool `protobuf:"varint,8,opt,name=no_copy,json=noCopy" json:"no_copy,omitempty"`
 	// How the snapshots of a named volume differ from those of `troupe snapshot setup`. A change restarts nothing.
-	Backup        *VolumeBackup `protobuf:"bytes,9,opt,name=backup" json:"backup,omitempty"`
+	Backup *VolumeBackup `protobuf:"bytes,9,opt,name=backup" json:"backup,omitempty"`
+	// Let at most one task of any framework write to the named volume. Runs of the app don't get it while an instance has it. Default: false.
+	SingleWriter  *bool `protobuf:"varint,10,opt,name=single_writer,json=singleWriter" json:"single_writer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1943,6 +1945,13 @@ func (x *PersistentVolume) GetBackup() *VolumeBackup {
 		return x.Backup
 	}
 	return nil
+}
+
+func (x *PersistentVolume) GetSingleWriter() bool {
+	if x != nil && x.SingleWriter != nil {
+		return *x.SingleWriter
+	}
+	return false
 }
 
 type VolumeBackup struct {
@@ -2539,7 +2548,7 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\x06secret\x18\t \x01(\tR\x06secret\x12\x18\n" +
 	"\acontent\x18\x1e \x01(\tR\acontent\x12\x12\n" +
 	"\x04file\x18\x1f \x01(\tR\x04file\x12 \n" +
-	"\vpermissions\x18  \x01(\tR\vpermissionsJ\x04\b\x04\x10\a\"\xb2\x02\n" +
+	"\vpermissions\x18  \x01(\tR\vpermissionsJ\x04\b\x04\x10\a\"\xd7\x02\n" +
 	"\x10PersistentVolume\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x19\n" +
@@ -2549,7 +2558,9 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\x04name\x18\x06 \x01(\tR\x04name\x12\x16\n" +
 	"\x06shared\x18\a \x01(\bR\x06shared\x12\x17\n" +
 	"\ano_copy\x18\b \x01(\bR\x06noCopy\x125\n" +
-	"\x06backup\x18\t \x01(\v2\x1d.troupe.marathon.VolumeBackupR\x06backup\"\xb2\x01\n" +
+	"\x06backup\x18\t \x01(\v2\x1d.troupe.marathon.VolumeBackupR\x06backup\x12#\n" +
+	"\rsingle_writer\x18\n" +
+	" \x01(\bR\fsingleWriter\"\xb2\x01\n" +
 	"\fVolumeBackup\x12\x1a\n" +
 	"\bschedule\x18\x01 \x01(\tR\bschedule\x124\n" +
 	"\x04keep\x18\x02 \x01(\v2 .troupe.marathon.BackupRetentionR\x04keep\x12\x12\n" +

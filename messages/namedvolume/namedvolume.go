@@ -167,6 +167,8 @@ type Mount struct {
 	Version string
 	// Layout is a checksum of the paths at which that configuration looks for its data in the volume.
 	Layout string
+	// SingleWriter excludes all other writers of the volume. A read-only mount doesn't have it.
+	SingleWriter bool
 }
 
 // At returns the volume of a container.
@@ -200,6 +202,9 @@ func (m Mount) At(containerPath string, readOnly bool) *mesos.Volume {
 	if m.Layout != "" {
 		add("layout", m.Layout)
 	}
+	if m.SingleWriter && !readOnly {
+		add("singleWriter", "true")
+	}
 	volume := &mesos.Volume{ContainerPath: &containerPath, Mode: mesos.Volume_RW.Enum(), Source: &mesos.Volume_Source{
 		Type:         mesos.Volume_Source_DOCKER_VOLUME.Enum(),
 		DockerVolume: &mesos.Volume_Source_DockerVolume{Driver: new(Driver), Name: &m.ID, DriverOptions: options},
@@ -229,6 +234,8 @@ func MountOf(volume *mesos.Volume) (m Mount, ok bool) {
 			m.Version = value
 		case "layout":
 			m.Layout = value
+		case "singleWriter":
+			m.SingleWriter = true
 		case "limit":
 			m.Limit, _ = strconv.ParseInt(value, 10, 64)
 		case "counter":

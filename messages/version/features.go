@@ -49,6 +49,7 @@ var Features = []Feature{
 	HostTasks,
 	{4, "one-off commands with input", "env.TROUPE_STDIN", Servers | Agents},
 	References,
+	{5, "volumes with a single writer", "container.volumes.persistent.singleWriter=true", Servers | Agents},
 }
 
 // References are the registry's entries with the references of frameworks. Until they can be stored, the leading master keeps

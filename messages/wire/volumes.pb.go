@@ -740,7 +740,9 @@ type WantedVolume struct {
 	// The latest record that the framework has seen.
 	Seen *DiskRecord `protobuf:"bytes,7,opt,name=seen" json:"seen,omitempty"`
 	// The absent hosts whose return would end the problem.
-	AwaitedHosts  []string `protobuf:"bytes,8,rep,name=awaited_hosts,json=awaitedHosts" json:"awaited_hosts,omitempty"`
+	AwaitedHosts []string `protobuf:"bytes,8,rep,name=awaited_hosts,json=awaitedHosts" json:"awaited_hosts,omitempty"`
+	// At most one task may mount it writable.
+	SingleWriter  bool `protobuf:"varint,9,opt,name=single_writer,json=singleWriter" json:"single_writer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -829,6 +831,13 @@ func (x *WantedVolume) GetAwaitedHosts() []string {
 		return x.AwaitedHosts
 	}
 	return nil
+}
+
+func (x *WantedVolume) GetSingleWriter() bool {
+	if x != nil {
+		return x.SingleWriter
+	}
+	return false
 }
 
 // The jobs of a framework whose definitions name a volume.
@@ -1169,7 +1178,9 @@ type VolumeLocation struct {
 	Period   string `protobuf:"bytes,8,opt,name=period" json:"period,omitempty"`
 	Decision uint64 `protobuf:"varint,9,opt,name=decision" json:"decision,omitempty"`
 	// Name of the agent; earlier versions don't set it.
-	Host          string `protobuf:"bytes,11,opt,name=host" json:"host,omitempty"`
+	Host string `protobuf:"bytes,11,opt,name=host" json:"host,omitempty"`
+	// As in WantedVolume.
+	SingleWriter  bool `protobuf:"varint,12,opt,name=single_writer,json=singleWriter" json:"single_writer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1281,6 +1292,13 @@ func (x *VolumeLocation) GetHost() string {
 	return ""
 }
 
+func (x *VolumeLocation) GetSingleWriter() bool {
+	if x != nil {
+		return x.SingleWriter
+	}
+	return false
+}
+
 var File_wire_volumes_proto protoreflect.FileDescriptor
 
 const file_wire_volumes_proto_rawDesc = "" +
@@ -1341,7 +1359,7 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\x0eManagedVolumes\x121\n" +
 	"\x06wanted\x18\x01 \x03(\v2\x19.troupe.wire.WantedVolumeR\x06wanted\x123\n" +
 	"\achanges\x18\x02 \x03(\v2\x19.troupe.wire.RecordChangeR\achanges\x12%\n" +
-	"\x0emissing_agents\x18\x03 \x03(\tR\rmissingAgents\"\xe9\x01\n" +
+	"\x0emissing_agents\x18\x03 \x03(\tR\rmissingAgents\"\x8e\x02\n" +
 	"\fWantedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x19\n" +
@@ -1350,7 +1368,8 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\x04size\x18\x05 \x01(\x03R\x04size\x12\x18\n" +
 	"\aproblem\x18\x06 \x01(\tR\aproblem\x12+\n" +
 	"\x04seen\x18\a \x01(\v2\x17.troupe.wire.DiskRecordR\x04seen\x12#\n" +
-	"\rawaited_hosts\x18\b \x03(\tR\fawaitedHosts\"X\n" +
+	"\rawaited_hosts\x18\b \x03(\tR\fawaitedHosts\x12#\n" +
+	"\rsingle_writer\x18\t \x01(\bR\fsingleWriter\"X\n" +
 	"\vVolumeClaim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04jobs\x18\x02 \x03(\tR\x04jobs\x12!\n" +
@@ -1384,7 +1403,7 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"unrecorded\x12\x14\n" +
 	"\x05tasks\x18\x06 \x03(\tR\x05tasks\x12\x1f\n" +
 	"\vlast_writer\x18\a \x01(\tR\n" +
-	"lastWriter\"\x9c\x02\n" +
+	"lastWriter\"\xc1\x02\n" +
 	"\x0eVolumeLocation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12#\n" +
@@ -1397,7 +1416,8 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\acounter\x18\a \x01(\x04R\acounter\x12\x16\n" +
 	"\x06period\x18\b \x01(\tR\x06period\x12\x1a\n" +
 	"\bdecision\x18\t \x01(\x04R\bdecision\x12\x12\n" +
-	"\x04host\x18\v \x01(\tR\x04hostB:Z3github.com/troupe-project/troupe/messages/wire;wire\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\x04host\x18\v \x01(\tR\x04host\x12#\n" +
+	"\rsingle_writer\x18\f \x01(\bR\fsingleWriterB:Z3github.com/troupe-project/troupe/messages/wire;wire\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_wire_volumes_proto_rawDescOnce sync.Once
