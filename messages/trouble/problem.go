@@ -16,6 +16,9 @@ import (
 // KindDiskHangs is the kind of a disk that doesn't answer.
 const KindDiskHangs = "disk_hangs"
 
+// KindGPUDriverFailing is the kind of a GPU driver that doesn't respond. While an agent reports it, the master offers none of its GPUs.
+const KindGPUDriverFailing = "gpu_driver_failing"
+
 // KindDefinitionOutdated is the kind of a stored app, pod or job that breaks a rule of this version.
 const KindDefinitionOutdated = "definition_outdated"
 
