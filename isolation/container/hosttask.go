@@ -95,6 +95,7 @@ func (ct *container) shapeHostTask(account *host.Account) (err error) {
 	}
 	spec := ct.spec
 	spec.Rights.NoNewPrivileges, spec.LeaseSeconds = true, uint32(hosttask.Lease.Seconds())
+	spec.DistinctPIDs = true // Programs name files in the host's /tmp after their process IDs.
 	if hosttask.IsRestricted(ct.order.GetLabels()) {
 		spec.Rights.Effective = nil // The agent's flags can give capabilities to all tasks.
 		for _, path := range append(ct.foldersOfTroupe(), readableSettings(account)...) {

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/container/containertest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/messages/hosttask"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -49,6 +50,20 @@ func TestContainerSeesOwnProcesses(t *testing.T) {
 	end := containertest.Await(t, start(t, agent, order))
 	if out, status := agent.File(order, "stdout"), syscall.WaitStatus(end.GetWaitStatus()); out != "2\n/proc/1 /proc/2\n" || status.ExitStatus() != 3 {
 		t.Errorf("the command saw %q and ended with %#x", out, status)
+	}
+}
+
+// Tasks on the hosts' file system share /tmp, where programs name files after their process IDs.
+func TestHostTasksHaveDistinctPIDs(t *testing.T) {
+	agent, seen := withPID(t), map[string]bool{}
+	for n := range 5 {
+		order := agent.Shell(fmt.Sprint("c", n), `sh -c 'echo $PPID $$'; echo /proc/[0-9]*`)
+		order.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(hosttask.SubmitterLabel), Value: new("ann")}}}
+		out := strings.Fields(agent.Run(order))
+		if len(out) != 4 || seen[out[0]] || seen[out[1]] || !slices.Contains(out, "/proc/"+out[0]) {
+			t.Fatalf("got %q after %v; want two new IDs, and only the task's processes", out, seen)
+		}
+		seen[out[0]], seen[out[1]] = true, true
 	}
 }
 

@@ -19,6 +19,12 @@ const (
 	noSUID, noDevices, noExecution = 2, 4, 8 // of fsmount
 )
 
+// Values of the first byte that process 1 sends.
+const initReady, notDistinct = 1, 2
+
+// maxPIDDigits is enough for the highest pid_max.
+const maxPIDDigits = 8
+
 // maxFrames is more than the size of the stack that a nosplit function can use.
 const maxFrames = 2048
 
@@ -33,13 +39,14 @@ const maxFrames = 2048
 // The process sends one byte to the shim when it ignores signals. With it, it sends a /proc file system, because only
 // processes in the namespace can create one. If other processes remain after the first process has exited, it sends a
 // second byte. If pause is true, the namespace exists for other containers, and the process waits until they have
-// terminated. If confine is true, the process gives up its capabilities and the host's files.
+// terminated. If confine is true, the process gives up its capabilities and the host's files. If distinct is true, it first
+// reads the ID after which the namespace continues; only processes in the namespace can set it.
 //
 //go:norace
 //go:nosplit
 //go:noinline
-func forkInit(socket uintptr, pause, confine bool) (pid uintptr, errno syscall.Errno) {
-	action, letter := signalAction{handler: ignored}, [1]byte{1}
+func forkInit(socket uintptr, pause, confine, distinct bool) (pid uintptr, errno syscall.Errno) {
+	action, letter := signalAction{handler: ignored}, [1]byte{initReady}
 	fileSystem := [5]byte{'p', 'r', 'o', 'c'}
 	part := syscall.Iovec{Base: &letter[0], Len: 1}
 	file := struct {
@@ -75,6 +82,19 @@ func forkInit(socket uintptr, pause, confine bool) (pid uintptr, errno syscall.E
 			file.number = int32(proc)
 			greeting.Control, greeting.Controllen = (*byte)(unsafe.Pointer(&file)), file.header.Len
 		}
+	}
+	if distinct {
+		var digits [maxPIDDigits]byte
+		n, _, _ := syscall.RawSyscall(syscall.SYS_READ, fdShim, uintptr(unsafe.Pointer(&digits)), maxPIDDigits)
+		path := "/proc/sys/kernel/ns_last_pid\x00"
+		if greeting.Control != nil { // The host's /proc/sys can be read-only.
+			path = "sys/kernel/ns_last_pid\x00"
+		}
+		setting, _, _ := syscall.RawSyscall(syscall.SYS_OPENAT, uintptr(file.number), uintptr(unsafe.Pointer(unsafe.StringData(path))), syscall.O_WRONLY)
+		if _, _, errno := syscall.RawSyscall(syscall.SYS_WRITE, setting, uintptr(unsafe.Pointer(&digits)), n); errno != 0 {
+			letter[0] = notDistinct
+		}
+		syscall.RawSyscall(syscall.SYS_CLOSE, setting, 0, 0)
 	}
 	if confine {
 		// The container's root could otherwise use the process, and reach the host's files through /proc/1/root.

@@ -58,7 +58,7 @@ func (s *Spec) enterPIDs() (pids, error) {
 	// Process 1 belongs to the shim's session. The container's first process leads its own session, which distinguishes
 	// it.
 	runtime.LockOSThread() // forkInit blocks signals for this thread only.
-	pid, errno := forkInit(uintptr(ends[1]), s.Path == "", s.Rights.Bounding != nil)
+	pid, errno := forkInit(uintptr(ends[1]), s.Path == "", s.Rights.Bounding != nil, s.DistinctPIDs)
 	runtime.UnlockOSThread()
 	syscall.Close(ends[1])
 	if errno != 0 {
@@ -71,10 +71,52 @@ func (s *Spec) enterPIDs() (pids, error) {
 		return pids{}, err
 	}
 	p := pids{namespace: namespace, init: int(pid), channel: ends[0]}
-	if _, files := receive(p.channel, make([]byte, 1)); len(files) > 0 {
+	if s.DistinctPIDs {
+		writeAll(p.channel, []byte(plain.Uint(firstPID(uint64(pid), pidLimit())-1)))
+	}
+	greeting := make([]byte, 1)
+	if _, files := receive(p.channel, greeting); len(files) > 0 {
 		p.proc = files[0]
 	}
+	if greeting[0] == notDistinct {
+		writeAll(s.standard[2], []byte("warning: other tasks on this host have the same process IDs, because kernel.ns_last_pid can't be set\n"))
+	}
 	return p, nil
+}
+
+// reservedPIDs is the ID at which Linux continues when it has reached its limit.
+const reservedPIDs = 300
+
+// firstPID returns the ID of the command in a namespace whose process 1 has the ID init on the host. As that is unique, so is the
+// result. Its descendants get the following IDs. Steps of the golden ratio leave the most room for them: with 4 million IDs, the
+// commands of two namespaces whose processes 1 are 100 apart differ by more than 10,000.
+func firstPID(init, limit uint64) uint64 {
+	count := limit - reservedPIDs
+	step := count * 618_033_989 / 1e9
+	for commonDivisor(step, count) != 1 {
+		step++
+	}
+	return reservedPIDs + init*step%count
+}
+
+func commonDivisor(a, b uint64) uint64 {
+	for b != 0 {
+		a, b = b, a%b
+	}
+	return a
+}
+
+// pidLimit returns kernel.pid_max, or its default.
+func pidLimit() uint64 {
+	if fd, err := syscall.Open("/proc/sys/kernel/pid_max", syscall.O_RDONLY|syscall.O_CLOEXEC, 0); err == nil {
+		defer syscall.Close(fd)
+		digits := make([]byte, maxPIDDigits)
+		n, _ := syscall.Read(fd, digits)
+		if limit, err := plain.ParseUint(view(digits[:max(n-1, 0)]), 10); err == nil {
+			return limit
+		}
+	}
+	return 32768
 }
 
 // fork calls start. Its child process is created in the namespace.

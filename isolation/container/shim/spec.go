@@ -39,6 +39,8 @@ type Spec struct {
 	Namespaces uintptr
 	// FirstIsInit makes the command process 1 of its new PID namespace; see pids.go.
 	FirstIsInit bool
+	// DistinctPIDs gives the processes in a new PID namespace other IDs than those in other such namespaces; see firstPID.
+	DistinctPIDs bool
 	// Subreaper starts the command below a process that reaps and stops what it leaves behind; see subreaper.go.
 	Subreaper bool
 	// Hostname is the name of the host in a new UTS namespace. If it is empty, the name is inherited.
@@ -149,7 +151,7 @@ func (s *Spec) code(c *coder) {
 	}
 	for _, value := range []*bool{
 		&s.SwitchUser, &s.DieWithAgent, &s.DieWithParent, &s.Terminal, &s.Recorded, &s.Rights.NoNewPrivileges,
-		&s.FirstIsInit, &s.Subreaper, &s.ReadOnlyRoot, &s.StopsFirstOnly, &s.Lingers,
+		&s.FirstIsInit, &s.DistinctPIDs, &s.Subreaper, &s.ReadOnlyRoot, &s.StopsFirstOnly, &s.Lingers,
 	} {
 		flag(c, value)
 	}
