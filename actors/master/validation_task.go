@@ -193,10 +193,19 @@ func validateID(id string) error {
 	return nil
 }
 
+func levelOfHostTask(info *mesos.TaskInfo) int {
+	for _, variable := range info.GetCommand().GetEnvironment().GetVariables() {
+		if variable.GetName() == hosttask.ScriptVariable {
+			return version.ScriptFiles.Level
+		}
+	}
+	return version.HostTasks.Level
+}
+
 // validateLevel refuses a task that needs a later version of the agent. A scheduler can get an offer from an agent before
 // it learns the agent's version.
 func (a *agent) validateLevel(info *mesos.TaskInfo) error {
-	if hosttask.Submitter(info.GetLabels()) != "" && version.Level(a.troupeVersion) < version.HostTasks.Level {
+	if hosttask.Submitter(info.GetLabels()) != "" && version.Level(a.troupeVersion) < levelOfHostTask(info) {
 		return termination.WithCause(termination.UnsuitableHost,
 			refusef("Task refused, because %sits agent has an earlier version of Troupe; upgrade it", hosttask.Unsuitable))
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
@@ -61,13 +62,31 @@ func unsuitableHost(reason error) error {
 	return termination.WithCause(termination.UnsuitableHost, fmt.Errorf("%s%w", hosttask.Unsuitable, reason))
 }
 
-// unseal returns an environment in which the encrypted variables replace their carrier.
-func (ct *container) unseal(environment *mesos.Environment) (*mesos.Environment, error) {
+// writeScript creates hosttask.ScriptFile in the new sandbox.
+func (ct *container) writeScript(script string, account *host.Account) error {
+	syscall.ForkLock.RLock() // A child process would keep the file open for a moment, in which it can't be executed.
+	defer syscall.ForkLock.RUnlock()
+	file, err := os.OpenFile(filepath.Join(ct.order.GetSandbox(), hosttask.ScriptFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o700)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteString(script)
+	return errors.Join(err, account.Own(file), file.Close())
+}
+
+// unpack returns an environment in which the encrypted variables replace their carrier, and moves a script from it to its file.
+func (ct *container) unpack(environment *mesos.Environment, account *host.Account) (*mesos.Environment, error) {
 	if hosttask.Submitter(ct.order.GetLabels()) == "" {
 		return environment, nil
 	}
 	opened := &mesos.Environment{}
 	for _, variable := range environment.GetVariables() {
+		if variable.GetName() == hosttask.ScriptVariable {
+			if err := ct.writeScript(variable.GetValue(), account); err != nil {
+				return nil, fmt.Errorf("write the script: %w", err)
+			}
+			continue
+		}
 		if variable.GetName() != hosttask.SealedVariable {
 			opened.Variables = append(opened.Variables, variable)
 			continue

@@ -166,7 +166,7 @@ func (ct *container) buildSpec(account *host.Account) error {
 	if order, err = ct.withHostname(order); err != nil {
 		return err
 	}
-	variables, err := ct.unseal(order.GetEnvironment())
+	variables, err := ct.unpack(order.GetEnvironment(), account)
 	if err != nil {
 		return err
 	}

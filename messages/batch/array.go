@@ -81,6 +81,23 @@ func (a Array) At(position uint32) uint32 {
 
 // Contains reports whether the array has an index.
 func (a Array) Contains(index uint32) bool {
+	_, found := a.position(index)
+	return found
+}
+
+func (a Array) position(index uint32) (position uint32, found bool) {
 	i := sort.Search(len(a.spans), func(i int) bool { return a.spans[i].last >= index })
-	return i < len(a.spans) && index >= a.spans[i].first && (index-a.spans[i].first)%a.spans[i].step == 0
+	if i == len(a.spans) || index < a.spans[i].first {
+		return 0, false
+	}
+	s := a.spans[i]
+	return s.position + (index-s.first)/s.step, (index-s.first)%s.step == 0
+}
+
+// Number returns the number of the item with an index, given that of the first item; 0 if it has none.
+func (a Array) Number(first, index uint32) uint32 {
+	if position, found := a.position(index); found && first != 0 {
+		return first + position
+	}
+	return 0
 }

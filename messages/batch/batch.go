@@ -5,6 +5,7 @@ package batch
 import (
 	"fmt"
 	"iter"
+	"path"
 	"strings"
 )
 
@@ -72,6 +73,29 @@ func Placeholders(id uint32, job *Job, item *Item, rank int) map[byte]string {
 		values['N'], values['H'] = hosts[rank], strings.Join(hosts, ",")
 	}
 	return values
+}
+
+// WithNumber lets placeholders name an item by its number, unless that is 0.
+func WithNumber(values map[byte]string, number uint32) map[byte]string {
+	if number != 0 {
+		values['j'], values['J'] = fmt.Sprint(number), fmt.Sprint(number)
+	}
+	return values
+}
+
+// Number returns the number of an item; 0 if it has none.
+func (s *Status) Number(item *Item) uint32 {
+	array, _ := ParseArray(s.GetJob().GetArray()) // The queue has validated it.
+	return array.Number(s.FirstNumber, item.Index)
+}
+
+// File returns the path for Job.Output or Job.Error in a task of an item.
+func (s *Status) File(pattern string, item *Item, rank int) string {
+	file, _ := Expand(pattern, WithNumber(Placeholders(s.Id, s.Job, item, rank), s.Number(item))) // The queue has validated it.
+	if file == "" || path.IsAbs(file) {
+		return file
+	}
+	return path.Join(s.Job.Directory, file)
 }
 
 // Expand replaces placeholders such as %a by their values. With a number, as in %4a, the value is padded with zeros. %% is a

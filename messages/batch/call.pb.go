@@ -135,7 +135,9 @@ type Submit struct {
 	Caller *local.Caller          `protobuf:"bytes,1,opt,name=caller" json:"caller,omitempty"`
 	Job    *Job                   `protobuf:"bytes,2,opt,name=job" json:"job,omitempty"`
 	// Random text. A repeated request with the same key returns the job of the first one.
-	Key           string `protobuf:"bytes,3,opt,name=key" json:"key,omitempty"`
+	Key string `protobuf:"bytes,3,opt,name=key" json:"key,omitempty"`
+	// Give each item of an array a number, which requests accept instead of the ID of a job. Their response describes only that item.
+	Numbered      bool `protobuf:"varint,4,opt,name=numbered" json:"numbered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -189,6 +191,13 @@ func (x *Submit) GetKey() string {
 		return x.Key
 	}
 	return ""
+}
+
+func (x *Submit) GetNumbered() bool {
+	if x != nil {
+		return x.Numbered
+	}
+	return false
 }
 
 // The response is a Status.
@@ -343,7 +352,9 @@ type Status struct {
 	Items       []*Item `protobuf:"bytes,13,rep,name=items" json:"items,omitempty"`
 	FrameworkId string  `protobuf:"bytes,14,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
 	// The submitter was not an admin of /.
-	Confined      bool `protobuf:"varint,15,opt,name=confined" json:"confined,omitempty"`
+	Confined bool `protobuf:"varint,15,opt,name=confined" json:"confined,omitempty"`
+	// See Submission.first_number.
+	FirstNumber   uint32 `protobuf:"varint,16,opt,name=first_number,json=firstNumber" json:"first_number,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -481,6 +492,13 @@ func (x *Status) GetConfined() bool {
 		return x.Confined
 	}
 	return false
+}
+
+func (x *Status) GetFirstNumber() uint32 {
+	if x != nil {
+		return x.FirstNumber
+	}
+	return 0
 }
 
 type FindJobs struct {
@@ -777,6 +795,7 @@ type Capacity_Agent struct {
 	UsedCpus      float64 `protobuf:"fixed64,5,opt,name=used_cpus,json=usedCpus" json:"used_cpus,omitempty"`
 	UsedMem       float64 `protobuf:"fixed64,6,opt,name=used_mem,json=usedMem" json:"used_mem,omitempty"`
 	UsedGpus      float64 `protobuf:"fixed64,7,opt,name=used_gpus,json=usedGpus" json:"used_gpus,omitempty"`
+	Host          string  `protobuf:"bytes,8,opt,name=host" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -860,6 +879,13 @@ func (x *Capacity_Agent) GetUsedGpus() float64 {
 	return 0
 }
 
+func (x *Capacity_Agent) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
 var File_batch_call_proto protoreflect.FileDescriptor
 
 const file_batch_call_proto_rawDesc = "" +
@@ -867,11 +893,12 @@ const file_batch_call_proto_rawDesc = "" +
 	"\x10batch/call.proto\x12\ftroupe.batch\x1a\x0fbatch/job.proto\x1a\x12local/rights.proto\";\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"m\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\x89\x01\n" +
 	"\x06Submit\x12,\n" +
 	"\x06caller\x18\x01 \x01(\v2\x14.troupe.local.CallerR\x06caller\x12#\n" +
 	"\x03job\x18\x02 \x01(\v2\x11.troupe.batch.JobR\x03job\x12\x10\n" +
-	"\x03key\x18\x03 \x01(\tR\x03key\"\xd6\x01\n" +
+	"\x03key\x18\x03 \x01(\tR\x03key\x12\x1a\n" +
+	"\bnumbered\x18\x04 \x01(\bR\bnumbered\"\xd6\x01\n" +
 	"\tChangeJob\x12,\n" +
 	"\x06caller\x18\x01 \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x126\n" +
@@ -887,7 +914,7 @@ const file_batch_call_proto_rawDesc = "" +
 	"\x06caller\x18\x01 \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x1d\n" +
 	"\n" +
-	"with_items\x18\x03 \x01(\bR\twithItems\"\xdf\x03\n" +
+	"with_items\x18\x03 \x01(\bR\twithItems\"\x82\x04\n" +
 	"\x06Status\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12#\n" +
 	"\x03job\x18\x02 \x01(\v2\x11.troupe.batch.JobR\x03job\x12\x1c\n" +
@@ -904,7 +931,8 @@ const file_batch_call_proto_rawDesc = "" +
 	"\bcanceled\x18\f \x01(\rR\bcanceled\x12(\n" +
 	"\x05items\x18\r \x03(\v2\x12.troupe.batch.ItemR\x05items\x12!\n" +
 	"\fframework_id\x18\x0e \x01(\tR\vframeworkId\x12\x1a\n" +
-	"\bconfined\x18\x0f \x01(\bR\bconfined\"\x9d\x01\n" +
+	"\bconfined\x18\x0f \x01(\bR\bconfined\x12!\n" +
+	"\ffirst_number\x18\x10 \x01(\rR\vfirstNumber\"\x9d\x01\n" +
 	"\bFindJobs\x12,\n" +
 	"\x06caller\x18\x01 \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x16\n" +
 	"\x06active\x18\x02 \x01(\bR\x06active\x12\x14\n" +
@@ -925,10 +953,10 @@ const file_batch_call_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a;\n" +
 	"\rCountersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xe4\x02\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf8\x02\n" +
 	"\bCapacity\x124\n" +
 	"\x06agents\x18\x01 \x03(\v2\x1c.troupe.batch.Capacity.AgentR\x06agents\x12=\n" +
-	"\aweights\x18\x02 \x03(\v2#.troupe.batch.Capacity.WeightsEntryR\aweights\x1a\xa6\x01\n" +
+	"\aweights\x18\x02 \x03(\v2#.troupe.batch.Capacity.WeightsEntryR\aweights\x1a\xba\x01\n" +
 	"\x05Agent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04cpus\x18\x02 \x01(\x01R\x04cpus\x12\x10\n" +
@@ -936,7 +964,8 @@ const file_batch_call_proto_rawDesc = "" +
 	"\x04gpus\x18\x04 \x01(\x01R\x04gpus\x12\x1b\n" +
 	"\tused_cpus\x18\x05 \x01(\x01R\busedCpus\x12\x19\n" +
 	"\bused_mem\x18\x06 \x01(\x01R\ausedMem\x12\x1b\n" +
-	"\tused_gpus\x18\a \x01(\x01R\busedGpus\x1a:\n" +
+	"\tused_gpus\x18\a \x01(\x01R\busedGpus\x12\x12\n" +
+	"\x04host\x18\b \x01(\tR\x04host\x1a:\n" +
 	"\fWeightsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01B<Z5github.com/troupe-project/troupe/messages/batch;batch\x92\x03\x02\b\x02b\beditionsp\xe8\a"

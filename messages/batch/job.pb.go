@@ -233,6 +233,9 @@ type Job struct {
 	Tasks uint32 `protobuf:"varint,18,opt,name=tasks" json:"tasks,omitempty"`
 	// Each task runs on another agent.
 	Spread bool `protobuf:"varint,19,opt,name=spread" json:"spread,omitempty"`
+	// With spread: each of these hosts gets a task. If they are more than the tasks, the queue chooses among them.
+	Hosts         []string `protobuf:"bytes,42,rep,name=hosts" json:"hosts,omitempty"`
+	ExcludedHosts []string `protobuf:"bytes,43,rep,name=excluded_hosts,json=excludedHosts" json:"excluded_hosts,omitempty"`
 	// Only the first task runs the command. The others keep their resources for it until it exits.
 	FirstOnly bool `protobuf:"varint,20,opt,name=first_only,json=firstOnly" json:"first_only,omitempty"`
 	// Such as 0-499%20; see ParseArray.
@@ -429,6 +432,20 @@ func (x *Job) GetSpread() bool {
 	return false
 }
 
+func (x *Job) GetHosts() []string {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+func (x *Job) GetExcludedHosts() []string {
+	if x != nil {
+		return x.ExcludedHosts
+	}
+	return nil
+}
+
 func (x *Job) GetFirstOnly() bool {
 	if x != nil {
 		return x.FirstOnly
@@ -493,9 +510,12 @@ func (x *Job) GetAfter() []*Dependency {
 }
 
 type Dependency struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           uint32                 `protobuf:"varint,1,opt,name=job" json:"job,omitempty"`
-	Condition     Dependency_Condition   `protobuf:"varint,2,opt,name=condition,enum=troupe.batch.Dependency_Condition" json:"condition,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In a request, also the number of an item.
+	Job       uint32               `protobuf:"varint,1,opt,name=job" json:"job,omitempty"`
+	Condition Dependency_Condition `protobuf:"varint,2,opt,name=condition,enum=troupe.batch.Dependency_Condition" json:"condition,omitempty"`
+	// The item to wait for. Default: all.
+	Index         *uint32 `protobuf:"varint,3,opt,name=index" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -544,6 +564,13 @@ func (x *Dependency) GetCondition() Dependency_Condition {
 	return Dependency_SUCCESS
 }
 
+func (x *Dependency) GetIndex() uint32 {
+	if x != nil && x.Index != nil {
+		return *x.Index
+	}
+	return 0
+}
+
 // The part of a stored job that never changes.
 type Submission struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -553,7 +580,9 @@ type Submission struct {
 	Confined  bool                   `protobuf:"varint,4,opt,name=confined" json:"confined,omitempty"`
 	Time      float64                `protobuf:"fixed64,5,opt,name=time" json:"time,omitempty"`
 	// See Submit.key.
-	Key           string `protobuf:"bytes,6,opt,name=key" json:"key,omitempty"`
+	Key string `protobuf:"bytes,6,opt,name=key" json:"key,omitempty"`
+	// The number of the array's first item, which the others follow; 0: none. See Submit.numbered.
+	FirstNumber   uint32 `protobuf:"varint,7,opt,name=first_number,json=firstNumber" json:"first_number,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -628,6 +657,13 @@ func (x *Submission) GetKey() string {
 		return x.Key
 	}
 	return ""
+}
+
+func (x *Submission) GetFirstNumber() uint32 {
+	if x != nil {
+		return x.FirstNumber
+	}
+	return 0
 }
 
 // The part of a stored job that changes.
@@ -942,9 +978,11 @@ func (x *Task) GetStopped() float64 {
 
 // The stored entry that describes all others.
 type Header struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Format        uint32                 `protobuf:"varint,1,opt,name=format" json:"format,omitempty"`
-	LastId        uint32                 `protobuf:"varint,2,opt,name=last_id,json=lastId" json:"last_id,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Format uint32                 `protobuf:"varint,1,opt,name=format" json:"format,omitempty"`
+	LastId uint32                 `protobuf:"varint,2,opt,name=last_id,json=lastId" json:"last_id,omitempty"`
+	// How many numbers for items have been used since they last began again.
+	UsedNumbers   uint32 `protobuf:"varint,3,opt,name=used_numbers,json=usedNumbers" json:"used_numbers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -993,11 +1031,18 @@ func (x *Header) GetLastId() uint32 {
 	return 0
 }
 
+func (x *Header) GetUsedNumbers() uint32 {
+	if x != nil {
+		return x.UsedNumbers
+	}
+	return 0
+}
+
 var File_batch_job_proto protoreflect.FileDescriptor
 
 const file_batch_job_proto_rawDesc = "" +
 	"\n" +
-	"\x0fbatch/job.proto\x12\ftroupe.batch\x1a\x1dtermination/termination.proto\"\xbd\b\n" +
+	"\x0fbatch/job.proto\x12\ftroupe.batch\x1a\x1dtermination/termination.proto\"\xfa\b\n" +
 	"\x03Job\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x18\n" +
@@ -1022,7 +1067,9 @@ const file_batch_job_proto_rawDesc = "" +
 	"\x03mem\x18\x10 \x01(\x01R\x03mem\x12\x12\n" +
 	"\x04gpus\x18\x11 \x01(\rR\x04gpus\x12\x14\n" +
 	"\x05tasks\x18\x12 \x01(\rR\x05tasks\x12\x16\n" +
-	"\x06spread\x18\x13 \x01(\bR\x06spread\x12\x1d\n" +
+	"\x06spread\x18\x13 \x01(\bR\x06spread\x12\x14\n" +
+	"\x05hosts\x18* \x03(\tR\x05hosts\x12%\n" +
+	"\x0eexcluded_hosts\x18+ \x03(\tR\rexcludedHosts\x12\x1d\n" +
 	"\n" +
 	"first_only\x18\x14 \x01(\bR\tfirstOnly\x12\x14\n" +
 	"\x05array\x18\x15 \x01(\tR\x05array\x12!\n" +
@@ -1042,15 +1089,16 @@ const file_batch_job_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fPatternEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x90\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xad\x01\n" +
 	"\n" +
 	"Dependency\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\rR\x03job\x12@\n" +
-	"\tcondition\x18\x02 \x01(\x0e2\".troupe.batch.Dependency.ConditionR\tcondition\".\n" +
+	"\tcondition\x18\x02 \x01(\x0e2\".troupe.batch.Dependency.ConditionR\tcondition\x12\x1b\n" +
+	"\x05index\x18\x03 \x01(\rB\x05\xaa\x01\x02\b\x01R\x05index\".\n" +
 	"\tCondition\x12\v\n" +
 	"\aSUCCESS\x10\x00\x12\v\n" +
 	"\aFAILURE\x10\x01\x12\a\n" +
-	"\x03END\x10\x02\"\xa1\x01\n" +
+	"\x03END\x10\x02\"\xc4\x01\n" +
 	"\n" +
 	"Submission\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12#\n" +
@@ -1058,7 +1106,8 @@ const file_batch_job_proto_rawDesc = "" +
 	"\tprincipal\x18\x03 \x01(\tR\tprincipal\x12\x1a\n" +
 	"\bconfined\x18\x04 \x01(\bR\bconfined\x12\x12\n" +
 	"\x04time\x18\x05 \x01(\x01R\x04time\x12\x10\n" +
-	"\x03key\x18\x06 \x01(\tR\x03key\"\xb8\x01\n" +
+	"\x03key\x18\x06 \x01(\tR\x03key\x12!\n" +
+	"\ffirst_number\x18\a \x01(\rR\vfirstNumber\"\xb8\x01\n" +
 	"\bProgress\x12\x12\n" +
 	"\x04next\x18\x01 \x01(\rR\x04next\x12\x1a\n" +
 	"\bcanceled\x18\x02 \x01(\tR\bcanceled\x122\n" +
@@ -1087,10 +1136,11 @@ const file_batch_job_proto_rawDesc = "" +
 	"\vunreachable\x18\x04 \x01(\bR\vunreachable\x12\x1c\n" +
 	"\tsucceeded\x18\x05 \x01(\bR\tsucceeded\x12\x18\n" +
 	"\astarted\x18\x06 \x01(\x01R\astarted\x12\x18\n" +
-	"\astopped\x18\a \x01(\x01R\astopped\"9\n" +
+	"\astopped\x18\a \x01(\x01R\astopped\"\\\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x17\n" +
-	"\alast_id\x18\x02 \x01(\rR\x06lastId*J\n" +
+	"\alast_id\x18\x02 \x01(\rR\x06lastId\x12!\n" +
+	"\fused_numbers\x18\x03 \x01(\rR\vusedNumbers*J\n" +
 	"\x05State\x12\v\n" +
 	"\aWAITING\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\r\n" +

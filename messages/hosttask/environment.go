@@ -65,3 +65,7 @@ func Open(key []byte, sealed string) (variables map[string]string, err error) {
 	err = json.Unmarshal(data, &variables)
 	return variables, err
 }
+
+// ScriptVariable never reaches a process, so it can exceed the size that Linux allows. The agent writes its value to the executable
+// file ScriptFile in the sandbox.
+const ScriptVariable, ScriptFile = "TROUPE_SCRIPT_FILE", "script"

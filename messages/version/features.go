@@ -50,7 +50,15 @@ var Features = []Feature{
 	{4, "one-off commands with input", "env.TROUPE_STDIN", Servers | Agents},
 	References,
 	{5, "volumes with a single writer", "container.volumes.persistent.singleWriter=true", Servers | Agents},
+	BatchFields,
+	ScriptFiles,
 }
+
+// BatchFields are the parts of stored batch jobs that earlier queues ignore or can't launch.
+var BatchFields = Feature{5, "batch jobs that select hosts, depend on an item, or have a script of more than 120 KB", "", Servers}
+
+// ScriptFiles are the tasks with hosttask.ScriptVariable.
+var ScriptFiles = Feature{5, "scripts of more than 120 KB", "", Agents}
 
 // References are the registry's entries with the references of frameworks. Until they can be stored, the leading master keeps
 // them only in memory.
