@@ -93,7 +93,13 @@ func draftOfApp(group string, app *marathon.App) *draft {
 		d.parameters = append(d.parameters, &mesos.Parameter{Key: parameter.Key})
 	}
 	for _, volume := range app.GetContainer().GetVolumes() {
-		d.mount(volume.GetHostPath(), volume.GetPersistent().GetName(), volume.GetMode())
+		names := []string{""}
+		if name := volume.GetPersistent().GetName(); name != "" {
+			names = appid.Volumes(d.id, name, app.GetMembers())
+		}
+		for _, name := range names {
+			d.mount(volume.GetHostPath(), name, volume.GetMode())
+		}
 	}
 	return d
 }

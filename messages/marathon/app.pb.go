@@ -45,6 +45,11 @@ type App struct {
 	EveryAgent *bool `protobuf:"varint,90,opt,name=every_agent,json=everyAgent" json:"every_agent,omitempty"`
 	// Adjust the number of instances to the load. Example: {"min": 2, "max": 10, "cpus": 0.7}
 	Autoscale *Autoscale `protobuf:"bytes,91,opt,name=autoscale" json:"autoscale,omitempty"`
+	// Number of members of a replicated database, from 1 to 15. Each has its own name, host and volumes. Leave out instances,
+	// which is then the same number, or 0 while the app is stopped. Example: 3
+	Members *int32 `protobuf:"varint,93,opt,name=members" json:"members,omitempty"`
+	// How the members share hosts and names.
+	MemberPolicy *MemberPolicy `protobuf:"bytes,94,opt,name=member_policy,json=memberPolicy" json:"member_policy,omitempty"`
 	// Priority from -100 to 100. If an instance finds no room, instances with lower priorities are stopped. Without it,
 	// this is 0.
 	Priority *int32 `protobuf:"varint,92,opt,name=priority" json:"priority,omitempty"`
@@ -220,6 +225,20 @@ func (x *App) GetEveryAgent() bool {
 func (x *App) GetAutoscale() *Autoscale {
 	if x != nil {
 		return x.Autoscale
+	}
+	return nil
+}
+
+func (x *App) GetMembers() int32 {
+	if x != nil && x.Members != nil {
+		return *x.Members
+	}
+	return 0
+}
+
+func (x *App) GetMemberPolicy() *MemberPolicy {
+	if x != nil {
+		return x.MemberPolicy
 	}
 	return nil
 }
@@ -515,7 +534,7 @@ var File_marathon_app_proto protoreflect.FileDescriptor
 
 const file_marathon_app_proto_rawDesc = "" +
 	"\n" +
-	"\x12marathon/app.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\x1a\x12marathon/pod.proto\x1a\x16marathon/scaling.proto\"\xd6\x12\n" +
+	"\x12marathon/app.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\x1a\x12marathon/pod.proto\x1a\x16marathon/scaling.proto\"\xb4\x13\n" +
 	"\x03App\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03cmd\x18\x02 \x01(\tR\x03cmd\x12\x12\n" +
@@ -525,7 +544,9 @@ const file_marathon_app_proto_rawDesc = "" +
 	"\tinstances\x18\x06 \x01(\x05R\tinstances\x12\x1f\n" +
 	"\vevery_agent\x18Z \x01(\bR\n" +
 	"everyAgent\x128\n" +
-	"\tautoscale\x18[ \x01(\v2\x1a.troupe.marathon.AutoscaleR\tautoscale\x12\x1a\n" +
+	"\tautoscale\x18[ \x01(\v2\x1a.troupe.marathon.AutoscaleR\tautoscale\x12\x18\n" +
+	"\amembers\x18] \x01(\x05R\amembers\x12B\n" +
+	"\rmember_policy\x18^ \x01(\v2\x1d.troupe.marathon.MemberPolicyR\fmemberPolicy\x12\x1a\n" +
 	"\bpriority\x18\\ \x01(\x05R\bpriority\x12\x12\n" +
 	"\x04cpus\x18\a \x01(\x01R\x04cpus\x12\x10\n" +
 	"\x03mem\x18\b \x01(\x01R\x03mem\x12\x12\n" +
@@ -599,55 +620,57 @@ var file_marathon_app_proto_goTypes = []any{
 	nil,                        // 2: troupe.marathon.App.LabelsEntry
 	nil,                        // 3: troupe.marathon.App.SecretsEntry
 	(*Autoscale)(nil),          // 4: troupe.marathon.Autoscale
-	(*structpb.ListValue)(nil), // 5: google.protobuf.ListValue
-	(*Artifact)(nil),           // 6: troupe.marathon.Artifact
-	(*Container)(nil),          // 7: troupe.marathon.Container
-	(*HealthCheck)(nil),        // 8: troupe.marathon.HealthCheck
-	(*PortDefinition)(nil),     // 9: troupe.marathon.PortDefinition
-	(*Network)(nil),            // 10: troupe.marathon.Network
-	(*UpgradeStrategy)(nil),    // 11: troupe.marathon.UpgradeStrategy
-	(*Release)(nil),            // 12: troupe.marathon.Release
-	(*structpb.Value)(nil),     // 13: google.protobuf.Value
-	(*VersionInfo)(nil),        // 14: troupe.marathon.VersionInfo
-	(*structpb.Struct)(nil),    // 15: google.protobuf.Struct
-	(*ReadinessCheck)(nil),     // 16: troupe.marathon.ReadinessCheck
-	(*Check)(nil),              // 17: troupe.marathon.Check
-	(*ResourceLimits)(nil),     // 18: troupe.marathon.ResourceLimits
-	(*ExecutorResources)(nil),  // 19: troupe.marathon.ExecutorResources
-	(*Residency)(nil),          // 20: troupe.marathon.Residency
-	(*Pod)(nil),                // 21: troupe.marathon.Pod
-	(*SecretSource)(nil),       // 22: troupe.marathon.SecretSource
+	(*MemberPolicy)(nil),       // 5: troupe.marathon.MemberPolicy
+	(*structpb.ListValue)(nil), // 6: google.protobuf.ListValue
+	(*Artifact)(nil),           // 7: troupe.marathon.Artifact
+	(*Container)(nil),          // 8: troupe.marathon.Container
+	(*HealthCheck)(nil),        // 9: troupe.marathon.HealthCheck
+	(*PortDefinition)(nil),     // 10: troupe.marathon.PortDefinition
+	(*Network)(nil),            // 11: troupe.marathon.Network
+	(*UpgradeStrategy)(nil),    // 12: troupe.marathon.UpgradeStrategy
+	(*Release)(nil),            // 13: troupe.marathon.Release
+	(*structpb.Value)(nil),     // 14: google.protobuf.Value
+	(*VersionInfo)(nil),        // 15: troupe.marathon.VersionInfo
+	(*structpb.Struct)(nil),    // 16: google.protobuf.Struct
+	(*ReadinessCheck)(nil),     // 17: troupe.marathon.ReadinessCheck
+	(*Check)(nil),              // 18: troupe.marathon.Check
+	(*ResourceLimits)(nil),     // 19: troupe.marathon.ResourceLimits
+	(*ExecutorResources)(nil),  // 20: troupe.marathon.ExecutorResources
+	(*Residency)(nil),          // 21: troupe.marathon.Residency
+	(*Pod)(nil),                // 22: troupe.marathon.Pod
+	(*SecretSource)(nil),       // 23: troupe.marathon.SecretSource
 }
 var file_marathon_app_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.App.env:type_name -> troupe.marathon.App.EnvEntry
 	4,  // 1: troupe.marathon.App.autoscale:type_name -> troupe.marathon.Autoscale
-	5,  // 2: troupe.marathon.App.constraints:type_name -> google.protobuf.ListValue
-	6,  // 3: troupe.marathon.App.fetch:type_name -> troupe.marathon.Artifact
-	7,  // 4: troupe.marathon.App.container:type_name -> troupe.marathon.Container
-	8,  // 5: troupe.marathon.App.health_checks:type_name -> troupe.marathon.HealthCheck
-	9,  // 6: troupe.marathon.App.port_definitions:type_name -> troupe.marathon.PortDefinition
-	10, // 7: troupe.marathon.App.networks:type_name -> troupe.marathon.Network
-	11, // 8: troupe.marathon.App.upgrade_strategy:type_name -> troupe.marathon.UpgradeStrategy
-	12, // 9: troupe.marathon.App.release:type_name -> troupe.marathon.Release
-	2,  // 10: troupe.marathon.App.labels:type_name -> troupe.marathon.App.LabelsEntry
-	13, // 11: troupe.marathon.App.unreachable_strategy:type_name -> google.protobuf.Value
-	14, // 12: troupe.marathon.App.version_info:type_name -> troupe.marathon.VersionInfo
-	15, // 13: troupe.marathon.App.ip_address:type_name -> google.protobuf.Struct
-	13, // 14: troupe.marathon.App.store_urls:type_name -> google.protobuf.Value
-	16, // 15: troupe.marathon.App.readiness_checks:type_name -> troupe.marathon.ReadinessCheck
-	17, // 16: troupe.marathon.App.check:type_name -> troupe.marathon.Check
-	18, // 17: troupe.marathon.App.resource_limits:type_name -> troupe.marathon.ResourceLimits
-	19, // 18: troupe.marathon.App.executor_resources:type_name -> troupe.marathon.ExecutorResources
-	3,  // 19: troupe.marathon.App.secrets:type_name -> troupe.marathon.App.SecretsEntry
-	20, // 20: troupe.marathon.App.residency:type_name -> troupe.marathon.Residency
-	21, // 21: troupe.marathon.App.pod:type_name -> troupe.marathon.Pod
-	13, // 22: troupe.marathon.App.EnvEntry.value:type_name -> google.protobuf.Value
-	22, // 23: troupe.marathon.App.SecretsEntry.value:type_name -> troupe.marathon.SecretSource
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	5,  // 2: troupe.marathon.App.member_policy:type_name -> troupe.marathon.MemberPolicy
+	6,  // 3: troupe.marathon.App.constraints:type_name -> google.protobuf.ListValue
+	7,  // 4: troupe.marathon.App.fetch:type_name -> troupe.marathon.Artifact
+	8,  // 5: troupe.marathon.App.container:type_name -> troupe.marathon.Container
+	9,  // 6: troupe.marathon.App.health_checks:type_name -> troupe.marathon.HealthCheck
+	10, // 7: troupe.marathon.App.port_definitions:type_name -> troupe.marathon.PortDefinition
+	11, // 8: troupe.marathon.App.networks:type_name -> troupe.marathon.Network
+	12, // 9: troupe.marathon.App.upgrade_strategy:type_name -> troupe.marathon.UpgradeStrategy
+	13, // 10: troupe.marathon.App.release:type_name -> troupe.marathon.Release
+	2,  // 11: troupe.marathon.App.labels:type_name -> troupe.marathon.App.LabelsEntry
+	14, // 12: troupe.marathon.App.unreachable_strategy:type_name -> google.protobuf.Value
+	15, // 13: troupe.marathon.App.version_info:type_name -> troupe.marathon.VersionInfo
+	16, // 14: troupe.marathon.App.ip_address:type_name -> google.protobuf.Struct
+	14, // 15: troupe.marathon.App.store_urls:type_name -> google.protobuf.Value
+	17, // 16: troupe.marathon.App.readiness_checks:type_name -> troupe.marathon.ReadinessCheck
+	18, // 17: troupe.marathon.App.check:type_name -> troupe.marathon.Check
+	19, // 18: troupe.marathon.App.resource_limits:type_name -> troupe.marathon.ResourceLimits
+	20, // 19: troupe.marathon.App.executor_resources:type_name -> troupe.marathon.ExecutorResources
+	3,  // 20: troupe.marathon.App.secrets:type_name -> troupe.marathon.App.SecretsEntry
+	21, // 21: troupe.marathon.App.residency:type_name -> troupe.marathon.Residency
+	22, // 22: troupe.marathon.App.pod:type_name -> troupe.marathon.Pod
+	14, // 23: troupe.marathon.App.EnvEntry.value:type_name -> google.protobuf.Value
+	23, // 24: troupe.marathon.App.SecretsEntry.value:type_name -> troupe.marathon.SecretSource
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_marathon_app_proto_init() }

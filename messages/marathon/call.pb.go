@@ -1333,7 +1333,9 @@ type AppChange struct {
 	File string `protobuf:"bytes,9,opt,name=file" json:"file,omitempty"`
 	// For DELETE: the apps of this request that take over the volumes, ports or domains of this one. It returns if their
 	// deployment is aborted before any of them has started.
-	Successors    []string `protobuf:"bytes,10,rep,name=successors" json:"successors,omitempty"`
+	Successors []string `protobuf:"bytes,10,rep,name=successors" json:"successors,omitempty"`
+	// For RESTART: stop all members of the app, and then start them together.
+	Together      bool `protobuf:"varint,11,opt,name=together" json:"together,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1436,6 +1438,13 @@ func (x *AppChange) GetSuccessors() []string {
 		return x.Successors
 	}
 	return nil
+}
+
+func (x *AppChange) GetTogether() bool {
+	if x != nil {
+		return x.Together
+	}
+	return false
 }
 
 // The definitions before and after each change.
@@ -3537,7 +3546,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"keepImages\x12\x16\n" +
 	"\x06remove\x18\t \x03(\tR\x06remove\x12\x1a\n" +
 	"\bunlisted\x18\n" +
-	" \x03(\tR\bunlisted\"\xa4\x03\n" +
+	" \x03(\tR\bunlisted\"\xc0\x03\n" +
 	"\tAppChange\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12\x16\n" +
 	"\x06fields\x18\x02 \x03(\tR\x06fields\x12\x14\n" +
@@ -3551,7 +3560,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\n" +
 	"successors\x18\n" +
 	" \x03(\tR\n" +
-	"successors\"M\n" +
+	"successors\x12\x1a\n" +
+	"\btogether\x18\v \x01(\bR\btogether\"M\n" +
 	"\x04Kind\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +

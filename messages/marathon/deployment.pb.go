@@ -248,7 +248,9 @@ type DeploymentRecord struct {
 	// Time since which all canaries of the current step are ready; empty if they aren't.
 	CanariesReadyAt *string `protobuf:"bytes,4,opt,name=canaries_ready_at,json=canariesReadyAt" json:"canaries_ready_at,omitempty"`
 	// See AppChange.successors.
-	Replacements  []*Replacement `protobuf:"bytes,5,rep,name=replacements" json:"replacements,omitempty"`
+	Replacements []*Replacement `protobuf:"bytes,5,rep,name=replacements" json:"replacements,omitempty"`
+	// The IDs of the apps with AppChange.together.
+	Together      []string `protobuf:"bytes,6,rep,name=together" json:"together,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -314,6 +316,13 @@ func (x *DeploymentRecord) GetCanariesReadyAt() string {
 func (x *DeploymentRecord) GetReplacements() []*Replacement {
 	if x != nil {
 		return x.Replacements
+	}
+	return nil
+}
+
+func (x *DeploymentRecord) GetTogether() []string {
+	if x != nil {
+		return x.Together
 	}
 	return nil
 }
@@ -794,7 +803,7 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x10\n" +
 	"\x03app\x18\x02 \x01(\tR\x03app\x12]\n" +
 	"\x17readiness_check_results\x18\x03 \x03(\v2%.troupe.marathon.ReadinessCheckResultR\x15readinessCheckResults\x12\x10\n" +
-	"\x03pod\x18\x04 \x01(\tR\x03pod\"\xae\x03\n" +
+	"\x03pod\x18\x04 \x01(\tR\x03pod\"\xca\x03\n" +
 	"\x10DeploymentRecord\x12;\n" +
 	"\n" +
 	"deployment\x18\x01 \x01(\v2\x1b.troupe.marathon.DeploymentR\n" +
@@ -802,7 +811,8 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x06before\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\x06before\x12b\n" +
 	"\x11min_running_times\x18\x03 \x03(\v26.troupe.marathon.DeploymentRecord.MinRunningTimesEntryR\x0fminRunningTimes\x12*\n" +
 	"\x11canaries_ready_at\x18\x04 \x01(\tR\x0fcanariesReadyAt\x12@\n" +
-	"\freplacements\x18\x05 \x03(\v2\x1c.troupe.marathon.ReplacementR\freplacements\x1a]\n" +
+	"\freplacements\x18\x05 \x03(\v2\x1c.troupe.marathon.ReplacementR\freplacements\x12\x1a\n" +
+	"\btogether\x18\x06 \x03(\tR\btogether\x1a]\n" +
 	"\x14MinRunningTimesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
 	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"E\n" +

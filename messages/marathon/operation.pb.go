@@ -528,7 +528,9 @@ type StartOperation struct {
 	// How long a deployment may make no progress before it counts as failed; absent or 0: no limit.
 	Timeout *durationpb.Duration `protobuf:"bytes,11,opt,name=timeout" json:"timeout,omitempty"`
 	// The settings of all deployments, without `changes`, `dry_run` and `caller`.
-	Settings      *ChangeApps   `protobuf:"bytes,12,opt,name=settings" json:"settings,omitempty"`
+	Settings *ChangeApps `protobuf:"bytes,12,opt,name=settings" json:"settings,omitempty"`
+	// For RESTART; see AppChange.together.
+	Together      bool          `protobuf:"varint,13,opt,name=together" json:"together,omitempty"`
 	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -646,6 +648,13 @@ func (x *StartOperation) GetSettings() *ChangeApps {
 		return x.Settings
 	}
 	return nil
+}
+
+func (x *StartOperation) GetTogether() bool {
+	if x != nil {
+		return x.Together
+	}
+	return false
 }
 
 func (x *StartOperation) GetCaller() *local.Caller {
@@ -1732,7 +1741,7 @@ var File_marathon_operation_proto protoreflect.FileDescriptor
 
 const file_marathon_operation_proto_rawDesc = "" +
 	"\n" +
-	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x13marathon/task.proto\"\xc4\x04\n" +
+	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x13marathon/task.proto\"\xe0\x04\n" +
 	"\x0eStartOperation\x128\n" +
 	"\x04kind\x18\x01 \x01(\x0e2$.troupe.marathon.StartOperation.KindR\x04kind\x124\n" +
 	"\achanges\x18\x02 \x03(\v2\x1a.troupe.marathon.AppChangeR\achanges\x12\x16\n" +
@@ -1746,7 +1755,8 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\brollback\x18\n" +
 	" \x01(\bR\brollback\x123\n" +
 	"\atimeout\x18\v \x01(\v2\x19.google.protobuf.DurationR\atimeout\x127\n" +
-	"\bsettings\x18\f \x01(\v2\x1b.troupe.marathon.ChangeAppsR\bsettings\x12,\n" +
+	"\bsettings\x18\f \x01(\v2\x1b.troupe.marathon.ChangeAppsR\bsettings\x12\x1a\n" +
+	"\btogether\x18\r \x01(\bR\btogether\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"Z\n" +
 	"\x04Kind\x12\t\n" +
 	"\x05APPLY\x10\x00\x12\n" +

@@ -113,6 +113,60 @@ func (x *Autoscale) GetPerInstance() float64 {
 	return 0
 }
 
+type MemberPolicy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Allow several members on one host, as on a laptop. A failure or drain of that host then affects all of them.
+	ShareHosts *bool `protobuf:"varint,1,opt,name=share_hosts,json=shareHosts" json:"share_hosts,omitempty"`
+	// Let the name of the app resolve, and lead to any of its members.
+	CommonName    *bool `protobuf:"varint,2,opt,name=common_name,json=commonName" json:"common_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MemberPolicy) Reset() {
+	*x = MemberPolicy{}
+	mi := &file_marathon_scaling_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MemberPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MemberPolicy) ProtoMessage() {}
+
+func (x *MemberPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_scaling_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MemberPolicy.ProtoReflect.Descriptor instead.
+func (*MemberPolicy) Descriptor() ([]byte, []int) {
+	return file_marathon_scaling_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *MemberPolicy) GetShareHosts() bool {
+	if x != nil && x.ShareHosts != nil {
+		return *x.ShareHosts
+	}
+	return false
+}
+
+func (x *MemberPolicy) GetCommonName() bool {
+	if x != nil && x.CommonName != nil {
+		return *x.CommonName
+	}
+	return false
+}
+
 // scheduler to itself: measure the load of an app.
 type MeasureDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -123,7 +177,7 @@ type MeasureDue struct {
 
 func (x *MeasureDue) Reset() {
 	*x = MeasureDue{}
-	mi := &file_marathon_scaling_proto_msgTypes[1]
+	mi := &file_marathon_scaling_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -135,7 +189,7 @@ func (x *MeasureDue) String() string {
 func (*MeasureDue) ProtoMessage() {}
 
 func (x *MeasureDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_scaling_proto_msgTypes[1]
+	mi := &file_marathon_scaling_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -148,7 +202,7 @@ func (x *MeasureDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureDue.ProtoReflect.Descriptor instead.
 func (*MeasureDue) Descriptor() ([]byte, []int) {
-	return file_marathon_scaling_proto_rawDescGZIP(), []int{1}
+	return file_marathon_scaling_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *MeasureDue) GetAppId() string {
@@ -176,7 +230,7 @@ type MeasureLoad struct {
 
 func (x *MeasureLoad) Reset() {
 	*x = MeasureLoad{}
-	mi := &file_marathon_scaling_proto_msgTypes[2]
+	mi := &file_marathon_scaling_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -188,7 +242,7 @@ func (x *MeasureLoad) String() string {
 func (*MeasureLoad) ProtoMessage() {}
 
 func (x *MeasureLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_scaling_proto_msgTypes[2]
+	mi := &file_marathon_scaling_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -201,7 +255,7 @@ func (x *MeasureLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureLoad.ProtoReflect.Descriptor instead.
 func (*MeasureLoad) Descriptor() ([]byte, []int) {
-	return file_marathon_scaling_proto_rawDescGZIP(), []int{2}
+	return file_marathon_scaling_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MeasureLoad) GetAppId() string {
@@ -265,7 +319,7 @@ type LoadMeasured struct {
 
 func (x *LoadMeasured) Reset() {
 	*x = LoadMeasured{}
-	mi := &file_marathon_scaling_proto_msgTypes[3]
+	mi := &file_marathon_scaling_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -277,7 +331,7 @@ func (x *LoadMeasured) String() string {
 func (*LoadMeasured) ProtoMessage() {}
 
 func (x *LoadMeasured) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_scaling_proto_msgTypes[3]
+	mi := &file_marathon_scaling_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -290,7 +344,7 @@ func (x *LoadMeasured) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadMeasured.ProtoReflect.Descriptor instead.
 func (*LoadMeasured) Descriptor() ([]byte, []int) {
-	return file_marathon_scaling_proto_rawDescGZIP(), []int{3}
+	return file_marathon_scaling_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *LoadMeasured) GetAppId() string {
@@ -351,7 +405,7 @@ type CensusDue struct {
 
 func (x *CensusDue) Reset() {
 	*x = CensusDue{}
-	mi := &file_marathon_scaling_proto_msgTypes[4]
+	mi := &file_marathon_scaling_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -363,7 +417,7 @@ func (x *CensusDue) String() string {
 func (*CensusDue) ProtoMessage() {}
 
 func (x *CensusDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_scaling_proto_msgTypes[4]
+	mi := &file_marathon_scaling_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -376,7 +430,7 @@ func (x *CensusDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CensusDue.ProtoReflect.Descriptor instead.
 func (*CensusDue) Descriptor() ([]byte, []int) {
-	return file_marathon_scaling_proto_rawDescGZIP(), []int{4}
+	return file_marathon_scaling_proto_rawDescGZIP(), []int{5}
 }
 
 // scheduler to itself: check whether waiting instances can preempt others.
@@ -388,7 +442,7 @@ type PreemptionDue struct {
 
 func (x *PreemptionDue) Reset() {
 	*x = PreemptionDue{}
-	mi := &file_marathon_scaling_proto_msgTypes[5]
+	mi := &file_marathon_scaling_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -400,7 +454,7 @@ func (x *PreemptionDue) String() string {
 func (*PreemptionDue) ProtoMessage() {}
 
 func (x *PreemptionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_scaling_proto_msgTypes[5]
+	mi := &file_marathon_scaling_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -413,7 +467,7 @@ func (x *PreemptionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreemptionDue.ProtoReflect.Descriptor instead.
 func (*PreemptionDue) Descriptor() ([]byte, []int) {
-	return file_marathon_scaling_proto_rawDescGZIP(), []int{5}
+	return file_marathon_scaling_proto_rawDescGZIP(), []int{6}
 }
 
 // Instances were stopped to make room for an app with a higher priority.
@@ -431,7 +485,7 @@ type Preemption struct {
 
 func (x *Preemption) Reset() {
 	*x = Preemption{}
-	mi := &file_marathon_scaling_proto_msgTypes[6]
+	mi := &file_marathon_scaling_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -443,7 +497,7 @@ func (x *Preemption) String() string {
 func (*Preemption) ProtoMessage() {}
 
 func (x *Preemption) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_scaling_proto_msgTypes[6]
+	mi := &file_marathon_scaling_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -456,7 +510,7 @@ func (x *Preemption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Preemption.ProtoReflect.Descriptor instead.
 func (*Preemption) Descriptor() ([]byte, []int) {
-	return file_marathon_scaling_proto_rawDescGZIP(), []int{6}
+	return file_marathon_scaling_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Preemption) GetAppId() string {
@@ -515,7 +569,7 @@ type ScalingNote struct {
 
 func (x *ScalingNote) Reset() {
 	*x = ScalingNote{}
-	mi := &file_marathon_scaling_proto_msgTypes[7]
+	mi := &file_marathon_scaling_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -527,7 +581,7 @@ func (x *ScalingNote) String() string {
 func (*ScalingNote) ProtoMessage() {}
 
 func (x *ScalingNote) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_scaling_proto_msgTypes[7]
+	mi := &file_marathon_scaling_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -540,7 +594,7 @@ func (x *ScalingNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScalingNote.ProtoReflect.Descriptor instead.
 func (*ScalingNote) Descriptor() ([]byte, []int) {
-	return file_marathon_scaling_proto_rawDescGZIP(), []int{7}
+	return file_marathon_scaling_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ScalingNote) GetKind() string {
@@ -575,7 +629,12 @@ const file_marathon_scaling_proto_rawDesc = "" +
 	"\x04cpus\x18\x03 \x01(\x01R\x04cpus\x12\x10\n" +
 	"\x03mem\x18\x04 \x01(\x01R\x03mem\x12\x10\n" +
 	"\x03url\x18\x05 \x01(\tR\x03url\x12!\n" +
-	"\fper_instance\x18\x06 \x01(\x01R\vperInstance\"#\n" +
+	"\fper_instance\x18\x06 \x01(\x01R\vperInstance\"P\n" +
+	"\fMemberPolicy\x12\x1f\n" +
+	"\vshare_hosts\x18\x01 \x01(\bR\n" +
+	"shareHosts\x12\x1f\n" +
+	"\vcommon_name\x18\x02 \x01(\bR\n" +
+	"commonName\"#\n" +
 	"\n" +
 	"MeasureDue\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\"\xb0\x01\n" +
@@ -621,16 +680,17 @@ func file_marathon_scaling_proto_rawDescGZIP() []byte {
 	return file_marathon_scaling_proto_rawDescData
 }
 
-var file_marathon_scaling_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_marathon_scaling_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_marathon_scaling_proto_goTypes = []any{
 	(*Autoscale)(nil),     // 0: troupe.marathon.Autoscale
-	(*MeasureDue)(nil),    // 1: troupe.marathon.MeasureDue
-	(*MeasureLoad)(nil),   // 2: troupe.marathon.MeasureLoad
-	(*LoadMeasured)(nil),  // 3: troupe.marathon.LoadMeasured
-	(*CensusDue)(nil),     // 4: troupe.marathon.CensusDue
-	(*PreemptionDue)(nil), // 5: troupe.marathon.PreemptionDue
-	(*Preemption)(nil),    // 6: troupe.marathon.Preemption
-	(*ScalingNote)(nil),   // 7: troupe.marathon.ScalingNote
+	(*MemberPolicy)(nil),  // 1: troupe.marathon.MemberPolicy
+	(*MeasureDue)(nil),    // 2: troupe.marathon.MeasureDue
+	(*MeasureLoad)(nil),   // 3: troupe.marathon.MeasureLoad
+	(*LoadMeasured)(nil),  // 4: troupe.marathon.LoadMeasured
+	(*CensusDue)(nil),     // 5: troupe.marathon.CensusDue
+	(*PreemptionDue)(nil), // 6: troupe.marathon.PreemptionDue
+	(*Preemption)(nil),    // 7: troupe.marathon.Preemption
+	(*ScalingNote)(nil),   // 8: troupe.marathon.ScalingNote
 }
 var file_marathon_scaling_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -651,7 +711,7 @@ func file_marathon_scaling_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_scaling_proto_rawDesc), len(file_marathon_scaling_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

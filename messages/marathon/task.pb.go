@@ -46,8 +46,11 @@ type Task struct {
 	Region *string `protobuf:"bytes,16,opt,name=region" json:"region,omitempty"`
 	Zone   *string `protobuf:"bytes,17,opt,name=zone" json:"zone,omitempty"`
 	// Not stored; see InstanceRecord.canary and InstanceRecord.leaving.
-	Canary        *bool `protobuf:"varint,30,opt,name=canary" json:"canary,omitempty"`
-	Leaving       *bool `protobuf:"varint,31,opt,name=leaving" json:"leaving,omitempty"`
+	Canary  *bool `protobuf:"varint,30,opt,name=canary" json:"canary,omitempty"`
+	Leaving *bool `protobuf:"varint,31,opt,name=leaving" json:"leaving,omitempty"`
+	// Only for apps with members: the number of the member, and its name, such as etcd-1. Not stored; see InstanceRecord.member.
+	Member        *int32  `protobuf:"varint,32,opt,name=member" json:"member,omitempty"`
+	MemberName    *string `protobuf:"bytes,33,opt,name=member_name,json=memberName" json:"member_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -213,6 +216,20 @@ func (x *Task) GetLeaving() bool {
 		return *x.Leaving
 	}
 	return false
+}
+
+func (x *Task) GetMember() int32 {
+	if x != nil && x.Member != nil {
+		return *x.Member
+	}
+	return 0
+}
+
+func (x *Task) GetMemberName() string {
+	if x != nil && x.MemberName != nil {
+		return *x.MemberName
+	}
+	return ""
 }
 
 // The last result of App.check. Exactly one field is set.
@@ -850,7 +867,11 @@ type InstanceRecord struct {
 	StopOrder *int64 `protobuf:"varint,72,opt,name=stop_order,json=stopOrder" json:"stop_order,omitempty"`
 	// When the first task on its volumes was launched, in milliseconds since 1970; 0 for volumes that were given back to the app.
 	// Absent during the first task.
-	FirstStaged   *int64 `protobuf:"varint,73,opt,name=first_staged,json=firstStaged" json:"first_staged,omitempty"`
+	FirstStaged *int64 `protobuf:"varint,73,opt,name=first_staged,json=firstStaged" json:"first_staged,omitempty"`
+	// Only for apps with members: the number of the member.
+	Member *int32 `protobuf:"varint,74,opt,name=member" json:"member,omitempty"`
+	// An update has asked the master to stop the member, so the end of its task is not a failure.
+	StopRequested *bool `protobuf:"varint,75,opt,name=stop_requested,json=stopRequested" json:"stop_requested,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1037,6 +1058,20 @@ func (x *InstanceRecord) GetFirstStaged() int64 {
 		return *x.FirstStaged
 	}
 	return 0
+}
+
+func (x *InstanceRecord) GetMember() int32 {
+	if x != nil && x.Member != nil {
+		return *x.Member
+	}
+	return 0
+}
+
+func (x *InstanceRecord) GetStopRequested() bool {
+	if x != nil && x.StopRequested != nil {
+		return *x.StopRequested
+	}
+	return false
 }
 
 type Leaving struct {
@@ -1297,7 +1332,7 @@ var File_marathon_task_proto protoreflect.FileDescriptor
 
 const file_marathon_task_proto_rawDesc = "" +
 	"\n" +
-	"\x13marathon/task.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1dtermination/termination.proto\"\x8e\x05\n" +
+	"\x13marathon/task.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1dtermination/termination.proto\"\xc7\x05\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\x12\x19\n" +
@@ -1319,7 +1354,10 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\x06region\x18\x10 \x01(\tR\x06region\x12\x12\n" +
 	"\x04zone\x18\x11 \x01(\tR\x04zone\x12\x16\n" +
 	"\x06canary\x18\x1e \x01(\bR\x06canary\x12\x18\n" +
-	"\aleaving\x18\x1f \x01(\bR\aleaving\"\xa7\x01\n" +
+	"\aleaving\x18\x1f \x01(\bR\aleaving\x12\x16\n" +
+	"\x06member\x18  \x01(\x05R\x06member\x12\x1f\n" +
+	"\vmember_name\x18! \x01(\tR\n" +
+	"memberName\"\xa7\x01\n" +
 	"\vCheckResult\x120\n" +
 	"\x04http\x18\x01 \x01(\v2\x1c.troupe.marathon.CheckStatusR\x04http\x12.\n" +
 	"\x03tcp\x18\x02 \x01(\v2\x1c.troupe.marathon.CheckStatusR\x03tcp\x126\n" +
@@ -1369,7 +1407,7 @@ const file_marathon_task_proto_rawDesc = "" +
 	"started_at\x18\t \x01(\tR\tstartedAt\x12!\n" +
 	"\fcontainer_id\x18\n" +
 	" \x01(\tR\vcontainerId\x12A\n" +
-	"\vtermination\x18\v \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\xf6\a\n" +
+	"\vtermination\x18\v \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\xb5\b\n" +
 	"\x0eInstanceRecord\x12)\n" +
 	"\x04task\x18\x01 \x01(\v2\x15.troupe.marathon.TaskR\x04task\x123\n" +
 	"\n" +
@@ -1398,7 +1436,9 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\x06filled\x18G \x01(\bR\x06filled\x12\x1d\n" +
 	"\n" +
 	"stop_order\x18H \x01(\x03R\tstopOrder\x12!\n" +
-	"\ffirst_staged\x18I \x01(\x03R\vfirstStaged\x1a]\n" +
+	"\ffirst_staged\x18I \x01(\x03R\vfirstStaged\x12\x16\n" +
+	"\x06member\x18J \x01(\x05R\x06member\x12%\n" +
+	"\x0estop_requested\x18K \x01(\bR\rstopRequested\x1a]\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x128\n" +
 	"\x05value\x18\x02 \x01(\v2\".troupe.marathon.HealthCheckResultR\x05value:\x028\x01\"N\n" +

@@ -87,6 +87,56 @@ func (VolumeRecord_State) EnumDescriptor() ([]byte, []int) {
 	return file_marathon_volume_proto_rawDescGZIP(), []int{0, 0}
 }
 
+// How a member starts on it, until the member has been healthy.
+type VolumeRecord_Origin int32
+
+const (
+	VolumeRecord_UNSPECIFIED VolumeRecord_Origin = 0
+	VolumeRecord_FOUNDING    VolumeRecord_Origin = 1 // It is one of the first volumes of a set.
+	VolumeRecord_ARCHIVE     VolumeRecord_Origin = 2 // A restore has filled it.
+)
+
+// Enum value maps for VolumeRecord_Origin.
+var (
+	VolumeRecord_Origin_name = map[int32]string{
+		0: "UNSPECIFIED",
+		1: "FOUNDING",
+		2: "ARCHIVE",
+	}
+	VolumeRecord_Origin_value = map[string]int32{
+		"UNSPECIFIED": 0,
+		"FOUNDING":    1,
+		"ARCHIVE":     2,
+	}
+)
+
+func (x VolumeRecord_Origin) Enum() *VolumeRecord_Origin {
+	p := new(VolumeRecord_Origin)
+	*p = x
+	return p
+}
+
+func (x VolumeRecord_Origin) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (VolumeRecord_Origin) Descriptor() protoreflect.EnumDescriptor {
+	return file_marathon_volume_proto_enumTypes[1].Descriptor()
+}
+
+func (VolumeRecord_Origin) Type() protoreflect.EnumType {
+	return &file_marathon_volume_proto_enumTypes[1]
+}
+
+func (x VolumeRecord_Origin) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use VolumeRecord_Origin.Descriptor instead.
+func (VolumeRecord_Origin) EnumDescriptor() ([]byte, []int) {
+	return file_marathon_volume_proto_rawDescGZIP(), []int{0, 1}
+}
+
 type ChangeVolume_Kind int32
 
 const (
@@ -126,11 +176,11 @@ func (x ChangeVolume_Kind) String() string {
 }
 
 func (ChangeVolume_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_marathon_volume_proto_enumTypes[1].Descriptor()
+	return file_marathon_volume_proto_enumTypes[2].Descriptor()
 }
 
 func (ChangeVolume_Kind) Type() protoreflect.EnumType {
-	return &file_marathon_volume_proto_enumTypes[1]
+	return &file_marathon_volume_proto_enumTypes[2]
 }
 
 func (x ChangeVolume_Kind) Number() protoreflect.EnumNumber {
@@ -187,7 +237,8 @@ type VolumeRecord struct {
 	// For an orphaned volume: the framework that has created it, if that has another ID.
 	FrameworkId string `protobuf:"bytes,23,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
 	// It entered the state REPLACED without a commit, so its files may be incomplete.
-	Abandoned     bool `protobuf:"varint,24,opt,name=abandoned" json:"abandoned,omitempty"`
+	Abandoned     bool                `protobuf:"varint,24,opt,name=abandoned" json:"abandoned,omitempty"`
+	Origin        VolumeRecord_Origin `protobuf:"varint,25,opt,name=origin,enum=troupe.marathon.VolumeRecord_Origin" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -390,6 +441,13 @@ func (x *VolumeRecord) GetAbandoned() bool {
 	return false
 }
 
+func (x *VolumeRecord) GetOrigin() VolumeRecord_Origin {
+	if x != nil {
+		return x.Origin
+	}
+	return VolumeRecord_UNSPECIFIED
+}
+
 // One generation of a named volume, with the JSON form of the API.
 type VolumeStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -420,7 +478,11 @@ type VolumeStatus struct {
 	// It may contain data.
 	Used bool `protobuf:"varint,16,opt,name=used" json:"used,omitempty"`
 	// It was lost with the former hosts of the cluster, and hasn't been restored yet.
-	Lost          bool `protobuf:"varint,17,opt,name=lost" json:"lost,omitempty"`
+	Lost bool `protobuf:"varint,17,opt,name=lost" json:"lost,omitempty"`
+	// Only for the volumes of members: the ID of the app, the number of the member, and its name, such as etcd-1.
+	MemberOf      string `protobuf:"bytes,18,opt,name=member_of,json=memberOf" json:"member_of,omitempty"`
+	Member        *int32 `protobuf:"varint,19,opt,name=member" json:"member,omitempty"`
+	MemberName    string `protobuf:"bytes,20,opt,name=member_name,json=memberName" json:"member_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -572,6 +634,27 @@ func (x *VolumeStatus) GetLost() bool {
 		return x.Lost
 	}
 	return false
+}
+
+func (x *VolumeStatus) GetMemberOf() string {
+	if x != nil {
+		return x.MemberOf
+	}
+	return ""
+}
+
+func (x *VolumeStatus) GetMember() int32 {
+	if x != nil && x.Member != nil {
+		return *x.Member
+	}
+	return 0
+}
+
+func (x *VolumeStatus) GetMemberName() string {
+	if x != nil {
+		return x.MemberName
+	}
+	return ""
 }
 
 // Response: VolumesFound, ordered by name and generation.
@@ -836,7 +919,7 @@ var File_marathon_volume_proto protoreflect.FileDescriptor
 
 const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xf6\x06\n" +
+	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xea\a\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -865,7 +948,8 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x04lost\x18\x15 \x01(\bR\x04lost\x12#\n" +
 	"\rformer_writer\x18\x16 \x01(\tR\fformerWriter\x12!\n" +
 	"\fframework_id\x18\x17 \x01(\tR\vframeworkId\x12\x1c\n" +
-	"\tabandoned\x18\x18 \x01(\bR\tabandoned\"q\n" +
+	"\tabandoned\x18\x18 \x01(\bR\tabandoned\x12<\n" +
+	"\x06origin\x18\x19 \x01(\x0e2$.troupe.marathon.VolumeRecord.OriginR\x06origin\"q\n" +
 	"\x05State\x12\r\n" +
 	"\tRESTORING\x10\x00\x12\v\n" +
 	"\aCURRENT\x10\x01\x12\f\n" +
@@ -874,7 +958,11 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\aDELETED\x10\x04\x12\b\n" +
 	"\x04COPY\x10\x05\x12\v\n" +
 	"\aFOREIGN\x10\x06\x12\f\n" +
-	"\bORPHANED\x10\a\"\xda\x03\n" +
+	"\bORPHANED\x10\a\"4\n" +
+	"\x06Origin\x12\x0f\n" +
+	"\vUNSPECIFIED\x10\x00\x12\f\n" +
+	"\bFOUNDING\x10\x01\x12\v\n" +
+	"\aARCHIVE\x10\x02\"\xb7\x04\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -897,7 +985,11 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"lastUsedAt\x125\n" +
 	"\x06backup\x18\x0f \x01(\v2\x1d.troupe.marathon.VolumeBackupR\x06backup\x12\x12\n" +
 	"\x04used\x18\x10 \x01(\bR\x04used\x12\x12\n" +
-	"\x04lost\x18\x11 \x01(\bR\x04lost\"K\n" +
+	"\x04lost\x18\x11 \x01(\bR\x04lost\x12\x1b\n" +
+	"\tmember_of\x18\x12 \x01(\tR\bmemberOf\x12\x1d\n" +
+	"\x06member\x18\x13 \x01(\x05B\x05\xaa\x01\x02\b\x01R\x06member\x12\x1f\n" +
+	"\vmember_name\x18\x14 \x01(\tR\n" +
+	"memberName\"K\n" +
 	"\vFindVolumes\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"G\n" +
@@ -939,40 +1031,42 @@ func file_marathon_volume_proto_rawDescGZIP() []byte {
 	return file_marathon_volume_proto_rawDescData
 }
 
-var file_marathon_volume_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_marathon_volume_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_marathon_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_marathon_volume_proto_goTypes = []any{
 	(VolumeRecord_State)(0),  // 0: troupe.marathon.VolumeRecord.State
-	(ChangeVolume_Kind)(0),   // 1: troupe.marathon.ChangeVolume.Kind
-	(*VolumeRecord)(nil),     // 2: troupe.marathon.VolumeRecord
-	(*VolumeStatus)(nil),     // 3: troupe.marathon.VolumeStatus
-	(*FindVolumes)(nil),      // 4: troupe.marathon.FindVolumes
-	(*VolumesFound)(nil),     // 5: troupe.marathon.VolumesFound
-	(*ChangeVolume)(nil),     // 6: troupe.marathon.ChangeVolume
-	(*SwitchDue)(nil),        // 7: troupe.marathon.SwitchDue
-	(*PersistentVolume)(nil), // 8: troupe.marathon.PersistentVolume
-	(*wire.Predecessor)(nil), // 9: troupe.wire.Predecessor
-	(*wire.DiskRecord)(nil),  // 10: troupe.wire.DiskRecord
-	(*wire.VolumeClaim)(nil), // 11: troupe.wire.VolumeClaim
-	(*VolumeBackup)(nil),     // 12: troupe.marathon.VolumeBackup
-	(*local.Caller)(nil),     // 13: troupe.local.Caller
+	(VolumeRecord_Origin)(0), // 1: troupe.marathon.VolumeRecord.Origin
+	(ChangeVolume_Kind)(0),   // 2: troupe.marathon.ChangeVolume.Kind
+	(*VolumeRecord)(nil),     // 3: troupe.marathon.VolumeRecord
+	(*VolumeStatus)(nil),     // 4: troupe.marathon.VolumeStatus
+	(*FindVolumes)(nil),      // 5: troupe.marathon.FindVolumes
+	(*VolumesFound)(nil),     // 6: troupe.marathon.VolumesFound
+	(*ChangeVolume)(nil),     // 7: troupe.marathon.ChangeVolume
+	(*SwitchDue)(nil),        // 8: troupe.marathon.SwitchDue
+	(*PersistentVolume)(nil), // 9: troupe.marathon.PersistentVolume
+	(*wire.Predecessor)(nil), // 10: troupe.wire.Predecessor
+	(*wire.DiskRecord)(nil),  // 11: troupe.wire.DiskRecord
+	(*wire.VolumeClaim)(nil), // 12: troupe.wire.VolumeClaim
+	(*VolumeBackup)(nil),     // 13: troupe.marathon.VolumeBackup
+	(*local.Caller)(nil),     // 14: troupe.local.Caller
 }
 var file_marathon_volume_proto_depIdxs = []int32{
 	0,  // 0: troupe.marathon.VolumeRecord.state:type_name -> troupe.marathon.VolumeRecord.State
-	8,  // 1: troupe.marathon.VolumeRecord.disk:type_name -> troupe.marathon.PersistentVolume
-	9,  // 2: troupe.marathon.VolumeRecord.predecessors:type_name -> troupe.wire.Predecessor
-	10, // 3: troupe.marathon.VolumeRecord.seen:type_name -> troupe.wire.DiskRecord
-	11, // 4: troupe.marathon.VolumeRecord.claims:type_name -> troupe.wire.VolumeClaim
-	12, // 5: troupe.marathon.VolumeStatus.backup:type_name -> troupe.marathon.VolumeBackup
-	13, // 6: troupe.marathon.FindVolumes.caller:type_name -> troupe.local.Caller
-	3,  // 7: troupe.marathon.VolumesFound.volumes:type_name -> troupe.marathon.VolumeStatus
-	1,  // 8: troupe.marathon.ChangeVolume.kind:type_name -> troupe.marathon.ChangeVolume.Kind
-	13, // 9: troupe.marathon.ChangeVolume.caller:type_name -> troupe.local.Caller
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	9,  // 1: troupe.marathon.VolumeRecord.disk:type_name -> troupe.marathon.PersistentVolume
+	10, // 2: troupe.marathon.VolumeRecord.predecessors:type_name -> troupe.wire.Predecessor
+	11, // 3: troupe.marathon.VolumeRecord.seen:type_name -> troupe.wire.DiskRecord
+	12, // 4: troupe.marathon.VolumeRecord.claims:type_name -> troupe.wire.VolumeClaim
+	1,  // 5: troupe.marathon.VolumeRecord.origin:type_name -> troupe.marathon.VolumeRecord.Origin
+	13, // 6: troupe.marathon.VolumeStatus.backup:type_name -> troupe.marathon.VolumeBackup
+	14, // 7: troupe.marathon.FindVolumes.caller:type_name -> troupe.local.Caller
+	4,  // 8: troupe.marathon.VolumesFound.volumes:type_name -> troupe.marathon.VolumeStatus
+	2,  // 9: troupe.marathon.ChangeVolume.kind:type_name -> troupe.marathon.ChangeVolume.Kind
+	14, // 10: troupe.marathon.ChangeVolume.caller:type_name -> troupe.local.Caller
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_marathon_volume_proto_init() }
@@ -986,7 +1080,7 @@ func file_marathon_volume_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_volume_proto_rawDesc), len(file_marathon_volume_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -49,6 +49,7 @@ var Features = []Feature{
 	HostTasks,
 	{4, "one-off commands with input", "env.TROUPE_STDIN", Servers | Agents},
 	References,
+	{5, "members", "members", Servers | Agents},
 	{5, "volumes with a single writer", "container.volumes.persistent.singleWriter=true", Servers | Agents},
 	BatchFields,
 	ScriptFiles,

@@ -929,8 +929,10 @@ type VolumesSynced struct {
 	Unreachable []string `protobuf:"bytes,13,rep,name=unreachable" json:"unreachable,omitempty"`
 	// Those of ManagedVolumes.missing_agents that are connected.
 	ConnectedAgents []string `protobuf:"bytes,14,rep,name=connected_agents,json=connectedAgents" json:"connected_agents,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// For a framework that creates volumes: all registered agents. Empty in a large cluster.
+	Hosts         []*VolumeHost `protobuf:"bytes,30,rep,name=hosts" json:"hosts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumesSynced) Reset() {
@@ -1061,6 +1063,82 @@ func (x *VolumesSynced) GetConnectedAgents() []string {
 	return nil
 }
 
+func (x *VolumesSynced) GetHosts() []*VolumeHost {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+// An agent on which a volume could be created.
+type VolumeHost struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AgentId       string                 `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
+	Host          string                 `protobuf:"bytes,2,opt,name=host" json:"host,omitempty"`
+	Attributes    []*v1.Attribute        `protobuf:"bytes,3,rep,name=attributes" json:"attributes,omitempty"`
+	Domain        *v1.DomainInfo         `protobuf:"bytes,4,opt,name=domain" json:"domain,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeHost) Reset() {
+	*x = VolumeHost{}
+	mi := &file_wire_volumes_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeHost) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeHost) ProtoMessage() {}
+
+func (x *VolumeHost) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_volumes_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeHost.ProtoReflect.Descriptor instead.
+func (*VolumeHost) Descriptor() ([]byte, []int) {
+	return file_wire_volumes_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *VolumeHost) GetAgentId() string {
+	if x != nil {
+		return x.AgentId
+	}
+	return ""
+}
+
+func (x *VolumeHost) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *VolumeHost) GetAttributes() []*v1.Attribute {
+	if x != nil {
+		return x.Attributes
+	}
+	return nil
+}
+
+func (x *VolumeHost) GetDomain() *v1.DomainInfo {
+	if x != nil {
+		return x.Domain
+	}
+	return nil
+}
+
 // A volume on an agent.
 type VolumeCopy struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1081,7 +1159,7 @@ type VolumeCopy struct {
 
 func (x *VolumeCopy) Reset() {
 	*x = VolumeCopy{}
-	mi := &file_wire_volumes_proto_msgTypes[12]
+	mi := &file_wire_volumes_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1093,7 +1171,7 @@ func (x *VolumeCopy) String() string {
 func (*VolumeCopy) ProtoMessage() {}
 
 func (x *VolumeCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_volumes_proto_msgTypes[12]
+	mi := &file_wire_volumes_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1106,7 +1184,7 @@ func (x *VolumeCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeCopy.ProtoReflect.Descriptor instead.
 func (*VolumeCopy) Descriptor() ([]byte, []int) {
-	return file_wire_volumes_proto_rawDescGZIP(), []int{12}
+	return file_wire_volumes_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *VolumeCopy) GetAgentId() string {
@@ -1187,7 +1265,7 @@ type VolumeLocation struct {
 
 func (x *VolumeLocation) Reset() {
 	*x = VolumeLocation{}
-	mi := &file_wire_volumes_proto_msgTypes[13]
+	mi := &file_wire_volumes_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1199,7 +1277,7 @@ func (x *VolumeLocation) String() string {
 func (*VolumeLocation) ProtoMessage() {}
 
 func (x *VolumeLocation) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_volumes_proto_msgTypes[13]
+	mi := &file_wire_volumes_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1212,7 +1290,7 @@ func (x *VolumeLocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeLocation.ProtoReflect.Descriptor instead.
 func (*VolumeLocation) Descriptor() ([]byte, []int) {
-	return file_wire_volumes_proto_rawDescGZIP(), []int{13}
+	return file_wire_volumes_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *VolumeLocation) GetName() string {
@@ -1373,7 +1451,7 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\vVolumeClaim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04jobs\x18\x02 \x03(\tR\x04jobs\x12!\n" +
-	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"\xb3\x04\n" +
+	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"\xe2\x04\n" +
 	"\rVolumesSynced\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -1391,7 +1469,16 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\tlocations\x18\v \x03(\v2\x1b.troupe.wire.VolumeLocationR\tlocations\x12\x1a\n" +
 	"\brevision\x18\f \x01(\x04R\brevision\x12 \n" +
 	"\vunreachable\x18\r \x03(\tR\vunreachable\x12)\n" +
-	"\x10connected_agents\x18\x0e \x03(\tR\x0fconnectedAgents\"\xf2\x01\n" +
+	"\x10connected_agents\x18\x0e \x03(\tR\x0fconnectedAgents\x12-\n" +
+	"\x05hosts\x18\x1e \x03(\v2\x17.troupe.wire.VolumeHostR\x05hosts\"\x9e\x01\n" +
+	"\n" +
+	"VolumeHost\x12\x19\n" +
+	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x123\n" +
+	"\n" +
+	"attributes\x18\x03 \x03(\v2\x13.mesos.v1.AttributeR\n" +
+	"attributes\x12,\n" +
+	"\x06domain\x18\x04 \x01(\v2\x14.mesos.v1.DomainInfoR\x06domain\"\xf2\x01\n" +
 	"\n" +
 	"VolumeCopy\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x12\n" +
@@ -1432,7 +1519,7 @@ func file_wire_volumes_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_wire_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_wire_volumes_proto_goTypes = []any{
 	(DiskRecord_State)(0),     // 0: troupe.wire.DiskRecord.State
 	(*DiskRecord)(nil),        // 1: troupe.wire.DiskRecord
@@ -1447,9 +1534,12 @@ var file_wire_volumes_proto_goTypes = []any{
 	(*WantedVolume)(nil),      // 10: troupe.wire.WantedVolume
 	(*VolumeClaim)(nil),       // 11: troupe.wire.VolumeClaim
 	(*VolumesSynced)(nil),     // 12: troupe.wire.VolumesSynced
-	(*VolumeCopy)(nil),        // 13: troupe.wire.VolumeCopy
-	(*VolumeLocation)(nil),    // 14: troupe.wire.VolumeLocation
-	(*v1.Resource)(nil),       // 15: mesos.v1.Resource
+	(*VolumeHost)(nil),        // 13: troupe.wire.VolumeHost
+	(*VolumeCopy)(nil),        // 14: troupe.wire.VolumeCopy
+	(*VolumeLocation)(nil),    // 15: troupe.wire.VolumeLocation
+	(*v1.Attribute)(nil),      // 16: mesos.v1.Attribute
+	(*v1.DomainInfo)(nil),     // 17: mesos.v1.DomainInfo
+	(*v1.Resource)(nil),       // 18: mesos.v1.Resource
 }
 var file_wire_volumes_proto_depIdxs = []int32{
 	0,  // 0: troupe.wire.DiskRecord.state:type_name -> troupe.wire.DiskRecord.State
@@ -1465,18 +1555,21 @@ var file_wire_volumes_proto_depIdxs = []int32{
 	10, // 10: troupe.wire.ManagedVolumes.wanted:type_name -> troupe.wire.WantedVolume
 	6,  // 11: troupe.wire.ManagedVolumes.changes:type_name -> troupe.wire.RecordChange
 	1,  // 12: troupe.wire.WantedVolume.seen:type_name -> troupe.wire.DiskRecord
-	13, // 13: troupe.wire.VolumesSynced.copies:type_name -> troupe.wire.VolumeCopy
-	13, // 14: troupe.wire.VolumesSynced.lost:type_name -> troupe.wire.VolumeCopy
-	13, // 15: troupe.wire.VolumesSynced.refused:type_name -> troupe.wire.VolumeCopy
+	14, // 13: troupe.wire.VolumesSynced.copies:type_name -> troupe.wire.VolumeCopy
+	14, // 14: troupe.wire.VolumesSynced.lost:type_name -> troupe.wire.VolumeCopy
+	14, // 15: troupe.wire.VolumesSynced.refused:type_name -> troupe.wire.VolumeCopy
 	11, // 16: troupe.wire.VolumesSynced.claims:type_name -> troupe.wire.VolumeClaim
-	14, // 17: troupe.wire.VolumesSynced.locations:type_name -> troupe.wire.VolumeLocation
-	15, // 18: troupe.wire.VolumeCopy.resource:type_name -> mesos.v1.Resource
-	4,  // 19: troupe.wire.VolumeCopy.found:type_name -> troupe.wire.FoundVolume
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	15, // 17: troupe.wire.VolumesSynced.locations:type_name -> troupe.wire.VolumeLocation
+	13, // 18: troupe.wire.VolumesSynced.hosts:type_name -> troupe.wire.VolumeHost
+	16, // 19: troupe.wire.VolumeHost.attributes:type_name -> mesos.v1.Attribute
+	17, // 20: troupe.wire.VolumeHost.domain:type_name -> mesos.v1.DomainInfo
+	18, // 21: troupe.wire.VolumeCopy.resource:type_name -> mesos.v1.Resource
+	4,  // 22: troupe.wire.VolumeCopy.found:type_name -> troupe.wire.FoundVolume
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_wire_volumes_proto_init() }
@@ -1490,7 +1583,7 @@ func file_wire_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_volumes_proto_rawDesc), len(file_wire_volumes_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

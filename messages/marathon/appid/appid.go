@@ -4,6 +4,7 @@ package appid
 
 import (
 	"path"
+	"strconv"
 	"strings"
 )
 
@@ -41,3 +42,21 @@ func ResolveDependency(group, name string) string {
 
 // Volume returns the absolute name of a volume that an app names: data in /shop/db is /shop/data.
 func Volume(app, name string) string { return Under(Parent(app), name) }
+
+// MaxMembers is the largest number of members of an app.
+const MaxMembers = 15
+
+// Member returns the name of a member, or of its volume: member 1 of /shop/etcd is /shop/etcd-1.
+func Member(name string, number int32) string { return name + "-" + strconv.Itoa(int(number)) }
+
+// Volumes is like Volume for an app that can have members, each of which has its own volume.
+func Volumes(app, name string, members int32) []string {
+	if members <= 0 {
+		return []string{Volume(app, name)}
+	}
+	names := make([]string, min(members, MaxMembers))
+	for n := range names {
+		names[n] = Member(Volume(app, name), int32(n))
+	}
+	return names
+}

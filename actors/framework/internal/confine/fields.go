@@ -35,7 +35,7 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 		allowed: `id cmd args user env instances cpus mem disk gpus constraints backoffSeconds backoffFactor maxLaunchDelaySeconds
 			container healthChecks dependencies portDefinitions requirePorts networks upgradeStrategy labels acceptedResourceRoles role
 			killSelection unreachableStrategy taskKillGracePeriodSeconds tty version versionInfo readinessChecks check resourceLimits
-			secrets residency rules confined everyAgent autoscale priority release executor fetch`,
+			secrets residency rules confined everyAgent autoscale members memberPolicy priority release executor fetch`,
 		excluded: "executorResources pod ports uris ipAddress storeUrls",
 	},
 	"troupe.marathon.Artifact":         {allowed: "uri extract executable cache destPath"},
@@ -46,6 +46,7 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 	"troupe.marathon.Docker":           {allowed: "image forcePullImage parameters pullConfig privileged", excluded: "credential network portMappings"},
 	"troupe.marathon.ExecCheck":        {allowed: "command"},
 	"troupe.marathon.HttpCheck":        {allowed: "portIndex path scheme", excluded: "port endpoint"},
+	"troupe.marathon.MemberPolicy":     {allowed: "shareHosts commonName"},
 	"troupe.marathon.Network":          {allowed: "mode name labels"},
 	"troupe.marathon.Parameter":        {allowed: "key value"},
 	"troupe.marathon.PersistentVolume": {allowed: "type size maxSize profileName constraints name shared noCopy backup"},
