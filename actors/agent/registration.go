@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -195,7 +196,7 @@ func (a *Agent) reregisterAgent() *wire.ReregisterAgent {
 		AgentCapabilities:     a.config.GetCapabilities(),
 		ResourceVersionUuid:   a.resourceVersion,
 		Impediment:            a.disk.reported(),
-		Troubles:              a.troubles,
+		Troubles:              slices.Concat(a.troubles, a.volumes.copies),
 		Volumes:               a.volumeReport(),
 		IsClone:               ifTrue(a.registration.isClone),
 		HearsSchedulers:       ifTrue(a.config.GetHearsSchedulers()),
@@ -359,7 +360,7 @@ func (a *Agent) updateMaster(ctx actors.Context) {
 		ResourceVersionUuid: a.resourceVersion,
 		Operations:          &wire.UpdateAgent_Operations{},
 		Impediment:          a.disk.reported(),
-		Troubles:            a.troubles,
+		Troubles:            slices.Concat(a.troubles, a.volumes.copies),
 	}
 	if a.revocable.reported {
 		msg.OversubscribedResources, msg.UpdateOversubscribedResources = a.revocable.total.Protos(), proto.Bool(true)

@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"cmp"
+	"iter"
 	"slices"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -37,6 +40,8 @@ type namedVolumes struct {
 	// unread: the first read is in progress. syncing: any read is. again: another one must follow it.
 	unread, syncing, again bool
 	timer                  actors.Timer
+	// copies are the notices about tasks with the same program on one volume; replaced, never modified.
+	copies []*trouble.Trouble
 	// examining is the ID of the volume whose last write is being searched; empty if there is none.
 	examining string
 }
@@ -196,18 +201,28 @@ func (a *Agent) syncVolumesDue(ctx actors.Context) {
 		v.due, v.held, v.active = v.due || v.active || active, inUse[id] && a.phase != recovering, active
 	}
 	a.stopReplacedTasks(ctx)
+	a.reviewCopies(ctx)
 	a.syncVolumes(ctx)
+}
+
+// activeTasks returns the tasks that haven't ended.
+func (a *Agent) activeTasks() iter.Seq[*task] {
+	return func(yield func(*task) bool) {
+		for e := range a.executors() {
+			for _, t := range e.tasks.All() {
+				if !t.terminal() && !yield(t) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // eachMount calls a function for the volumes of all tasks that haven't ended.
 func (a *Agent) eachMount(visit func(*task, namedvolume.Mount)) {
-	for e := range a.executors() {
-		for _, t := range e.tasks.All() {
-			if !t.terminal() {
-				for _, mount := range volumes.Mounts(t.state.GetContainer(), e.info.GetContainer()) {
-					visit(t, mount)
-				}
-			}
+	for t := range a.activeTasks() {
+		for _, mount := range volumes.Mounts(t.state.GetContainer(), t.executor.info.GetContainer()) {
+			visit(t, mount)
 		}
 	}
 }
@@ -267,7 +282,11 @@ func (as *assignment) mounts() []namedvolume.Mount {
 
 // refuseVolumes returns why the named volumes of an assignment can't be used, or nil.
 func (a *Agent) refuseVolumes(as *assignment) *outcome {
-	for _, mount := range as.mounts() {
+	mounts := as.mounts()
+	if len(mounts) == 0 {
+		return nil
+	}
+	for _, mount := range mounts {
 		v := a.volumes.byID.Get(mount.ID)
 		if v == nil { // It has no name, or its container will fail to start.
 			continue
@@ -276,34 +295,7 @@ func (a *Agent) refuseVolumes(as *assignment) *outcome {
 			return &outcome{droppedState(as.framework), mesos.TaskStatus_REASON_RESOURCES_UNKNOWN, "Volume " + v.label.Name + " can't be used: " + why}
 		}
 	}
-	return a.refuseSecondCopy(as)
-}
-
-// refuseSecondCopy keeps a job from running the program of an app on the app's files, whichever of them starts first. Each
-// framework compares its own tasks.
-func (a *Agent) refuseSecondCopy(as *assignment) *outcome {
-	if len(as.mounts()) == 0 {
-		return nil
-	}
-	var refusal *outcome
-	a.eachMount(func(running *task, _ namedvolume.Mount) {
-		if running.executor.framework.id() == as.framework.GetId().GetValue() {
-			return
-		}
-		for _, info := range as.tasks {
-			mount, found := volumes.SecondCopy(info, running.info)
-			advice := "give this task another command, or mount the volume read-only"
-			if !found {
-				mount, found = volumes.SecondCopy(running.info, info)
-				advice = "kill that task, and give it another command"
-			}
-			if v := a.volumes.byID.Get(mount.ID); found && v != nil {
-				refusal = &outcome{mesos.TaskState_TASK_ERROR, mesos.TaskStatus_REASON_TASK_INVALID, "Task " + running.id() + " already writes to the volume " +
-					v.label.Name + " with the same program, and a second copy can destroy the data; " + advice}
-			}
-		}
-	})
-	return refusal
+	return cmp.Or(a.refuseSecondWriter(as), a.refuseSecondCopy(as))
 }
 
 // useVolumes records the start of tasks, which may end before the next timer.

@@ -207,7 +207,7 @@ func (m *Mounts) whilePaused(ctx context.Context, ids []string, limit time.Durat
 		return 0, err
 	}
 	defer unlock()
-	users := map[string]string{}
+	users := map[string]claim{}
 	for _, id := range ids {
 		found, err := m.users(id)
 		if err != nil {

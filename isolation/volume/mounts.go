@@ -165,14 +165,23 @@ func (m *Mounts) unlock(id string) {
 	delete(m.locked, id)
 }
 
-// users returns the namedvolume.Mount.Exclusive of the containers that use a locked volume, by their IDs.
-func (m *Mounts) users(id string) (map[string]string, error) {
+// claim is what a container that uses a volume excludes; see namedvolume.Mount.
+type claim struct {
+	exclusive    string
+	singleWriter bool
+}
+
+// singleWriterLine follows the exclusive value in the file of a container.
+const singleWriterLine = "\nsingle writer"
+
+// users returns the claims of the containers that use a locked volume, by their IDs.
+func (m *Mounts) users(id string) (map[string]claim, error) {
 	folder := filepath.Join(m.UsersDir, id)
 	entries, err := os.ReadDir(folder)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	users := map[string]string{}
+	users := map[string]claim{}
 	for _, entry := range entries {
 		file := filepath.Join(folder, entry.Name())
 		container, _ := url.PathUnescape(entry.Name())
@@ -180,11 +189,12 @@ func (m *Mounts) users(id string) (map[string]string, error) {
 			os.Remove(file) // The next call tries again.
 			continue
 		}
-		exclusive, err := os.ReadFile(file)
+		content, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err
 		}
-		users[container] = string(exclusive)
+		exclusive, singleWriter := strings.CutSuffix(string(content), singleWriterLine)
+		users[container] = claim{exclusive, singleWriter}
 	}
 	return users, nil
 }
@@ -228,11 +238,14 @@ func (m *Mounts) Attach(ctx context.Context, container *mesos.ContainerID, mount
 	if err := cmp.Or(os.MkdirAll(folder, 0o700), m.noteFolder(mount.ID, directory)); err != nil {
 		return err
 	}
-	file := filepath.Join(folder, url.PathEscape(container.GetValue()))
-	if _, err := os.Stat(file); err == nil && mount.Exclusive == "" { // The container mounts the volume twice.
+	file, content := filepath.Join(folder, url.PathEscape(container.GetValue())), mount.Exclusive
+	if mount.SingleWriter {
+		content += singleWriterLine
+	}
+	if earlier, err := os.ReadFile(file); err == nil && len(earlier) >= len(content) { // The container mounts the volume twice.
 		return nil
 	}
-	return os.WriteFile(file, []byte(mount.Exclusive), 0o600)
+	return os.WriteFile(file, []byte(content), 0o600)
 }
 
 // awaitTurn locks a volume as soon as a container may use it.
@@ -242,9 +255,13 @@ func (m *Mounts) awaitTurn(ctx context.Context, container string, mount namedvol
 		if m.tryLock(mount.ID) {
 			users, err := m.users(mount.ID)
 			reason = ""
-			for other, exclusive := range users {
-				if other != container && exclusive != "" && exclusive == mount.Exclusive {
-					reason = "the previous instance of " + exclusive + " to stop"
+			for id, other := range users {
+				switch {
+				case id == container:
+				case other.exclusive != "" && other.exclusive == mount.Exclusive:
+					reason = "the previous instance of " + other.exclusive + " to stop"
+				case other.singleWriter && mount.SingleWriter:
+					reason = "its previous writer to stop"
 				}
 			}
 			if err == nil && reason == "" {

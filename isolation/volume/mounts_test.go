@@ -106,6 +106,23 @@ func TestInstanceWaitsForItsPredecessor(t *testing.T) {
 	}
 }
 
+// The claim is in a file, so it also counts after a restart of the agent.
+func TestSingleWriterWaitsForTheProcessesOfTheFormerOne(t *testing.T) {
+	a, nothing := newAgent(t), func(*os.Root) error { return nil }
+	must(t, a.attach(t.Context(), "instance", namedvolume.Mount{ID: "a", Exclusive: "/db", SingleWriter: true}, nil, nothing))
+	must(t, a.attach(t.Context(), "instance", namedvolume.Mount{ID: "a", Exclusive: "/db"}, nil, nothing))
+	must(t, a.attach(t.Context(), "reader", namedvolume.Mount{ID: "a"}, nil, nothing))
+	a.Mounts = &volume.Mounts{UsersDir: a.UsersDir, Volumes: a.Volumes, Exists: a.Exists}
+	waited := false
+	must(t, a.attach(t.Context(), "job", namedvolume.Mount{ID: "a", SingleWriter: true}, func(string) {
+		waited = true
+		a.running.Delete("instance")
+	}, nothing))
+	if !waited {
+		t.Error("two containers have written to the volume at the same time")
+	}
+}
+
 func TestRestoreReproducesBackup(t *testing.T) {
 	a := newAgent(t)
 	must(t, a.attach(t.Context(), "1", namedvolume.Mount{ID: "a"}, nil, func(root *os.Root) error {

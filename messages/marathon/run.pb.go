@@ -109,9 +109,11 @@ type Run struct {
 	// It continues without a client.
 	Detached bool `protobuf:"varint,16,opt,name=detached" json:"detached,omitempty"`
 	// Set if the end of its task has decided the result.
-	Termination   *termination.Termination `protobuf:"bytes,17,opt,name=termination" json:"termination,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Termination *termination.Termination `protobuf:"bytes,17,opt,name=termination" json:"termination,omitempty"`
+	// The app's volumes that it runs without, because an instance is their single writer.
+	OmittedVolumes []string `protobuf:"bytes,18,rep,name=omitted_volumes,json=omittedVolumes" json:"omitted_volumes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Run) Reset() {
@@ -259,6 +261,13 @@ func (x *Run) GetDetached() bool {
 func (x *Run) GetTermination() *termination.Termination {
 	if x != nil {
 		return x.Termination
+	}
+	return nil
+}
+
+func (x *Run) GetOmittedVolumes() []string {
+	if x != nil {
+		return x.OmittedVolumes
 	}
 	return nil
 }
@@ -710,7 +719,7 @@ var File_marathon_run_proto protoreflect.FileDescriptor
 
 const file_marathon_run_proto_rawDesc = "" +
 	"\n" +
-	"\x12marathon/run.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x1dtermination/termination.proto\"\xe3\x03\n" +
+	"\x12marathon/run.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x1dtermination/termination.proto\"\x8c\x04\n" +
 	"\x03Run\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\x12\x18\n" +
@@ -730,7 +739,8 @@ const file_marathon_run_proto_rawDesc = "" +
 	"\bended_at\x18\x0e \x01(\tR\aendedAt\x12'\n" +
 	"\x0ftimeout_seconds\x18\x0f \x01(\x01R\x0etimeoutSeconds\x12\x1a\n" +
 	"\bdetached\x18\x10 \x01(\bR\bdetached\x12A\n" +
-	"\vtermination\x18\x11 \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\x85\x01\n" +
+	"\vtermination\x18\x11 \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\x12'\n" +
+	"\x0fomitted_volumes\x18\x12 \x03(\tR\x0eomittedVolumes\"\x85\x01\n" +
 	"\tRunRecord\x12&\n" +
 	"\x03run\x18\x01 \x01(\v2\x14.troupe.marathon.RunR\x03run\x124\n" +
 	"\n" +

@@ -329,6 +329,7 @@ func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.Gr
 	m.checkClaims(p, changes)
 	m.checkExclusive(p, changes)
 	m.checkWriters(p, changes)
+	m.checkSingleWriters(p, changes)
 	m.checkDomains(p, changes)
 	p.at = ""
 	checkSuccessors(p, changes)

@@ -70,6 +70,11 @@ func volumeNames(a *pb.App) (names []string) {
 	return names
 }
 
+// isSingleWriter reports whether an app declares that no other task may write to one of its volumes.
+func isSingleWriter(_ *pb.App, volume *pb.Volume) bool {
+	return volume.GetPersistent().GetSingleWriter()
+}
+
 // newVolume adds the next generation of a name. It is created when a suitable agent is offered.
 func (m *Marathon) newVolume(s *framework.Session, name, role string, state pb.VolumeRecord_State, disk *pb.PersistentVolume) *pb.VolumeRecord {
 	g := &pb.VolumeRecord{Name: name, State: state, Role: volumeRole(role), Disk: proto.CloneOf(disk), Since: timestamp(s)}
@@ -130,6 +135,9 @@ func (m *Marathon) requireVolumes(s *framework.Session, definition *pb.App) {
 		}
 		if size := m.requestedSize(name); size > 0 {
 			g.Disk.Size = &size
+		}
+		if isSingle := isSingleWriter(definition, volume); volume.GetMode() != "RO" && isSingle != g.Disk.GetSingleWriter() {
+			g.Disk.SingleWriter = &isSingle // The last writer's declaration outlasts its app.
 		}
 		m.keepVolume(g) // The definition may fit agents that were declined.
 	}
@@ -276,6 +284,7 @@ func (m *Marathon) mountVolumes(definition *pb.App, task *mesos.TaskInfo, instan
 		mount := namedvolume.Mount{
 			ID: g.GetId(), Content: contentOf(volume), Limit: g.GetDisk().GetSize(),
 			Counter: g.GetSeen().GetCounter(), Period: volumes.LastPeriod(g.GetSeen()), Decision: g.GetSeen().GetDecision(),
+			SingleWriter: isSingleWriter(definition, volume) || g.GetDisk().GetSingleWriter(),
 		}
 		if g.GetRestored() || g.GetSeen().GetUsed() {
 			mount.Content = namedvolume.FromArchive

@@ -91,6 +91,9 @@ func (w *world) showRollout(msg actors.Message) bool {
 	case *pb.RunsFound:
 		for _, run := range msg.Runs {
 			line(run.AppId, "'"+run.Cmd+"'", run.State, map[bool]string{true: "(active)"}[run.Active], run.Message)
+			for _, name := range run.OmittedVolumes {
+				line("without", name)
+			}
 		}
 	case *pb.MovesFound:
 		for _, move := range msg.Moves {

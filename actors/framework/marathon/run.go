@@ -116,7 +116,7 @@ func (m *Marathon) addRun(s *framework.Session, definition *pb.App, settings *pb
 	r := &run{record: &pb.RunRecord{Run: settings, Definition: definition}}
 	settings.Id = strings.Join(segments(definition.GetId()), "_") + runInfix + s.NewID()
 	settings.AppId, settings.Version, settings.Cmd, settings.Args = definition.GetId(), definition.GetVersion(), definition.GetCmd(), definition.Args
-	settings.CreatedAt = timestamp(s)
+	settings.CreatedAt, settings.OmittedVolumes = timestamp(s), m.omitHeldVolumes(definition)
 	if definition.GetConfined() && confine.Size(settings) > maxShownCommand {
 		settings.Cmd, settings.Args = fmt.Sprintf("%.200s…", cmp.Or(settings.Cmd, strings.Join(settings.Args, " "))), nil
 	}

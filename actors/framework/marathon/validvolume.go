@@ -35,6 +35,9 @@ func validatePersistent(p *problems, at string, a *pb.App, volume *pb.Volume) {
 		if disk.Shared != nil {
 			p.add(at+"/persistent/shared", "requires a name: without one, each instance has its own volume")
 		}
+		if disk.GetSingleWriter() {
+			p.add(at+"/persistent/singleWriter", "requires a name: without one, only the instance writes to its volume")
+		}
 		return
 	}
 	name := appid.Volume(a.GetId(), disk.GetName())
@@ -46,6 +49,9 @@ func validatePersistent(p *problems, at string, a *pb.App, volume *pb.Volume) {
 	if disk.GetSize() > maxVolumeSize {
 		p.add(at+"/persistent/size", "expected at most %d megabytes, not %d", maxVolumeSize, disk.GetSize())
 	}
+	if disk.GetSingleWriter() && (disk.GetShared() || volume.GetMode() == "RO") {
+		p.add(at+"/persistent/singleWriter", "can't be used with 'shared: true' or the mode RO; set it in the one app that writes to the volume")
+	}
 	if a.GetInstances() > 1 && !disk.GetShared() {
 		p.add("/instances", "expected at most 1, or 'shared: true' if several instances can use the volume %s at the same time", name)
 	}
@@ -55,8 +61,8 @@ func validatePersistent(p *problems, at string, a *pb.App, volume *pb.Volume) {
 }
 
 func validatePodDisk(p *problems, at string, disk *pb.PersistentVolume) {
-	if disk.Name != nil || disk.Shared != nil || disk.NoCopy != nil {
-		p.add(at, "pods don't support name, shared and noCopy; use an app")
+	if disk.Name != nil || disk.Shared != nil || disk.NoCopy != nil || disk.SingleWriter != nil {
+		p.add(at, "pods don't support name, shared, singleWriter and noCopy; use an app")
 	}
 	if disk.Backup != nil {
 		p.add(at+"/backup", "pods have no snapshots; use an app with a named volume")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -82,6 +83,55 @@ func (m *Marathon) checkWriters(p *problems, changes []change) {
 	}
 }
 
+// checkSingleWriters rejects a second app that writes to a volume with a single writer, also in the same file.
+func (m *Marathon) checkSingleWriters(p *problems, changes []change) {
+	declares := func(a *pb.App, name string) bool {
+		mount, writes := appdata.MountOf(a, name)
+		return writes && isSingleWriter(a, a.Container.Volumes[mount.Index])
+	}
+	outside, requested := m.outsideWriters(changes), map[string][]*pb.App{}
+	for _, c := range changes {
+		for _, mount := range appdata.Mounts(c.after) {
+			isDeclared := declares(c.after, mount.Name)
+			others := requested[mount.Name]
+			if isDeclared || m.volumes.Current(mount.Name).GetDisk().GetSingleWriter() {
+				others = slices.Concat(others, outside(c, mount))
+			}
+			other := ordered.First(others, func(other *pb.App) bool { return other != c.after && (isDeclared || declares(other, mount.Name)) })
+			if other != nil && m.rights().Level(appid.Parent(mount.Name)) >= rights.Deployer { // Otherwise, the volume itself is refused.
+				p.at = c.at
+				p.add(fmt.Sprintf("/container/volumes(%d)/persistent/name", mount.Index),
+					"the volume %s allows a single writer, and %s also writes to it; give one of the two apps the mode RO, or delete it first", mount.Name, other.GetId())
+			}
+			requested[mount.Name] = append(requested[mount.Name], c.after)
+		}
+	}
+}
+
+// omitHeldVolumes removes from the definition of a run the volumes whose single writer is an instance, and returns their names.
+func (m *Marathon) omitHeldVolumes(run *pb.App) (names []string) {
+	for _, mount := range slices.Backward(appdata.Mounts(run)) {
+		if isSingleWriter(run, run.Container.Volumes[mount.Index]) && len(m.instancesOn(mount.Name)) > 0 {
+			run.Container.Volumes, names = slices.Delete(run.Container.Volumes, mount.Index, mount.Index+1), append(names, mount.Name)
+		}
+	}
+	return names
+}
+
+// releaseEffects warns once that the release of an update won't get a volume with a single writer.
+func releaseEffects(c change) (effects volumeWarnings) {
+	isWithheld := func(a *pb.App, name string) bool {
+		mount, writes := appdata.MountOf(a, name)
+		return writes && a.Release != nil && !runsItself(a) && isSingleWriter(a, a.Container.Volumes[mount.Index])
+	}
+	for _, mount := range appdata.Mounts(c.after) {
+		if isWithheld(c.after, mount.Name) && !isWithheld(c.before, mount.Name) {
+			effects.add(mount.Name, "runs its releases without the volume %s while an instance writes to it; migrate these files when the instance starts", mount.Name)
+		}
+	}
+	return effects
+}
+
 // formerWriter returns why the instances of an app wait for another app to leave one of their volumes; empty if they don't. That app
 // no longer wants to write to it, but still has an instance that does. Apps that were writing together don't wait for each other.
 func (m *Marathon) formerWriter(d *demand) string {
@@ -140,7 +190,7 @@ func checkSecondCopy(p *problems, of, run *pb.App, request *pb.StartRun) {
 		own, running := writerOf(run, mount), writerOf(of, mount)
 		own.IsRun = true
 		switch {
-		case mount.Shared:
+		case mount.Shared, isSingleWriter(of, of.Container.Volumes[mount.Index]):
 		case request.Cmd == "" && len(request.Args) == 0:
 			p.add("/cmd", "expected a command, because "+danger, of.GetId(), mount.Name)
 			return

@@ -38,7 +38,7 @@ func NameOf(volume *mesos.Volume, group string) (name string, ok bool) {
 func MountAt(location *wire.VolumeLocation) namedvolume.Mount {
 	mount := namedvolume.Mount{
 		ID: location.GetId(), Content: namedvolume.FromImage, Limit: location.GetSize(),
-		Counter: location.GetCounter(), Period: location.GetPeriod(), Decision: location.GetDecision(),
+		Counter: location.GetCounter(), Period: location.GetPeriod(), Decision: location.GetDecision(), SingleWriter: location.GetSingleWriter(),
 	}
 	if location.GetFilled() {
 		mount.Content = namedvolume.FromArchive

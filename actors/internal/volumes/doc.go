@@ -26,6 +26,8 @@
 //     with other paths in it, until it is changed after the volume was found. If it already runs, this is a critical problem.
 //  8. A task of another framework never runs the program of an app on a volume that the app doesn't share while the app's
 //     instance runs. The agent refuses the later one (SecondCopy).
+//  9. At most one task of any framework has a writable mount of a volume with a single writer. The agent refuses the later task
+//     (IsSecondWriter), and a container starts only after all processes of the former writer have ended (isolation/volume).
 //
 // Crashes and older backups can interrupt a decision at three points:
 //

@@ -27,7 +27,7 @@ func (k Knowledge) Locate() *wire.VolumeLocation {
 	r := c.GetFound().GetRecord()
 	return &wire.VolumeLocation{
 		Name: k.Name, AgentId: c.AgentId, Host: c.Host, Id: ID(c), Size: k.Wanted.GetSize(), Filled: r.GetUsed(),
-		Counter: r.GetCounter(), Period: LastPeriod(r), Decision: r.GetDecision(),
+		Counter: r.GetCounter(), Period: LastPeriod(r), Decision: r.GetDecision(), SingleWriter: k.Wanted.GetSingleWriter(),
 	}
 }
 

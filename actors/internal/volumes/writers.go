@@ -35,6 +35,30 @@ func SecondCopy(task, instance *mesos.TaskInfo) (_ namedvolume.Mount, found bool
 	return namedvolume.Mount{}, false
 }
 
+// IsSecondWriter reports whether a writable mount must be refused while a task has another one. The next instance of an app is
+// admitted, because its container waits for the end of the former one.
+func IsSecondWriter(added, running namedvolume.Mount) bool {
+	isSuccessor := added.Exclusive != "" && added.Exclusive == running.Exclusive
+	return added.ID == running.ID && (added.SingleWriter || running.SingleWriter) && !isSuccessor
+}
+
+// ProgramAt is equal for tasks that run the same program, and find a volume at the same path.
+type ProgramAt struct {
+	program Program
+	path    string
+}
+
+// ProgramOn returns the program of a task, with the path at which it writes to the volume with this persistence ID.
+func ProgramOn(task *mesos.TaskInfo, id string) ProgramAt {
+	found := ProgramAt{program: commandOf(task).Program()}
+	for _, volume := range task.GetContainer().GetVolumes() {
+		if mount := mountOf(volume); mount.Source == id && volume.GetMode() != mesos.Volume_RO {
+			found.path = mount.Path
+		}
+	}
+	return found
+}
+
 // writerOf describes a task as a writer of one of its volumes.
 func writerOf(task *mesos.TaskInfo, volume *mesos.Volume) Writer {
 	w := Writer{Command: commandOf(task), Volume: mountOf(volume)}

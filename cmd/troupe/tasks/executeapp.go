@@ -47,6 +47,7 @@ var notWithApp = strings.Fields(`name resources shell instances exit_status task
 type appRun struct {
 	ID, AppID, State, Message, TaskID string
 	Active                            bool
+	OmittedVolumes                    []string
 	Termination                       *builtin.Termination
 }
 
@@ -103,6 +104,10 @@ func (f *executeFlags) runWithApp(command *cobra.Command, args []string) error {
 		return err
 	}
 	defer c.renew(ctx)()
+	for _, name := range c.run.OmittedVolumes {
+		fmt.Fprintf(command.ErrOrStderr(), "note: the command runs without the volume %s, which only the app's instance may write to; to use its files: troupe exec %s\n",
+			cli.Printable(name), cli.Printable(c.run.AppID))
+	}
 	if !*f.interactive {
 		defer warnOfIgnoredInput(command.ErrOrStderr(), os.Stdin)
 	}

@@ -277,7 +277,7 @@ func (l *Ledger) Request() *wire.ManagedVolumes {
 		if g.State == Current {
 			request.Wanted = append(request.Wanted, &wire.WantedVolume{
 				Name: g.Name, Id: g.Id, AgentId: g.AgentId, Decision: g.Decision, Size: g.Disk.GetSize(), Problem: l.dispute(g), Seen: intendedOrNil(g),
-				AwaitedHosts: l.AwaitedHosts(g),
+				AwaitedHosts: l.AwaitedHosts(g), SingleWriter: g.Disk.GetSingleWriter(),
 			})
 		}
 	}
