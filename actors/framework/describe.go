@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/sets"
 )
 
 // Command describes a task that runs a shell command. Resources are in text form, such as "cpus:0.1;mem:32". Command
@@ -55,6 +56,9 @@ type Task struct {
 	// Volumes contains the names of existing volumes by their paths in the container. A relative name is in the framework's
 	// group, and the suffix :ro makes the mount read-only. The task must run on their host; see VolumeLocator.
 	Volumes map[string]string
+	// Set makes the task the member with this number, from 0, of a set; see package sets. A member needs a health check.
+	Set    string
+	Member int
 }
 
 // Info returns the task in the fields of Mesos' API. It panics if the resources can't be parsed.
@@ -75,6 +79,9 @@ func (t Task) Info() *mesos.TaskInfo {
 	}
 	if t.NetworkName != "" {
 		task.Discovery = &mesos.DiscoveryInfo{Visibility: mesos.DiscoveryInfo_FRAMEWORK.Enum(), Name: &t.NetworkName}
+	}
+	if t.Set != "" {
+		task.Labels = sets.WithMember(task.Labels, t.Set, t.Member)
 	}
 	if mounts := t.mounts(); t.Image != "" || t.NetworkName != "" || mounts != nil {
 		task.Container = t.container()

@@ -27,6 +27,7 @@ type Framework struct {
 	troubles   *wire.ReportTroubles
 	outbox     outbox
 	references publisher
+	stops      stopTable
 	waits      waits
 	// volumeRequests is the number of requests that all VolumeLocators have sent.
 	volumeRequests uint64
@@ -53,6 +54,7 @@ func (f *Framework) Receive(ctx actors.Context, msg actors.Message) {
 	} else if f.awaitsTeardown(ctx) {
 		f.receiveWhileFinishing(ctx, msg)
 	}
+	f.requestStops(ctx)
 	if f.publishReferences(ctx); f.outcome != nil {
 		f.abandonHeld()
 	}
@@ -90,6 +92,10 @@ func (f *Framework) receive(ctx actors.Context, msg actors.Message) {
 		f.referencesPublished(ctx, msg)
 	case *local.ReferencesDue:
 		f.references.due(ctx)
+	case *wire.StopsDecided:
+		f.stopsDecided(ctx, msg)
+	case *local.StopsDue:
+		f.stops.timer, f.stops.due = 0, true
 	case *wire.SchedulerCallRefused:
 		f.callRefused(ctx, msg)
 	case *schedulerv1.Event:

@@ -192,7 +192,10 @@ func (s *Session) Adopt(taskID string, agent *mesos.AgentID) { s.framework.tasks
 // Forget removes a task that the scheduler has given up because its agent doesn't return. The framework doesn't ask the
 // master about it any more. If the task returns, an update follows, as for every unknown task, even if the framework was
 // disconnected in the meantime.
-func (s *Session) Forget(taskID string) { s.framework.tasks.live.Delete(taskID) }
+func (s *Session) Forget(taskID string) {
+	s.framework.tasks.live.Delete(taskID)
+	s.framework.stops.byTask.Delete(taskID)
+}
 
 // Reconcile asks the master for all tasks of the framework, and again after 15 minutes. The framework also does this
 // after each subscription. The answers arrive as updates, also for tasks that the scheduler doesn't know. After a second,

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -105,7 +106,7 @@ func (f *Framework) subscribed(ctx actors.Context, event *schedulerv1.Event_Subs
 	}
 	f.link.subscribed, f.link.used = true, false
 	f.references.reset(ctx)
-	f.references.unsupported = false
+	f.references.unsupported, f.stops.due = false, true
 	f.link.backoff = 0
 	ctx.Cancel(f.link.retry)
 	f.link.heartbeat = time.Duration(event.GetHeartbeatIntervalSeconds() * float64(time.Second))
@@ -233,7 +234,7 @@ func (f *Framework) registerAgain(ctx actors.Context, reason string) bool {
 	f.disconnected(ctx, reason)
 	f.stopReconciling(ctx)
 	f.info = proto.CloneOf(f.info) // The current value may have been sent.
-	f.info.Id, f.tasks = nil, taskTable{}
+	f.info.Id, f.tasks, f.stops.byTask = nil, taskTable{}, ordered.Map[string, *stop]{}
 	scheduler.Removed(f.session(ctx))
 	f.link.backoff = 0
 	f.retryLater(ctx)

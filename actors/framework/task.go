@@ -131,6 +131,7 @@ func (f *Framework) update(ctx actors.Context, status *mesos.TaskStatus) {
 	}
 	if known.state.IsTerminal() {
 		f.tasks.retire(known)
+		f.stops.byTask.Delete(known.id)
 		f.tasks.rememberLost(known, status)
 	}
 	f.scheduler.Update(s, status)

@@ -482,6 +482,104 @@ func (*ReferencesDue) Descriptor() ([]byte, []int) {
 	return file_local_framework_proto_rawDescGZIP(), []int{8}
 }
 
+// Ask again for the stops that wait.
+type StopsDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StopsDue) Reset() {
+	*x = StopsDue{}
+	mi := &file_local_framework_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StopsDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StopsDue) ProtoMessage() {}
+
+func (x *StopsDue) ProtoReflect() protoreflect.Message {
+	mi := &file_local_framework_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StopsDue.ProtoReflect.Descriptor instead.
+func (*StopsDue) Descriptor() ([]byte, []int) {
+	return file_local_framework_proto_rawDescGZIP(), []int{9}
+}
+
+// A wire.StopMembers that has arrived at the master over HTTP. Response: wire.StopsDecided.
+type HandleStopMembers struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Request       *wire.StopMembers      `protobuf:"bytes,1,opt,name=request" json:"request,omitempty"`
+	Principal     string                 `protobuf:"bytes,2,opt,name=principal" json:"principal,omitempty"`
+	StreamId      string                 `protobuf:"bytes,3,opt,name=stream_id,json=streamId" json:"stream_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandleStopMembers) Reset() {
+	*x = HandleStopMembers{}
+	mi := &file_local_framework_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandleStopMembers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandleStopMembers) ProtoMessage() {}
+
+func (x *HandleStopMembers) ProtoReflect() protoreflect.Message {
+	mi := &file_local_framework_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandleStopMembers.ProtoReflect.Descriptor instead.
+func (*HandleStopMembers) Descriptor() ([]byte, []int) {
+	return file_local_framework_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *HandleStopMembers) GetRequest() *wire.StopMembers {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *HandleStopMembers) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *HandleStopMembers) GetStreamId() string {
+	if x != nil {
+		return x.StreamId
+	}
+	return ""
+}
+
 // A wire.PublishReferences that has arrived at the master over HTTP. Response: wire.ReferencesPublished.
 type HandlePublishReferences struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
@@ -494,7 +592,7 @@ type HandlePublishReferences struct {
 
 func (x *HandlePublishReferences) Reset() {
 	*x = HandlePublishReferences{}
-	mi := &file_local_framework_proto_msgTypes[9]
+	mi := &file_local_framework_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -506,7 +604,7 @@ func (x *HandlePublishReferences) String() string {
 func (*HandlePublishReferences) ProtoMessage() {}
 
 func (x *HandlePublishReferences) ProtoReflect() protoreflect.Message {
-	mi := &file_local_framework_proto_msgTypes[9]
+	mi := &file_local_framework_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -519,7 +617,7 @@ func (x *HandlePublishReferences) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandlePublishReferences.ProtoReflect.Descriptor instead.
 func (*HandlePublishReferences) Descriptor() ([]byte, []int) {
-	return file_local_framework_proto_rawDescGZIP(), []int{9}
+	return file_local_framework_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *HandlePublishReferences) GetRequest() *wire.PublishReferences {
@@ -547,7 +645,7 @@ var File_local_framework_proto protoreflect.FileDescriptor
 
 const file_local_framework_proto_rawDesc = "" +
 	"\n" +
-	"\x15local/framework.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a\x15wire/frameworks.proto\"\x9c\x03\n" +
+	"\x15local/framework.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a\x15wire/frameworks.proto\x1a\x0fwire/sets.proto\"\x9c\x03\n" +
 	"\x0fFrameworkConfig\x12+\n" +
 	"\x04info\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\x04info\x12)\n" +
 	"\x10suppressed_roles\x18\x02 \x03(\tR\x0fsuppressedRoles\x12Q\n" +
@@ -573,7 +671,13 @@ const file_local_framework_proto_rawDesc = "" +
 	"\x11HeartbeatCheckDue\"\x13\n" +
 	"\x11ReconciliationDue\"\x18\n" +
 	"\x16FinalReconciliationDue\"\x0f\n" +
-	"\rReferencesDue\"\x8e\x01\n" +
+	"\rReferencesDue\"\n" +
+	"\n" +
+	"\bStopsDue\"\x82\x01\n" +
+	"\x11HandleStopMembers\x122\n" +
+	"\arequest\x18\x01 \x01(\v2\x18.troupe.wire.StopMembersR\arequest\x12\x1c\n" +
+	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1b\n" +
+	"\tstream_id\x18\x03 \x01(\tR\bstreamId\"\x8e\x01\n" +
 	"\x17HandlePublishReferences\x128\n" +
 	"\arequest\x18\x01 \x01(\v2\x1e.troupe.wire.PublishReferencesR\arequest\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1b\n" +
@@ -591,7 +695,7 @@ func file_local_framework_proto_rawDescGZIP() []byte {
 	return file_local_framework_proto_rawDescData
 }
 
-var file_local_framework_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_local_framework_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_local_framework_proto_goTypes = []any{
 	(*FrameworkConfig)(nil),            // 0: troupe.local.FrameworkConfig
 	(*FrameworkWaiting)(nil),           // 1: troupe.local.FrameworkWaiting
@@ -602,20 +706,24 @@ var file_local_framework_proto_goTypes = []any{
 	(*ReconciliationDue)(nil),          // 6: troupe.local.ReconciliationDue
 	(*FinalReconciliationDue)(nil),     // 7: troupe.local.FinalReconciliationDue
 	(*ReferencesDue)(nil),              // 8: troupe.local.ReferencesDue
-	(*HandlePublishReferences)(nil),    // 9: troupe.local.HandlePublishReferences
-	(*v1.FrameworkInfo)(nil),           // 10: mesos.v1.FrameworkInfo
-	(*scheduler.OfferConstraints)(nil), // 11: mesos.v1.scheduler.OfferConstraints
-	(*wire.PublishReferences)(nil),     // 12: troupe.wire.PublishReferences
+	(*StopsDue)(nil),                   // 9: troupe.local.StopsDue
+	(*HandleStopMembers)(nil),          // 10: troupe.local.HandleStopMembers
+	(*HandlePublishReferences)(nil),    // 11: troupe.local.HandlePublishReferences
+	(*v1.FrameworkInfo)(nil),           // 12: mesos.v1.FrameworkInfo
+	(*scheduler.OfferConstraints)(nil), // 13: mesos.v1.scheduler.OfferConstraints
+	(*wire.StopMembers)(nil),           // 14: troupe.wire.StopMembers
+	(*wire.PublishReferences)(nil),     // 15: troupe.wire.PublishReferences
 }
 var file_local_framework_proto_depIdxs = []int32{
-	10, // 0: troupe.local.FrameworkConfig.info:type_name -> mesos.v1.FrameworkInfo
-	11, // 1: troupe.local.FrameworkConfig.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	12, // 2: troupe.local.HandlePublishReferences.request:type_name -> troupe.wire.PublishReferences
-	3,  // [3:3] is the sub-list for method output_type
-	3,  // [3:3] is the sub-list for method input_type
-	3,  // [3:3] is the sub-list for extension type_name
-	3,  // [3:3] is the sub-list for extension extendee
-	0,  // [0:3] is the sub-list for field type_name
+	12, // 0: troupe.local.FrameworkConfig.info:type_name -> mesos.v1.FrameworkInfo
+	13, // 1: troupe.local.FrameworkConfig.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	14, // 2: troupe.local.HandleStopMembers.request:type_name -> troupe.wire.StopMembers
+	15, // 3: troupe.local.HandlePublishReferences.request:type_name -> troupe.wire.PublishReferences
+	4,  // [4:4] is the sub-list for method output_type
+	4,  // [4:4] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_local_framework_proto_init() }
@@ -629,7 +737,7 @@ func file_local_framework_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_framework_proto_rawDesc), len(file_local_framework_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

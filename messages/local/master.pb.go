@@ -700,6 +700,43 @@ func (*HeartbeatDue) Descriptor() ([]byte, []int) {
 	return file_local_master_proto_rawDescGZIP(), []int{10}
 }
 
+// Advance the clock of the sets by a second.
+type SetsDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetsDue) Reset() {
+	*x = SetsDue{}
+	mi := &file_local_master_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetsDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetsDue) ProtoMessage() {}
+
+func (x *SetsDue) ProtoReflect() protoreflect.Message {
+	mi := &file_local_master_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetsDue.ProtoReflect.Descriptor instead.
+func (*SetsDue) Descriptor() ([]byte, []int) {
+	return file_local_master_proto_rawDescGZIP(), []int{11}
+}
+
 // Remove expired entries from the registry.
 type RegistryPruningDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -709,7 +746,7 @@ type RegistryPruningDue struct {
 
 func (x *RegistryPruningDue) Reset() {
 	*x = RegistryPruningDue{}
-	mi := &file_local_master_proto_msgTypes[11]
+	mi := &file_local_master_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +758,7 @@ func (x *RegistryPruningDue) String() string {
 func (*RegistryPruningDue) ProtoMessage() {}
 
 func (x *RegistryPruningDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_master_proto_msgTypes[11]
+	mi := &file_local_master_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +771,7 @@ func (x *RegistryPruningDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryPruningDue.ProtoReflect.Descriptor instead.
 func (*RegistryPruningDue) Descriptor() ([]byte, []int) {
-	return file_local_master_proto_rawDescGZIP(), []int{11}
+	return file_local_master_proto_rawDescGZIP(), []int{12}
 }
 
 var File_local_master_proto protoreflect.FileDescriptor
@@ -783,7 +820,8 @@ const file_local_master_proto_rawDesc = "" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\"\x10\n" +
 	"\x0eOfferExpiryDue\"\x14\n" +
 	"\x12OfferContentionDue\"\x0e\n" +
-	"\fHeartbeatDue\"\x14\n" +
+	"\fHeartbeatDue\"\t\n" +
+	"\aSetsDue\"\x14\n" +
 	"\x12RegistryPruningDueB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
@@ -798,7 +836,7 @@ func file_local_master_proto_rawDescGZIP() []byte {
 	return file_local_master_proto_rawDescData
 }
 
-var file_local_master_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_local_master_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_local_master_proto_goTypes = []any{
 	(*MasterConfig)(nil),           // 0: troupe.local.MasterConfig
 	(*AllocatorRestarted)(nil),     // 1: troupe.local.AllocatorRestarted
@@ -811,13 +849,14 @@ var file_local_master_proto_goTypes = []any{
 	(*OfferExpiryDue)(nil),         // 8: troupe.local.OfferExpiryDue
 	(*OfferContentionDue)(nil),     // 9: troupe.local.OfferContentionDue
 	(*HeartbeatDue)(nil),           // 10: troupe.local.HeartbeatDue
-	(*RegistryPruningDue)(nil),     // 11: troupe.local.RegistryPruningDue
-	(*v1.MasterInfo)(nil),          // 12: mesos.v1.MasterInfo
-	(*v1.WeightInfo)(nil),          // 13: mesos.v1.WeightInfo
+	(*SetsDue)(nil),                // 11: troupe.local.SetsDue
+	(*RegistryPruningDue)(nil),     // 12: troupe.local.RegistryPruningDue
+	(*v1.MasterInfo)(nil),          // 13: mesos.v1.MasterInfo
+	(*v1.WeightInfo)(nil),          // 14: mesos.v1.WeightInfo
 }
 var file_local_master_proto_depIdxs = []int32{
-	12, // 0: troupe.local.MasterConfig.info:type_name -> mesos.v1.MasterInfo
-	13, // 1: troupe.local.MasterConfig.weights:type_name -> mesos.v1.WeightInfo
+	13, // 0: troupe.local.MasterConfig.info:type_name -> mesos.v1.MasterInfo
+	14, // 1: troupe.local.MasterConfig.weights:type_name -> mesos.v1.WeightInfo
 	2,  // [2:2] is the sub-list for method output_type
 	2,  // [2:2] is the sub-list for method input_type
 	2,  // [2:2] is the sub-list for extension type_name
@@ -836,7 +875,7 @@ func file_local_master_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_master_proto_rawDesc), len(file_local_master_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -30,9 +30,11 @@ type HandleOperatorCall struct {
 	// The authenticated principal; empty without authentication.
 	Principal string `protobuf:"bytes,2,opt,name=principal" json:"principal,omitempty"`
 	// Permissions for the actions that the call may need. Actions that are not listed are allowed.
-	Rights        []*Rights `protobuf:"bytes,3,rep,name=rights" json:"rights,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Rights []*Rights `protobuf:"bytes,3,rep,name=rights" json:"rights,omitempty"`
+	// For DRAIN_AGENT: don't wait for the members of sets.
+	IgnoreDisruptionLimit bool `protobuf:"varint,4,opt,name=ignore_disruption_limit,json=ignoreDisruptionLimit" json:"ignore_disruption_limit,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *HandleOperatorCall) Reset() {
@@ -84,6 +86,13 @@ func (x *HandleOperatorCall) GetRights() []*Rights {
 		return x.Rights
 	}
 	return nil
+}
+
+func (x *HandleOperatorCall) GetIgnoreDisruptionLimit() bool {
+	if x != nil {
+		return x.IgnoreDisruptionLimit
+	}
+	return false
 }
 
 // gateway to master: kill a task as its framework would. Response: CallAnswered with status 200 after the agent was
@@ -352,11 +361,12 @@ var File_local_operator_proto protoreflect.FileDescriptor
 
 const file_local_operator_proto_rawDesc = "" +
 	"\n" +
-	"\x14local/operator.proto\x12\ftroupe.local\x1a\x1cmesos/v1/master/master.proto\x1a\x14mesos/v1/mesos.proto\x1a\x12local/rights.proto\"\x8b\x01\n" +
+	"\x14local/operator.proto\x12\ftroupe.local\x1a\x1cmesos/v1/master/master.proto\x1a\x14mesos/v1/mesos.proto\x1a\x12local/rights.proto\"\xc3\x01\n" +
 	"\x12HandleOperatorCall\x12)\n" +
 	"\x04call\x18\x01 \x01(\v2\x15.mesos.v1.master.CallR\x04call\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12,\n" +
-	"\x06rights\x18\x03 \x03(\v2\x14.troupe.local.RightsR\x06rights\"\xdf\x01\n" +
+	"\x06rights\x18\x03 \x03(\v2\x14.troupe.local.RightsR\x06rights\x126\n" +
+	"\x17ignore_disruption_limit\x18\x04 \x01(\bR\x15ignoreDisruptionLimit\"\xdf\x01\n" +
 	"\x13KillTaskForOperator\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12)\n" +
 	"\atask_id\x18\x02 \x01(\v2\x10.mesos.v1.TaskIDR\x06taskId\x125\n" +

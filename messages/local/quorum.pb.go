@@ -1234,6 +1234,7 @@ type InstanceCall struct {
 	//	*InstanceCall_Volumes
 	//	*InstanceCall_SyncVolumes
 	//	*InstanceCall_PublishReferences
+	//	*InstanceCall_StopMembers
 	Call          isInstanceCall_Call `protobuf_oneof:"call"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1339,6 +1340,15 @@ func (x *InstanceCall) GetPublishReferences() *wire.PublishReferences {
 	return nil
 }
 
+func (x *InstanceCall) GetStopMembers() *wire.StopMembers {
+	if x != nil {
+		if x, ok := x.Call.(*InstanceCall_StopMembers); ok {
+			return x.StopMembers
+		}
+	}
+	return nil
+}
+
 type isInstanceCall_Call interface {
 	isInstanceCall_Call()
 }
@@ -1371,6 +1381,10 @@ type InstanceCall_PublishReferences struct {
 	PublishReferences *wire.PublishReferences `protobuf:"bytes,72,opt,name=publish_references,json=publishReferences,oneof"`
 }
 
+type InstanceCall_StopMembers struct {
+	StopMembers *wire.StopMembers `protobuf:"bytes,73,opt,name=stop_members,json=stopMembers,oneof"`
+}
+
 func (*InstanceCall_Stand) isInstanceCall_Call() {}
 
 func (*InstanceCall_Read) isInstanceCall_Call() {}
@@ -1385,6 +1399,8 @@ func (*InstanceCall_SyncVolumes) isInstanceCall_Call() {}
 
 func (*InstanceCall_PublishReferences) isInstanceCall_Call() {}
 
+func (*InstanceCall_StopMembers) isInstanceCall_Call() {}
+
 type InstanceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Answer:
@@ -1396,6 +1412,7 @@ type InstanceResponse struct {
 	//	*InstanceResponse_Volumes
 	//	*InstanceResponse_VolumesSynced
 	//	*InstanceResponse_ReferencesPublished
+	//	*InstanceResponse_StopsDecided
 	Answer        isInstanceResponse_Answer `protobuf_oneof:"answer"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1501,6 +1518,15 @@ func (x *InstanceResponse) GetReferencesPublished() *wire.ReferencesPublished {
 	return nil
 }
 
+func (x *InstanceResponse) GetStopsDecided() *wire.StopsDecided {
+	if x != nil {
+		if x, ok := x.Answer.(*InstanceResponse_StopsDecided); ok {
+			return x.StopsDecided
+		}
+	}
+	return nil
+}
+
 type isInstanceResponse_Answer interface {
 	isInstanceResponse_Answer()
 }
@@ -1533,6 +1559,10 @@ type InstanceResponse_ReferencesPublished struct {
 	ReferencesPublished *wire.ReferencesPublished `protobuf:"bytes,72,opt,name=references_published,json=referencesPublished,oneof"`
 }
 
+type InstanceResponse_StopsDecided struct {
+	StopsDecided *wire.StopsDecided `protobuf:"bytes,73,opt,name=stops_decided,json=stopsDecided,oneof"`
+}
+
 func (*InstanceResponse_Standing) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_Fetched) isInstanceResponse_Answer() {}
@@ -1546,6 +1576,8 @@ func (*InstanceResponse_Volumes) isInstanceResponse_Answer() {}
 func (*InstanceResponse_VolumesSynced) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_ReferencesPublished) isInstanceResponse_Answer() {}
+
+func (*InstanceResponse_StopsDecided) isInstanceResponse_Answer() {}
 
 // Asks the leading master for ClusterVersions.
 type ListVersions struct {
@@ -3185,7 +3217,7 @@ var File_local_quorum_proto protoreflect.FileDescriptor
 
 const file_local_quorum_proto_rawDesc = "" +
 	"\n" +
-	"\x12local/quorum.proto\x12\ftroupe.local\x1a\x15local/registrar.proto\x1a\x13local/volumes.proto\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/quorum.proto\x1a\x15wire/frameworks.proto\x1a\x12wire/volumes.proto\"\x88\x02\n" +
+	"\x12local/quorum.proto\x12\ftroupe.local\x1a\x15local/registrar.proto\x1a\x13local/volumes.proto\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/quorum.proto\x1a\x15wire/frameworks.proto\x1a\x0fwire/sets.proto\x1a\x12wire/volumes.proto\"\x88\x02\n" +
 	"\fQuorumConfig\x12\x18\n" +
 	"\amembers\x18\x01 \x03(\tR\amembers\x12\x12\n" +
 	"\x04self\x18\x02 \x01(\tR\x04self\x12\x17\n" +
@@ -3273,7 +3305,7 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12\x1c\n" +
 	"\telsewhere\x18\x04 \x01(\bR\telsewhere\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12!\n" +
-	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\xb7\x03\n" +
+	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\xf6\x03\n" +
 	"\fInstanceCall\x126\n" +
 	"\x05stand\x18\x01 \x01(\v2\x1e.troupe.local.RegisterInstanceH\x00R\x05stand\x12/\n" +
 	"\x04read\x18\x02 \x01(\v2\x19.troupe.local.ReadEntriesH\x00R\x04read\x125\n" +
@@ -3281,8 +3313,9 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\bversions\x18\x04 \x01(\v2\x1a.troupe.local.ListVersionsH\x00R\bversions\x125\n" +
 	"\avolumes\x18F \x01(\v2\x19.troupe.local.ListVolumesH\x00R\avolumes\x12=\n" +
 	"\fsync_volumes\x18G \x01(\v2\x18.troupe.wire.SyncVolumesH\x00R\vsyncVolumes\x12O\n" +
-	"\x12publish_references\x18H \x01(\v2\x1e.troupe.wire.PublishReferencesH\x00R\x11publishReferencesB\x06\n" +
-	"\x04call\"\xe0\x03\n" +
+	"\x12publish_references\x18H \x01(\v2\x1e.troupe.wire.PublishReferencesH\x00R\x11publishReferences\x12=\n" +
+	"\fstop_members\x18I \x01(\v2\x18.troupe.wire.StopMembersH\x00R\vstopMembersB\x06\n" +
+	"\x04call\"\xa2\x04\n" +
 	"\x10InstanceResponse\x12>\n" +
 	"\bstanding\x18\x01 \x01(\v2 .troupe.local.InstanceRegisteredH\x00R\bstanding\x128\n" +
 	"\afetched\x18\x02 \x01(\v2\x1c.troupe.local.EntriesFetchedH\x00R\afetched\x125\n" +
@@ -3290,7 +3323,8 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\bversions\x18\x04 \x01(\v2\x1d.troupe.local.ClusterVersionsH\x00R\bversions\x128\n" +
 	"\avolumes\x18F \x01(\v2\x1c.troupe.local.ClusterVolumesH\x00R\avolumes\x12C\n" +
 	"\x0evolumes_synced\x18G \x01(\v2\x1a.troupe.wire.VolumesSyncedH\x00R\rvolumesSynced\x12U\n" +
-	"\x14references_published\x18H \x01(\v2 .troupe.wire.ReferencesPublishedH\x00R\x13referencesPublishedB\b\n" +
+	"\x14references_published\x18H \x01(\v2 .troupe.wire.ReferencesPublishedH\x00R\x13referencesPublished\x12@\n" +
+	"\rstops_decided\x18I \x01(\v2\x19.troupe.wire.StopsDecidedH\x00R\fstopsDecidedB\b\n" +
 	"\x06answer\",\n" +
 	"\fListVersions\x12\x1c\n" +
 	"\tframework\x18\x01 \x01(\tR\tframework\"\xbd\x03\n" +
@@ -3488,12 +3522,14 @@ var file_local_quorum_proto_goTypes = []any{
 	(*ListVolumes)(nil),              // 51: troupe.local.ListVolumes
 	(*wire.SyncVolumes)(nil),         // 52: troupe.wire.SyncVolumes
 	(*wire.PublishReferences)(nil),   // 53: troupe.wire.PublishReferences
-	(*EntriesFetched)(nil),           // 54: troupe.local.EntriesFetched
-	(*EntriesStored)(nil),            // 55: troupe.local.EntriesStored
-	(*ClusterVolumes)(nil),           // 56: troupe.local.ClusterVolumes
-	(*wire.VolumesSynced)(nil),       // 57: troupe.wire.VolumesSynced
-	(*wire.ReferencesPublished)(nil), // 58: troupe.wire.ReferencesPublished
-	(*v1.Value_Scalar)(nil),          // 59: mesos.v1.Value.Scalar
+	(*wire.StopMembers)(nil),         // 54: troupe.wire.StopMembers
+	(*EntriesFetched)(nil),           // 55: troupe.local.EntriesFetched
+	(*EntriesStored)(nil),            // 56: troupe.local.EntriesStored
+	(*ClusterVolumes)(nil),           // 57: troupe.local.ClusterVolumes
+	(*wire.VolumesSynced)(nil),       // 58: troupe.wire.VolumesSynced
+	(*wire.ReferencesPublished)(nil), // 59: troupe.wire.ReferencesPublished
+	(*wire.StopsDecided)(nil),        // 60: troupe.wire.StopsDecided
+	(*v1.Value_Scalar)(nil),          // 61: mesos.v1.Value.Scalar
 }
 var file_local_quorum_proto_depIdxs = []int32{
 	45, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
@@ -3516,40 +3552,42 @@ var file_local_quorum_proto_depIdxs = []int32{
 	51, // 17: troupe.local.InstanceCall.volumes:type_name -> troupe.local.ListVolumes
 	52, // 18: troupe.local.InstanceCall.sync_volumes:type_name -> troupe.wire.SyncVolumes
 	53, // 19: troupe.local.InstanceCall.publish_references:type_name -> troupe.wire.PublishReferences
-	15, // 20: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
-	54, // 21: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
-	55, // 22: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
-	19, // 23: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
-	56, // 24: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
-	57, // 25: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
-	58, // 26: troupe.local.InstanceResponse.references_published:type_name -> troupe.wire.ReferencesPublished
-	22, // 27: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
-	43, // 28: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
-	21, // 29: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
-	20, // 30: troupe.local.ClusterVersions.firewalls:type_name -> troupe.local.HostFirewall
-	44, // 31: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
-	29, // 32: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
-	12, // 33: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
-	26, // 34: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
-	24, // 35: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
-	25, // 36: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
-	0,  // 37: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
-	48, // 38: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
-	32, // 39: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
-	48, // 40: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
-	50, // 41: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
-	48, // 42: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
-	50, // 43: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
-	32, // 44: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
-	25, // 45: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
-	37, // 46: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
-	33, // 47: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
-	59, // 48: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	49, // [49:49] is the sub-list for method output_type
-	49, // [49:49] is the sub-list for method input_type
-	49, // [49:49] is the sub-list for extension type_name
-	49, // [49:49] is the sub-list for extension extendee
-	0,  // [0:49] is the sub-list for field type_name
+	54, // 20: troupe.local.InstanceCall.stop_members:type_name -> troupe.wire.StopMembers
+	15, // 21: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
+	55, // 22: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
+	56, // 23: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
+	19, // 24: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
+	57, // 25: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
+	58, // 26: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
+	59, // 27: troupe.local.InstanceResponse.references_published:type_name -> troupe.wire.ReferencesPublished
+	60, // 28: troupe.local.InstanceResponse.stops_decided:type_name -> troupe.wire.StopsDecided
+	22, // 29: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
+	43, // 30: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
+	21, // 31: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
+	20, // 32: troupe.local.ClusterVersions.firewalls:type_name -> troupe.local.HostFirewall
+	44, // 33: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
+	29, // 34: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
+	12, // 35: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
+	26, // 36: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
+	24, // 37: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
+	25, // 38: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
+	0,  // 39: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
+	48, // 40: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
+	32, // 41: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
+	48, // 42: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
+	50, // 43: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
+	48, // 44: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
+	50, // 45: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
+	32, // 46: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
+	25, // 47: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
+	37, // 48: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
+	33, // 49: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
+	61, // 50: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	51, // [51:51] is the sub-list for method output_type
+	51, // [51:51] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_local_quorum_proto_init() }
@@ -3567,6 +3605,7 @@ func file_local_quorum_proto_init() {
 		(*InstanceCall_Volumes)(nil),
 		(*InstanceCall_SyncVolumes)(nil),
 		(*InstanceCall_PublishReferences)(nil),
+		(*InstanceCall_StopMembers)(nil),
 	}
 	file_local_quorum_proto_msgTypes[16].OneofWrappers = []any{
 		(*InstanceResponse_Standing)(nil),
@@ -3576,6 +3615,7 @@ func file_local_quorum_proto_init() {
 		(*InstanceResponse_Volumes)(nil),
 		(*InstanceResponse_VolumesSynced)(nil),
 		(*InstanceResponse_ReferencesPublished)(nil),
+		(*InstanceResponse_StopsDecided)(nil),
 	}
 	file_local_quorum_proto_msgTypes[22].OneofWrappers = []any{
 		(*QuorumCommand_BeginEpoch)(nil),

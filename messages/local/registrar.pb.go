@@ -12,6 +12,7 @@ import (
 	quota "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 	references "github.com/troupe-project/troupe/messages/references"
 	routing "github.com/troupe-project/troupe/messages/routing"
+	sets "github.com/troupe-project/troupe/messages/sets"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -208,6 +209,7 @@ type Registry struct {
 	// Unset until the network "troupe" is first used.
 	Network       *routing.Allocation  `protobuf:"bytes,56,opt,name=network" json:"network,omitempty"`
 	References    []*references.Stored `protobuf:"bytes,57,rep,name=references" json:"references,omitempty"`
+	StopGrants    []*sets.Grant        `protobuf:"bytes,58,rep,name=stop_grants,json=stopGrants" json:"stop_grants,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -319,13 +321,22 @@ func (x *Registry) GetReferences() []*references.Stored {
 	return nil
 }
 
+func (x *Registry) GetStopGrants() []*sets.Grant {
+	if x != nil {
+		return x.StopGrants
+	}
+	return nil
+}
+
 type RegisteredAgent struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Info        *v1.AgentInfo          `protobuf:"bytes,1,opt,name=info" json:"info,omitempty"`
 	DrainInfo   *v1.DrainInfo          `protobuf:"bytes,2,opt,name=drain_info,json=drainInfo" json:"drain_info,omitempty"`
 	Deactivated bool                   `protobuf:"varint,3,opt,name=deactivated" json:"deactivated,omitempty"`
 	// It is a Mesos agent, which finds a new leader only through ZooKeeper.
-	Libprocess    bool `protobuf:"varint,4,opt,name=libprocess" json:"libprocess,omitempty"`
+	Libprocess bool `protobuf:"varint,4,opt,name=libprocess" json:"libprocess,omitempty"`
+	// A master of version 0.2.0 ignores it, and follows drain_info.
+	HeldDrain     *sets.HeldDrain `protobuf:"bytes,5,opt,name=held_drain,json=heldDrain" json:"held_drain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -388,6 +399,13 @@ func (x *RegisteredAgent) GetLibprocess() bool {
 	return false
 }
 
+func (x *RegisteredAgent) GetHeldDrain() *sets.HeldDrain {
+	if x != nil {
+		return x.HeldDrain
+	}
+	return nil
+}
+
 type UnreachableAgent struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Id          *v1.AgentID            `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
@@ -397,7 +415,8 @@ type UnreachableAgent struct {
 	// Empty if an older master wrote the entry.
 	Hostname string `protobuf:"bytes,5,opt,name=hostname" json:"hostname,omitempty"`
 	// It is a Mesos agent that didn't re-register after a failover.
-	Libprocess    bool `protobuf:"varint,6,opt,name=libprocess" json:"libprocess,omitempty"`
+	Libprocess    bool            `protobuf:"varint,6,opt,name=libprocess" json:"libprocess,omitempty"`
+	HeldDrain     *sets.HeldDrain `protobuf:"bytes,7,opt,name=held_drain,json=heldDrain" json:"held_drain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -472,6 +491,13 @@ func (x *UnreachableAgent) GetLibprocess() bool {
 		return x.Libprocess
 	}
 	return false
+}
+
+func (x *UnreachableAgent) GetHeldDrain() *sets.HeldDrain {
+	if x != nil {
+		return x.HeldDrain
+	}
+	return nil
 }
 
 type RegisteredFramework struct {
@@ -631,6 +657,7 @@ type ApplyRegistryOperation struct {
 	//	*ApplyRegistryOperation_SetAlertEntries
 	//	*ApplyRegistryOperation_SetSnapshotRecord
 	//	*ApplyRegistryOperation_ChangeReferences
+	//	*ApplyRegistryOperation_ChangeStopGrants
 	//	*ApplyRegistryOperation_AllocateNetwork
 	Operation     isApplyRegistryOperation_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
@@ -861,6 +888,15 @@ func (x *ApplyRegistryOperation) GetChangeReferences() *ChangeReferences {
 	return nil
 }
 
+func (x *ApplyRegistryOperation) GetChangeStopGrants() *ChangeStopGrants {
+	if x != nil {
+		if x, ok := x.Operation.(*ApplyRegistryOperation_ChangeStopGrants); ok {
+			return x.ChangeStopGrants
+		}
+	}
+	return nil
+}
+
 func (x *ApplyRegistryOperation) GetAllocateNetwork() *routing.Allocation {
 	if x != nil {
 		if x, ok := x.Operation.(*ApplyRegistryOperation_AllocateNetwork); ok {
@@ -954,6 +990,10 @@ type ApplyRegistryOperation_ChangeReferences struct {
 	ChangeReferences *ChangeReferences `protobuf:"bytes,34,opt,name=change_references,json=changeReferences,oneof"`
 }
 
+type ApplyRegistryOperation_ChangeStopGrants struct {
+	ChangeStopGrants *ChangeStopGrants `protobuf:"bytes,35,opt,name=change_stop_grants,json=changeStopGrants,oneof"`
+}
+
 type ApplyRegistryOperation_AllocateNetwork struct {
 	AllocateNetwork *routing.Allocation `protobuf:"bytes,56,opt,name=allocate_network,json=allocateNetwork,oneof"`
 }
@@ -997,6 +1037,8 @@ func (*ApplyRegistryOperation_SetAlertEntries) isApplyRegistryOperation_Operatio
 func (*ApplyRegistryOperation_SetSnapshotRecord) isApplyRegistryOperation_Operation() {}
 
 func (*ApplyRegistryOperation_ChangeReferences) isApplyRegistryOperation_Operation() {}
+
+func (*ApplyRegistryOperation_ChangeStopGrants) isApplyRegistryOperation_Operation() {}
 
 func (*ApplyRegistryOperation_AllocateNetwork) isApplyRegistryOperation_Operation() {}
 
@@ -1377,8 +1419,9 @@ type SetAgentDrain struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	AgentId *v1.AgentID            `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
 	// Unset: not draining.
-	DrainInfo     *v1.DrainInfo `protobuf:"bytes,2,opt,name=drain_info,json=drainInfo" json:"drain_info,omitempty"`
-	Deactivated   bool          `protobuf:"varint,3,opt,name=deactivated" json:"deactivated,omitempty"`
+	DrainInfo     *v1.DrainInfo   `protobuf:"bytes,2,opt,name=drain_info,json=drainInfo" json:"drain_info,omitempty"`
+	Deactivated   bool            `protobuf:"varint,3,opt,name=deactivated" json:"deactivated,omitempty"`
+	HeldDrain     *sets.HeldDrain `protobuf:"bytes,4,opt,name=held_drain,json=heldDrain" json:"held_drain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1432,6 +1475,13 @@ func (x *SetAgentDrain) GetDeactivated() bool {
 		return x.Deactivated
 	}
 	return false
+}
+
+func (x *SetAgentDrain) GetHeldDrain() *sets.HeldDrain {
+	if x != nil {
+		return x.HeldDrain
+	}
+	return nil
 }
 
 type SetWeights struct {
@@ -1672,6 +1722,59 @@ func (x *ChangeReferences) GetDelete() []string {
 	return nil
 }
 
+type ChangeStopGrants struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Put   []*sets.Grant          `protobuf:"bytes,1,rep,name=put" json:"put,omitempty"`
+	// Values of Grant.key.
+	Delete        []string `protobuf:"bytes,2,rep,name=delete" json:"delete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeStopGrants) Reset() {
+	*x = ChangeStopGrants{}
+	mi := &file_local_registrar_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeStopGrants) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeStopGrants) ProtoMessage() {}
+
+func (x *ChangeStopGrants) ProtoReflect() protoreflect.Message {
+	mi := &file_local_registrar_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeStopGrants.ProtoReflect.Descriptor instead.
+func (*ChangeStopGrants) Descriptor() ([]byte, []int) {
+	return file_local_registrar_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ChangeStopGrants) GetPut() []*sets.Grant {
+	if x != nil {
+		return x.Put
+	}
+	return nil
+}
+
+func (x *ChangeStopGrants) GetDelete() []string {
+	if x != nil {
+		return x.Delete
+	}
+	return nil
+}
+
 type CompleteFramework struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unset: no completed framework is added.
@@ -1684,7 +1787,7 @@ type CompleteFramework struct {
 
 func (x *CompleteFramework) Reset() {
 	*x = CompleteFramework{}
-	mi := &file_local_registrar_proto_msgTypes[22]
+	mi := &file_local_registrar_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +1799,7 @@ func (x *CompleteFramework) String() string {
 func (*CompleteFramework) ProtoMessage() {}
 
 func (x *CompleteFramework) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[22]
+	mi := &file_local_registrar_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1812,7 @@ func (x *CompleteFramework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteFramework.ProtoReflect.Descriptor instead.
 func (*CompleteFramework) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{22}
+	return file_local_registrar_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CompleteFramework) GetFramework() *RegisteredFramework {
@@ -1740,7 +1843,7 @@ type KnownServices struct {
 
 func (x *KnownServices) Reset() {
 	*x = KnownServices{}
-	mi := &file_local_registrar_proto_msgTypes[23]
+	mi := &file_local_registrar_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1752,7 +1855,7 @@ func (x *KnownServices) String() string {
 func (*KnownServices) ProtoMessage() {}
 
 func (x *KnownServices) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[23]
+	mi := &file_local_registrar_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1765,7 +1868,7 @@ func (x *KnownServices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownServices.ProtoReflect.Descriptor instead.
 func (*KnownServices) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{23}
+	return file_local_registrar_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *KnownServices) GetServices() []*KnownService {
@@ -1795,7 +1898,7 @@ type KnownService struct {
 
 func (x *KnownService) Reset() {
 	*x = KnownService{}
-	mi := &file_local_registrar_proto_msgTypes[24]
+	mi := &file_local_registrar_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1807,7 +1910,7 @@ func (x *KnownService) String() string {
 func (*KnownService) ProtoMessage() {}
 
 func (x *KnownService) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[24]
+	mi := &file_local_registrar_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1820,7 +1923,7 @@ func (x *KnownService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownService.ProtoReflect.Descriptor instead.
 func (*KnownService) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{24}
+	return file_local_registrar_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *KnownService) GetName() string {
@@ -1853,7 +1956,7 @@ type ListServices struct {
 
 func (x *ListServices) Reset() {
 	*x = ListServices{}
-	mi := &file_local_registrar_proto_msgTypes[25]
+	mi := &file_local_registrar_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1865,7 +1968,7 @@ func (x *ListServices) String() string {
 func (*ListServices) ProtoMessage() {}
 
 func (x *ListServices) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[25]
+	mi := &file_local_registrar_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1878,7 +1981,7 @@ func (x *ListServices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServices.ProtoReflect.Descriptor instead.
 func (*ListServices) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{25}
+	return file_local_registrar_proto_rawDescGZIP(), []int{26}
 }
 
 // Changes the state of the alerter. The values are troupe.alerts.Record.
@@ -1892,7 +1995,7 @@ type SetAlertEntries struct {
 
 func (x *SetAlertEntries) Reset() {
 	*x = SetAlertEntries{}
-	mi := &file_local_registrar_proto_msgTypes[26]
+	mi := &file_local_registrar_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1904,7 +2007,7 @@ func (x *SetAlertEntries) String() string {
 func (*SetAlertEntries) ProtoMessage() {}
 
 func (x *SetAlertEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[26]
+	mi := &file_local_registrar_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1917,7 +2020,7 @@ func (x *SetAlertEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAlertEntries.ProtoReflect.Descriptor instead.
 func (*SetAlertEntries) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{26}
+	return file_local_registrar_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SetAlertEntries) GetPut() []*Entry {
@@ -1943,7 +2046,7 @@ type ListAlertEntries struct {
 
 func (x *ListAlertEntries) Reset() {
 	*x = ListAlertEntries{}
-	mi := &file_local_registrar_proto_msgTypes[27]
+	mi := &file_local_registrar_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1955,7 +2058,7 @@ func (x *ListAlertEntries) String() string {
 func (*ListAlertEntries) ProtoMessage() {}
 
 func (x *ListAlertEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[27]
+	mi := &file_local_registrar_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1968,7 +2071,7 @@ func (x *ListAlertEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAlertEntries.ProtoReflect.Descriptor instead.
 func (*ListAlertEntries) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{27}
+	return file_local_registrar_proto_rawDescGZIP(), []int{28}
 }
 
 // Replaces the state of the snapshotter.
@@ -1982,7 +2085,7 @@ type SetSnapshotRecord struct {
 
 func (x *SetSnapshotRecord) Reset() {
 	*x = SetSnapshotRecord{}
-	mi := &file_local_registrar_proto_msgTypes[28]
+	mi := &file_local_registrar_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1994,7 +2097,7 @@ func (x *SetSnapshotRecord) String() string {
 func (*SetSnapshotRecord) ProtoMessage() {}
 
 func (x *SetSnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[28]
+	mi := &file_local_registrar_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2007,7 +2110,7 @@ func (x *SetSnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SetSnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{28}
+	return file_local_registrar_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SetSnapshotRecord) GetValue() []byte {
@@ -2026,7 +2129,7 @@ type GetSnapshotRecord struct {
 
 func (x *GetSnapshotRecord) Reset() {
 	*x = GetSnapshotRecord{}
-	mi := &file_local_registrar_proto_msgTypes[29]
+	mi := &file_local_registrar_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2038,7 +2141,7 @@ func (x *GetSnapshotRecord) String() string {
 func (*GetSnapshotRecord) ProtoMessage() {}
 
 func (x *GetSnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[29]
+	mi := &file_local_registrar_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2051,7 +2154,7 @@ func (x *GetSnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSnapshotRecord.ProtoReflect.Descriptor instead.
 func (*GetSnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{29}
+	return file_local_registrar_proto_rawDescGZIP(), []int{30}
 }
 
 // Sent after the change is durable. `changed` is false if the operation had no effect, such as admitting an admitted
@@ -2067,7 +2170,7 @@ type RegistryOperationApplied struct {
 
 func (x *RegistryOperationApplied) Reset() {
 	*x = RegistryOperationApplied{}
-	mi := &file_local_registrar_proto_msgTypes[30]
+	mi := &file_local_registrar_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2079,7 +2182,7 @@ func (x *RegistryOperationApplied) String() string {
 func (*RegistryOperationApplied) ProtoMessage() {}
 
 func (x *RegistryOperationApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[30]
+	mi := &file_local_registrar_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2092,7 +2195,7 @@ func (x *RegistryOperationApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryOperationApplied.ProtoReflect.Descriptor instead.
 func (*RegistryOperationApplied) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{30}
+	return file_local_registrar_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RegistryOperationApplied) GetCorrelation() uint64 {
@@ -2126,7 +2229,7 @@ type FetchEntries struct {
 
 func (x *FetchEntries) Reset() {
 	*x = FetchEntries{}
-	mi := &file_local_registrar_proto_msgTypes[31]
+	mi := &file_local_registrar_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2138,7 +2241,7 @@ func (x *FetchEntries) String() string {
 func (*FetchEntries) ProtoMessage() {}
 
 func (x *FetchEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[31]
+	mi := &file_local_registrar_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2151,7 +2254,7 @@ func (x *FetchEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchEntries.ProtoReflect.Descriptor instead.
 func (*FetchEntries) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{31}
+	return file_local_registrar_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FetchEntries) GetCorrelation() uint64 {
@@ -2172,7 +2275,7 @@ type EntriesFetched struct {
 
 func (x *EntriesFetched) Reset() {
 	*x = EntriesFetched{}
-	mi := &file_local_registrar_proto_msgTypes[32]
+	mi := &file_local_registrar_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2184,7 +2287,7 @@ func (x *EntriesFetched) String() string {
 func (*EntriesFetched) ProtoMessage() {}
 
 func (x *EntriesFetched) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[32]
+	mi := &file_local_registrar_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2197,7 +2300,7 @@ func (x *EntriesFetched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesFetched.ProtoReflect.Descriptor instead.
 func (*EntriesFetched) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{32}
+	return file_local_registrar_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *EntriesFetched) GetCorrelation() uint64 {
@@ -2231,7 +2334,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_local_registrar_proto_msgTypes[33]
+	mi := &file_local_registrar_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2346,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[33]
+	mi := &file_local_registrar_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2359,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{33}
+	return file_local_registrar_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Entry) GetKey() string {
@@ -2285,7 +2388,7 @@ type StoreEntries struct {
 
 func (x *StoreEntries) Reset() {
 	*x = StoreEntries{}
-	mi := &file_local_registrar_proto_msgTypes[34]
+	mi := &file_local_registrar_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2297,7 +2400,7 @@ func (x *StoreEntries) String() string {
 func (*StoreEntries) ProtoMessage() {}
 
 func (x *StoreEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[34]
+	mi := &file_local_registrar_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2310,7 +2413,7 @@ func (x *StoreEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreEntries.ProtoReflect.Descriptor instead.
 func (*StoreEntries) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{34}
+	return file_local_registrar_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StoreEntries) GetCorrelation() uint64 {
@@ -2344,7 +2447,7 @@ type EntriesStored struct {
 
 func (x *EntriesStored) Reset() {
 	*x = EntriesStored{}
-	mi := &file_local_registrar_proto_msgTypes[35]
+	mi := &file_local_registrar_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2356,7 +2459,7 @@ func (x *EntriesStored) String() string {
 func (*EntriesStored) ProtoMessage() {}
 
 func (x *EntriesStored) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[35]
+	mi := &file_local_registrar_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2369,7 +2472,7 @@ func (x *EntriesStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesStored.ProtoReflect.Descriptor instead.
 func (*EntriesStored) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{35}
+	return file_local_registrar_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *EntriesStored) GetCorrelation() uint64 {
@@ -2395,7 +2498,7 @@ type CopyRegistry struct {
 
 func (x *CopyRegistry) Reset() {
 	*x = CopyRegistry{}
-	mi := &file_local_registrar_proto_msgTypes[36]
+	mi := &file_local_registrar_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2407,7 +2510,7 @@ func (x *CopyRegistry) String() string {
 func (*CopyRegistry) ProtoMessage() {}
 
 func (x *CopyRegistry) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[36]
+	mi := &file_local_registrar_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2420,7 +2523,7 @@ func (x *CopyRegistry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRegistry.ProtoReflect.Descriptor instead.
 func (*CopyRegistry) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{36}
+	return file_local_registrar_proto_rawDescGZIP(), []int{37}
 }
 
 type RegistryCopied struct {
@@ -2434,7 +2537,7 @@ type RegistryCopied struct {
 
 func (x *RegistryCopied) Reset() {
 	*x = RegistryCopied{}
-	mi := &file_local_registrar_proto_msgTypes[37]
+	mi := &file_local_registrar_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2446,7 +2549,7 @@ func (x *RegistryCopied) String() string {
 func (*RegistryCopied) ProtoMessage() {}
 
 func (x *RegistryCopied) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[37]
+	mi := &file_local_registrar_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2459,7 +2562,7 @@ func (x *RegistryCopied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryCopied.ProtoReflect.Descriptor instead.
 func (*RegistryCopied) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{37}
+	return file_local_registrar_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RegistryCopied) GetEntries() []*Entry {
@@ -2485,7 +2588,7 @@ type ShowRegistry struct {
 
 func (x *ShowRegistry) Reset() {
 	*x = ShowRegistry{}
-	mi := &file_local_registrar_proto_msgTypes[38]
+	mi := &file_local_registrar_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2497,7 +2600,7 @@ func (x *ShowRegistry) String() string {
 func (*ShowRegistry) ProtoMessage() {}
 
 func (x *ShowRegistry) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[38]
+	mi := &file_local_registrar_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2510,7 +2613,7 @@ func (x *ShowRegistry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRegistry.ProtoReflect.Descriptor instead.
 func (*ShowRegistry) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{38}
+	return file_local_registrar_proto_rawDescGZIP(), []int{39}
 }
 
 type RegistryShown struct {
@@ -2524,7 +2627,7 @@ type RegistryShown struct {
 
 func (x *RegistryShown) Reset() {
 	*x = RegistryShown{}
-	mi := &file_local_registrar_proto_msgTypes[39]
+	mi := &file_local_registrar_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2536,7 +2639,7 @@ func (x *RegistryShown) String() string {
 func (*RegistryShown) ProtoMessage() {}
 
 func (x *RegistryShown) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[39]
+	mi := &file_local_registrar_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2549,7 +2652,7 @@ func (x *RegistryShown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryShown.ProtoReflect.Descriptor instead.
 func (*RegistryShown) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{39}
+	return file_local_registrar_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RegistryShown) GetRegistry() *Registry {
@@ -2575,7 +2678,7 @@ type RegistryTimeoutDue struct {
 
 func (x *RegistryTimeoutDue) Reset() {
 	*x = RegistryTimeoutDue{}
-	mi := &file_local_registrar_proto_msgTypes[40]
+	mi := &file_local_registrar_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2587,7 +2690,7 @@ func (x *RegistryTimeoutDue) String() string {
 func (*RegistryTimeoutDue) ProtoMessage() {}
 
 func (x *RegistryTimeoutDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[40]
+	mi := &file_local_registrar_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2600,7 +2703,7 @@ func (x *RegistryTimeoutDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryTimeoutDue.ProtoReflect.Descriptor instead.
 func (*RegistryTimeoutDue) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{40}
+	return file_local_registrar_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RegistryTimeoutDue) GetCorrelation() uint64 {
@@ -2614,7 +2717,7 @@ var File_local_registrar_proto protoreflect.FileDescriptor
 
 const file_local_registrar_proto_rawDesc = "" +
 	"\n" +
-	"\x15local/registrar.proto\x12\ftroupe.local\x1a\x17local/joinedhosts.proto\x1a\x12local/rights.proto\x1a\x13local/secrets.proto\x1a\x14mesos/v1/mesos.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\x1breferences/references.proto\x1a\x15routing/routing.proto\"\x8e\x01\n" +
+	"\x15local/registrar.proto\x12\ftroupe.local\x1a\x17local/joinedhosts.proto\x1a\x12local/rights.proto\x1a\x13local/secrets.proto\x1a\x14mesos/v1/mesos.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\x1breferences/references.proto\x1a\x15routing/routing.proto\x1a\x0fsets/sets.proto\"\x8e\x01\n" +
 	"\x0fRegistrarConfig\x12\x1b\n" +
 	"\tstore_pid\x18\x01 \x01(\tR\bstorePid\x12.\n" +
 	"\x13fetch_timeout_nanos\x18\x02 \x01(\x03R\x11fetchTimeoutNanos\x12.\n" +
@@ -2626,7 +2729,7 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\bregistry\x18\x01 \x01(\v2\x16.troupe.local.RegistryR\bregistry\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x03 \x01(\tR\tclusterId\"\xf1\x04\n" +
+	"cluster_id\x18\x03 \x01(\tR\tclusterId\"\xa6\x05\n" +
 	"\bRegistry\x125\n" +
 	"\vlast_master\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\n" +
 	"lastMaster\x125\n" +
@@ -2643,7 +2746,9 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\anetwork\x188 \x01(\v2\x1a.troupe.routing.AllocationR\anetwork\x129\n" +
 	"\n" +
 	"references\x189 \x03(\v2\x19.troupe.references.StoredR\n" +
-	"references\"\xb0\x01\n" +
+	"references\x123\n" +
+	"\vstop_grants\x18: \x03(\v2\x12.troupe.sets.GrantR\n" +
+	"stopGrants\"\xe7\x01\n" +
 	"\x0fRegisteredAgent\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x122\n" +
 	"\n" +
@@ -2651,7 +2756,9 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\vdeactivated\x18\x03 \x01(\bR\vdeactivated\x12\x1e\n" +
 	"\n" +
 	"libprocess\x18\x04 \x01(\bR\n" +
-	"libprocess\"\xf9\x01\n" +
+	"libprocess\x125\n" +
+	"\n" +
+	"held_drain\x18\x05 \x01(\v2\x16.troupe.sets.HeldDrainR\theldDrain\"\xb0\x02\n" +
 	"\x10UnreachableAgent\x12!\n" +
 	"\x02id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\x02id\x120\n" +
 	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\x122\n" +
@@ -2661,7 +2768,9 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\bhostname\x18\x05 \x01(\tR\bhostname\x12\x1e\n" +
 	"\n" +
 	"libprocess\x18\x06 \x01(\bR\n" +
-	"libprocess\"\x9a\x02\n" +
+	"libprocess\x125\n" +
+	"\n" +
+	"held_drain\x18\a \x01(\v2\x16.troupe.sets.HeldDrainR\theldDrain\"\x9a\x02\n" +
 	"\x13RegisteredFramework\x12+\n" +
 	"\x04info\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\x04info\x12;\n" +
 	"\x0fregistered_time\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\x0eregisteredTime\x12?\n" +
@@ -2674,7 +2783,7 @@ const file_local_registrar_proto_rawDesc = "" +
 	"references\"`\n" +
 	"\tGoneAgent\x12!\n" +
 	"\x02id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\x02id\x120\n" +
-	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xfd\v\n" +
+	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xcd\f\n" +
 	"\x16ApplyRegistryOperation\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12>\n" +
 	"\fset_grantees\x18\x1e \x01(\v2\x19.troupe.local.SetGranteesH\x00R\vsetGrantees\x12;\n" +
@@ -2700,7 +2809,8 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\x10set_joined_hosts\x18\x1f \x01(\v2\x1c.troupe.local.SetJoinedHostsH\x00R\x0esetJoinedHosts\x12K\n" +
 	"\x11set_alert_entries\x18  \x01(\v2\x1d.troupe.local.SetAlertEntriesH\x00R\x0fsetAlertEntries\x12Q\n" +
 	"\x13set_snapshot_record\x18! \x01(\v2\x1f.troupe.local.SetSnapshotRecordH\x00R\x11setSnapshotRecord\x12M\n" +
-	"\x11change_references\x18\" \x01(\v2\x1e.troupe.local.ChangeReferencesH\x00R\x10changeReferences\x12G\n" +
+	"\x11change_references\x18\" \x01(\v2\x1e.troupe.local.ChangeReferencesH\x00R\x10changeReferences\x12N\n" +
+	"\x12change_stop_grants\x18# \x01(\v2\x1e.troupe.local.ChangeStopGrantsH\x00R\x10changeStopGrants\x12G\n" +
 	"\x10allocate_network\x188 \x01(\v2\x1a.troupe.routing.AllocationH\x00R\x0fallocateNetworkB\v\n" +
 	"\toperation\"W\n" +
 	"\n" +
@@ -2733,12 +2843,14 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\"i\n" +
 	"\vPruneAgents\x123\n" +
 	"\vunreachable\x18\x01 \x03(\v2\x11.mesos.v1.AgentIDR\vunreachable\x12%\n" +
-	"\x04gone\x18\x02 \x03(\v2\x11.mesos.v1.AgentIDR\x04gone\"\x93\x01\n" +
+	"\x04gone\x18\x02 \x03(\v2\x11.mesos.v1.AgentIDR\x04gone\"\xca\x01\n" +
 	"\rSetAgentDrain\x12,\n" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x122\n" +
 	"\n" +
 	"drain_info\x18\x02 \x01(\v2\x13.mesos.v1.DrainInfoR\tdrainInfo\x12 \n" +
-	"\vdeactivated\x18\x03 \x01(\bR\vdeactivated\"<\n" +
+	"\vdeactivated\x18\x03 \x01(\bR\vdeactivated\x125\n" +
+	"\n" +
+	"held_drain\x18\x04 \x01(\v2\x16.troupe.sets.HeldDrainR\theldDrain\"<\n" +
 	"\n" +
 	"SetWeights\x12.\n" +
 	"\aweights\x18\x01 \x03(\v2\x14.mesos.v1.WeightInfoR\aweights\"@\n" +
@@ -2751,6 +2863,9 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\tframework\x18\x01 \x01(\v2!.troupe.local.RegisteredFrameworkR\tframework\"W\n" +
 	"\x10ChangeReferences\x12+\n" +
 	"\x03put\x18\x01 \x03(\v2\x19.troupe.references.StoredR\x03put\x12\x16\n" +
+	"\x06delete\x18\x02 \x03(\tR\x06delete\"P\n" +
+	"\x10ChangeStopGrants\x12$\n" +
+	"\x03put\x18\x01 \x03(\v2\x12.troupe.sets.GrantR\x03put\x12\x16\n" +
 	"\x06delete\x18\x02 \x03(\tR\x06delete\"\x89\x01\n" +
 	"\x11CompleteFramework\x12?\n" +
 	"\tframework\x18\x01 \x01(\v2!.troupe.local.RegisteredFrameworkR\tframework\x123\n" +
@@ -2815,7 +2930,7 @@ func file_local_registrar_proto_rawDescGZIP() []byte {
 	return file_local_registrar_proto_rawDescData
 }
 
-var file_local_registrar_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_local_registrar_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_local_registrar_proto_goTypes = []any{
 	(*RegistrarConfig)(nil),          // 0: troupe.local.RegistrarConfig
 	(*RecoverRegistry)(nil),          // 1: troupe.local.RecoverRegistry
@@ -2839,120 +2954,129 @@ var file_local_registrar_proto_goTypes = []any{
 	(*SetMaintenance)(nil),           // 19: troupe.local.SetMaintenance
 	(*RememberFramework)(nil),        // 20: troupe.local.RememberFramework
 	(*ChangeReferences)(nil),         // 21: troupe.local.ChangeReferences
-	(*CompleteFramework)(nil),        // 22: troupe.local.CompleteFramework
-	(*KnownServices)(nil),            // 23: troupe.local.KnownServices
-	(*KnownService)(nil),             // 24: troupe.local.KnownService
-	(*ListServices)(nil),             // 25: troupe.local.ListServices
-	(*SetAlertEntries)(nil),          // 26: troupe.local.SetAlertEntries
-	(*ListAlertEntries)(nil),         // 27: troupe.local.ListAlertEntries
-	(*SetSnapshotRecord)(nil),        // 28: troupe.local.SetSnapshotRecord
-	(*GetSnapshotRecord)(nil),        // 29: troupe.local.GetSnapshotRecord
-	(*RegistryOperationApplied)(nil), // 30: troupe.local.RegistryOperationApplied
-	(*FetchEntries)(nil),             // 31: troupe.local.FetchEntries
-	(*EntriesFetched)(nil),           // 32: troupe.local.EntriesFetched
-	(*Entry)(nil),                    // 33: troupe.local.Entry
-	(*StoreEntries)(nil),             // 34: troupe.local.StoreEntries
-	(*EntriesStored)(nil),            // 35: troupe.local.EntriesStored
-	(*CopyRegistry)(nil),             // 36: troupe.local.CopyRegistry
-	(*RegistryCopied)(nil),           // 37: troupe.local.RegistryCopied
-	(*ShowRegistry)(nil),             // 38: troupe.local.ShowRegistry
-	(*RegistryShown)(nil),            // 39: troupe.local.RegistryShown
-	(*RegistryTimeoutDue)(nil),       // 40: troupe.local.RegistryTimeoutDue
-	(*v1.MasterInfo)(nil),            // 41: mesos.v1.MasterInfo
-	(*maintenance.Schedule)(nil),     // 42: mesos.v1.maintenance.Schedule
-	(*v1.MachineInfo)(nil),           // 43: mesos.v1.MachineInfo
-	(*quota.QuotaConfig)(nil),        // 44: mesos.v1.quota.QuotaConfig
-	(*v1.WeightInfo)(nil),            // 45: mesos.v1.WeightInfo
-	(*routing.Allocation)(nil),       // 46: troupe.routing.Allocation
-	(*references.Stored)(nil),        // 47: troupe.references.Stored
-	(*v1.AgentInfo)(nil),             // 48: mesos.v1.AgentInfo
-	(*v1.DrainInfo)(nil),             // 49: mesos.v1.DrainInfo
-	(*v1.AgentID)(nil),               // 50: mesos.v1.AgentID
-	(*v1.TimeInfo)(nil),              // 51: mesos.v1.TimeInfo
-	(*v1.FrameworkInfo)(nil),         // 52: mesos.v1.FrameworkInfo
-	(references.State)(0),            // 53: troupe.references.State
-	(*SetGrantees)(nil),              // 54: troupe.local.SetGrantees
-	(*ChangeSecrets)(nil),            // 55: troupe.local.ChangeSecrets
-	(*SetJoinedHosts)(nil),           // 56: troupe.local.SetJoinedHosts
-	(*v1.FrameworkID)(nil),           // 57: mesos.v1.FrameworkID
+	(*ChangeStopGrants)(nil),         // 22: troupe.local.ChangeStopGrants
+	(*CompleteFramework)(nil),        // 23: troupe.local.CompleteFramework
+	(*KnownServices)(nil),            // 24: troupe.local.KnownServices
+	(*KnownService)(nil),             // 25: troupe.local.KnownService
+	(*ListServices)(nil),             // 26: troupe.local.ListServices
+	(*SetAlertEntries)(nil),          // 27: troupe.local.SetAlertEntries
+	(*ListAlertEntries)(nil),         // 28: troupe.local.ListAlertEntries
+	(*SetSnapshotRecord)(nil),        // 29: troupe.local.SetSnapshotRecord
+	(*GetSnapshotRecord)(nil),        // 30: troupe.local.GetSnapshotRecord
+	(*RegistryOperationApplied)(nil), // 31: troupe.local.RegistryOperationApplied
+	(*FetchEntries)(nil),             // 32: troupe.local.FetchEntries
+	(*EntriesFetched)(nil),           // 33: troupe.local.EntriesFetched
+	(*Entry)(nil),                    // 34: troupe.local.Entry
+	(*StoreEntries)(nil),             // 35: troupe.local.StoreEntries
+	(*EntriesStored)(nil),            // 36: troupe.local.EntriesStored
+	(*CopyRegistry)(nil),             // 37: troupe.local.CopyRegistry
+	(*RegistryCopied)(nil),           // 38: troupe.local.RegistryCopied
+	(*ShowRegistry)(nil),             // 39: troupe.local.ShowRegistry
+	(*RegistryShown)(nil),            // 40: troupe.local.RegistryShown
+	(*RegistryTimeoutDue)(nil),       // 41: troupe.local.RegistryTimeoutDue
+	(*v1.MasterInfo)(nil),            // 42: mesos.v1.MasterInfo
+	(*maintenance.Schedule)(nil),     // 43: mesos.v1.maintenance.Schedule
+	(*v1.MachineInfo)(nil),           // 44: mesos.v1.MachineInfo
+	(*quota.QuotaConfig)(nil),        // 45: mesos.v1.quota.QuotaConfig
+	(*v1.WeightInfo)(nil),            // 46: mesos.v1.WeightInfo
+	(*routing.Allocation)(nil),       // 47: troupe.routing.Allocation
+	(*references.Stored)(nil),        // 48: troupe.references.Stored
+	(*sets.Grant)(nil),               // 49: troupe.sets.Grant
+	(*v1.AgentInfo)(nil),             // 50: mesos.v1.AgentInfo
+	(*v1.DrainInfo)(nil),             // 51: mesos.v1.DrainInfo
+	(*sets.HeldDrain)(nil),           // 52: troupe.sets.HeldDrain
+	(*v1.AgentID)(nil),               // 53: mesos.v1.AgentID
+	(*v1.TimeInfo)(nil),              // 54: mesos.v1.TimeInfo
+	(*v1.FrameworkInfo)(nil),         // 55: mesos.v1.FrameworkInfo
+	(references.State)(0),            // 56: troupe.references.State
+	(*SetGrantees)(nil),              // 57: troupe.local.SetGrantees
+	(*ChangeSecrets)(nil),            // 58: troupe.local.ChangeSecrets
+	(*SetJoinedHosts)(nil),           // 59: troupe.local.SetJoinedHosts
+	(*v1.FrameworkID)(nil),           // 60: mesos.v1.FrameworkID
 }
 var file_local_registrar_proto_depIdxs = []int32{
-	41, // 0: troupe.local.RecoverRegistry.master_info:type_name -> mesos.v1.MasterInfo
+	42, // 0: troupe.local.RecoverRegistry.master_info:type_name -> mesos.v1.MasterInfo
 	3,  // 1: troupe.local.RegistryRecovered.registry:type_name -> troupe.local.Registry
-	41, // 2: troupe.local.Registry.last_master:type_name -> mesos.v1.MasterInfo
+	42, // 2: troupe.local.Registry.last_master:type_name -> mesos.v1.MasterInfo
 	4,  // 3: troupe.local.Registry.agents:type_name -> troupe.local.RegisteredAgent
 	5,  // 4: troupe.local.Registry.unreachable:type_name -> troupe.local.UnreachableAgent
 	7,  // 5: troupe.local.Registry.gone:type_name -> troupe.local.GoneAgent
-	42, // 6: troupe.local.Registry.schedules:type_name -> mesos.v1.maintenance.Schedule
-	43, // 7: troupe.local.Registry.machines:type_name -> mesos.v1.MachineInfo
-	44, // 8: troupe.local.Registry.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	45, // 9: troupe.local.Registry.weights:type_name -> mesos.v1.WeightInfo
+	43, // 6: troupe.local.Registry.schedules:type_name -> mesos.v1.maintenance.Schedule
+	44, // 7: troupe.local.Registry.machines:type_name -> mesos.v1.MachineInfo
+	45, // 8: troupe.local.Registry.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	46, // 9: troupe.local.Registry.weights:type_name -> mesos.v1.WeightInfo
 	6,  // 10: troupe.local.Registry.frameworks:type_name -> troupe.local.RegisteredFramework
-	46, // 11: troupe.local.Registry.network:type_name -> troupe.routing.Allocation
-	47, // 12: troupe.local.Registry.references:type_name -> troupe.references.Stored
-	48, // 13: troupe.local.RegisteredAgent.info:type_name -> mesos.v1.AgentInfo
-	49, // 14: troupe.local.RegisteredAgent.drain_info:type_name -> mesos.v1.DrainInfo
-	50, // 15: troupe.local.UnreachableAgent.id:type_name -> mesos.v1.AgentID
-	51, // 16: troupe.local.UnreachableAgent.timestamp:type_name -> mesos.v1.TimeInfo
-	49, // 17: troupe.local.UnreachableAgent.drain_info:type_name -> mesos.v1.DrainInfo
-	52, // 18: troupe.local.RegisteredFramework.info:type_name -> mesos.v1.FrameworkInfo
-	51, // 19: troupe.local.RegisteredFramework.registered_time:type_name -> mesos.v1.TimeInfo
-	51, // 20: troupe.local.RegisteredFramework.unregistered_time:type_name -> mesos.v1.TimeInfo
-	53, // 21: troupe.local.RegisteredFramework.references:type_name -> troupe.references.State
-	50, // 22: troupe.local.GoneAgent.id:type_name -> mesos.v1.AgentID
-	51, // 23: troupe.local.GoneAgent.timestamp:type_name -> mesos.v1.TimeInfo
-	54, // 24: troupe.local.ApplyRegistryOperation.set_grantees:type_name -> troupe.local.SetGrantees
-	9,  // 25: troupe.local.ApplyRegistryOperation.admit_agent:type_name -> troupe.local.AdmitAgent
-	10, // 26: troupe.local.ApplyRegistryOperation.update_agent:type_name -> troupe.local.UpdateAgentInfo
-	11, // 27: troupe.local.ApplyRegistryOperation.mark_unreachable:type_name -> troupe.local.MarkAgentUnreachable
-	12, // 28: troupe.local.ApplyRegistryOperation.mark_reachable:type_name -> troupe.local.MarkAgentReachable
-	13, // 29: troupe.local.ApplyRegistryOperation.mark_gone:type_name -> troupe.local.MarkAgentGone
-	14, // 30: troupe.local.ApplyRegistryOperation.forget_agent:type_name -> troupe.local.ForgetAgent
-	15, // 31: troupe.local.ApplyRegistryOperation.prune:type_name -> troupe.local.PruneAgents
-	16, // 32: troupe.local.ApplyRegistryOperation.set_drain:type_name -> troupe.local.SetAgentDrain
-	17, // 33: troupe.local.ApplyRegistryOperation.set_weights:type_name -> troupe.local.SetWeights
-	18, // 34: troupe.local.ApplyRegistryOperation.set_quotas:type_name -> troupe.local.SetQuotas
-	19, // 35: troupe.local.ApplyRegistryOperation.set_maintenance:type_name -> troupe.local.SetMaintenance
-	20, // 36: troupe.local.ApplyRegistryOperation.remember_framework:type_name -> troupe.local.RememberFramework
-	22, // 37: troupe.local.ApplyRegistryOperation.complete_framework:type_name -> troupe.local.CompleteFramework
-	55, // 38: troupe.local.ApplyRegistryOperation.change_secrets:type_name -> troupe.local.ChangeSecrets
-	23, // 39: troupe.local.ApplyRegistryOperation.set_services:type_name -> troupe.local.KnownServices
-	56, // 40: troupe.local.ApplyRegistryOperation.set_joined_hosts:type_name -> troupe.local.SetJoinedHosts
-	26, // 41: troupe.local.ApplyRegistryOperation.set_alert_entries:type_name -> troupe.local.SetAlertEntries
-	28, // 42: troupe.local.ApplyRegistryOperation.set_snapshot_record:type_name -> troupe.local.SetSnapshotRecord
-	21, // 43: troupe.local.ApplyRegistryOperation.change_references:type_name -> troupe.local.ChangeReferences
-	46, // 44: troupe.local.ApplyRegistryOperation.allocate_network:type_name -> troupe.routing.Allocation
-	48, // 45: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
-	48, // 46: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
-	50, // 47: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
-	51, // 48: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
-	48, // 49: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
-	50, // 50: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
-	51, // 51: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
-	50, // 52: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
-	50, // 53: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
-	50, // 54: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
-	50, // 55: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
-	49, // 56: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
-	45, // 57: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
-	44, // 58: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	42, // 59: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
-	43, // 60: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
-	6,  // 61: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
-	47, // 62: troupe.local.ChangeReferences.put:type_name -> troupe.references.Stored
-	6,  // 63: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
-	57, // 64: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
-	24, // 65: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
-	33, // 66: troupe.local.SetAlertEntries.put:type_name -> troupe.local.Entry
-	33, // 67: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
-	33, // 68: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
-	33, // 69: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
-	3,  // 70: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
-	71, // [71:71] is the sub-list for method output_type
-	71, // [71:71] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	47, // 11: troupe.local.Registry.network:type_name -> troupe.routing.Allocation
+	48, // 12: troupe.local.Registry.references:type_name -> troupe.references.Stored
+	49, // 13: troupe.local.Registry.stop_grants:type_name -> troupe.sets.Grant
+	50, // 14: troupe.local.RegisteredAgent.info:type_name -> mesos.v1.AgentInfo
+	51, // 15: troupe.local.RegisteredAgent.drain_info:type_name -> mesos.v1.DrainInfo
+	52, // 16: troupe.local.RegisteredAgent.held_drain:type_name -> troupe.sets.HeldDrain
+	53, // 17: troupe.local.UnreachableAgent.id:type_name -> mesos.v1.AgentID
+	54, // 18: troupe.local.UnreachableAgent.timestamp:type_name -> mesos.v1.TimeInfo
+	51, // 19: troupe.local.UnreachableAgent.drain_info:type_name -> mesos.v1.DrainInfo
+	52, // 20: troupe.local.UnreachableAgent.held_drain:type_name -> troupe.sets.HeldDrain
+	55, // 21: troupe.local.RegisteredFramework.info:type_name -> mesos.v1.FrameworkInfo
+	54, // 22: troupe.local.RegisteredFramework.registered_time:type_name -> mesos.v1.TimeInfo
+	54, // 23: troupe.local.RegisteredFramework.unregistered_time:type_name -> mesos.v1.TimeInfo
+	56, // 24: troupe.local.RegisteredFramework.references:type_name -> troupe.references.State
+	53, // 25: troupe.local.GoneAgent.id:type_name -> mesos.v1.AgentID
+	54, // 26: troupe.local.GoneAgent.timestamp:type_name -> mesos.v1.TimeInfo
+	57, // 27: troupe.local.ApplyRegistryOperation.set_grantees:type_name -> troupe.local.SetGrantees
+	9,  // 28: troupe.local.ApplyRegistryOperation.admit_agent:type_name -> troupe.local.AdmitAgent
+	10, // 29: troupe.local.ApplyRegistryOperation.update_agent:type_name -> troupe.local.UpdateAgentInfo
+	11, // 30: troupe.local.ApplyRegistryOperation.mark_unreachable:type_name -> troupe.local.MarkAgentUnreachable
+	12, // 31: troupe.local.ApplyRegistryOperation.mark_reachable:type_name -> troupe.local.MarkAgentReachable
+	13, // 32: troupe.local.ApplyRegistryOperation.mark_gone:type_name -> troupe.local.MarkAgentGone
+	14, // 33: troupe.local.ApplyRegistryOperation.forget_agent:type_name -> troupe.local.ForgetAgent
+	15, // 34: troupe.local.ApplyRegistryOperation.prune:type_name -> troupe.local.PruneAgents
+	16, // 35: troupe.local.ApplyRegistryOperation.set_drain:type_name -> troupe.local.SetAgentDrain
+	17, // 36: troupe.local.ApplyRegistryOperation.set_weights:type_name -> troupe.local.SetWeights
+	18, // 37: troupe.local.ApplyRegistryOperation.set_quotas:type_name -> troupe.local.SetQuotas
+	19, // 38: troupe.local.ApplyRegistryOperation.set_maintenance:type_name -> troupe.local.SetMaintenance
+	20, // 39: troupe.local.ApplyRegistryOperation.remember_framework:type_name -> troupe.local.RememberFramework
+	23, // 40: troupe.local.ApplyRegistryOperation.complete_framework:type_name -> troupe.local.CompleteFramework
+	58, // 41: troupe.local.ApplyRegistryOperation.change_secrets:type_name -> troupe.local.ChangeSecrets
+	24, // 42: troupe.local.ApplyRegistryOperation.set_services:type_name -> troupe.local.KnownServices
+	59, // 43: troupe.local.ApplyRegistryOperation.set_joined_hosts:type_name -> troupe.local.SetJoinedHosts
+	27, // 44: troupe.local.ApplyRegistryOperation.set_alert_entries:type_name -> troupe.local.SetAlertEntries
+	29, // 45: troupe.local.ApplyRegistryOperation.set_snapshot_record:type_name -> troupe.local.SetSnapshotRecord
+	21, // 46: troupe.local.ApplyRegistryOperation.change_references:type_name -> troupe.local.ChangeReferences
+	22, // 47: troupe.local.ApplyRegistryOperation.change_stop_grants:type_name -> troupe.local.ChangeStopGrants
+	47, // 48: troupe.local.ApplyRegistryOperation.allocate_network:type_name -> troupe.routing.Allocation
+	50, // 49: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
+	50, // 50: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
+	53, // 51: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
+	54, // 52: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
+	50, // 53: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
+	53, // 54: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
+	54, // 55: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
+	53, // 56: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
+	53, // 57: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
+	53, // 58: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
+	53, // 59: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
+	51, // 60: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
+	52, // 61: troupe.local.SetAgentDrain.held_drain:type_name -> troupe.sets.HeldDrain
+	46, // 62: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
+	45, // 63: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	43, // 64: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
+	44, // 65: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
+	6,  // 66: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
+	48, // 67: troupe.local.ChangeReferences.put:type_name -> troupe.references.Stored
+	49, // 68: troupe.local.ChangeStopGrants.put:type_name -> troupe.sets.Grant
+	6,  // 69: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
+	60, // 70: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
+	25, // 71: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
+	34, // 72: troupe.local.SetAlertEntries.put:type_name -> troupe.local.Entry
+	34, // 73: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
+	34, // 74: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
+	34, // 75: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
+	3,  // 76: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
+	77, // [77:77] is the sub-list for method output_type
+	77, // [77:77] is the sub-list for method input_type
+	77, // [77:77] is the sub-list for extension type_name
+	77, // [77:77] is the sub-list for extension extendee
+	0,  // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_local_registrar_proto_init() }
@@ -2984,6 +3108,7 @@ func file_local_registrar_proto_init() {
 		(*ApplyRegistryOperation_SetAlertEntries)(nil),
 		(*ApplyRegistryOperation_SetSnapshotRecord)(nil),
 		(*ApplyRegistryOperation_ChangeReferences)(nil),
+		(*ApplyRegistryOperation_ChangeStopGrants)(nil),
 		(*ApplyRegistryOperation_AllocateNetwork)(nil),
 	}
 	type x struct{}
@@ -2992,7 +3117,7 @@ func file_local_registrar_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_registrar_proto_rawDesc), len(file_local_registrar_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   41,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -14,6 +14,7 @@ import (
 	scheduler "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	references "github.com/troupe-project/troupe/messages/references"
 	routing "github.com/troupe-project/troupe/messages/routing"
+	sets "github.com/troupe-project/troupe/messages/sets"
 	trouble "github.com/troupe-project/troupe/messages/trouble"
 	wire "github.com/troupe-project/troupe/messages/wire"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -699,6 +700,7 @@ type AgentChanged struct {
 	TroupeVersion string `protobuf:"bytes,18,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
 	// Unset until the agent has sent one to this master.
 	Host          *routing.HostReport `protobuf:"bytes,19,opt,name=host" json:"host,omitempty"`
+	HeldDrain     *sets.HeldDrain     `protobuf:"bytes,20,opt,name=held_drain,json=heldDrain" json:"held_drain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -873,6 +875,13 @@ func (x *AgentChanged) GetHost() *routing.HostReport {
 	return nil
 }
 
+func (x *AgentChanged) GetHeldDrain() *sets.HeldDrain {
+	if x != nil {
+		return x.HeldDrain
+	}
+	return nil
+}
+
 // An agent in the registry that has not re-registered after a failover yet.
 type AgentRecovering struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -880,7 +889,8 @@ type AgentRecovering struct {
 	Deactivated bool                   `protobuf:"varint,2,opt,name=deactivated" json:"deactivated,omitempty"`
 	DrainInfo   *v1.DrainInfo          `protobuf:"bytes,3,opt,name=drain_info,json=drainInfo" json:"drain_info,omitempty"`
 	// See RegisteredAgent.
-	Libprocess    bool `protobuf:"varint,4,opt,name=libprocess" json:"libprocess,omitempty"`
+	Libprocess    bool            `protobuf:"varint,4,opt,name=libprocess" json:"libprocess,omitempty"`
+	HeldDrain     *sets.HeldDrain `protobuf:"bytes,5,opt,name=held_drain,json=heldDrain" json:"held_drain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -941,6 +951,13 @@ func (x *AgentRecovering) GetLibprocess() bool {
 		return x.Libprocess
 	}
 	return false
+}
+
+func (x *AgentRecovering) GetHeldDrain() *sets.HeldDrain {
+	if x != nil {
+		return x.HeldDrain
+	}
+	return nil
 }
 
 // The agent is no longer registered or recovering.
@@ -1055,8 +1072,10 @@ type FrameworkChanged struct {
 	References     references.State `protobuf:"varint,16,opt,name=references,enum=troupe.references.State" json:"references,omitempty"`
 	// Why the master has rejected its last references; empty if it hasn't.
 	ReferencesRejection string `protobuf:"bytes,17,opt,name=references_rejection,json=referencesRejection" json:"references_rejection,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// Its stops that wait for a member.
+	WaitingStops  []*sets.Decision `protobuf:"bytes,18,rep,name=waiting_stops,json=waitingStops" json:"waiting_stops,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FrameworkChanged) Reset() {
@@ -1206,6 +1225,13 @@ func (x *FrameworkChanged) GetReferencesRejection() string {
 		return x.ReferencesRejection
 	}
 	return ""
+}
+
+func (x *FrameworkChanged) GetWaitingStops() []*sets.Decision {
+	if x != nil {
+		return x.WaitingStops
+	}
+	return nil
 }
 
 // Replaces the references of a framework in one group.
@@ -2691,7 +2717,7 @@ var File_local_view_proto protoreflect.FileDescriptor
 
 const file_local_view_proto_rawDesc = "" +
 	"\n" +
-	"\x10local/view.proto\x12\ftroupe.local\x1a\"mesos/v1/allocator/allocator.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x11local/offer.proto\x1a\x1breferences/references.proto\x1a\x13routing/ports.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"C\n" +
+	"\x10local/view.proto\x12\ftroupe.local\x1a\"mesos/v1/allocator/allocator.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x11local/offer.proto\x1a\x1breferences/references.proto\x1a\x13routing/ports.proto\x1a\x0fsets/sets.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"C\n" +
 	"\x11MasterViewChanged\x12.\n" +
 	"\x05facts\x18\x01 \x03(\v2\x18.troupe.local.MasterFactR\x05facts\"\xdb\t\n" +
 	"\n" +
@@ -2730,7 +2756,7 @@ const file_local_view_proto_rawDesc = "" +
 	"\n" +
 	"leaderless\x18\x06 \x01(\tR\n" +
 	"leaderless\x12\x1c\n" +
-	"\telsewhere\x18\a \x01(\tR\telsewhere\"\xfb\x06\n" +
+	"\telsewhere\x18\a \x01(\tR\telsewhere\"\xb2\a\n" +
 	"\fAgentChanged\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12\x18\n" +
@@ -2755,7 +2781,9 @@ const file_local_view_proto_rawDesc = "" +
 	"\btroubles\x18\x11 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12>\n" +
 	"\rsecret_access\x18( \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\x12%\n" +
 	"\x0etroupe_version\x18\x12 \x01(\tR\rtroupeVersion\x12.\n" +
-	"\x04host\x18\x13 \x01(\v2\x1a.troupe.routing.HostReportR\x04host\"\xb2\x01\n" +
+	"\x04host\x18\x13 \x01(\v2\x1a.troupe.routing.HostReportR\x04host\x125\n" +
+	"\n" +
+	"held_drain\x18\x14 \x01(\v2\x16.troupe.sets.HeldDrainR\theldDrain\"\xe9\x01\n" +
 	"\x0fAgentRecovering\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12 \n" +
 	"\vdeactivated\x18\x02 \x01(\bR\vdeactivated\x122\n" +
@@ -2763,7 +2791,9 @@ const file_local_view_proto_rawDesc = "" +
 	"drain_info\x18\x03 \x01(\v2\x13.mesos.v1.DrainInfoR\tdrainInfo\x12\x1e\n" +
 	"\n" +
 	"libprocess\x18\x04 \x01(\bR\n" +
-	"libprocess\"\xce\x02\n" +
+	"libprocess\x125\n" +
+	"\n" +
+	"held_drain\x18\x05 \x01(\v2\x16.troupe.sets.HeldDrainR\theldDrain\"\xce\x02\n" +
 	"\x0eAgentForgotten\x12,\n" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12;\n" +
 	"\x06reason\x18\x02 \x01(\x0e2#.troupe.local.AgentForgotten.ReasonR\x06reason\x12\x1a\n" +
@@ -2777,7 +2807,7 @@ const file_local_view_proto_rawDesc = "" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vUNREACHABLE\x10\x01\x12\v\n" +
 	"\aREMOVED\x10\x02\x12\b\n" +
-	"\x04GONE\x10\x03\"\xf0\x05\n" +
+	"\x04GONE\x10\x03\"\xac\x06\n" +
 	"\x10FrameworkChanged\x125\n" +
 	"\tframework\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\tframework\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12\x16\n" +
@@ -2800,7 +2830,8 @@ const file_local_view_proto_rawDesc = "" +
 	"\n" +
 	"references\x18\x10 \x01(\x0e2\x18.troupe.references.StateR\n" +
 	"references\x121\n" +
-	"\x14references_rejection\x18\x11 \x01(\tR\x13referencesRejection\"f\n" +
+	"\x14references_rejection\x18\x11 \x01(\tR\x13referencesRejection\x12:\n" +
+	"\rwaiting_stops\x18\x12 \x03(\v2\x15.troupe.sets.DecisionR\fwaitingStops\"f\n" +
 	"\x11ReferencesChanged\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12.\n" +
 	"\x05group\x18\x02 \x01(\v2\x18.troupe.references.GroupR\x05group\"S\n" +
@@ -2980,25 +3011,27 @@ var file_local_view_proto_goTypes = []any{
 	(*trouble.Trouble)(nil),              // 40: troupe.trouble.Trouble
 	(*wire.SecretAccess)(nil),            // 41: troupe.wire.SecretAccess
 	(*routing.HostReport)(nil),           // 42: troupe.routing.HostReport
-	(*v1.AgentID)(nil),                   // 43: mesos.v1.AgentID
-	(*v1.FrameworkInfo)(nil),             // 44: mesos.v1.FrameworkInfo
-	(*scheduler.OfferConstraints)(nil),   // 45: mesos.v1.scheduler.OfferConstraints
-	(references.State)(0),                // 46: troupe.references.State
-	(*references.Group)(nil),             // 47: troupe.references.Group
-	(*v1.FrameworkID)(nil),               // 48: mesos.v1.FrameworkID
-	(*v1.Task)(nil),                      // 49: mesos.v1.Task
-	(*v1.TaskStatus)(nil),                // 50: mesos.v1.TaskStatus
-	(*v1.TaskID)(nil),                    // 51: mesos.v1.TaskID
-	(*v1.ExecutorInfo)(nil),              // 52: mesos.v1.ExecutorInfo
-	(*v1.ExecutorID)(nil),                // 53: mesos.v1.ExecutorID
-	(*v1.Operation)(nil),                 // 54: mesos.v1.Operation
-	(*v1.UUID)(nil),                      // 55: mesos.v1.UUID
-	(*v1.WeightInfo)(nil),                // 56: mesos.v1.WeightInfo
-	(*quota.QuotaConfig)(nil),            // 57: mesos.v1.quota.QuotaConfig
-	(*maintenance.Schedule)(nil),         // 58: mesos.v1.maintenance.Schedule
-	(*v1.MachineInfo)(nil),               // 59: mesos.v1.MachineInfo
-	(*v1.DrainConfig)(nil),               // 60: mesos.v1.DrainConfig
-	(*v1.ContainerID)(nil),               // 61: mesos.v1.ContainerID
+	(*sets.HeldDrain)(nil),               // 43: troupe.sets.HeldDrain
+	(*v1.AgentID)(nil),                   // 44: mesos.v1.AgentID
+	(*v1.FrameworkInfo)(nil),             // 45: mesos.v1.FrameworkInfo
+	(*scheduler.OfferConstraints)(nil),   // 46: mesos.v1.scheduler.OfferConstraints
+	(references.State)(0),                // 47: troupe.references.State
+	(*sets.Decision)(nil),                // 48: troupe.sets.Decision
+	(*references.Group)(nil),             // 49: troupe.references.Group
+	(*v1.FrameworkID)(nil),               // 50: mesos.v1.FrameworkID
+	(*v1.Task)(nil),                      // 51: mesos.v1.Task
+	(*v1.TaskStatus)(nil),                // 52: mesos.v1.TaskStatus
+	(*v1.TaskID)(nil),                    // 53: mesos.v1.TaskID
+	(*v1.ExecutorInfo)(nil),              // 54: mesos.v1.ExecutorInfo
+	(*v1.ExecutorID)(nil),                // 55: mesos.v1.ExecutorID
+	(*v1.Operation)(nil),                 // 56: mesos.v1.Operation
+	(*v1.UUID)(nil),                      // 57: mesos.v1.UUID
+	(*v1.WeightInfo)(nil),                // 58: mesos.v1.WeightInfo
+	(*quota.QuotaConfig)(nil),            // 59: mesos.v1.quota.QuotaConfig
+	(*maintenance.Schedule)(nil),         // 60: mesos.v1.maintenance.Schedule
+	(*v1.MachineInfo)(nil),               // 61: mesos.v1.MachineInfo
+	(*v1.DrainConfig)(nil),               // 62: mesos.v1.DrainConfig
+	(*v1.ContainerID)(nil),               // 63: mesos.v1.ContainerID
 }
 var file_local_view_proto_depIdxs = []int32{
 	4,  // 0: troupe.local.MasterViewChanged.facts:type_name -> troupe.local.MasterFact
@@ -3031,68 +3064,71 @@ var file_local_view_proto_depIdxs = []int32{
 	40, // 27: troupe.local.AgentChanged.troubles:type_name -> troupe.trouble.Trouble
 	41, // 28: troupe.local.AgentChanged.secret_access:type_name -> troupe.wire.SecretAccess
 	42, // 29: troupe.local.AgentChanged.host:type_name -> troupe.routing.HostReport
-	34, // 30: troupe.local.AgentRecovering.agent:type_name -> mesos.v1.AgentInfo
-	37, // 31: troupe.local.AgentRecovering.drain_info:type_name -> mesos.v1.DrainInfo
-	43, // 32: troupe.local.AgentForgotten.agent_id:type_name -> mesos.v1.AgentID
-	0,  // 33: troupe.local.AgentForgotten.reason:type_name -> troupe.local.AgentForgotten.Reason
-	44, // 34: troupe.local.FrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
-	45, // 35: troupe.local.FrameworkChanged.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	40, // 36: troupe.local.FrameworkChanged.troubles:type_name -> troupe.trouble.Trouble
-	11, // 37: troupe.local.FrameworkChanged.awaited_volumes:type_name -> troupe.local.AwaitedVolume
-	46, // 38: troupe.local.FrameworkChanged.references:type_name -> troupe.references.State
-	47, // 39: troupe.local.ReferencesChanged.group:type_name -> troupe.references.Group
-	48, // 40: troupe.local.FrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	49, // 41: troupe.local.TaskChanged.task:type_name -> mesos.v1.Task
-	1,  // 42: troupe.local.TaskChanged.shelf:type_name -> troupe.local.TaskChanged.Shelf
-	50, // 43: troupe.local.TaskChanged.status:type_name -> mesos.v1.TaskStatus
-	48, // 44: troupe.local.TaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	51, // 45: troupe.local.TaskForgotten.task_id:type_name -> mesos.v1.TaskID
-	43, // 46: troupe.local.TaskForgotten.agent_id:type_name -> mesos.v1.AgentID
-	1,  // 47: troupe.local.TaskForgotten.shelf:type_name -> troupe.local.TaskChanged.Shelf
-	43, // 48: troupe.local.ExecutorAdded.agent_id:type_name -> mesos.v1.AgentID
-	52, // 49: troupe.local.ExecutorAdded.executor:type_name -> mesos.v1.ExecutorInfo
-	43, // 50: troupe.local.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
-	48, // 51: troupe.local.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	53, // 52: troupe.local.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
-	54, // 53: troupe.local.OperationChanged.operation:type_name -> mesos.v1.Operation
-	55, // 54: troupe.local.OperationForgotten.uuid:type_name -> mesos.v1.UUID
-	56, // 55: troupe.local.RolesChanged.weights:type_name -> mesos.v1.WeightInfo
-	57, // 56: troupe.local.RolesChanged.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	58, // 57: troupe.local.MaintenanceChanged.schedules:type_name -> mesos.v1.maintenance.Schedule
-	59, // 58: troupe.local.MaintenanceChanged.machines:type_name -> mesos.v1.MachineInfo
-	24, // 59: troupe.local.AgentViewChanged.facts:type_name -> troupe.local.AgentFact
-	25, // 60: troupe.local.AgentFact.agent:type_name -> troupe.local.AgentSelfChanged
-	26, // 61: troupe.local.AgentFact.framework:type_name -> troupe.local.LocalFrameworkChanged
-	27, // 62: troupe.local.AgentFact.executor:type_name -> troupe.local.LocalExecutorChanged
-	28, // 63: troupe.local.AgentFact.task:type_name -> troupe.local.LocalTaskChanged
-	29, // 64: troupe.local.AgentFact.framework_forgotten:type_name -> troupe.local.LocalFrameworkForgotten
-	30, // 65: troupe.local.AgentFact.executor_forgotten:type_name -> troupe.local.LocalExecutorForgotten
-	31, // 66: troupe.local.AgentFact.task_forgotten:type_name -> troupe.local.LocalTaskForgotten
-	19, // 67: troupe.local.AgentFact.operation:type_name -> troupe.local.OperationChanged
-	20, // 68: troupe.local.AgentFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
-	34, // 69: troupe.local.AgentSelfChanged.agent:type_name -> mesos.v1.AgentInfo
-	36, // 70: troupe.local.AgentSelfChanged.total:type_name -> mesos.v1.Resource
-	60, // 71: troupe.local.AgentSelfChanged.drain_config:type_name -> mesos.v1.DrainConfig
-	35, // 72: troupe.local.AgentSelfChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	44, // 73: troupe.local.LocalFrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
-	52, // 74: troupe.local.LocalExecutorChanged.executor:type_name -> mesos.v1.ExecutorInfo
-	61, // 75: troupe.local.LocalExecutorChanged.container_id:type_name -> mesos.v1.ContainerID
-	36, // 76: troupe.local.LocalExecutorChanged.resources:type_name -> mesos.v1.Resource
-	49, // 77: troupe.local.LocalTaskChanged.task:type_name -> mesos.v1.Task
-	2,  // 78: troupe.local.LocalTaskChanged.shelf:type_name -> troupe.local.LocalTaskChanged.Shelf
-	61, // 79: troupe.local.LocalTaskChanged.container_id:type_name -> mesos.v1.ContainerID
-	48, // 80: troupe.local.LocalFrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	48, // 81: troupe.local.LocalExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	53, // 82: troupe.local.LocalExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	61, // 83: troupe.local.LocalExecutorForgotten.container_id:type_name -> mesos.v1.ContainerID
-	48, // 84: troupe.local.LocalTaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	53, // 85: troupe.local.LocalTaskForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	51, // 86: troupe.local.LocalTaskForgotten.task_id:type_name -> mesos.v1.TaskID
-	87, // [87:87] is the sub-list for method output_type
-	87, // [87:87] is the sub-list for method input_type
-	87, // [87:87] is the sub-list for extension type_name
-	87, // [87:87] is the sub-list for extension extendee
-	0,  // [0:87] is the sub-list for field type_name
+	43, // 30: troupe.local.AgentChanged.held_drain:type_name -> troupe.sets.HeldDrain
+	34, // 31: troupe.local.AgentRecovering.agent:type_name -> mesos.v1.AgentInfo
+	37, // 32: troupe.local.AgentRecovering.drain_info:type_name -> mesos.v1.DrainInfo
+	43, // 33: troupe.local.AgentRecovering.held_drain:type_name -> troupe.sets.HeldDrain
+	44, // 34: troupe.local.AgentForgotten.agent_id:type_name -> mesos.v1.AgentID
+	0,  // 35: troupe.local.AgentForgotten.reason:type_name -> troupe.local.AgentForgotten.Reason
+	45, // 36: troupe.local.FrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
+	46, // 37: troupe.local.FrameworkChanged.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	40, // 38: troupe.local.FrameworkChanged.troubles:type_name -> troupe.trouble.Trouble
+	11, // 39: troupe.local.FrameworkChanged.awaited_volumes:type_name -> troupe.local.AwaitedVolume
+	47, // 40: troupe.local.FrameworkChanged.references:type_name -> troupe.references.State
+	48, // 41: troupe.local.FrameworkChanged.waiting_stops:type_name -> troupe.sets.Decision
+	49, // 42: troupe.local.ReferencesChanged.group:type_name -> troupe.references.Group
+	50, // 43: troupe.local.FrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	51, // 44: troupe.local.TaskChanged.task:type_name -> mesos.v1.Task
+	1,  // 45: troupe.local.TaskChanged.shelf:type_name -> troupe.local.TaskChanged.Shelf
+	52, // 46: troupe.local.TaskChanged.status:type_name -> mesos.v1.TaskStatus
+	50, // 47: troupe.local.TaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	53, // 48: troupe.local.TaskForgotten.task_id:type_name -> mesos.v1.TaskID
+	44, // 49: troupe.local.TaskForgotten.agent_id:type_name -> mesos.v1.AgentID
+	1,  // 50: troupe.local.TaskForgotten.shelf:type_name -> troupe.local.TaskChanged.Shelf
+	44, // 51: troupe.local.ExecutorAdded.agent_id:type_name -> mesos.v1.AgentID
+	54, // 52: troupe.local.ExecutorAdded.executor:type_name -> mesos.v1.ExecutorInfo
+	44, // 53: troupe.local.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
+	50, // 54: troupe.local.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	55, // 55: troupe.local.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
+	56, // 56: troupe.local.OperationChanged.operation:type_name -> mesos.v1.Operation
+	57, // 57: troupe.local.OperationForgotten.uuid:type_name -> mesos.v1.UUID
+	58, // 58: troupe.local.RolesChanged.weights:type_name -> mesos.v1.WeightInfo
+	59, // 59: troupe.local.RolesChanged.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	60, // 60: troupe.local.MaintenanceChanged.schedules:type_name -> mesos.v1.maintenance.Schedule
+	61, // 61: troupe.local.MaintenanceChanged.machines:type_name -> mesos.v1.MachineInfo
+	24, // 62: troupe.local.AgentViewChanged.facts:type_name -> troupe.local.AgentFact
+	25, // 63: troupe.local.AgentFact.agent:type_name -> troupe.local.AgentSelfChanged
+	26, // 64: troupe.local.AgentFact.framework:type_name -> troupe.local.LocalFrameworkChanged
+	27, // 65: troupe.local.AgentFact.executor:type_name -> troupe.local.LocalExecutorChanged
+	28, // 66: troupe.local.AgentFact.task:type_name -> troupe.local.LocalTaskChanged
+	29, // 67: troupe.local.AgentFact.framework_forgotten:type_name -> troupe.local.LocalFrameworkForgotten
+	30, // 68: troupe.local.AgentFact.executor_forgotten:type_name -> troupe.local.LocalExecutorForgotten
+	31, // 69: troupe.local.AgentFact.task_forgotten:type_name -> troupe.local.LocalTaskForgotten
+	19, // 70: troupe.local.AgentFact.operation:type_name -> troupe.local.OperationChanged
+	20, // 71: troupe.local.AgentFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
+	34, // 72: troupe.local.AgentSelfChanged.agent:type_name -> mesos.v1.AgentInfo
+	36, // 73: troupe.local.AgentSelfChanged.total:type_name -> mesos.v1.Resource
+	62, // 74: troupe.local.AgentSelfChanged.drain_config:type_name -> mesos.v1.DrainConfig
+	35, // 75: troupe.local.AgentSelfChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	45, // 76: troupe.local.LocalFrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
+	54, // 77: troupe.local.LocalExecutorChanged.executor:type_name -> mesos.v1.ExecutorInfo
+	63, // 78: troupe.local.LocalExecutorChanged.container_id:type_name -> mesos.v1.ContainerID
+	36, // 79: troupe.local.LocalExecutorChanged.resources:type_name -> mesos.v1.Resource
+	51, // 80: troupe.local.LocalTaskChanged.task:type_name -> mesos.v1.Task
+	2,  // 81: troupe.local.LocalTaskChanged.shelf:type_name -> troupe.local.LocalTaskChanged.Shelf
+	63, // 82: troupe.local.LocalTaskChanged.container_id:type_name -> mesos.v1.ContainerID
+	50, // 83: troupe.local.LocalFrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	50, // 84: troupe.local.LocalExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	55, // 85: troupe.local.LocalExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	63, // 86: troupe.local.LocalExecutorForgotten.container_id:type_name -> mesos.v1.ContainerID
+	50, // 87: troupe.local.LocalTaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	55, // 88: troupe.local.LocalTaskForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	53, // 89: troupe.local.LocalTaskForgotten.task_id:type_name -> mesos.v1.TaskID
+	90, // [90:90] is the sub-list for method output_type
+	90, // [90:90] is the sub-list for method input_type
+	90, // [90:90] is the sub-list for extension type_name
+	90, // [90:90] is the sub-list for extension extendee
+	0,  // [0:90] is the sub-list for field type_name
 }
 
 func init() { file_local_view_proto_init() }

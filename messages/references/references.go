@@ -3,17 +3,21 @@
 //
 //	s.PublishReferences("/lab", &references.Definition{Kind: "job", Id: "train", Images: []string{"troupe.internal/lab/train:3"}})
 //
-// The master then keeps these images, and lets no deployer change what a definition with access to its host uses.
+// The master then keeps these images, and lets no deployer change what a definition with access to its host uses. A definition can
+// also declare a set of tasks; see package sets.
 package references
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // KeyPrefix begins the keys of the registry's entries of the type Stored.
 const KeyPrefix = "reference/"
 
 // IsEmpty reports whether a definition refers to nothing.
 func (d *Definition) IsEmpty() bool {
-	return len(d.GetImages())+len(d.GetSecrets())+len(d.GetVolumes())+len(d.GetEarlierVersions()) == 0
+	return len(d.GetImages())+len(d.GetSecrets())+len(d.GetVolumes())+len(d.GetEarlierVersions()) == 0 && d.GetSet() == nil
 }
 
 // AllImages returns the images of a definition and of its earlier versions.
@@ -26,7 +30,7 @@ func (d *Definition) AllImages() []string {
 }
 
 // NeedConfirmation reports whether the master must know a new list before its definitions are stored. This is the case if it has
-// another image, which the master could remove, or another input of a definition with access to its host.
+// another image, which the master could remove, another set, or another input of a definition with access to its host.
 func NeedConfirmation(before, after []*Definition) bool {
 	old := make(map[*Definition]bool, len(before))
 	for _, d := range before {
@@ -56,6 +60,9 @@ type protection struct{ from, name string }
 func protectionsOf(d *Definition) (list []protection) {
 	for _, image := range d.AllImages() {
 		list = append(list, protection{"removal of the image", image})
+	}
+	if set := d.GetSet(); set != nil {
+		list = append(list, protection{fmt.Sprintf("stop of more than %d of %d members", set.MaxUnavailable, set.Size), d.Id})
 	}
 	if d.GetHostAccess() == "" {
 		return list

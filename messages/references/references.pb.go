@@ -91,8 +91,10 @@ type Definition struct {
 	HostAccess string `protobuf:"bytes,7,opt,name=host_access,json=hostAccess" json:"host_access,omitempty"`
 	// Only for Marathon, which removes these versions when their images are pruned.
 	EarlierVersions []*Version `protobuf:"bytes,8,rep,name=earlier_versions,json=earlierVersions" json:"earlier_versions,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Declares a set, whose name is the ID. Of several declarations, the largest size and the smallest limit count.
+	Set           *Set `protobuf:"bytes,9,opt,name=set" json:"set,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Definition) Reset() {
@@ -181,6 +183,68 @@ func (x *Definition) GetEarlierVersions() []*Version {
 	return nil
 }
 
+func (x *Definition) GetSet() *Set {
+	if x != nil {
+		return x.Set
+	}
+	return nil
+}
+
+// A set of tasks with a limit of disruptions; see package sets.
+type Set struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The members have the numbers from 0 to size-1. Tasks with higher numbers don't count, and can stop at any time.
+	Size uint32 `protobuf:"varint,1,opt,name=size" json:"size,omitempty"`
+	// At least 1.
+	MaxUnavailable uint32 `protobuf:"varint,2,opt,name=max_unavailable,json=maxUnavailable" json:"max_unavailable,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Set) Reset() {
+	*x = Set{}
+	mi := &file_references_references_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Set) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Set) ProtoMessage() {}
+
+func (x *Set) ProtoReflect() protoreflect.Message {
+	mi := &file_references_references_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Set.ProtoReflect.Descriptor instead.
+func (*Set) Descriptor() ([]byte, []int) {
+	return file_references_references_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Set) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Set) GetMaxUnavailable() uint32 {
+	if x != nil {
+		return x.MaxUnavailable
+	}
+	return 0
+}
+
 // A named volume.
 type Volume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -193,7 +257,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_references_references_proto_msgTypes[1]
+	mi := &file_references_references_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -205,7 +269,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[1]
+	mi := &file_references_references_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -218,7 +282,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{1}
+	return file_references_references_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Volume) GetName() string {
@@ -246,7 +310,7 @@ type Version struct {
 
 func (x *Version) Reset() {
 	*x = Version{}
-	mi := &file_references_references_proto_msgTypes[2]
+	mi := &file_references_references_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -258,7 +322,7 @@ func (x *Version) String() string {
 func (*Version) ProtoMessage() {}
 
 func (x *Version) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[2]
+	mi := &file_references_references_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -271,7 +335,7 @@ func (x *Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Version.ProtoReflect.Descriptor instead.
 func (*Version) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{2}
+	return file_references_references_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Version) GetVersion() string {
@@ -300,7 +364,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_references_references_proto_msgTypes[3]
+	mi := &file_references_references_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -312,7 +376,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[3]
+	mi := &file_references_references_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -325,7 +389,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{3}
+	return file_references_references_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Group) GetName() string {
@@ -356,7 +420,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_references_references_proto_msgTypes[4]
+	mi := &file_references_references_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -368,7 +432,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[4]
+	mi := &file_references_references_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -381,7 +445,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{4}
+	return file_references_references_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Stored) GetKey() string {
@@ -416,7 +480,7 @@ var File_references_references_proto protoreflect.FileDescriptor
 
 const file_references_references_proto_rawDesc = "" +
 	"\n" +
-	"\x1breferences/references.proto\x12\x11troupe.references\"\x93\x02\n" +
+	"\x1breferences/references.proto\x12\x11troupe.references\"\xbd\x02\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
@@ -427,7 +491,11 @@ const file_references_references_proto_rawDesc = "" +
 	"\avolumes\x18\x06 \x03(\v2\x19.troupe.references.VolumeR\avolumes\x12\x1f\n" +
 	"\vhost_access\x18\a \x01(\tR\n" +
 	"hostAccess\x12E\n" +
-	"\x10earlier_versions\x18\b \x03(\v2\x1a.troupe.references.VersionR\x0fearlierVersions\"8\n" +
+	"\x10earlier_versions\x18\b \x03(\v2\x1a.troupe.references.VersionR\x0fearlierVersions\x12(\n" +
+	"\x03set\x18\t \x01(\v2\x16.troupe.references.SetR\x03set\"B\n" +
+	"\x03Set\x12\x12\n" +
+	"\x04size\x18\x01 \x01(\rR\x04size\x12'\n" +
+	"\x0fmax_unavailable\x18\x02 \x01(\rR\x0emaxUnavailable\"8\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bwritable\x18\x02 \x01(\bR\bwritable\";\n" +
@@ -462,25 +530,27 @@ func file_references_references_proto_rawDescGZIP() []byte {
 }
 
 var file_references_references_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_references_references_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_references_references_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_references_references_proto_goTypes = []any{
 	(State)(0),         // 0: troupe.references.State
 	(*Definition)(nil), // 1: troupe.references.Definition
-	(*Volume)(nil),     // 2: troupe.references.Volume
-	(*Version)(nil),    // 3: troupe.references.Version
-	(*Group)(nil),      // 4: troupe.references.Group
-	(*Stored)(nil),     // 5: troupe.references.Stored
+	(*Set)(nil),        // 2: troupe.references.Set
+	(*Volume)(nil),     // 3: troupe.references.Volume
+	(*Version)(nil),    // 4: troupe.references.Version
+	(*Group)(nil),      // 5: troupe.references.Group
+	(*Stored)(nil),     // 6: troupe.references.Stored
 }
 var file_references_references_proto_depIdxs = []int32{
-	2, // 0: troupe.references.Definition.volumes:type_name -> troupe.references.Volume
-	3, // 1: troupe.references.Definition.earlier_versions:type_name -> troupe.references.Version
-	1, // 2: troupe.references.Group.definitions:type_name -> troupe.references.Definition
-	1, // 3: troupe.references.Stored.definition:type_name -> troupe.references.Definition
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	3, // 0: troupe.references.Definition.volumes:type_name -> troupe.references.Volume
+	4, // 1: troupe.references.Definition.earlier_versions:type_name -> troupe.references.Version
+	2, // 2: troupe.references.Definition.set:type_name -> troupe.references.Set
+	1, // 3: troupe.references.Group.definitions:type_name -> troupe.references.Definition
+	1, // 4: troupe.references.Stored.definition:type_name -> troupe.references.Definition
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_references_references_proto_init() }
@@ -494,7 +564,7 @@ func file_references_references_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_references_references_proto_rawDesc), len(file_references_references_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

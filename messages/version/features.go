@@ -50,6 +50,7 @@ var Features = []Feature{
 	{4, "one-off commands with input", "env.TROUPE_STDIN", Servers | Agents},
 	References,
 	{5, "members", "members", Servers | Agents},
+	Sets,
 	{5, "volumes with a single writer", "container.volumes.persistent.singleWriter=true", Servers | Agents},
 	BatchFields,
 	ScriptFiles,
@@ -64,6 +65,9 @@ var ScriptFiles = Feature{5, "scripts of more than 120 KB", "", Agents}
 // References are the registry's entries with the references of frameworks. Until they can be stored, the leading master keeps
 // them only in memory.
 var References = Feature{5, "stored references of frameworks", "", Servers}
+
+// Sets are the stops that the master grants to members of sets, and stores in the registry.
+var Sets = Feature{5, "sets of tasks", "", Servers}
 
 // HostTasks are the tasks of package hosttask.
 var HostTasks = Feature{4, "batch jobs on the hosts' file system", "", Agents}

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/sets"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -129,8 +130,12 @@ func Complete(task *mesos.TaskInfo, framework *mesos.FrameworkInfo) (*mesos.Task
 	if modes != "" {
 		scope.Files = nil
 	}
+	membership := slices.DeleteFunc(slices.Clone(task.Labels.GetLabels()), func(label *mesos.Label) bool { return !sets.IsLabel(label) })
 	if task.Labels = scope.AddTo(task.Labels); modes != "" {
 		task.Labels = withLabel(task.Labels, secrets.PermissionsLabel, modes)
+	}
+	for _, label := range membership { // Sets belong to their framework, so these labels give no access.
+		task.Labels = withLabel(task.Labels, label.GetKey(), label.GetValue())
 	}
 	if confined {
 		for ; group != "/"; group = path.Dir(group) {
@@ -173,7 +178,7 @@ func checkSubmitted(task *mesos.TaskInfo, confined bool) error {
 		labels = slices.Concat(labels, network.GetLabels().GetLabels())
 	}
 	for _, label := range labels {
-		if key := label.GetKey(); secrets.IsReserved(key) && key != secrets.PermissionsLabel {
+		if key := label.GetKey(); secrets.IsReserved(key) && key != secrets.PermissionsLabel && !sets.IsLabel(label) {
 			return fmt.Errorf("the label %s is reserved, because the framework belongs to a group; remove or rename it", key)
 		}
 	}
