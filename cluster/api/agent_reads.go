@@ -135,7 +135,7 @@ func (m *Master) taskUsage(w http.ResponseWriter, r *http.Request) {
 		web.Refuse(http.StatusNotFound, unknownTask).Send(w)
 		return
 	}
-	m.passToAgent(w, r, agent, "/task-usage", "", "framework_id", "task_id")
+	m.toAgents.Forward(w, r, agent, "/task-usage", "", "framework_id", "task_id")
 }
 
 func (a *Agent) taskUsage(w http.ResponseWriter, r *http.Request) {

@@ -16,9 +16,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/alerts"
-	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/version"
 )
@@ -32,7 +32,6 @@ const (
 	maxReceivers        = 200
 	maxSilence          = 30 * 24 * time.Hour
 	maxTargetLength     = 250
-	maxSmallBody        = 32 << 10
 	// alerterTimeout is longer than a write of the registry or a delivery.
 	alerterTimeout = 25 * time.Second
 )
@@ -47,14 +46,6 @@ func (m *Master) alertEndpoints() []endpoint {
 	}
 }
 
-func administersReceivers(r *http.Request) error {
-	if len(access.Rights(r).Groups(rights.Admin)) == 0 {
-		//lint:ignore ST1005 Errors for clients of Mesos begin with a capital letter.
-		return errors.New("Not authorized: only admins of a group can change its notifications")
-	}
-	return nil
-}
-
 // askAlerter returns the alerter's response. It doesn't stop when the client disconnects, because a change has further steps.
 func askAlerter[Response interface{ GetError() string }](m *Master, request proto.Message) (response Response, err error) {
 	if m.config.Alerter.Name == "" {
@@ -62,7 +53,7 @@ func askAlerter[Response interface{ GetError() string }](m *Master, request prot
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), alerterTimeout)
 	defer cancel()
-	answer, err := m.askWhenLoaded(ctx, m.config.Alerter, request)
+	answer, err := handler.AskWhenLoaded(ctx, m.config.Messenger, m.config.Alerter, request)
 	response, expected := answer.(Response)
 	if changed, is := answer.(*alerts.AlertsChanged); is && changed.Status != 0 {
 		return response, web.Refuse(int(changed.Status), changed.Error)
@@ -71,29 +62,6 @@ func askAlerter[Response interface{ GetError() string }](m *Master, request prot
 		return response, web.Unavailable(cmp.Or(response.GetError(), "the master's alerter doesn't respond"))
 	}
 	return response, nil
-}
-
-func readSmallBody(w http.ResponseWriter, r *http.Request, into proto.Message) error {
-	refusal := web.ReadBody(w, r, maxSmallBody, func(body []byte) *web.Refusal {
-		if err := codec.UnmarshalJSON(body, into); err != nil {
-			return web.BadRequest("invalid JSON: %v", err)
-		}
-		return nil
-	})
-	if refusal != nil {
-		return refusal
-	}
-	return nil
-}
-
-// checkAlertsGate refuses to store entries with which a master of an earlier version couldn't lead.
-func (m *Master) checkAlertsGate(r *http.Request) error {
-	if m.config.Versions != nil {
-		if err := version.Notifications.Check(m.config.Versions(r.Context(), "")); err != nil {
-			return web.Refuse(http.StatusConflict, err.Error())
-		}
-	}
-	return nil
 }
 
 func (m *Master) listAlerts(w http.ResponseWriter, r *http.Request) error {
@@ -126,12 +94,12 @@ func (m *Master) listAlerts(w http.ResponseWriter, r *http.Request) error {
 		}
 		visible.Problems = append(visible.Problems, problem)
 	}
-	sendMessage(w, r, visible)
+	handler.SendMessage(w, r, visible)
 	return nil
 }
 
 func (m *Master) alerts(w http.ResponseWriter, r *http.Request) (err error) {
-	name, groups := nameBelow(r, alertsPath), access.Rights(r).Groups(rights.Admin)
+	name, groups := handler.NameBelow(r, alertsPath), access.Rights(r).Groups(rights.Admin)
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
 		return m.listAlerts(w, r)
@@ -152,7 +120,7 @@ func (m *Master) alerts(w http.ResponseWriter, r *http.Request) (err error) {
 
 func (m *Master) addReceiver(w http.ResponseWriter, r *http.Request, name string, groups []string) error {
 	request := &alerts.NewReceiver{}
-	if err := readSmallBody(w, r, request); err != nil {
+	if err := handler.ReadMessage(w, r, request); err != nil {
 		return err
 	}
 	who, given := access.Rights(r), request.GetReceiver()
@@ -164,9 +132,9 @@ func (m *Master) addReceiver(w http.ResponseWriter, r *http.Request, name string
 		return err
 	}
 	if err := who.Require(rights.Admin, receiver.Group); err != nil {
-		return forbid(errors.New(err.Error() + ". Your groups for --group: " + strings.Join(groups, ", ")))
+		return handler.Forbid(errors.New(err.Error() + ". Your groups for --group: " + strings.Join(groups, ", ")))
 	}
-	if err := cmp.Or(m.sender.Prepare(r.Context(), receiver, request.Url), m.checkAlertsGate(r)); err != nil {
+	if err := cmp.Or(m.sender.Prepare(r.Context(), receiver, request.Url), m.versions.Require(r.Context(), version.Notifications)); err != nil {
 		return err
 	}
 	add := &alerts.AddReceiver{Receiver: receiver, Replace: request.Replace, Groups: groups}
@@ -186,7 +154,7 @@ func (m *Master) addReceiver(w http.ResponseWriter, r *http.Request, name string
 	}
 	m.deleteUnused(r, changed.GetUnusedSecret())
 	if err == nil {
-		sendMessage(w, r, &alerts.AlertsChanged{UnknownTarget: !m.troubles.Knows(who, receiver.Group)})
+		handler.SendMessage(w, r, &alerts.AlertsChanged{UnknownTarget: !m.troubles.Knows(who, receiver.Group)})
 	}
 	return err
 }
@@ -221,7 +189,7 @@ func (m *Master) testReceiver(r *http.Request, name string, groups []string) err
 
 func (m *Master) silence(w http.ResponseWriter, r *http.Request) error {
 	request := &alerts.SetSilence{}
-	if err := readSmallBody(w, r, request); err != nil {
+	if err := handler.ReadMessage(w, r, request); err != nil {
 		return err
 	}
 	if request.Seconds < 0 || request.Seconds > int64(maxSilence.Seconds()) {
@@ -233,11 +201,11 @@ func (m *Master) silence(w http.ResponseWriter, r *http.Request) error {
 	request.Creator, request.Groups = m.config.Principal(r), access.Rights(r).Groups(rights.Admin)
 	if strings.HasPrefix(request.Target, "/") {
 		if err := access.Rights(r).Require(rights.Admin, request.Target); err != nil {
-			return forbid(err)
+			return handler.Forbid(err)
 		}
 		request.Groups = slices.DeleteFunc(request.Groups, func(group string) bool { return !alerts.Within(request.Target, group) })
 	}
-	if err := m.checkAlertsGate(r); err != nil {
+	if err := m.versions.Require(r.Context(), version.Notifications); err != nil {
 		return err
 	}
 	changed, err := askAlerter[*alerts.AlertsChanged](m, request)
@@ -253,7 +221,7 @@ func (m *Master) silence(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		changed = proto.CloneOf(changed)
 		changed.UnknownTarget = request.Target != "" && changed.Silenced == 0 && !m.troubles.Knows(access.Rights(r), request.Target)
-		sendMessage(w, r, changed)
+		handler.SendMessage(w, r, changed)
 	}
 	return err
 }

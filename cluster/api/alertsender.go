@@ -35,7 +35,7 @@ func (m *Master) newSender() *notify.Sender {
 
 func (m *Master) alertsPage() string {
 	self := m.view.Self().GetMaster()
-	return cmp.Or(m.config.ToAgents.Scheme, "http") + "://" + net.JoinHostPort(self.GetHostname(), strconv.Itoa(int(self.GetPort()))) + "/#/alerts"
+	return m.toAgents.Scheme + "://" + net.JoinHostPort(self.GetHostname(), strconv.Itoa(int(self.GetPort()))) + "/#/alerts"
 }
 
 func (m *Master) findProblems(ctx context.Context, request *alerts.FindProblems) *alerts.ProblemsFound {

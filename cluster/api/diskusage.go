@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 )
@@ -58,7 +59,7 @@ func (m *Master) diskUsage(w http.ResponseWriter, r *http.Request) {
 		paths[agent.ID()] = diskUsagePath
 	}
 	all := diskUsages{Disks: []diskUsage{}}
-	for _, response := range collectFromAgents[diskUsages](m, r, paths) {
+	for _, response := range agentapi.Collect[diskUsages](m.toAgents, r, paths) {
 		all.Disks = append(all.Disks, response.Disks...)
 	}
 	web.Value(w, http.StatusOK, all)

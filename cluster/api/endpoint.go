@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/state"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/codec"
@@ -32,7 +33,7 @@ type endpoints struct {
 	// permissions is the table for the endpoints that depend on levels; see permissions.go. Only a daemon that is ready
 	// decides their requests; nil: it always is.
 	permissions []permission
-	ready       precondition
+	ready       handler.Precondition
 }
 
 // rules returns the access rules of the endpoints.
@@ -58,6 +59,15 @@ func (e endpoints) addTo(routes *web.Routes, guard *access.Guard, fresh func(htt
 	}
 	for _, one := range e.shared {
 		routes.Shared(one.path, e.authorized(one))
+	}
+}
+
+// when returns a handler that calls serve if a precondition holds.
+func when(holds handler.Precondition, serve http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if holds(w, r) {
+			serve(w, r)
+		}
 	}
 }
 

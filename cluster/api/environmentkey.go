@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/hosttask"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // provideEnvironmentKey creates the secret for the environments of package hosttask when a service first asks for it.
@@ -14,7 +15,7 @@ func (m *Master) provideEnvironmentKey(r *http.Request) error {
 	if _, err := m.config.Secrets.Get(r.Context(), hosttask.KeySecret); !errors.Is(err, secretstore.ErrNotFound) {
 		return err
 	}
-	if err := m.checkSecretsGate(r); err != nil {
+	if err := m.versions.Require(r.Context(), version.StoredSecrets); err != nil {
 		return err
 	}
 	return m.config.Secrets.Generate(r.Context(), hosttask.KeySecret)

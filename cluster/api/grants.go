@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -20,7 +21,7 @@ import (
 
 // access handles /access, which Mesos doesn't have. Viewers of a group see its grants, so that they can plan its file.
 func (m *Master) access(w http.ResponseWriter, r *http.Request) {
-	if name := nameBelow(r, "/access"); name != "" {
+	if name := handler.NameBelow(r, "/access"); name != "" {
 		m.accessForNodes(w, r, "/access/"+name)
 		return
 	}
@@ -114,8 +115,8 @@ func (m *Master) readAccessChange(w http.ResponseWriter, r *http.Request, into a
 		return false
 	}
 	// Once grants are enforced, a daemon of an earlier version must not prevent a revocation.
-	if _, enforced, _ := m.config.Grants.List(r.Context()); !enforced && m.config.Versions != nil {
-		if err := version.Grants.Check(m.config.Versions(r.Context(), "")); err != nil {
+	if _, enforced, _ := m.config.Grants.List(r.Context()); !enforced {
+		if err := m.versions.Check(r.Context(), version.Grants); err != nil {
 			web.Refuse(http.StatusConflict, err.Error()).Send(w)
 			return false
 		}
@@ -137,7 +138,7 @@ func (m *Master) tokens(w http.ResponseWriter, r *http.Request) {
 	case http.MethodPost:
 		m.createToken(w, r)
 	case http.MethodDelete:
-		if err := m.config.Access.RevokeToken(r, m.config.Grants, strings.Trim(nameBelow(r, "/tokens"), "/")); err != nil {
+		if err := m.config.Access.RevokeToken(r, m.config.Grants, strings.Trim(handler.NameBelow(r, "/tokens"), "/")); err != nil {
 			sendChangeError(w, err)
 			return
 		}

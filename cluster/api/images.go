@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/imagestore"
 	"github.com/troupe-project/troupe/messages/exposure"
@@ -68,7 +69,7 @@ func (m *Master) images(w http.ResponseWriter, r *http.Request) {
 		sendImageResult(w, r, list, err)
 		return
 	}
-	name, err := images.Parse(nameBelow(r, images.Path))
+	name, err := images.Parse(handler.NameBelow(r, images.Path))
 	if err != nil {
 		web.BadRequest("%v", err).Send(w)
 		return
@@ -108,10 +109,8 @@ func (m *Master) ImageLeadership(ctx context.Context) *imagestore.Leadership {
 		return nil
 	}
 	leadership := &imagestore.Leadership{Agents: m.view.SecretTokens()}
-	if m.config.Versions != nil {
-		if err := version.PushedImages.Check(m.config.Versions(ctx, "")); err != nil {
-			leadership.Outdated = err.Error()
-		}
+	if err := m.versions.Check(ctx, version.PushedImages); err != nil {
+		leadership.Outdated = err.Error()
 	}
 	return leadership
 }

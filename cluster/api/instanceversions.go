@@ -27,7 +27,7 @@ func (m *Master) awaitVersions(w http.ResponseWriter, r *http.Request, framework
 	waiting, cancel := context.WithTimeout(r.Context(), calls.DigestWait)
 	defer cancel()
 	for {
-		versions := m.versions(r.Context(), framework)
+		versions := m.allVersions(r.Context(), framework)
 		versions.Quotas, versions.DeactivatedAgents = m.quotasFor(access.Rights(r)), m.view.DeactivatedAgents()
 		if m.ServiceKind(framework) == service.Marathon {
 			versions.Firewalls = m.firewalls()
@@ -61,8 +61,8 @@ func digestOf(messages ...proto.Message) string {
 	return fmt.Sprintf("%.16x", hash.Sum(nil))
 }
 
-// versions returns the versions of all nodes.
-func (m *Master) versions(ctx context.Context, framework string) *local.ClusterVersions {
+// allVersions returns the versions of all nodes.
+func (m *Master) allVersions(ctx context.Context, framework string) *local.ClusterVersions {
 	versions := &local.ClusterVersions{}
 	if m.config.Versions != nil {
 		versions = m.config.Versions(ctx, framework)

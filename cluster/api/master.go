@@ -23,7 +23,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/cluster/expiring"
 	"github.com/troupe-project/troupe/cluster/hooks"
 	"github.com/troupe-project/troupe/cluster/imagestore"
 	"github.com/troupe-project/troupe/cluster/notify"
@@ -134,13 +133,13 @@ type MasterConfig struct {
 // Master is the master's http.Handler.
 type Master struct {
 	common
+	parts
 	config       MasterConfig
 	view         *view.OfMaster
 	schedulers   *scheduler.Gateway
 	calls        *operator.Master
 	troubles     *explain.Troubles
 	toServices   http.RoundTripper
-	tickets      expiring.Map[string, *terminal]
 	probes       agentProbes
 	secretSurvey secretSurvey
 	former       formerServices
@@ -170,6 +169,7 @@ func NewMaster(config MasterConfig) *Master {
 	m.sender = m.newSender()
 	m.snapshots = &snapshotRunner{m: m, began: time.Now(), leases: map[string]*lease{}, measurements: map[string]*measurement{}}
 	m.prepare()
+	m.connectParts()
 	m.endpoints().addTo(m.routes, config.Access, m.view.Fresh)
 	return m
 }

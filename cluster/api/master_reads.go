@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
@@ -155,14 +156,8 @@ func countedBy[A actors.Message](m *Master, actor actors.PID, question actors.Me
 	if m.config.Messenger == nil || !m.view.Leads() {
 		return counted, false
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), countTimeout)
-	defer cancel()
-	answer, err := m.config.Messenger.Ask(ctx, actor, question)
-	if err != nil {
-		return counted, false
-	}
-	counted, ok = answer.(A)
-	return counted, ok
+	counted, err := handler.Ask[A](context.Background(), m.config.Messenger, actor, question, countTimeout)
+	return counted, err == nil
 }
 
 // activity returns the counters of the frameworks.

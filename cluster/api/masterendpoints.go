@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/terminal"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 )
@@ -119,11 +120,11 @@ func (m *Master) endpoints() endpoints {
 		// Services, such as Marathon, and the login of the web UI.
 		{"/services", access.Rule{Realm: access.ReadOnly, Identify: true, Within: []rights.Action{rights.GetEndpoint}}.ByGroup(),
 			"The services of --service_principals, and below /services/NAME/ the API of each.", m.services},
-		{"/session", access.Rule{Identify: true, Anybody: true}, "The login of the web UI. POST logs in with principal and secret, and DELETE logs out.", m.session},
-		{"/terminal", access.Rule{Identify: true, Within: append([]rights.Action{rights.ViewFramework, rights.ViewTask}, terminalRights...)}.ByGroup(),
-			"POST returns a ticket for a terminal in a task: task_id and optionally framework_id. A WebSocket with the ticket is the terminal.", m.terminal},
+		{"/session", access.Rule{Identify: true, Anybody: true}, "The login of the web UI. POST logs in with principal and secret, and DELETE logs out.", m.logins.ServeSession},
+		{"/terminal", access.Rule{Identify: true, Within: append([]rights.Action{rights.ViewFramework, rights.ViewTask}, terminal.Rights...)}.ByGroup(),
+			"POST returns a ticket for a terminal in a task: task_id and optionally framework_id. A WebSocket with the ticket is the terminal.", when(m.leads, m.terminals.ServeHTTP)},
 		{"/login-code", access.Rule{Realm: access.ReadOnly, Identify: true, Anybody: true}, "POST returns a code with which the caller can log in to the web UI once.",
-			m.loginCode},
+			m.logins.ServeCode},
 		// Permissions.
 		{"/access", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
 			"The grants in the caller's groups. POST changes some: a list with principal, level and group. The level none revokes a grant.", m.access},

@@ -1,22 +1,19 @@
 package api
 
 import (
-	"context"
 	"net"
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/quorum"
 	"github.com/troupe-project/troupe/cluster/registry"
-	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/calls"
-	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -126,7 +123,7 @@ func (m *Master) askQuorum(w http.ResponseWriter, r *http.Request, question acto
 		web.Refuse(http.StatusConflict, changed.Refusal).Send(w)
 		return
 	}
-	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, answer)))
+	handler.SendMessage(w, r, answer)
 }
 
 // masters handles /masters, which Mesos doesn't have. Only the leader knows the log positions of the others.
@@ -143,7 +140,7 @@ func (m *Master) masters(w http.ResponseWriter, r *http.Request) {
 		web.Unavailable("failed to get the other masters: " + err.Error()).Send(w)
 		return
 	}
-	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, shown)))
+	handler.SendMessage(w, r, shown)
 }
 
 // leads reports whether this master can handle the request. Otherwise it redirects the client to the leading master.
@@ -166,20 +163,6 @@ func (m *Master) ready(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	return true
-}
-
-// loadTimeout limits the wait of askWhenLoaded.
-const loadTimeout = 5 * time.Second
-
-// askWhenLoaded sends a request to an actor that reads its entries in the registry a moment after the master has recovered.
-func (m *Master) askWhenLoaded(ctx context.Context, actor actors.PID, request actors.Message) (actors.Message, error) {
-	for began := time.Now(); ; {
-		answer, err := m.config.Messenger.Ask(ctx, actor, request)
-		response, _ := answer.(interface{ GetError() string })
-		if response == nil || response.GetError() != calls.NotLoaded || time.Since(began) > loadTimeout || !sleep.For(ctx, loadTimeout/100) {
-			return answer, err
-		}
-	}
 }
 
 // redirect redirects the client to the same path on the leading master, with the name of the process as a prefix, as

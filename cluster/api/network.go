@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"time"
@@ -10,9 +9,9 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/explain"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
@@ -27,18 +26,7 @@ import (
 const networkTimeout = 5 * time.Second
 
 func askMaster[Answer actors.Message](ctx context.Context, m *Master, question actors.Message) (answer Answer, err error) {
-	return askMasterFor[Answer](ctx, m, question, networkTimeout)
-}
-
-func askMasterFor[Answer actors.Message](ctx context.Context, m *Master, question actors.Message, timeout time.Duration) (answer Answer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	reply, err := m.config.Messenger.Ask(ctx, m.config.Actor, question)
-	answer, ok := reply.(Answer)
-	if err == nil && !ok {
-		err = errors.New("unexpected response")
-	}
-	return answer, err
+	return handler.Ask[Answer](ctx, m.config.Messenger, m.config.Actor, question, networkTimeout)
 }
 
 // joinNetwork handles POST /network.
@@ -51,17 +39,15 @@ func (m *Master) joinNetwork(w http.ResponseWriter, r *http.Request) {
 		refusal.Send(w)
 		return
 	}
-	if m.config.Versions != nil {
-		if err := version.Network.Check(m.config.Versions(r.Context(), "")); err != nil {
-			call.Outdated = err.Error()
-		}
+	if err := m.versions.Check(r.Context(), version.Network); err != nil {
+		call.Outdated = err.Error()
 	}
 	joined, err := askMaster[*wire.NetworkJoined](r.Context(), m, call)
 	if err != nil {
 		web.Unavailable("the master doesn't respond: " + err.Error()).Send(w)
 		return
 	}
-	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, joined)))
+	handler.SendMessage(w, r, joined)
 }
 
 // showNetwork returns the state of the network. If it fails, it sends the error and returns nil.
@@ -83,7 +69,7 @@ func (m *Master) networkState(w http.ResponseWriter, r *http.Request) {
 	if !seesAll {
 		shown = &routing.Network{Unavailable: shown.Unavailable, Range: shown.Range}
 	}
-	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, shown)))
+	handler.SendMessage(w, r, shown)
 }
 
 func sourceOfConnection(query url.Values) (string, *web.Refusal) {

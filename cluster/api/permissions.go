@@ -1,13 +1,13 @@
 package api
 
 import (
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/calls"
@@ -25,28 +25,29 @@ type permission struct {
 	methods string
 	// path is that of the endpoint. With a trailing slash, the row applies to requests with a name below the endpoint.
 	path  string
-	check precondition
+	check handler.Precondition
 }
 
-// precondition reports whether a request may proceed. Otherwise it responds.
-type precondition func(http.ResponseWriter, *http.Request) bool
-
 func (m *Master) permissions() []permission {
+	changesGrants := m.authenticated(inAnyGroup(rights.Admin, "only admins of a group can change its grants and tokens"))
+	changesAlerts := m.authenticated(inAnyGroup(rights.Admin, "only admins of a group can change its notifications"))
+	usesSnapshots := m.authenticated(inAnyGroup(rights.Deployer,
+		"snapshots require at least the level deployer for the group of their volume; setup, check and prune require admin for /"))
 	return []permission{
 		{"GET", secretstore.Path, filtered},
 		{"GET PUT POST DELETE", secretstore.Path + "/", m.authenticated(m.mayUseSecret)},
 		{"POST PUT DELETE", secretstore.KeyPath, m.authenticated(adminOfRoot)},
 		{"GET", "/access", filtered},
-		{"POST", "/access", m.authenticated(adminOfAnyGroup)},
+		{"POST", "/access", changesGrants},
 		{"GET POST", "/access/", m.authenticated(m.onlyServices)},
 		{"GET", "/tokens", filtered},
-		{"POST", "/tokens", m.authenticated(adminOfAnyGroup)},
-		{"DELETE", "/tokens/", m.authenticated(adminOfAnyGroup)},
+		{"POST", "/tokens", changesGrants},
+		{"DELETE", "/tokens/", changesGrants},
 		{"GET", alertsPath, filtered},
-		{"PUT POST DELETE", alertsPath + "/", m.authenticated(administersReceivers)},
-		{"POST", silencesPath, m.authenticated(administersReceivers)},
+		{"PUT POST DELETE", alertsPath + "/", changesAlerts},
+		{"POST", silencesPath, changesAlerts},
 		{"GET", snapshots.Path, filtered},
-		{"GET POST", snapshots.Path + "/", m.authenticated(deployerOfAnyGroup)},
+		{"GET POST", snapshots.Path + "/", usesSnapshots},
 		{"GET", images.DistributionPath, m.registryClient},
 		{"GET POST PUT PATCH DELETE", images.DistributionPath + "/", m.registryClient},
 		{"GET", images.Path, filtered},
@@ -89,7 +90,7 @@ func (e endpoints) authorized(one endpoint) http.HandlerFunc {
 			return
 		}
 		rows := own
-		if len(named) > 0 && nameBelow(r, one.path) != "" {
+		if len(named) > 0 && handler.NameBelow(r, one.path) != "" {
 			rows = named
 		}
 		var methods []string
@@ -110,12 +111,6 @@ func (e endpoints) authorized(one endpoint) http.HandlerFunc {
 	}
 }
 
-// nameBelow returns the part of a request's path after its endpoint.
-func nameBelow(r *http.Request, endpoint string) string {
-	_, name, _ := strings.Cut(r.URL.Path, endpoint)
-	return strings.TrimPrefix(name, "/")
-}
-
 // permitted reports whether there is no refusal. Otherwise it responds with status 403.
 func permitted(w http.ResponseWriter, refusal error) bool {
 	if complete, is := refusal.(*web.Refusal); is {
@@ -130,7 +125,7 @@ func permitted(w http.ResponseWriter, refusal error) bool {
 func filtered(http.ResponseWriter, *http.Request) bool { return true }
 
 // levelIn requires a level for the group or app that a query names. An invalid query is a bad request.
-func levelIn(level rights.Level, object func(url.Values) (string, *web.Refusal)) precondition {
+func levelIn(level rights.Level, object func(url.Values) (string, *web.Refusal)) handler.Precondition {
 	return func(w http.ResponseWriter, r *http.Request) bool {
 		id, invalid := object(web.Query(r))
 		if invalid != nil {
@@ -142,16 +137,9 @@ func levelIn(level rights.Level, object func(url.Values) (string, *web.Refusal))
 }
 
 // authenticated also requires a credential if the cluster has any, and refuses requests of other web sites.
-func (m *Master) authenticated(require func(*http.Request) error) precondition {
+func (m *Master) authenticated(require func(*http.Request) error) handler.Precondition {
 	return func(w http.ResponseWriter, r *http.Request) bool {
-		if !m.config.Access.Require(w, r) {
-			return false
-		}
-		if !access.SameOrigin(r) {
-			web.Refuse(http.StatusForbidden, "Requests of other web sites are not allowed").Send(w)
-			return false
-		}
-		return permitted(w, require(r))
+		return m.config.Access.Require(w, r) && handler.SameOrigin(w, r) && permitted(w, require(r))
 	}
 }
 
@@ -164,11 +152,12 @@ func (m *Master) onlyServices(r *http.Request) error {
 
 func adminOfRoot(r *http.Request) error { return access.Rights(r).Require(rights.Admin, "/") }
 
-// adminOfAnyGroup leaves the groups of each change to the store of grants, which checks them while it holds its lock.
-func adminOfAnyGroup(r *http.Request) error {
-	if len(access.Rights(r).Groups(rights.Admin)) == 0 {
-		//lint:ignore ST1005 Errors for clients of Mesos begin with a capital letter.
-		return errors.New("Not authorized: only admins of a group can change its grants and tokens")
+// inAnyGroup requires a level in at least one group. It leaves the groups to the handler, because the body names the objects.
+func inAnyGroup(level rights.Level, rule string) func(*http.Request) error {
+	return func(r *http.Request) error {
+		if len(access.Rights(r).Groups(level)) == 0 {
+			return web.Refuse(http.StatusForbidden, "Not authorized: "+rule)
+		}
+		return nil
 	}
-	return nil
 }

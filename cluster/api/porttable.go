@@ -71,7 +71,7 @@ func (m *Master) portTable(w http.ResponseWriter, r *http.Request) {
 		web.BadRequest("expected the report of an agent").Send(w)
 		return
 	}
-	if refusal := m.checkAgentToken(report.AgentID, report.Token); refusal != nil {
+	if refusal := m.toAgents.CheckToken(report.AgentID, report.Token); refusal != nil {
 		refusal.Send(w)
 		return
 	}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -43,9 +45,9 @@ type reachResult struct {
 func (m *Master) UnreachableAPIs(ctx context.Context) []*trouble.Trouble {
 	checks := map[announcedAPI]func(context.Context) error{}
 	for _, agent := range m.view.Agents(nil) {
-		if host, address := agent.Fact.Agent.GetHostname(), m.agentAddress(agent.ID()); agent.Fact.Connected {
+		if host, address := agent.Fact.Agent.GetHostname(), m.toAgents.Address(agent.ID()); agent.Fact.Connected {
 			checks[announcedAPI{"agent " + host, host, address}] = func(ctx context.Context) error {
-				return reach(ctx, "http://"+address+"/health", func(r *http.Request) (*http.Response, error) { return m.config.ToAgents.send(r, r) })
+				return reach(ctx, "http://"+address+"/health", m.toAgents.RoundTrip)
 			}
 		}
 	}
@@ -91,7 +93,7 @@ func (r *reachability) check(ctx context.Context, now time.Time, checks map[anno
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	var running sync.WaitGroup
-	for _, api := range due[:min(len(due), concurrentProbes)] {
+	for _, api := range due[:min(len(due), agentapi.Concurrency)] {
 		running.Go(func() { results[api].record(ctx, now, checks[api](ctx)) })
 	}
 	running.Wait()
@@ -112,7 +114,7 @@ func (r *reachResult) record(ctx context.Context, now time.Time, err error) {
 	if r.failure == "" {
 		r.failingSince = now
 	}
-	r.due, r.failure = now, text.FirstLine(reason(ctx, err))
+	r.due, r.failure = now, text.FirstLine(handler.Reason(ctx, err))
 }
 
 func (a announcedAPI) trouble(result *reachResult) *trouble.Trouble {

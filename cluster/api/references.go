@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
@@ -26,7 +27,7 @@ func (m *Master) publishReferences(w http.ResponseWriter, r *http.Request, media
 		return
 	}
 	const registryTimeout = 20 * time.Second
-	response, err := askMasterFor[*wire.ReferencesPublished](r.Context(), m, &local.HandlePublishReferences{
+	response, err := handler.Ask[*wire.ReferencesPublished](r.Context(), m.config.Messenger, m.config.Actor, &local.HandlePublishReferences{
 		Request: request, Principal: m.config.Principal(r), StreamId: r.Header.Get(stream.IDHeader),
 	}, registryTimeout)
 	if err != nil {

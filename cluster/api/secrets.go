@@ -2,28 +2,22 @@ package api
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/internal/htpasswd"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/alerts"
-	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/exposure"
 	"github.com/troupe-project/troupe/messages/hosttask"
 	"github.com/troupe-project/troupe/messages/local"
@@ -70,14 +64,8 @@ func (m *Master) withSecrets(serve func(http.ResponseWriter, *http.Request) erro
 	}
 }
 
-func forbid(err error) error { return web.Refuse(http.StatusForbidden, err.Error()) }
-
-func sendMessage(w http.ResponseWriter, r *http.Request, message proto.Message) {
-	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, message)))
-}
-
 func (m *Master) secrets(w http.ResponseWriter, r *http.Request) error {
-	name := nameBelow(r, secretstore.Path)
+	name := handler.NameBelow(r, secretstore.Path)
 	if name == "" {
 		return m.listSecrets(w, r)
 	}
@@ -99,7 +87,7 @@ func (m *Master) secrets(w http.ResponseWriter, r *http.Request) error {
 	info, err := m.changeSecret(r, name)
 	if err == nil {
 		m.view.AddSecretUsers([]*local.SecretInfo{info}, m.config.ServicePrincipals)
-		sendMessage(w, r, info)
+		handler.SendMessage(w, r, info)
 	}
 	return err
 }
@@ -107,7 +95,7 @@ func (m *Master) secrets(w http.ResponseWriter, r *http.Request) error {
 // mayUseSecret returns an error unless the caller may change a secret. One without a group serves only unconfined
 // apps, which belong to the admins of /.
 func (m *Master) mayUseSecret(r *http.Request) error {
-	name := nameBelow(r, secretstore.Path)
+	name := handler.NameBelow(r, secretstore.Path)
 	switch owner := secrets.Owner(name); {
 	case strings.HasPrefix(name, alerts.SecretPrefix):
 		return errors.New("this secret belongs to a receiver of notifications; see `troupe alert`")
@@ -143,7 +131,7 @@ func (m *Master) listSecrets(w http.ResponseWriter, r *http.Request) error {
 	if err := m.config.Secrets.Check(r.Context()); err != nil {
 		list.Problem = err.Error()
 	}
-	sendMessage(w, r, list)
+	handler.SendMessage(w, r, list)
 	return nil
 }
 
@@ -158,7 +146,7 @@ func (m *Master) changeSecret(r *http.Request, name string) (*local.SecretInfo, 
 		}
 		return m.config.Secrets.Rollback(r.Context(), name, m.config.Principal(r))
 	}
-	if err := m.checkSecretsGate(r); err != nil {
+	if err := m.versions.Require(r.Context(), version.StoredSecrets); err != nil {
 		return nil, err
 	}
 	value, err := io.ReadAll(io.LimitReader(r.Body, secretstore.MaxValueBytes+1))
@@ -178,17 +166,6 @@ func (m *Master) changeSecret(r *http.Request, name string) (*local.SecretInfo, 
 		return m.config.Secrets.Correct(r.Context(), access.Rights(r), name, value, m.config.Principal(r))
 	}
 	return m.config.Secrets.SetAs(r.Context(), access.Rights(r), name, value, m.config.Principal(r))
-}
-
-// checkSecretsGate refuses to store entries with which a master of an earlier version couldn't lead.
-func (m *Master) checkSecretsGate(r *http.Request) error {
-	if m.config.Versions == nil {
-		return nil
-	}
-	if err := version.StoredSecrets.Check(m.config.Versions(r.Context(), "")); err != nil {
-		return web.Refuse(http.StatusConflict, err.Error())
-	}
-	return nil
 }
 
 func (m *Master) deleteSecret(w http.ResponseWriter, r *http.Request, name string) error {
@@ -226,12 +203,12 @@ func (m *Master) secretsKey(w http.ResponseWriter, r *http.Request) error {
 		}
 		return m.config.Secrets.ImportKey(r.Context(), key)
 	}
-	if err := m.checkSecretsGate(r); err != nil {
+	if err := m.versions.Require(r.Context(), version.StoredSecrets); err != nil {
 		return err
 	}
 	wrapped, err := m.config.Secrets.WrappedKey(r.Context())
 	if err == nil {
-		sendMessage(w, r, wrapped)
+		handler.SendMessage(w, r, wrapped)
 	}
 	return err
 }
@@ -239,7 +216,7 @@ func (m *Master) secretsKey(w http.ResponseWriter, r *http.Request) error {
 // secretForService returns a service's own secret, or a certificate for the load balancers. With passwords_of=GROUP, it
 // returns hashes of passwords for an app of that group, under the rule for the app's tasks.
 func (m *Master) secretForService(w http.ResponseWriter, r *http.Request, name string) error {
-	refusal := forbid(errors.New("values of secrets are not shown"))
+	refusal := handler.Forbid(errors.New("values of secrets are not shown"))
 	if !m.isService(r) {
 		return refusal
 	}
@@ -254,13 +231,13 @@ func (m *Master) secretForService(w http.ResponseWriter, r *http.Request, name s
 	}
 	if query := web.Query(r); query.Has("passwords_of") {
 		if err := secrets.CheckScope(name, query.Get("passwords_of"), query.Get("confined") != "false"); err != nil {
-			return forbid(err)
+			return handler.Forbid(err)
 		}
 		if _, err := htpasswd.Parse(value); err != nil {
 			return web.Refuse(http.StatusUnprocessableEntity, fmt.Sprintf("the secret %s is not in the format of htpasswd: %v", name, err))
 		}
 	} else if _, err := tls.X509KeyPair(value, value); err != nil && !secrets.IsInternal(name) {
-		return forbid(notCertificate(name, err))
+		return handler.Forbid(notCertificate(name, err))
 	}
 	return sendValue(w, r, value)
 }
@@ -281,22 +258,22 @@ func (m *Master) secretForTask(w http.ResponseWriter, r *http.Request) error {
 	if err := json.NewDecoder(io.LimitReader(r.Body, secretstore.MaxValueBytes)).Decode(&request); err != nil {
 		return errors.New("expected the request of an agent")
 	}
-	if refusal := m.checkAgentToken(request.AgentID, request.Token); refusal != nil {
+	if refusal := m.toAgents.CheckToken(request.AgentID, request.Token); refusal != nil {
 		return refusal
 	}
 	task := m.activeTask(r.Context(), request)
 	if task == nil {
-		return forbid(errors.New("the masters provide secrets only to active tasks"))
+		return handler.Forbid(errors.New("the masters provide secrets only to active tasks"))
 	}
 	if info := m.view.FrameworkInfo(request.FrameworkID); !secrets.AreProvidedTo(info, m.config.ServicePrincipals) {
-		return forbid(fmt.Errorf("the masters provide secrets only to frameworks in their --service_principals, which don't include '%s', "+
+		return handler.Forbid(fmt.Errorf("the masters provide secrets only to frameworks in their --service_principals, which don't include '%s', "+
 			"and to frameworks that belong to a group if that flag is set", info.GetPrincipal()))
 	}
 	if submitter := hosttask.Submitter(task.Labels); submitter != "" && request.Name == hosttask.KeySecret {
 		return m.sendEnvironmentKey(w, r, submitter)
 	}
 	if err := secrets.CheckScope(request.Name, secrets.GroupOf(task.Labels), secrets.IsConfined(task.Labels) || hosttask.IsRestricted(task.Labels)); err != nil {
-		return forbid(err)
+		return handler.Forbid(err)
 	}
 	value, changed, err := m.config.Secrets.GetWithTime(r.Context(), secrets.Name(request.Name))
 	if err != nil {
@@ -320,32 +297,13 @@ func (m *Master) activeTask(ctx context.Context, request secretstore.TaskRequest
 	return find()
 }
 
-// checkAgentToken refuses a token unless the agent has registered with it.
-func (m *Master) checkAgentToken(agent, token string) *web.Refusal {
-	// After a failover or a restart of the agent, its registration may still be under way.
-	digest := sha256.Sum256([]byte(token))
-	if subtle.ConstantTimeCompare(digest[:], m.view.SecretToken(agent)) != 1 {
-		return web.Unavailable("no agent is registered with this token")
-	}
-	return nil
-}
-
 // sendValue sends the value of a secret, unless it would cross a network unencrypted.
 func sendValue(w http.ResponseWriter, r *http.Request, value []byte) error {
-	if r.TLS == nil && !isFromThisHost(r) {
-		return forbid(errors.New("the masters send secrets to other hosts only over TLS; see docs/security.md"))
+	if !handler.IsConfidential(r) {
+		return handler.Forbid(errors.New("the masters send secrets to other hosts only over TLS; see docs/security.md"))
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	_, _ = w.Write(value) // The client may have disconnected.
 	return nil
-}
-
-func isFromThisHost(r *http.Request) bool {
-	client, err := netip.ParseAddrPort(r.RemoteAddr)
-	if err != nil {
-		return false
-	}
-	own, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	return client.Addr().Unmap().IsLoopback() || own != nil && own.AddrPort().Addr().Unmap() == client.Addr().Unmap()
 }

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"crypto/subtle"
 	"encoding/hex"
@@ -11,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
@@ -54,7 +54,7 @@ func (m *Master) noticeRestoredSecrets(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), secretTimesTimeout)
 	defer cancel()
 	var requests errgroup.Group
-	requests.SetLimit(concurrentProbes)
+	requests.SetLimit(agentapi.Concurrency)
 	for agent, names := range m.view.SecretsByAgent(m.config.ServicePrincipals) {
 		_, done := survey.done.Load(agent)
 		at, failed := survey.failed.Load(agent)
@@ -76,7 +76,7 @@ func (m *Master) noticeRestoredSecrets(ctx context.Context) {
 
 func (m *Master) compareSecretTimes(ctx context.Context, agent string, names []string) error {
 	client := rest.Client{
-		HTTP: &http.Client{Transport: m.config.ToAgents.transport()}, URL: cmp.Or(m.config.ToAgents.Scheme, "http") + "://" + m.agentAddress(agent),
+		HTTP: &http.Client{Transport: m.toAgents}, URL: "http://" + m.toAgents.Address(agent),
 		Header: http.Header{tokenDigestHeader: {hex.EncodeToString(m.view.SecretToken(agent))}, "Connection": {"close"}},
 	}
 	var received map[string]int64

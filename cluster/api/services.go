@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/calls"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -101,8 +103,7 @@ func (m *Master) services(w http.ResponseWriter, r *http.Request) {
 	if !m.config.Access.Require(w, r) {
 		return
 	}
-	if r.Method != http.MethodGet && r.Method != http.MethodHead && !access.SameOrigin(r) {
-		web.Refuse(http.StatusForbidden, "Requests of other web sites are not allowed").Send(w)
+	if r.Method != http.MethodGet && r.Method != http.MethodHead && !handler.SameOrigin(w, r) {
 		return
 	}
 	to := listedService{Name: name, Kind: m.ServiceKind(name)}
@@ -171,7 +172,7 @@ func serviceTransport(to ToAgents) http.RoundTripper {
 	}
 	transport = transport.Clone()
 	transport.Proxy = nil
-	transport.DialContext = (&net.Dialer{Timeout: agentTimeout, Control: func(_, address string, _ syscall.RawConn) error {
+	transport.DialContext = (&net.Dialer{Timeout: agentapi.Timeout, Control: func(_, address string, _ syscall.RawConn) error {
 		if to, err := netip.ParseAddrPort(address); err != nil || to.Addr().Unmap().IsLinkLocalUnicast() {
 			return errors.New("link-local addresses are not allowed")
 		}
@@ -198,7 +199,7 @@ func (m *Master) passToService(w http.ResponseWriter, r *http.Request, to listed
 	answer, err := m.toServices.RoundTrip(request) // without redirects, which could lead anywhere
 	timeout.Stop()
 	if err != nil {
-		text := "The service " + to.Name + " at " + request.URL.Host + " doesn't respond: " + reason(ctx, err)
+		text := "The service " + to.Name + " at " + request.URL.Host + " doesn't respond: " + handler.Reason(ctx, err)
 		web.Refuse(http.StatusBadGateway, text+". Check that it is running and that this master can reach it.").Send(w)
 		return
 	}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -175,7 +176,7 @@ func (s *snapshotRunner) await(l *lease, order *snapshots.Order) (*snapshots.Job
 
 // notify makes an agent claim a job.
 func (s *snapshotRunner) notify(job *snapshots.Job) error {
-	address := s.m.agentAddress(job.Agent.GetId())
+	address := s.m.toAgents.Address(job.Agent.GetId())
 	if address == "" {
 		return errors.New("the agent is not connected")
 	}
@@ -186,9 +187,9 @@ func (s *snapshotRunner) notify(job *snapshots.Job) error {
 		return err
 	}
 	request.Close = true
-	response, err := s.m.config.ToAgents.send(request, request)
+	response, err := s.m.toAgents.RoundTrip(request)
 	if err != nil {
-		return fmt.Errorf("the master can't reach the agent at %s: %s", address, reason(ctx, err))
+		return fmt.Errorf("the master can't reach the agent at %s: %s", address, handler.Reason(ctx, err))
 	}
 	defer response.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 1024)) // An incomplete message is still useful.
@@ -211,11 +212,11 @@ func (m *Master) snapshotJobs(w http.ResponseWriter, r *http.Request) error {
 		if proto.Unmarshal(body, report) != nil {
 			return web.BadRequest("expected the report of an agent")
 		}
-		return m.checkAgentToken(report.AgentId, report.Token)
+		return m.toAgents.CheckToken(report.AgentId, report.Token)
 	}); refusal != nil {
 		return refusal
 	}
-	order, err := m.snapshots.renew(report, r.TLS != nil || isFromThisHost(r))
+	order, err := m.snapshots.renew(report, handler.IsConfidential(r))
 	if err != nil {
 		return err
 	}
@@ -244,7 +245,7 @@ func (s *snapshotRunner) renew(report *snapshots.JobReport, isSecure bool) (orde
 	case l.canceled || report.Claim && l.order == nil:
 		return nil, gone
 	case report.Claim && l.order.Target != nil && !isSecure:
-		return nil, forbid(errors.New("the masters send the repository's credentials to other hosts only over TLS; see docs/security.md"))
+		return nil, handler.Forbid(errors.New("the masters send the repository's credentials to other hosts only over TLS; see docs/security.md"))
 	case report.Claim:
 		order, l.order = l.order, nil
 	}

@@ -17,6 +17,8 @@ import (
 
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/codec"
@@ -38,22 +40,13 @@ func (m *Master) snapshotEndpoints() []endpoint {
 	}
 }
 
-// deployerOfAnyGroup leaves the groups to the handler, because the body names the objects.
-func deployerOfAnyGroup(r *http.Request) error {
-	if len(access.Rights(r).Groups(rights.Deployer)) == 0 {
-		//lint:ignore ST1005 Errors for clients of Mesos begin with a capital letter.
-		return errors.New("Not authorized: snapshots require at least the level deployer for the group of their volume; setup, check and prune require admin for /")
-	}
-	return nil
-}
-
 // requireFor checks a level for the group of a volume. The state, which has no name, is for the admins of /.
 func requireFor(who rights.Set, level rights.Level, volume string) error {
 	if volume == "" {
 		level, volume = rights.Admin, "/"
 	}
 	if err := who.Require(level, path.Dir(volume)); err != nil {
-		return forbid(err)
+		return handler.Forbid(err)
 	}
 	return nil
 }
@@ -63,7 +56,7 @@ func (m *Master) snapshotStatus(r *http.Request) (*snapshots.Status, error) {
 	if m.config.Snapshotter.Name == "" {
 		return nil, web.Refuse(http.StatusNotImplemented, "this master takes no snapshots")
 	}
-	answer, err := m.askWhenLoaded(r.Context(), m.config.Snapshotter, &snapshots.GetStatus{})
+	answer, err := handler.AskWhenLoaded(r.Context(), m.config.Messenger, m.config.Snapshotter, &snapshots.GetStatus{})
 	all, _ := answer.(*snapshots.Status)
 	if err != nil || all == nil || all.Error != "" {
 		return nil, web.Unavailable(cmp.Or(all.GetError(), "the master's snapshotter doesn't respond"))
@@ -98,7 +91,7 @@ func (m *Master) findSnapshot(r *http.Request, id string, level rights.Level) (*
 }
 
 func (m *Master) serveSnapshots(w http.ResponseWriter, r *http.Request) error {
-	action, who := nameBelow(r, snapshots.Path), access.Rights(r)
+	action, who := handler.NameBelow(r, snapshots.Path), access.Rights(r)
 	if r.Method != http.MethodPost && action != "" {
 		if action != "plan" {
 			return web.Refuse(http.StatusMethodNotAllowed, "expected POST, or GET /snapshots/plan")
@@ -113,7 +106,7 @@ func (m *Master) serveSnapshots(w http.ResponseWriter, r *http.Request) error {
 		if web.Query(r).Get("sizes") == "true" {
 			status.Sizes = m.volumeSizes(r.Context(), who)
 		}
-		sendMessage(w, r, status)
+		handler.SendMessage(w, r, status)
 		return nil
 	}
 	request := map[string]proto.Message{
@@ -123,7 +116,7 @@ func (m *Master) serveSnapshots(w http.ResponseWriter, r *http.Request) error {
 	if request == nil || m.config.Snapshotter.Name == "" {
 		return web.Refuse(http.StatusNotFound, "expected /snapshots/create, /restore, /delete, /check, /prune, /accept or /setup")
 	}
-	err := readSmallBody(w, r, request)
+	err := handler.ReadMessage(w, r, request)
 	if err != nil {
 		return err
 	}
@@ -184,7 +177,7 @@ func (m *Master) findDestination(who rights.Set, request *snapshots.RestoreSnaps
 }
 
 func (m *Master) askSnapshotter(ctx context.Context, request proto.Message) *snapshots.Outcome {
-	answer, _ := m.askWhenLoaded(ctx, m.config.Snapshotter, request)
+	answer, _ := handler.AskWhenLoaded(ctx, m.config.Messenger, m.config.Snapshotter, request)
 	if outcome, ok := answer.(*snapshots.Outcome); ok {
 		return outcome
 	}
@@ -302,7 +295,7 @@ func (m *Master) probeRepository(target *snapshots.Target, readOnly bool) (hosts
 		}
 	}
 	var readers errgroup.Group
-	readers.SetLimit(concurrentProbes)
+	readers.SetLimit(agentapi.Concurrency)
 	for i, agent := range agents {
 		if hosts = append(hosts, agent.Host); i > 0 || readOnly {
 			readers.Go(func() error { return run(snapshots.Job_READ_PROBE, agent) })

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/files"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/state"
 	"github.com/troupe-project/troupe/cluster/api/tasklogs"
 	"github.com/troupe-project/troupe/cluster/api/view"
@@ -228,9 +229,9 @@ func (m *Master) logHosts() []*tasklogs.Host {
 // getLogs returns a function that sends requests to agents on behalf of a client.
 func (m *Master) getLogs(r *http.Request) tasklogs.Get {
 	return func(ctx context.Context, host *tasklogs.Host, path string) (io.ReadCloser, error) {
-		answer, err := m.askAgent(ctx, r, actors.AddressOf(host.PID), path)
+		answer, err := m.toAgents.Get(ctx, r, actors.AddressOf(host.PID), path)
 		if err != nil {
-			return nil, fmt.Errorf("its agent doesn't respond: %s", reason(ctx, err))
+			return nil, fmt.Errorf("its agent doesn't respond: %s", handler.Reason(ctx, err))
 		}
 		if answer.StatusCode == http.StatusOK {
 			return answer.Body, nil

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -32,9 +33,6 @@ type registration struct {
 func registrationOf(agent *view.Agent) registration {
 	return registration{agent.ID(), max(agent.Fact.RegisteredTime, agent.Fact.ReregisteredTime)}
 }
-
-// concurrentProbes limits the connections to agents. Those that aren't reached in time are asked at the next check.
-const concurrentProbes = 16
 
 // hasGrants is the master's answer to enforcesHeader. Agents can still ask a master whose term has ended.
 func (m *Master) hasGrants() bool {
@@ -96,11 +94,11 @@ func (m *Master) unprotectedAgents(ctx context.Context) (hosts []string) {
 	agents := m.view.Agents(nil)
 	answered, enforces := make([]bool, len(agents)), make([]bool, len(agents))
 	var probes errgroup.Group
-	probes.SetLimit(concurrentProbes)
+	probes.SetLimit(agentapi.Concurrency)
 	for i, agent := range agents {
 		if enforces[i], answered[i] = m.probes.enforces[registrationOf(agent)]; !answered[i] && agent.Fact.Connected && ctx.Err() == nil {
 			probes.Go(func() error {
-				enforces[i], answered[i] = m.probe(ctx, m.agentAddress(agent.ID()))
+				enforces[i], answered[i] = m.probe(ctx, m.toAgents.Address(agent.ID()))
 				return nil
 			})
 		}
@@ -124,7 +122,7 @@ func (m *Master) probe(ctx context.Context, address string) (enforces, answered 
 	}
 	request.Header.Set(enforcesHeader, "?")
 	request.Close = true // A master must not keep a connection to each agent.
-	response, err := m.config.ToAgents.send(request, request)
+	response, err := m.toAgents.RoundTrip(request)
 	if err != nil {
 		return false, false
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/calls"
@@ -123,7 +124,7 @@ func (m *Master) syncVolumes(w http.ResponseWriter, r *http.Request, media web.M
 	if !m.ready(w, r) {
 		return
 	}
-	synced, err := askMasterFor[*wire.VolumesSynced](r.Context(), m, &local.HandleSyncVolumes{
+	synced, err := handler.Ask[*wire.VolumesSynced](r.Context(), m.config.Messenger, m.config.Actor, &local.HandleSyncVolumes{
 		Request: request, Principal: m.config.Principal(r), StreamId: r.Header.Get(stream.IDHeader),
 	}, networkTimeout+namedvolume.HoldTime(request))
 	if err != nil {

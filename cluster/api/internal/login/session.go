@@ -1,4 +1,6 @@
-package api
+// Package login logs users in to the web UI, with a password, a code of `troupe ui` or an identity provider. It also exchanges the tokens of
+// that provider for `troupe login`. Mesos has none of these endpoints.
+package login
 
 import (
 	"encoding/json"
@@ -6,26 +8,39 @@ import (
 	"path"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
+	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/provider"
 )
 
-// session handles /session, with which users of the web UI log in and out. Mesos doesn't have it.
-func (m *Master) session(w http.ResponseWriter, r *http.Request) {
+// Server handles logins on any master.
+type Server struct {
+	View   *view.OfMaster
+	Access *access.Guard
+	// Provider is nil if the cluster has only credentials.
+	Provider *provider.Provider
+	Leads    handler.Precondition
+	Log      zerolog.Logger
+}
+
+// ServeSession handles /session, with which users of the web UI log in and out.
+func (s *Server) ServeSession(w http.ResponseWriter, r *http.Request) {
 	switch action := path.Base(r.URL.Path); action {
 	case "provider", "callback", "token":
 		w.Header().Set("Cache-Control", "no-store")
-		m.providerSession(w, r, action)
+		s.providerSession(w, r, action)
 		return
 	}
 	if !web.Allow(w, r, http.MethodGet, http.MethodPost, http.MethodDelete) {
 		return
 	}
-	guard := m.config.Access
+	guard := s.Access
 	w.Header().Set("Cache-Control", "no-store")
-	if r.Method != http.MethodGet && !access.SameOrigin(r) {
-		web.Refuse(http.StatusForbidden, "Requests of other web sites are not allowed").Send(w)
+	if r.Method != http.MethodGet && !handler.SameOrigin(w, r) {
 		return
 	}
 	switch r.Method {
@@ -39,24 +54,24 @@ func (m *Master) session(w http.ResponseWriter, r *http.Request) {
 			OIDC     *provider.Provider `json:"oidc,omitempty"`
 			// Standby means that another master leads, at which users log in: cookies are only valid for one host.
 			Standby bool `json:"standby,omitempty"`
-		}{Required: guard.IsClosed(), Principal: access.Name(r), Standby: !m.view.Leads() && m.view.Self().Leader != nil}
+		}{Required: guard.IsClosed(), Principal: access.Name(r), Standby: !s.View.Leads() && s.View.Self().Leader != nil}
 		if end := access.Of(r).Expires; !end.IsZero() {
 			state.Expires = end.Unix()
 		}
-		if m.config.Provider != nil {
-			state.Provider, state.OIDC = m.config.Provider.Name(), m.config.Provider
+		if s.Provider != nil {
+			state.Provider, state.OIDC = s.Provider.Name(), s.Provider
 		}
 		web.Value(w, http.StatusOK, state)
 	case http.MethodPost:
-		m.logIn(w, r)
+		s.logIn(w, r)
 	case http.MethodDelete:
 		guard.EndSession(w, r)
 		w.WriteHeader(http.StatusNoContent)
 	}
 }
 
-func (m *Master) logIn(w http.ResponseWriter, r *http.Request) {
-	guard := m.config.Access
+func (s *Server) logIn(w http.ResponseWriter, r *http.Request) {
+	guard := s.Access
 	if !guard.IsClosed() {
 		web.Refuse(http.StatusNotFound, "This cluster requires no login").Send(w)
 		return
@@ -69,7 +84,7 @@ func (m *Master) logIn(w http.ResponseWriter, r *http.Request) {
 	}
 	var who access.Principal
 	if given.Code != "" {
-		if !m.leads(w, r) { // only the leader knows its codes
+		if !s.Leads(w, r) { // only the leader knows its codes
 			return
 		}
 		if who = guard.Logins.Redeem(given.Code); who.Name == "" {
@@ -91,13 +106,13 @@ func (m *Master) logIn(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// loginCode handles POST /login-code, which Mesos doesn't have. `troupe ui` requests a code with which its user can log
+// ServeCode handles POST /login-code. `troupe ui` requests a code with which its user can log
 // in to the web UI once.
-func (m *Master) loginCode(w http.ResponseWriter, r *http.Request) {
-	if !m.leads(w, r) || !web.Allow(w, r, http.MethodPost) {
+func (s *Server) ServeCode(w http.ResponseWriter, r *http.Request) {
+	if !s.Leads(w, r) || !web.Allow(w, r, http.MethodPost) {
 		return
 	}
-	guard, who := m.config.Access, access.Of(r)
+	guard, who := s.Access, access.Of(r)
 	if !guard.IsClosed() || guard.Logins == nil || who.Name == "" {
 		web.Value(w, http.StatusOK, map[string]any{"code": ""})
 		return

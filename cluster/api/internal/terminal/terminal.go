@@ -1,4 +1,6 @@
-package api
+// Package terminal connects browsers to shells in the containers of tasks. A page first gets a ticket with its user's credentials, and then
+// sends it on a WebSocket.
+package terminal
 
 import (
 	"bytes"
@@ -16,7 +18,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
+	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/expiring"
 	"github.com/troupe-project/troupe/messages/codec"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
@@ -28,8 +33,8 @@ const (
 	ticketValidity = 30 * time.Second
 	// loginCheck is the interval at which terminals check that the user's login and permissions are still valid.
 	loginCheck = 2 * time.Second
-	// terminalPing detects browsers that have disappeared, and keeps proxies from closing the connection.
-	terminalPing = 20 * time.Second
+	// pingInterval detects browsers that have disappeared, and keeps proxies from closing the connection.
+	pingInterval = 20 * time.Second
 	// longestInput is the maximum size of a message from a browser, such as pasted text.
 	longestInput = 1 << 20
 )
@@ -37,32 +42,43 @@ const (
 // shell starts bash if the task has it.
 var shell = []string{"sh", "-c", "if command -v bash >/dev/null 2>&1; then exec bash; fi; exec sh"}
 
-// terminalRights are the permissions that a terminal requires for the user of the task.
-var terminalRights = []rights.Action{rights.LaunchNestedSession, rights.LaunchSessionUnder, rights.AttachContainerInput}
+// Rights are the permissions that a terminal requires for the user of the task.
+var Rights = []rights.Action{rights.LaunchNestedSession, rights.LaunchSessionUnder, rights.AttachContainerInput}
 
-// terminal is a session of a browser in the container of a task.
-type terminal struct {
+// Server handles /terminal on the leading master.
+type Server struct {
+	View   *view.OfMaster
+	Access *access.Guard
+	Agents Agents
+
+	tickets expiring.Map[string, *target]
+}
+
+// Agents reaches the agents of tasks; see agentapi.Client.
+type Agents interface {
+	Address(id string) string
+	SendFor(client, request *http.Request) (*http.Response, error)
+}
+
+// target is the container for which a ticket was issued.
+type target struct {
 	asked     *http.Request // for the ticket, with the user's credentials
 	agent     string        // host:port
 	container *mesos.ContainerID
 	owner     rights.Owner // of the task
 }
 
-// terminal handles /terminal, which Mesos doesn't have. POST returns a ticket for a terminal in a running task. A
-// WebSocket with this ticket as its first message is the terminal.
-func (m *Master) terminal(w http.ResponseWriter, r *http.Request) {
-	if !m.leads(w, r) || !web.Allow(w, r, http.MethodGet, http.MethodPost) {
-		return
-	}
-	if !access.SameOrigin(r) {
-		web.Refuse(http.StatusForbidden, "Requests of other web sites are not allowed").Send(w)
+// ServeHTTP responds to POST with a ticket for a terminal in a running task. A WebSocket with this ticket as its first message is
+// the terminal.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if !web.Allow(w, r, http.MethodGet, http.MethodPost) || !handler.SameOrigin(w, r) {
 		return
 	}
 	if r.Method == http.MethodGet {
-		m.openTerminal(w, r)
+		s.open(w, r)
 		return
 	}
-	if !m.config.Access.Require(w, r) {
+	if !s.Access.Require(w, r) {
 		return
 	}
 	if access.Of(r).ReadOnly {
@@ -70,25 +86,25 @@ func (m *Master) terminal(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	query, who := web.Query(r), access.Rights(r)
-	task, owner := m.view.OwnedTask(who, query.Get("framework_id"), query.Get("task_id"))
+	task, owner := s.View.OwnedTask(who, query.Get("framework_id"), query.Get("task_id"))
 	container := containerOf(task)
 	if container == nil {
 		web.Refuse(http.StatusNotFound, "There is no running task '"+query.Get("task_id")+"'").Send(w)
 		return
 	}
-	agent := m.agentAddress(task.GetAgentId().GetValue())
+	agent := s.Agents.Address(task.GetAgentId().GetValue())
 	if agent == "" {
 		web.Unavailable("The agent of the task is not connected at the moment").Send(w)
 		return
 	}
-	opened := &terminal{r.Clone(context.Background()), agent, container, owner}
+	opened := &target{r.Clone(context.Background()), agent, container, owner}
 	if err := opened.check(who); err != nil {
 		web.Refuse(http.StatusForbidden, err.Error()).Send(w)
 		return
 	}
 	w.Header().Set("Cache-Control", "no-store")
 	ticket := uuid.NewString()
-	m.tickets.Put(ticket, opened, time.Now().Add(ticketValidity))
+	s.tickets.Put(ticket, opened, time.Now().Add(ticketValidity))
 	web.Value(w, http.StatusOK, map[string]string{"ticket": ticket})
 }
 
@@ -102,8 +118,8 @@ func containerOf(task *mesos.Task) (found *mesos.ContainerID) {
 	return found
 }
 
-func (t *terminal) check(who rights.Set) error {
-	for _, action := range terminalRights {
+func (t *target) check(who rights.Set) error {
+	for _, action := range Rights {
 		if err := who.CheckFor(action, t.owner); err != nil {
 			return err
 		}
@@ -111,17 +127,17 @@ func (t *terminal) check(who rights.Set) error {
 	return nil
 }
 
-// terminalSize is a text message of a browser. The first one contains the ticket. Binary messages are typed input.
-type terminalSize struct {
+// windowSize is a text message of a browser. The first one contains the ticket. Binary messages are typed input.
+type windowSize struct {
 	Ticket        string
 	Rows, Columns uint32
 }
 
-func (s terminalSize) window() *mesos.TTYInfo {
+func (s windowSize) window() *mesos.TTYInfo {
 	return &mesos.TTYInfo{WindowSize: &mesos.TTYInfo_WindowSize{Rows: &s.Rows, Columns: &s.Columns}}
 }
 
-func (m *Master) openTerminal(w http.ResponseWriter, r *http.Request) {
+func (s *Server) open(w http.ResponseWriter, r *http.Request) {
 	web.Long(w, r)
 	socket, err := websocket.Accept(w, r, nil) // which also checks the origin
 	if err != nil {
@@ -130,7 +146,7 @@ func (m *Master) openTerminal(w http.ResponseWriter, r *http.Request) {
 	defer socket.CloseNow()
 	socket.SetReadLimit(longestInput)
 	first, err := readSize(r.Context(), socket, ticketValidity)
-	opened, found := m.tickets.Take(first.Ticket)
+	opened, found := s.tickets.Take(first.Ticket)
 	if err != nil || !found {
 		socket.Close(websocket.StatusPolicyViolation, "The ticket is invalid or has expired. Reload the page.")
 		return
@@ -139,8 +155,8 @@ func (m *Master) openTerminal(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	browser := browserSocket{socket, r.Context()}
-	go m.watchTerminal(ctx, cancel, browser, opened)
-	err = m.runTerminal(ctx, cancel, browser, opened, first)
+	go s.watch(ctx, cancel, browser, opened)
+	err = s.run(ctx, cancel, browser, opened, first)
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
 		err = cause
 	}
@@ -153,7 +169,7 @@ func (m *Master) openTerminal(w http.ResponseWriter, r *http.Request) {
 	socket.Close(websocket.StatusNormalClosure, strings.ToValidUTF8(reason[:min(len(reason), longest)], ""))
 }
 
-func readSize(ctx context.Context, socket *websocket.Conn, timeout time.Duration) (size terminalSize, err error) {
+func readSize(ctx context.Context, socket *websocket.Conn, timeout time.Duration) (size windowSize, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	_, message, err := socket.Read(ctx)
@@ -169,9 +185,9 @@ type browserSocket struct {
 	whole context.Context
 }
 
-// watchTerminal ends a terminal when the user's login or permissions end, or the browser has disappeared.
-func (m *Master) watchTerminal(ctx context.Context, cancel context.CancelCauseFunc, socket browserSocket, opened *terminal) {
-	check, ping := time.NewTicker(loginCheck), time.NewTicker(terminalPing)
+// watch ends a terminal when the user's login or permissions end, or the browser has disappeared.
+func (s *Server) watch(ctx context.Context, cancel context.CancelCauseFunc, socket browserSocket, opened *target) {
+	check, ping := time.NewTicker(loginCheck), time.NewTicker(pingInterval)
 	defer check.Stop()
 	defer ping.Stop()
 	for {
@@ -179,14 +195,14 @@ func (m *Master) watchTerminal(ctx context.Context, cancel context.CancelCauseFu
 		case <-ctx.Done():
 			return
 		case <-check.C:
-			who, valid := m.config.Access.Again(opened.asked, "/terminal")
+			who, valid := s.Access.Again(opened.asked, "/terminal")
 			if !valid {
 				cancel(errors.New("your login has ended"))
 			} else if err := opened.check(who); err != nil {
 				cancel(errors.New("you no longer have the permission to use this terminal"))
 			}
 		case <-ping.C:
-			alive, end := context.WithTimeout(socket.whole, terminalPing)
+			alive, end := context.WithTimeout(socket.whole, pingInterval)
 			if err := socket.Ping(alive); err != nil {
 				cancel(err)
 			}
@@ -195,8 +211,8 @@ func (m *Master) watchTerminal(ctx context.Context, cancel context.CancelCauseFu
 	}
 }
 
-// runTerminal runs a shell in the task until it exits or ctx ends.
-func (m *Master) runTerminal(ctx context.Context, cancel context.CancelCauseFunc, socket browserSocket, opened *terminal, size terminalSize) error {
+// run runs a shell in the task until it exits or ctx ends.
+func (s *Server) run(ctx context.Context, cancel context.CancelCauseFunc, socket browserSocket, opened *target, size windowSize) error {
 	session := &mesos.ContainerID{Value: new(uuid.NewString()), Parent: opened.container}
 	launch, err := proto.Marshal(&agentv1.Call{
 		Type: agentv1.Call_LAUNCH_NESTED_CONTAINER_SESSION.Enum(),
@@ -209,7 +225,7 @@ func (m *Master) runTerminal(ctx context.Context, cancel context.CancelCauseFunc
 	if err != nil {
 		return err
 	}
-	output, err := m.callAgent(ctx, opened, bytes.NewReader(launch), false)
+	output, err := s.callAgent(ctx, opened, bytes.NewReader(launch), false)
 	if err != nil {
 		return err
 	}
@@ -217,7 +233,7 @@ func (m *Master) runTerminal(ctx context.Context, cancel context.CancelCauseFunc
 	body, input := io.Pipe()
 	defer input.Close()
 	go func() {
-		if answer, err := m.callAgent(ctx, opened, body, true); err == nil {
+		if answer, err := s.callAgent(ctx, opened, body, true); err == nil {
 			answer.Close()
 		}
 		body.CloseWithError(errors.New("the shell accepts no more input"))
@@ -261,7 +277,7 @@ func sendInput(ctx context.Context, socket browserSocket, agent io.Writer, sessi
 		}
 		said := &agentv1.ProcessIO{Type: agentv1.ProcessIO_DATA.Enum(), Data: &agentv1.ProcessIO_Data{Type: agentv1.ProcessIO_Data_STDIN.Enum(), Data: message}}
 		if kind == websocket.MessageText {
-			var size terminalSize
+			var size windowSize
 			if json.Unmarshal(message, &size) != nil {
 				return errors.New("the browser sent an invalid message")
 			}
@@ -278,7 +294,7 @@ func sendInput(ctx context.Context, socket browserSocket, agent io.Writer, sessi
 
 // callAgent makes a call to the agent of a terminal with the user's credentials. The body is one call, or a stream of
 // them.
-func (m *Master) callAgent(ctx context.Context, opened *terminal, body io.Reader, stream bool) (io.ReadCloser, error) {
+func (s *Server) callAgent(ctx context.Context, opened *target, body io.Reader, stream bool) (io.ReadCloser, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+opened.agent+"/api/v1", body)
 	if err != nil {
 		return nil, err
@@ -291,9 +307,9 @@ func (m *Master) callAgent(ctx context.Context, opened *terminal, body io.Reader
 		request.Header.Set("Accept", string(web.ApplicationRecordIO))
 		request.Header.Set("Message-Accept", string(web.ApplicationProtobuf))
 	}
-	answer, err := m.config.ToAgents.send(request, opened.asked)
+	answer, err := s.Agents.SendFor(opened.asked, request)
 	if err != nil {
-		return nil, errors.New("the agent doesn't respond: " + reason(ctx, err))
+		return nil, errors.New("the agent doesn't respond: " + handler.Reason(ctx, err))
 	}
 	if answer.StatusCode != http.StatusOK {
 		defer answer.Body.Close()

@@ -1,0 +1,84 @@
+// Package handler contains what the parts of the API of masters and agents share: they read requests, send responses and ask
+// actors in the same way.
+package handler
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/codec"
+)
+
+// Precondition reports whether a request may proceed. Otherwise it responds.
+type Precondition func(http.ResponseWriter, *http.Request) bool
+
+// SameOrigin is a Precondition that refuses the requests of other web sites.
+func SameOrigin(w http.ResponseWriter, r *http.Request) bool {
+	if !access.SameOrigin(r) {
+		web.Refuse(http.StatusForbidden, "Requests of other web sites are not allowed").Send(w)
+		return false
+	}
+	return true
+}
+
+// NameBelow returns the part of a request's path after its endpoint.
+func NameBelow(r *http.Request, endpoint string) string {
+	_, name, _ := strings.Cut(r.URL.Path, endpoint)
+	return strings.TrimPrefix(name, "/")
+}
+
+const maxSmallBody = 32 << 10
+
+// ReadMessage decodes a small body in JSON.
+func ReadMessage(w http.ResponseWriter, r *http.Request, into proto.Message) error {
+	refusal := web.ReadBody(w, r, maxSmallBody, func(body []byte) *web.Refusal {
+		if err := codec.UnmarshalJSON(body, into); err != nil {
+			return web.BadRequest("invalid JSON: %v", err)
+		}
+		return nil
+	})
+	if refusal != nil {
+		return refusal
+	}
+	return nil
+}
+
+// SendMessage responds with a message in JSON.
+func SendMessage(w http.ResponseWriter, r *http.Request, message proto.Message) {
+	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, message)))
+}
+
+// Forbid returns a *web.Refusal with the status 403.
+func Forbid(err error) error { return web.Refuse(http.StatusForbidden, err.Error()) }
+
+// IsConfidential reports whether a response stays on this host, or is encrypted.
+func IsConfidential(r *http.Request) bool {
+	if r.TLS != nil {
+		return true
+	}
+	client, err := netip.ParseAddrPort(r.RemoteAddr)
+	if err != nil {
+		return false
+	}
+	own, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	return client.Addr().Unmap().IsLoopback() || own != nil && own.AddrPort().Addr().Unmap() == client.Addr().Unmap()
+}
+
+// Reason returns the cause of an error without the address, which is already in the message.
+func Reason(ctx context.Context, err error) string {
+	if ctx.Err() != nil {
+		return "timeout"
+	}
+	if inner := errors.Unwrap(err); inner != nil {
+		return inner.Error()
+	}
+	return err.Error()
+}
