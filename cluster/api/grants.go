@@ -45,7 +45,7 @@ func (m *Master) access(w http.ResponseWriter, r *http.Request) {
 func (m *Master) accessForNodes(w http.ResponseWriter, r *http.Request, path string) {
 	switch {
 	case path == gateway.InputsPath:
-		m.inputs(w, r)
+		m.workloads.ServeInputs(w, r)
 	case path != access.LimitedPath || m.config.Access == nil || m.config.Access.Grants == nil:
 		web.NotFound().Send(w)
 	case r.Method != http.MethodPost:

@@ -53,19 +53,19 @@ func (m *Master) registryClient(w http.ResponseWriter, r *http.Request) bool {
 
 func (m *Master) distribution(w http.ResponseWriter, r *http.Request) {
 	caller := imagestore.Caller{Principal: access.Name(r), Levels: access.Rights(r), CheckTag: func(name string) (int, string) {
-		if refusal, is := errors.AsType[*web.Refusal](m.mayChangeInput(r, exposure.Image, name)); is {
+		if refusal, is := errors.AsType[*web.Refusal](m.workloads.MayChange(r, exposure.Image, name)); is {
 			return refusal.Status, refusal.Text
 		}
 		return 0, ""
 	}}
 	if !imagestore.NeedsLeader(r) || m.ready(w, r) {
-		m.config.Images.ServeUser(w, r, caller, m.ImageUsers())
+		m.config.Images.ServeUser(w, r, caller, m.workloads)
 	}
 }
 
 func (m *Master) images(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodDelete {
-		list, err := m.config.Images.List(r.Context(), access.Rights(r), m.ImageUsers())
+		list, err := m.config.Images.List(r.Context(), access.Rights(r), m.workloads)
 		sendImageResult(w, r, list, err)
 		return
 	}
@@ -74,7 +74,7 @@ func (m *Master) images(w http.ResponseWriter, r *http.Request) {
 		web.BadRequest("%v", err).Send(w)
 		return
 	}
-	removal, err := m.config.Images.Delete(r.Context(), name.Repository, name.Reference(), access.Rights(r), m.ImageUsers())
+	removal, err := m.config.Images.Delete(r.Context(), name.Repository, name.Reference(), access.Rights(r), m.workloads)
 	sendImageResult(w, r, removal, err)
 }
 
@@ -86,7 +86,7 @@ func (m *Master) pruneImages(w http.ResponseWriter, r *http.Request) {
 		web.BadRequest("Invalid request: %v", err).Send(w)
 		return
 	}
-	removal, err := m.config.Images.Prune(r.Context(), request, access.Rights(r), m.ImageUsers())
+	removal, err := m.config.Images.Prune(r.Context(), request, access.Rights(r), m.workloads)
 	if !request.DryRun {
 		for _, image := range removal.Images {
 			access.Note(r, image.Repository+"@"+image.Digest)

@@ -2,13 +2,17 @@ package api
 
 import (
 	"net/http"
+	"time"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/internal/limited"
+	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // instances handles POST /instances, which Mesos doesn't have. Masters with a built-in quorum elect a leader among the
@@ -175,4 +179,20 @@ func (m *Master) forgetService(w http.ResponseWriter, r *http.Request) {
 
 func refuseNoQuorum() *web.Refusal {
 	return web.Refuse(http.StatusNotFound, "These masters store no data of frameworks: they were not started with --masters")
+}
+
+// publishReferences passes the request of a subscribed framework to the master's actor.
+func (m *Master) publishReferences(w http.ResponseWriter, r *http.Request, media web.MediaType, request *wire.PublishReferences) {
+	if !m.ready(w, r) {
+		return
+	}
+	const registryTimeout = 20 * time.Second
+	response, err := handler.Ask[*wire.ReferencesPublished](r.Context(), m.config.Messenger, m.config.Actor, &local.HandlePublishReferences{
+		Request: request, Principal: m.config.Principal(r), StreamId: r.Header.Get(stream.IDHeader),
+	}, registryTimeout)
+	if err != nil {
+		web.Unavailable("the master doesn't respond: " + err.Error()).Send(w)
+		return
+	}
+	web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_ReferencesPublished{ReferencesPublished: response}})
 }

@@ -139,10 +139,8 @@ type Master struct {
 	schedulers   *scheduler.Gateway
 	calls        *operator.Master
 	troubles     *explain.Troubles
-	toServices   http.RoundTripper
 	probes       agentProbes
 	secretSurvey secretSurvey
-	former       formerServices
 	reachable    reachability
 	ports        portTables
 	sender       *notify.Sender
@@ -161,7 +159,7 @@ func NewMaster(config MasterConfig) *Master {
 		config.Principal = access.Name
 	}
 	config.Streams = cmp.Or(config.Streams, "stream")
-	m := &Master{config: config, view: view.NewOfMaster(), toServices: serviceTransport(config.ToAgents)}
+	m := &Master{config: config, view: view.NewOfMaster()}
 	m.view.Timers = cmp.Or(config.Timers, m.view.Timers)
 	if len(config.Hooks) > 0 {
 		m.view.Lost = func(agent *mesos.AgentInfo) { config.Messenger.Send(config.LossesPID, agent) }

@@ -119,7 +119,7 @@ func (m *Master) endpoints() endpoints {
 		{diskUsagePath, diskUsageRule, "The used and total bytes of the agents' file systems. agent_id=ID selects agents; at most 200.", m.diskUsage},
 		// Services, such as Marathon, and the login of the web UI.
 		{"/services", access.Rule{Realm: access.ReadOnly, Identify: true, Within: []rights.Action{rights.GetEndpoint}}.ByGroup(),
-			"The services of --service_principals, and below /services/NAME/ the API of each.", m.services},
+			"The services of --service_principals, and below /services/NAME/ the API of each.", when(m.leads, m.services.ServeHTTP)},
 		{"/session", access.Rule{Identify: true, Anybody: true}, "The login of the web UI. POST logs in with principal and secret, and DELETE logs out.", m.logins.ServeSession},
 		{"/terminal", access.Rule{Identify: true, Within: append([]rights.Action{rights.ViewFramework, rights.ViewTask}, terminal.Rights...)}.ByGroup(),
 			"POST returns a ticket for a terminal in a task: task_id and optionally framework_id. A WebSocket with the ticket is the terminal.", when(m.leads, m.terminals.ServeHTTP)},

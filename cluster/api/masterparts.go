@@ -2,17 +2,24 @@ package api
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/internal/login"
+	"github.com/troupe-project/troupe/cluster/api/internal/services"
 	"github.com/troupe-project/troupe/cluster/api/internal/terminal"
+	"github.com/troupe-project/troupe/cluster/api/internal/workloads"
+	"github.com/troupe-project/troupe/cluster/imagestore"
+	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // parts contains the parts of a Master that have their own packages. Like the Master, they last for one term.
 type parts struct {
 	versions  handler.Versions
 	toAgents  *agentapi.Client
+	services  *services.Directory
+	workloads *workloads.Index
 	terminals *terminal.Server
 	logins    *login.Server
 }
@@ -22,6 +29,32 @@ func (m *Master) connectParts() {
 	c := &m.config
 	m.versions = c.Versions
 	m.toAgents = &agentapi.Client{View: m.view, Transport: c.ToAgents.transport(), Scheme: cmp.Or(c.ToAgents.Scheme, "http"), Proven: c.ToAgents.Proven}
+	m.services = &services.Directory{View: m.view, Access: c.Access, Principals: c.ServicePrincipals, Transport: services.NewTransport(m.toAgents.Transport)}
+	m.workloads = &workloads.Index{View: m.view, Access: c.Access, Services: m.services, HasServices: len(c.ServicePrincipals) > 0}
 	m.terminals = &terminal.Server{View: m.view, Access: c.Access, Agents: m.toAgents}
 	m.logins = &login.Server{View: m.view, Access: c.Access, Provider: c.Provider, Leads: m.leads, Log: c.Log}
+}
+
+// ServiceKind returns the kind of the service with a name, which may not have subscribed yet. It is not meant for use outside Troupe.
+func (m *Master) ServiceKind(name string) string { return m.services.KindByName(name) }
+
+// ImageUsers returns the users of pushed images. It is not meant for use outside Troupe.
+func (m *Master) ImageUsers() imagestore.Users { return m.workloads }
+
+// ownTroubles returns the problems that this master's node has found, and missing standbys.
+func (m *Master) ownTroubles() (all []*trouble.Trouble) {
+	if m.config.Troubles != nil {
+		all = append(all, m.config.Troubles()...)
+	}
+	if failing := m.failingReceivers.Load(); failing != nil {
+		all = append(all, *failing...)
+	}
+	all = append(all, m.snapshotTroubles()...)
+	all = append(append(all, m.networkTroubles()...), m.firewallTroubles()...)
+	all = append(all, m.missingSecrets()...)
+	all = append(all, m.expiringTokens()...)
+	if m.config.Members != nil && m.config.Services != nil {
+		all = append(all, services.WithoutStandby(m.services.Find(nil), m.config.Services.All(), m.config.Members(), time.Now())...)
+	}
+	return all
 }

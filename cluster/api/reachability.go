@@ -51,10 +51,10 @@ func (m *Master) UnreachableAPIs(ctx context.Context) []*trouble.Trouble {
 			}
 		}
 	}
-	for _, one := range m.findServices(nil) {
+	for _, one := range m.services.Find(nil) {
 		if at, err := url.Parse(one.URL); err == nil && one.Kind != "" {
 			checks[announcedAPI{text.FirstLine(one.Name), at.Hostname(), at.Host}] = func(ctx context.Context) error {
-				return reach(ctx, strings.TrimRight(one.URL, "/")+"/ping", m.toServices.RoundTrip)
+				return reach(ctx, strings.TrimRight(one.URL, "/")+"/ping", m.services.Transport.RoundTrip)
 			}
 		}
 	}

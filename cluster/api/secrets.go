@@ -141,7 +141,7 @@ func (m *Master) changeSecret(r *http.Request, name string) (*local.SecretInfo, 
 		if web.Query(r).Get("rollback") != "true" {
 			return nil, errors.New("expected PUT to set a value, or POST with rollback=true")
 		}
-		if err := m.mayChangeInput(r, exposure.Secret, name); err != nil {
+		if err := m.workloads.MayChange(r, exposure.Secret, name); err != nil {
 			return nil, err
 		}
 		return m.config.Secrets.Rollback(r.Context(), name, m.config.Principal(r))
@@ -156,7 +156,7 @@ func (m *Master) changeSecret(r *http.Request, name string) (*local.SecretInfo, 
 	if web.Query(r).Get("dry_run") == "true" {
 		return m.config.Secrets.Compare(r.Context(), name, value)
 	}
-	if err := m.mayChangeInput(r, exposure.Secret, name); err != nil {
+	if err := m.workloads.MayChange(r, exposure.Secret, name); err != nil {
 		if info, _ := m.config.Secrets.Compare(r.Context(), name, value); info.GetUnchanged() {
 			return info, nil
 		}
@@ -169,7 +169,7 @@ func (m *Master) changeSecret(r *http.Request, name string) (*local.SecretInfo, 
 }
 
 func (m *Master) deleteSecret(w http.ResponseWriter, r *http.Request, name string) error {
-	if err := m.mayChangeInput(r, exposure.Secret, name); err != nil {
+	if err := m.workloads.MayChange(r, exposure.Secret, name); err != nil {
 		return err
 	}
 	info := &local.SecretInfo{Name: name}

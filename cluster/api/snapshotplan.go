@@ -35,7 +35,7 @@ func (m *Master) planRestore(w http.ResponseWriter, r *http.Request) error {
 	managers, _ := m.volumeManagers()
 	for _, name := range managers {
 		var listed struct{ Apps []restoreplan.App }
-		body, err := m.callScheduler(r.Context(), name, http.MethodGet, "/v2/apps", nil)
+		body, err := m.services.Call(r.Context(), name, http.MethodGet, "/v2/apps", nil)
 		if err == nil {
 			err = json.Unmarshal(body, &listed)
 		}

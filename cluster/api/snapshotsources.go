@@ -8,16 +8,13 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/registry"
-	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -28,42 +25,6 @@ import (
 )
 
 // The master asks Marathon which volumes are current, and Marathon and Chronos for their state unless it stores that itself.
-
-// maxStateSize limits the response of a service.
-const maxStateSize = 1 << 30
-
-// askScheduler reads a resource of a connected scheduler, with the scheduler's own principal.
-func (m *Master) askScheduler(ctx context.Context, name, path string, into proto.Message) error {
-	body, err := m.callScheduler(ctx, name, http.MethodGet, path, nil)
-	if err != nil {
-		return err
-	}
-	return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(body, into)
-}
-
-// callScheduler is like askScheduler for any request. See rest.Client.Open for its body.
-func (m *Master) callScheduler(ctx context.Context, name, method, path string, request any) ([]byte, error) {
-	for _, fact := range m.view.ConnectedFrameworks() {
-		info := fact.GetFramework()
-		if info.GetName() != name || info.GetWebuiUrl() == "" || m.kindOf(info) == "" {
-			continue
-		}
-		client := rest.Client{URL: info.GetWebuiUrl(), Header: http.Header{}, Limit: maxStateSize, HTTP: &http.Client{
-			Transport: m.toServices, Timeout: serviceTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		}}
-		if m.config.Access != nil {
-			if token, ok := m.config.Access.Logins.ForService(info.GetPrincipal(), info.GetPrincipal()); ok {
-				client.Header.Set("Authorization", "Bearer "+token)
-			}
-		}
-		var body []byte
-		if _, err := client.Call(ctx, method, path, request, &body); err != nil {
-			return nil, fmt.Errorf("ask %s: %w", name, err)
-		}
-		return body, nil
-	}
-	return nil, fmt.Errorf("%s is not connected, or its principal is not in --service_principals of the masters", name)
-}
 
 // volumeLabels returns the labels of the named volumes on each agent, by persistence ID.
 func volumeLabels(total resources.Resources) map[string]namedvolume.Label {
@@ -86,7 +47,7 @@ func (m *Master) volumeManagers() (names []string, haveVolumes bool) {
 		}
 	}
 	for _, fact := range m.view.RegisteredFrameworks() {
-		if name := fact.Framework.GetName(); m.kindOf(fact.Framework) == service.Marathon && (fact.Connected || owners[name]) {
+		if name := fact.Framework.GetName(); m.services.KindOf(fact.Framework) == service.Marathon && (fact.Connected || owners[name]) {
 			names = append(names, name)
 		}
 	}
@@ -117,7 +78,7 @@ func (m *Master) surveyVolumes(ctx context.Context) *snapshots.Surveyed {
 	var all []*marathon.VolumeStatus
 	for _, name := range managers {
 		found := &marathon.VolumesFound{}
-		if err := m.askScheduler(ctx, name, "/v2/volumes", found); err != nil && haveVolumes {
+		if err := m.services.Ask(ctx, name, "/v2/volumes", found); err != nil && haveVolumes {
 			survey.Error = "the volumes are unknown: " + strings.ToValidUTF8(err.Error(), "?")
 			return survey
 		}
@@ -175,10 +136,10 @@ func (m *Master) wholeState(ctx context.Context) (file []byte, digest string, er
 		if !strings.HasPrefix(entry.Key, "framework/") || proto.Unmarshal(entry.Value, registered) != nil || registered.UnregisteredTime != nil {
 			continue
 		}
-		name, kind := registered.Info.GetName(), m.kindOf(registered.Info)
+		name, kind := registered.Info.GetName(), m.services.KindOf(registered.Info)
 		if kind != "" && !slices.ContainsFunc(whole.Frameworks, func(f *local.FrameworkData) bool { return f.Framework == name }) {
 			state := &local.FrameworkData{}
-			if err := m.askScheduler(ctx, name, service.StatePath(kind), state); err != nil {
+			if err := m.services.Ask(ctx, name, service.StatePath(kind), state); err != nil {
 				return nil, "", err
 			}
 			whole.Frameworks = append(whole.Frameworks, state)

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
+	"github.com/troupe-project/troupe/cluster/api/internal/services"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -52,7 +53,7 @@ func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
 	if !enforced {
 		return nil
 	}
-	found = m.exposedHosts(ctx, grantees)
+	found = m.workloads.ExposedHosts(ctx, grantees)
 	report := func(daemon, remedy string) {
 		found = append(found, &trouble.Trouble{
 			Kind: "grants_unenforced", Next: "troupe access list",
@@ -62,7 +63,7 @@ func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
 	if !m.config.Access.EnforcesGrants() {
 		report("the leading master", "set --authenticate_http_readonly and --authenticate_http_readwrite")
 	}
-	for _, one := range m.findServices(nil) {
+	for _, one := range m.services.Find(nil) {
 		if one.Kind != "" && m.isOpen(ctx, one) {
 			report(one.Name, "set --http_master_credentials")
 		}
@@ -74,12 +75,12 @@ func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
 }
 
 // isOpen reports whether a service responds to a client without credentials.
-func (m *Master) isOpen(ctx context.Context, one listedService) bool {
+func (m *Master) isOpen(ctx context.Context, one services.Service) bool {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(one.URL, "/")+"/metrics", nil)
 	if err != nil {
 		return false
 	}
-	response, err := m.toServices.RoundTrip(request)
+	response, err := m.services.Transport.RoundTrip(request)
 	if err != nil {
 		return false
 	}

@@ -1,94 +1,23 @@
-package api
+package services
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/calls"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/service"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
-// Services are frameworks whose APIs a master makes available in its own, such as Marathon. Any framework can claim any
-// address, so only those of the principals that an operator has named are services.
-
-// serviceTimeout is the timeout for the beginning of a service's response. Marathon answers within 30 seconds.
-const serviceTimeout = 40 * time.Second
-
-type listedService struct {
-	Name        string `json:"name"`
-	Kind        string `json:"kind"`
-	Path        string `json:"path"`
-	URL         string `json:"url"`
-	FrameworkID string `json:"framework_id"`
-	principal   string
-	registered  float64
-}
-
-// kindOf returns the kind of a framework; empty unless it is Marathon, Chronos or the batch queue of the cluster's operators.
-func (m *Master) kindOf(info *mesos.FrameworkInfo) string {
-	if isOpen := len(m.config.ServicePrincipals) == 0 && !m.config.Access.IsClosed(); isOpen || slices.Contains(m.config.ServicePrincipals, info.GetPrincipal()) {
-		return service.ClaimedKind(info)
-	}
-	return ""
-}
-
-// ServiceKind returns the kind of the service with a name, which may not have subscribed yet. It is not meant for use outside Troupe.
-func (m *Master) ServiceKind(name string) string {
-	for _, fact := range m.view.RegisteredFrameworks() {
-		if fact.Framework.GetName() == name && m.kindOf(fact.Framework) != "" {
-			return m.kindOf(fact.Framework)
-		}
-	}
-	return service.FormerKind(name)
-}
-
-// findServices returns the connected services that the client may use, sorted by name. Of several with the same name,
-// only the last one that registered is returned.
-func (m *Master) findServices(who rights.Set) []listedService {
-	found := []listedService{}
-	for _, fact := range m.view.ConnectedFrameworks() {
-		info := fact.GetFramework()
-		one := listedService{
-			Name: info.GetName(), Kind: m.kindOf(info), Path: "/services/" + url.PathEscape(info.GetName()) + "/",
-			URL: info.GetWebuiUrl(), FrameworkID: info.GetId().GetValue(), principal: info.GetPrincipal(), registered: max(fact.RegisteredTime, fact.ReregisteredTime),
-		}
-		if one.URL != "" && slices.Contains(m.config.ServicePrincipals, one.principal) && mayUse(who, one.Name, one.Kind) {
-			found = append(found, one)
-		}
-	}
-	slices.SortFunc(found, func(a, b listedService) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(b.registered, a.registered))
-	})
-	return slices.CompactFunc(found, func(a, b listedService) bool { return a.Name == b.Name })
-}
-
-// mayUse reports whether a user may read from a service. Only the built-in ones know groups.
-func mayUse(who rights.Set, name, kind string) bool {
-	return who.CheckService(name) == nil || who.MayIn(rights.GetEndpoint, "/services/"+name, "/") ||
-		kind != "" && who.MaySomewhere(rights.GetEndpoint, "/services/"+name)
-}
-
-// services handles /services, which Mesos doesn't have: the list of services, and below it their APIs.
-func (m *Master) services(w http.ResponseWriter, r *http.Request) {
-	if !m.leads(w, r) {
-		return
-	}
+// ServeHTTP handles /services on the leading master: the list of services, and below it their APIs.
+func (d *Directory) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name, rest, err := splitServicePath(r.URL)
 	if err != nil {
 		web.BadRequest("%v", err).Send(w)
@@ -96,19 +25,19 @@ func (m *Master) services(w http.ResponseWriter, r *http.Request) {
 	}
 	if name == "" {
 		if web.Allow(w, r, http.MethodGet, http.MethodHead) {
-			web.Value(w, http.StatusOK, map[string]any{"services": m.findServices(access.Rights(r))})
+			web.Value(w, http.StatusOK, map[string]any{"services": d.Find(access.Rights(r))})
 		}
 		return
 	}
-	if !m.config.Access.Require(w, r) {
+	if !d.Access.Require(w, r) {
 		return
 	}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead && !handler.SameOrigin(w, r) {
 		return
 	}
-	to := listedService{Name: name, Kind: m.ServiceKind(name)}
-	all := m.findServices(nil)
-	if place := slices.IndexFunc(all, func(one listedService) bool { return one.Name == name }); place >= 0 {
+	to := Service{Name: name, Kind: d.KindByName(name)}
+	all := d.Find(nil)
+	if place := slices.IndexFunc(all, func(one Service) bool { return one.Name == name }); place >= 0 {
 		to = all[place]
 	} else if mayUse(access.Rights(r), name, to.Kind) { // Other users must not learn whether it exists.
 		text := "There is no service '" + name + "'. A service is a connected framework whose principal is in --service_principals of the masters"
@@ -116,13 +45,13 @@ func (m *Master) services(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	path, _ := url.PathUnescape(rest) // splitServicePath has validated it
-	r, done, err := m.config.Access.Admit(r, access.Service{Name: name, Principal: to.principal, Groups: to.Kind != ""}, path)
+	r, done, err := d.Access.Admit(r, access.Service{Name: name, Principal: to.principal, Groups: to.Kind != ""}, path)
 	if err != nil {
 		web.Refuse(http.StatusForbidden, err.Error()).Send(w)
 		return
 	}
 	defer done()
-	m.passToService(w, r, to, rest)
+	d.forward(w, r, to, rest)
 }
 
 // splitServicePath returns the name of the service and the escaped path of its API.
@@ -163,25 +92,7 @@ func copyHeaders(to, from http.Header, names []string) {
 	}
 }
 
-// serviceTransport returns the transport for requests to services, with the TLS settings for agents. It doesn't connect
-// to link-local addresses, where clouds provide the credentials of their machines.
-func serviceTransport(to ToAgents) http.RoundTripper {
-	transport, ok := to.transport().(*http.Transport)
-	if !ok { // the program has replaced it
-		return http.DefaultTransport
-	}
-	transport = transport.Clone()
-	transport.Proxy = nil
-	transport.DialContext = (&net.Dialer{Timeout: agentapi.Timeout, Control: func(_, address string, _ syscall.RawConn) error {
-		if to, err := netip.ParseAddrPort(address); err != nil || to.Addr().Unmap().IsLinkLocalUnicast() {
-			return errors.New("link-local addresses are not allowed")
-		}
-		return nil
-	}}).DialContext
-	return transport
-}
-
-func (m *Master) passToService(w http.ResponseWriter, r *http.Request, to listedService, rest string) {
+func (d *Directory) forward(w http.ResponseWriter, r *http.Request, to Service, rest string) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	request, err := serviceRequest(ctx, r, to, rest)
@@ -189,14 +100,14 @@ func (m *Master) passToService(w http.ResponseWriter, r *http.Request, to listed
 		web.Refuse(http.StatusBadGateway, "The service "+to.Name+" has an invalid address: "+err.Error()).Send(w)
 		return
 	}
-	if err := m.config.Access.Forward(r, request, to.principal); err != nil {
+	if err := d.Access.Forward(r, request, to.principal); err != nil {
 		web.Refuse(http.StatusForbidden, err.Error()).Send(w)
 		return
 	}
 	// Otherwise, the header of the response closes the body while the transport checks its end, which aborts the response.
 	http.NewResponseController(w).EnableFullDuplex()
-	timeout := time.AfterFunc(serviceTimeout, cancel)
-	answer, err := m.toServices.RoundTrip(request) // without redirects, which could lead anywhere
+	timeout := time.AfterFunc(responseTimeout, cancel)
+	answer, err := d.Transport.RoundTrip(request) // without redirects, which could lead anywhere
 	timeout.Stop()
 	if err != nil {
 		text := "The service " + to.Name + " at " + request.URL.Host + " doesn't respond: " + handler.Reason(ctx, err)
@@ -228,7 +139,7 @@ func (m *Master) passToService(w http.ResponseWriter, r *http.Request, to listed
 }
 
 // serviceRequest returns the request to a service, without credentials.
-func serviceRequest(ctx context.Context, r *http.Request, to listedService, rest string) (*http.Request, error) {
+func serviceRequest(ctx context.Context, r *http.Request, to Service, rest string) (*http.Request, error) {
 	target, err := url.Parse(to.URL)
 	if err != nil {
 		return nil, errors.New("it can't be parsed")

@@ -1,53 +1,57 @@
-package api
+// Package workloads finds what the tasks and the stored definitions of all frameworks use. It reports the pushed images that must
+// stay, and protects the inputs of workloads with access to their hosts.
+//
+// Frameworks publish their definitions as references. Only services of version 0.2.0 are asked for them (formerservices.go).
+package workloads
 
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/api/internal/handler"
-	"github.com/troupe-project/troupe/cluster/api/stream"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/view"
-	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/exposure"
-	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/text"
-	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// publishReferences passes the request of a subscribed framework to the master's actor.
-func (m *Master) publishReferences(w http.ResponseWriter, r *http.Request, media web.MediaType, request *wire.PublishReferences) {
-	if !m.ready(w, r) {
-		return
-	}
-	const registryTimeout = 20 * time.Second
-	response, err := handler.Ask[*wire.ReferencesPublished](r.Context(), m.config.Messenger, m.config.Actor, &local.HandlePublishReferences{
-		Request: request, Principal: m.config.Principal(r), StreamId: r.Header.Get(stream.IDHeader),
-	}, registryTimeout)
-	if err != nil {
-		web.Unavailable("the master doesn't respond: " + err.Error()).Send(w)
-		return
-	}
-	web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_ReferencesPublished{ReferencesPublished: response}})
+// Index finds the workloads in a view. It implements imagestore.Users.
+type Index struct {
+	View     *view.OfMaster
+	Access   *access.Guard
+	Services Services
+	// HasServices means that the master has --service_principals.
+	HasServices bool
+
+	former formerServices
+}
+
+// Services identifies and reaches Marathon, Chronos and the batch queue; see services.Directory.
+type Services interface {
+	KindOf(*mesos.FrameworkInfo) string
+	Ask(ctx context.Context, name, path string, into proto.Message) error
+	Call(ctx context.Context, name, method, path string, request any) ([]byte, error)
 }
 
 // publicationWait is how long a request waits for a service that has just subscribed.
 const publicationWait = 3 * time.Second
 
 // awaitReferences returns the registered frameworks with their references.
-func (m *Master) awaitReferences(ctx context.Context) []view.Published {
+func (x *Index) awaitReferences(ctx context.Context) []view.Published {
 	ctx, cancel := context.WithTimeout(ctx, publicationWait)
 	defer cancel()
 	for {
-		all := m.view.References()
+		all := x.View.References()
 		if !slices.ContainsFunc(all, func(one view.Published) bool {
-			return isMissing(one) && one.Fact.Connected && one.Fact.ReferencesRejection == "" && m.kindOf(one.Fact.Framework) != ""
+			return isMissing(one) && one.Fact.Connected && one.Fact.ReferencesRejection == "" && x.Services.KindOf(one.Fact.Framework) != ""
 		}) || !sleep.For(ctx, 20*time.Millisecond) {
 			return all
 		}

@@ -1,4 +1,4 @@
-package api
+package workloads
 
 import (
 	"cmp"
@@ -30,11 +30,11 @@ func isFormer(f view.Published) bool {
 }
 
 // formerImages fails for a framework that isn't a service, because it may still be Marathon or Chronos.
-func (m imageUsers) formerImages(ctx context.Context, info *mesos.FrameworkInfo) (uses []imagestore.Use, err error) {
+func (x *Index) formerImages(ctx context.Context, info *mesos.FrameworkInfo) (uses []imagestore.Use, err error) {
 	switch name := info.GetName(); service.ClaimedKind(info) {
 	case service.Marathon:
 		found := &images.DefinitionsFound{}
-		err = m.askScheduler(ctx, name, marathonImagesPath, found)
+		err = x.Services.Ask(ctx, name, marathonImagesPath, found)
 		for _, definition := range found.Definitions {
 			user := images.User{Kind: images.Version, ID: definition.Id, Version: definition.Version}
 			if definition.Current {
@@ -45,15 +45,15 @@ func (m imageUsers) formerImages(ctx context.Context, info *mesos.FrameworkInfo)
 			}
 		}
 	case service.Chronos:
-		return m.imagesOfJobs(ctx, name)
+		return x.imagesOfJobs(ctx, name)
 	case service.Batch:
-		return m.imagesOfBatchJobs(ctx, name)
+		return x.imagesOfBatchJobs(ctx, name)
 	}
 	return uses, err
 }
 
-func (m imageUsers) imagesOfJobs(ctx context.Context, scheduler string) (uses []imagestore.Use, err error) {
-	body, err := m.callScheduler(ctx, scheduler, http.MethodGet, "/v1/scheduler/jobs", nil)
+func (x *Index) imagesOfJobs(ctx context.Context, scheduler string) (uses []imagestore.Use, err error) {
+	body, err := x.Services.Call(ctx, scheduler, http.MethodGet, "/v1/scheduler/jobs", nil)
 	if err != nil {
 		return nil, err
 	}
@@ -73,8 +73,8 @@ func (m imageUsers) imagesOfJobs(ctx context.Context, scheduler string) (uses []
 }
 
 // imagesOfBatchJobs returns those of the jobs that wait or run.
-func (m imageUsers) imagesOfBatchJobs(ctx context.Context, scheduler string) (uses []imagestore.Use, err error) {
-	jobs, err := m.activeBatchJobs(ctx, scheduler)
+func (x *Index) imagesOfBatchJobs(ctx context.Context, scheduler string) (uses []imagestore.Use, err error) {
+	jobs, err := x.activeBatchJobs(ctx, scheduler)
 	for _, status := range jobs {
 		if images.IsPushed(status.Job.GetImage()) {
 			user := images.User{Kind: images.Job, ID: fmt.Sprint("batch-", status.Id)}
@@ -85,10 +85,10 @@ func (m imageUsers) imagesOfBatchJobs(ctx context.Context, scheduler string) (us
 }
 
 // activeBatchJobs returns the jobs of a batch queue that wait or run.
-func (m *Master) activeBatchJobs(ctx context.Context, scheduler string) (jobs []*batch.Status, err error) {
+func (x *Index) activeBatchJobs(ctx context.Context, scheduler string) (jobs []*batch.Status, err error) {
 	for after := uint32(0); ; after = jobs[len(jobs)-1].Id {
 		page := &batch.JobsFound{}
-		if err := m.askScheduler(ctx, scheduler, fmt.Sprint("/v1/jobs?active=true&after=", after), page); err != nil {
+		if err := x.Services.Ask(ctx, scheduler, fmt.Sprint("/v1/jobs?active=true&after=", after), page); err != nil {
 			return nil, err
 		}
 		if jobs = append(jobs, page.Jobs...); !page.More || len(page.Jobs) == 0 {
@@ -97,12 +97,12 @@ func (m *Master) activeBatchJobs(ctx context.Context, scheduler string) (jobs []
 	}
 }
 
-func (m *Master) formerWorkloads(ctx context.Context, info *mesos.FrameworkInfo) (all []exposure.Workload, err error) {
-	m.former.listing.Lock() // The lists can be large.
-	defer m.former.listing.Unlock()
+func (x *Index) formerWorkloads(ctx context.Context, info *mesos.FrameworkInfo) (all []exposure.Workload, err error) {
+	x.former.listing.Lock() // The lists can be large.
+	defer x.former.listing.Unlock()
 	scheduler := info.GetName()
 	read := func(path string, into any) error {
-		body, err := m.callScheduler(ctx, scheduler, http.MethodGet, path, nil)
+		body, err := x.Services.Call(ctx, scheduler, http.MethodGet, path, nil)
 		if err != nil {
 			return err
 		}
@@ -117,7 +117,7 @@ func (m *Master) formerWorkloads(ctx context.Context, info *mesos.FrameworkInfo)
 	case service.Chronos:
 		err = read("/v1/scheduler/jobs", &found.Jobs)
 	case service.Batch:
-		jobs, err := m.activeBatchJobs(ctx, scheduler)
+		jobs, err := x.activeBatchJobs(ctx, scheduler)
 		return web.Convert(jobs, exposure.OfBatchJob), err
 	}
 	err = cmp.Or(err, addWorkloads(&all, found.Apps, exposure.OfApp), addWorkloads(&all, found.Pods, exposure.OfPod), addWorkloads(&all, found.Jobs, exposure.OfJob))
@@ -168,19 +168,19 @@ type formerServices struct {
 
 // formerJobs returns the jobs of Chronos. While it doesn't respond, its last list counts. Reading the lists is limited to one
 // percent of the time.
-func (m *Master) formerJobs(ctx context.Context, frameworks []view.Published) (all []exposure.Workload) {
-	known := &m.former
+func (x *Index) formerJobs(ctx context.Context, frameworks []view.Published) (all []exposure.Workload) {
+	known := &x.former
 	known.mu.Lock()
 	defer known.mu.Unlock()
 	listed, isDue := map[string][]exposure.Workload{}, !time.Now().Before(known.expiry)
 	for _, f := range frameworks {
 		info, id := f.Fact.Framework, f.Fact.Framework.GetId().GetValue()
-		if !isFormer(f) || m.kindOf(info) != service.Chronos {
+		if !isFormer(f) || x.Services.KindOf(info) != service.Chronos {
 			continue
 		}
 		listed[id] = known.jobs[id]
 		if begun := time.Now(); isDue {
-			if jobs, err := m.formerWorkloads(ctx, info); err == nil {
+			if jobs, err := x.formerWorkloads(ctx, info); err == nil {
 				listed[id], known.expiry = jobs, time.Now().Add(min(100*time.Since(begun), maxJobListAge))
 			}
 		}

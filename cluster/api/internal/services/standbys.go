@@ -1,4 +1,4 @@
-package api
+package services
 
 import (
 	"net"
@@ -14,27 +14,9 @@ import (
 // standbyDelay is the time after the subscription of a service in which all of its instances have contacted the master.
 const standbyDelay = 3 * time.Second
 
-// ownTroubles returns the problems that this master's node has found, and missing standbys.
-func (m *Master) ownTroubles() (all []*trouble.Trouble) {
-	if m.config.Troubles != nil {
-		all = append(all, m.config.Troubles()...)
-	}
-	if failing := m.failingReceivers.Load(); failing != nil {
-		all = append(all, *failing...)
-	}
-	all = append(all, m.snapshotTroubles()...)
-	all = append(append(all, m.networkTroubles()...), m.firewallTroubles()...)
-	all = append(all, m.missingSecrets()...)
-	all = append(all, m.expiringTokens()...)
-	if m.config.Members != nil && m.config.Services != nil {
-		all = append(all, withoutStandby(m.findServices(nil), m.config.Services.All(), m.config.Members(), time.Now())...)
-	}
-	return all
-}
-
-// withoutStandby finds instances of Marathon and Chronos whose host is a single point of failure, in a cluster whose
+// WithoutStandby finds instances of Marathon and Chronos whose host is a single point of failure, in a cluster whose
 // masters tolerate the loss of a host.
-func withoutStandby(services []listedService, known []trouble.Missing, masters []string, now time.Time) (found []*trouble.Trouble) {
+func WithoutStandby(services []Service, known []trouble.Missing, masters []string, now time.Time) (found []*trouble.Trouble) {
 	hosts := map[string]bool{}
 	for _, address := range masters {
 		host, _, _ := net.SplitHostPort(address)

@@ -1,4 +1,4 @@
-package api
+package services
 
 import (
 	"testing"
@@ -24,9 +24,9 @@ func TestWithoutStandby(t *testing.T) {
 		"one master":          {three[:1], nil, time.Minute, ""},
 		"masters on one host": {[]string{"a:5050", "a:5051", "a:5052"}, nil, time.Minute, ""},
 	} {
-		services := []listedService{{Name: "marathon", Kind: "marathon", URL: "https://a:8443", registered: 100}, {Name: "spark", URL: "http://a:4040"}}
+		services := []Service{{Name: "marathon", Kind: "marathon", URL: "https://a:8443", registered: 100}, {Name: "spark", URL: "http://a:4040"}}
 		next := ""
-		for _, found := range withoutStandby(services, test.known, test.masters, time.Unix(100, 0).Add(test.subscribed)) {
+		for _, found := range WithoutStandby(services, test.known, test.masters, time.Unix(100, 0).Add(test.subscribed)) {
 			next += found.Next
 		}
 		if next != test.next {

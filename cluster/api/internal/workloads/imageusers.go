@@ -1,4 +1,4 @@
-package api
+package workloads
 
 import (
 	"cmp"
@@ -18,30 +18,25 @@ import (
 	"github.com/troupe-project/troupe/messages/service"
 )
 
-// imageUsers finds pushed images in the tasks and the references of all frameworks.
-type imageUsers struct{ *Master }
-
-// ImageUsers returns the users of pushed images. It is not meant for use outside Troupe.
-func (m *Master) ImageUsers() imagestore.Users { return imageUsers{m} }
-
 const marathonImagesPath = "/v2/images"
 
-func (m imageUsers) Uses(ctx context.Context) (uses []imagestore.Use, unknown error) {
-	if m.view.CatchUp(ctx); !m.view.Leads() || !m.view.Self().GetRecovered() {
+// Uses implements imagestore.Users.
+func (x *Index) Uses(ctx context.Context) (uses []imagestore.Use, unknown error) {
+	if x.View.CatchUp(ctx); !x.View.Leads() || !x.View.Self().GetRecovered() {
 		return nil, errors.New("this master no longer leads")
 	}
-	if len(m.view.RecoveringAgents(nil)) > 0 {
+	if len(x.View.RecoveringAgents(nil)) > 0 {
 		unknown = errors.New("some agents haven't reported their tasks to the new leading master yet; see `troupe agents`")
 	}
-	published := m.awaitReferences(ctx) // A task outlasts its definition, so the tasks are read later.
-	registered, completed := m.view.Frameworks(nil)
+	published := x.awaitReferences(ctx) // A task outlasts its definition, so the tasks are read later.
+	registered, completed := x.View.Frameworks(nil)
 	for _, framework := range slices.Concat(registered, completed) {
 		uses = append(uses, imagesOfTasks(framework)...)
 	}
 	for _, one := range published {
 		switch info := one.Fact.Framework; {
 		case isFormer(one):
-			defined, err := m.formerImages(ctx, info)
+			defined, err := x.formerImages(ctx, info)
 			uses, unknown = append(uses, defined...), cmp.Or(unknown, err)
 			continue
 		case isMissing(one) && secrets.FrameworkGroup(info) == "":
@@ -49,14 +44,14 @@ func (m imageUsers) Uses(ctx context.Context) (uses []imagestore.Use, unknown er
 		case isMissing(one):
 			uses = append(uses, imagestore.Use{User: images.User{Kind: imagestore.Framework, ID: info.GetName()}, Group: secrets.FrameworkGroup(info)})
 		}
-		uses = append(uses, m.imagesOfReferences(one)...)
+		uses = append(uses, x.imagesOfReferences(one)...)
 	}
 	return uses, unknown
 }
 
 // imagesOfReferences trusts only services to name apps and jobs, and only Marathon to remove earlier versions.
-func (m imageUsers) imagesOfReferences(one view.Published) (uses []imagestore.Use) {
-	name, kind := one.Fact.Framework.GetName(), m.kindOf(one.Fact.Framework)
+func (x *Index) imagesOfReferences(one view.Published) (uses []imagestore.Use) {
+	name, kind := one.Fact.Framework.GetName(), x.Services.KindOf(one.Fact.Framework)
 	add := func(user images.User, list []string) {
 		for _, image := range list {
 			uses = append(uses, imagestore.Use{User: user, Image: image, Scheduler: name})
@@ -114,13 +109,14 @@ func reportedImage(task *mesos.Task, image string) string {
 	return image
 }
 
-func (m imageUsers) Forget(ctx context.Context, versions []imagestore.Use) error {
+// Forget implements imagestore.Users.
+func (x *Index) Forget(ctx context.Context, versions []imagestore.Use) error {
 	byScheduler := map[string][]*images.Definition{}
 	for _, use := range versions {
 		byScheduler[use.Scheduler] = append(byScheduler[use.Scheduler], &images.Definition{Id: use.ID, Version: use.Version})
 	}
 	for name, definitions := range byScheduler {
-		if _, err := m.callScheduler(ctx, name, http.MethodPost, marathonImagesPath, &images.ForgetVersions{Definitions: definitions}); err != nil {
+		if _, err := x.Services.Call(ctx, name, http.MethodPost, marathonImagesPath, &images.ForgetVersions{Definitions: definitions}); err != nil {
 			return err
 		}
 	}

@@ -1,4 +1,4 @@
-package api
+package workloads
 
 import (
 	"context"
@@ -19,27 +19,25 @@ import (
 // The master refuses changes of the inputs of a task with access to its host (hostinputs.go). It also reports such tasks: deployers may
 // have chosen an input earlier, and their stored apps and jobs keep writing to its volumes.
 
-// exposedHosts returns a warning for each app, job or other task that has access to its host and an input that deployers control.
+// ExposedHosts returns a warning for each app, job or other task that has access to its host and an input that deployers control.
 // Apps and batch jobs count while their tasks are active, and the definitions of other frameworks while they exist.
-func (m *Master) exposedHosts(ctx context.Context, grantees []*local.Grantee) (found []*trouble.Trouble) {
-	deployers, volumeNames := limitedDeployers(grantees), m.volumeNames()
+func (x *Index) ExposedHosts(ctx context.Context, grantees []*local.Grantee) (found []*trouble.Trouble) {
+	deployers, volumeNames := limitedDeployers(grantees), x.volumeNames()
 	if len(deployers) == 0 {
 		return nil
 	}
-	frameworks, _ := m.view.Frameworks(nil)
-	published := m.view.References()
-	workloads := m.formerJobs(ctx, published)
+	frameworks, _ := x.View.Frameworks(nil)
+	published := x.View.References()
+	workloads := x.formerJobs(ctx, published)
 	for _, one := range published {
-		if kind := m.kindOf(one.Fact.Framework); !isFormer(one) && kind != service.Marathon && kind != service.Batch {
+		if kind := x.Services.KindOf(one.Fact.Framework); !isFormer(one) && kind != service.Marathon && kind != service.Batch {
 			workloads = append(workloads, workloadsOf(one)...)
 		}
 	}
 	for _, f := range frameworks {
-		for _, task := range slices.Backward(f.Tasks) {
-			if !task.GetState().IsTerminal() && exposure.HostAccess(task.Task) != "" {
-				workloads = append(workloads, exposure.OfTask(objectOf(task.Task), task.Task, volumeNames))
-			}
-		}
+		newestFirst := withHostAccess(f.Tasks, volumeNames)
+		slices.Reverse(newestFirst)
+		workloads = append(workloads, newestFirst...)
 	}
 	reported := map[string]bool{}
 	for _, w := range workloads {
@@ -53,6 +51,16 @@ func (m *Master) exposedHosts(ctx context.Context, grantees []*local.Grantee) (f
 				Text: fmt.Sprintf("%s %s, and the deployers of %s may have written its %s, so they may gain access to the host; "+
 					"confine it, or let it use nothing of that group", w.Name, w.Access, input.Group(), input),
 			})
+		}
+	}
+	return found
+}
+
+// withHostAccess returns the active tasks with access to their hosts.
+func withHostAccess(tasks []*view.Task, volumeNames map[string]string) (found []exposure.Workload) {
+	for _, task := range tasks {
+		if !task.GetState().IsTerminal() && exposure.HostAccess(task.Task) != "" {
+			found = append(found, exposure.OfTask(objectOf(task.Task), task.Task, volumeNames))
 		}
 	}
 	return found
@@ -78,9 +86,9 @@ func limitedDeployers(grantees []*local.Grantee) rights.Set {
 }
 
 // volumeNames returns the names of all named volumes by their persistence IDs.
-func (m *Master) volumeNames() map[string]string {
+func (x *Index) volumeNames() map[string]string {
 	names := map[string]string{}
-	for _, agent := range m.view.Agents(nil) {
+	for _, agent := range x.View.Agents(nil) {
 		for r := range agent.Total.All() {
 			if label, isNamed := namedvolume.LabelOf(r); isNamed {
 				names[r.PersistenceID()] = label.Name
@@ -90,12 +98,10 @@ func (m *Master) volumeNames() map[string]string {
 	return names
 }
 
-func isRunOfJob(task *mesos.Task) bool { return strings.HasPrefix(task.GetName(), "ChronosTask:") }
-
 // objectOf names the app or job of a task, or else the task.
 func objectOf(task *mesos.Task) string {
 	switch name := (view.TaskRun{LocalTaskChanged: &local.LocalTaskChanged{Task: task}}).App(); {
-	case isRunOfJob(task):
+	case strings.HasPrefix(task.GetName(), "ChronosTask:"):
 		return "job " + name
 	case strings.HasPrefix(name, "/"):
 		return "app " + name

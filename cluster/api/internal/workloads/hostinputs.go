@@ -1,4 +1,4 @@
-package api
+package workloads
 
 import (
 	"cmp"
@@ -20,32 +20,32 @@ import (
 // Only an admin of / can change an input of a task or a definition with access to its host. The leading master decides this for its
 // own endpoints, for standbys, and for Marathon and Chronos.
 
-// mayChangeInput returns a *web.Refusal unless the sender of a request may change an input.
-func (m *Master) mayChangeInput(r *http.Request, kind, name string) error {
+// MayChange returns a *web.Refusal unless the sender of a request may change an input.
+func (x *Index) MayChange(r *http.Request, kind, name string) error {
 	changes := []exposure.Change{{Input: exposure.Input{Kind: kind, Name: name}}}
 	switch {
-	case access.Rights(r).Level("/") == rights.Admin || m.config.Access == nil:
+	case access.Rights(r).Level("/") == rights.Admin || x.Access == nil:
 		return nil
-	case m.view.Leads():
-		return m.checkInputs(r.Context(), changes, http.StatusForbidden)
+	case x.View.Leads():
+		return x.checkInputs(r.Context(), changes, http.StatusForbidden)
 	}
-	if leader, found := m.config.Access.Grants.LeaderAsService(); found {
+	if leader, found := x.Access.Grants.LeaderAsService(); found {
 		return gateway.CheckInputs(r.Context(), leader, changes)
 	}
-	if len(m.config.ServicePrincipals) == 0 { // This master is no service, and no group has apps or jobs.
+	if !x.HasServices { // This master is no service, and no group has apps or jobs.
 		return nil
 	}
 	return uncheckedInput(changes[0].Input, errors.New("this master doesn't lead, and has no credential of a service for asking the leader"))
 }
 
-// inputs handles gateway.InputsPath.
-func (m *Master) inputs(w http.ResponseWriter, r *http.Request) {
+// ServeInputs handles gateway.InputsPath.
+func (x *Index) ServeInputs(w http.ResponseWriter, r *http.Request) {
 	const largest = 16 << 20
 	access.NoteChange(r, false)
 	var request gateway.InputsRequest
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, largest)).Decode(&request); err != nil {
 		web.Refuse(http.StatusUnprocessableEntity, "Invalid request: "+err.Error()).Send(w)
-	} else if refusal, is := errors.AsType[*web.Refusal](m.checkInputs(r.Context(), request.Changes, http.StatusConflict)); is {
+	} else if refusal, is := errors.AsType[*web.Refusal](x.checkInputs(r.Context(), request.Changes, http.StatusConflict)); is {
 		refusal.Send(w)
 	} else {
 		web.Value(w, http.StatusOK, struct{}{})
@@ -53,12 +53,12 @@ func (m *Master) inputs(w http.ResponseWriter, r *http.Request) {
 }
 
 // checkInputs returns a *web.Refusal with a status if a change isn't allowed, or with 503 if that is unknown.
-func (m *Master) checkInputs(ctx context.Context, changes []exposure.Change, status int) error {
-	if m.view.CatchUp(ctx); !m.view.Self().GetRecovered() && len(changes) > 0 {
+func (x *Index) checkInputs(ctx context.Context, changes []exposure.Change, status int) error {
+	if x.View.CatchUp(ctx); !x.View.Self().GetRecovered() && len(changes) > 0 {
 		return uncheckedInput(changes[0].Input, errors.New("the master is recovering"))
 	}
-	published := m.awaitReferences(ctx)
-	workloads, unknown := m.workloads(ctx, published)
+	published := x.awaitReferences(ctx)
+	workloads, unknown := x.workloads(ctx, published)
 	changes = exposure.Added(changes, workloads)
 	if err := exposure.Check(changes, workloads); err != nil {
 		return web.Refuse(status, "Not authorized: "+err.Error())
@@ -81,23 +81,19 @@ func uncheckedInput(input exposure.Input, cause error) error {
 
 // workloads returns the known definitions, and the active tasks with access to their hosts. unknown says why those of a former
 // service are missing.
-func (m *Master) workloads(ctx context.Context, published []view.Published) (all []exposure.Workload, unknown error) {
+func (x *Index) workloads(ctx context.Context, published []view.Published) (all []exposure.Workload, unknown error) {
 	for _, one := range published {
 		if !isFormer(one) {
 			all = append(all, workloadsOf(one)...)
-		} else if m.kindOf(one.Fact.Framework) != "" {
-			defined, err := m.formerWorkloads(ctx, one.Fact.Framework)
+		} else if x.Services.KindOf(one.Fact.Framework) != "" {
+			defined, err := x.formerWorkloads(ctx, one.Fact.Framework)
 			all, unknown = append(all, defined...), cmp.Or(unknown, err)
 		}
 	}
-	frameworks, _ := m.view.Frameworks(nil)
-	volumeNames := m.volumeNames()
+	frameworks, _ := x.View.Frameworks(nil)
+	volumeNames := x.volumeNames()
 	for _, f := range frameworks {
-		for _, task := range slices.Concat(f.Tasks, f.Unreachable) {
-			if !task.GetState().IsTerminal() && exposure.HostAccess(task.Task) != "" {
-				all = append(all, exposure.OfTask(objectOf(task.Task), task.Task, volumeNames))
-			}
-		}
+		all = append(all, withHostAccess(slices.Concat(f.Tasks, f.Unreachable), volumeNames)...)
 	}
 	return all, unknown
 }
