@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/executor"
 	"github.com/troupe-project/troupe/cluster/api/files"
+	"github.com/troupe-project/troupe/cluster/api/internal/secretapi"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/operator"
 	"github.com/troupe-project/troupe/cluster/api/state"
@@ -255,7 +256,8 @@ func (a *Agent) endpoints() endpoints {
 		{"/volume-archive", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
 			"Reads the files of a named volume as a tar archive, or fills a new one with PUT: id=PERSISTENCE_ID.", a.volumeArchive},
 		{snapshots.JobsPath, access.Rule{}, "POST makes the agent ask the leading master for a job of snapshots: id=ID.", a.startSnapshotJob},
-		{secretTimesPath, access.Rule{}, "The times of the secrets that this agent has received, only for the leading master.", a.secretTimes},
+		{secretapi.TimesPath, access.Rule{}, "The times of the secrets that this agent has received, only for the leading master.",
+			secretapi.TimesHandler(a.config.SecretTimes, a.config.TokenDigest)},
 		{"/image-volumes", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
 			"Paths that an image declares with VOLUME: image=NAME&group=GROUP. With lookup=true, the image need not be stored.", a.imageVolumes},
 		{"/image-digest", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),

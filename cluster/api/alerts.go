@@ -36,16 +36,6 @@ const (
 	alerterTimeout = 25 * time.Second
 )
 
-// alertEndpoints returns the endpoints of notifications, which Mesos doesn't have.
-func (m *Master) alertEndpoints() []endpoint {
-	users := access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup()
-	return []endpoint{
-		{alertsPath, users, "The receivers of notifications and the silences; history=true adds the problems of the last week. " +
-			"PUT /alerts/NAME adds a receiver: receiver, url and replace. POST sends it a test, and DELETE removes it.", m.withSecrets(m.alerts)},
-		{silencesPath, users, "POST suspends notifications: seconds, and optionally a target. 0 seconds end the silence.", m.withSecrets(m.silence)},
-	}
-}
-
 // askAlerter returns the alerter's response. It doesn't stop when the client disconnects, because a change has further steps.
 func askAlerter[Response interface{ GetError() string }](m *Master, request proto.Message) (response Response, err error) {
 	if m.config.Alerter.Name == "" {
@@ -110,7 +100,7 @@ func (m *Master) alerts(w http.ResponseWriter, r *http.Request) (err error) {
 	default:
 		var changed *alerts.AlertsChanged
 		changed, err = askAlerter[*alerts.AlertsChanged](m, &alerts.DeleteReceiver{Name: name, Groups: groups})
-		m.deleteUnused(r, changed.GetUnusedSecret())
+		m.secrets.DeleteUnused(r.Context(), changed.GetUnusedSecret())
 	}
 	if err == nil {
 		web.Empty(w, http.StatusOK)
@@ -150,23 +140,13 @@ func (m *Master) addReceiver(w http.ResponseWriter, r *http.Request, name string
 	}
 	changed, err := askAlerter[*alerts.AlertsChanged](m, add)
 	if changed.GetStatus() == http.StatusConflict {
-		m.deleteUnused(r, receiver.Secret)
+		m.secrets.DeleteUnused(r.Context(), receiver.Secret)
 	}
-	m.deleteUnused(r, changed.GetUnusedSecret())
+	m.secrets.DeleteUnused(r.Context(), changed.GetUnusedSecret())
 	if err == nil {
 		handler.SendMessage(w, r, &alerts.AlertsChanged{UnknownTarget: !m.troubles.Knows(who, receiver.Group)})
 	}
 	return err
-}
-
-// deleteUnused removes a secret that nothing uses. A failure leaves only an encrypted value that no client can read.
-func (m *Master) deleteUnused(r *http.Request, secret string) {
-	if secret == "" {
-		return
-	}
-	if err := m.config.Secrets.Delete(context.WithoutCancel(r.Context()), secret); err != nil {
-		m.config.Log.Warn().Err(err).Msg("failed to delete an unused secret")
-	}
 }
 
 func (m *Master) testReceiver(r *http.Request, name string, groups []string) error {

@@ -134,17 +134,16 @@ type MasterConfig struct {
 type Master struct {
 	common
 	parts
-	config       MasterConfig
-	view         *view.OfMaster
-	schedulers   *scheduler.Gateway
-	calls        *operator.Master
-	troubles     *explain.Troubles
-	probes       agentProbes
-	secretSurvey secretSurvey
-	reachable    reachability
-	ports        portTables
-	sender       *notify.Sender
-	snapshots    *snapshotRunner
+	config     MasterConfig
+	view       *view.OfMaster
+	schedulers *scheduler.Gateway
+	calls      *operator.Master
+	troubles   *explain.Troubles
+	probes     agentProbes
+	reachable  reachability
+	ports      portTables
+	sender     *notify.Sender
+	snapshots  *snapshotRunner
 	// failingReceivers are the problems that the alerter has last reported.
 	failingReceivers atomic.Pointer[[]*trouble.Trouble]
 }
@@ -166,8 +165,8 @@ func NewMaster(config MasterConfig) *Master {
 	}
 	m.sender = m.newSender()
 	m.snapshots = &snapshotRunner{m: m, began: time.Now(), leases: map[string]*lease{}, measurements: map[string]*measurement{}}
-	m.prepare()
 	m.connectParts()
+	m.prepare()
 	m.endpoints().addTo(m.routes, config.Access, m.view.Fresh)
 	return m
 }
@@ -215,7 +214,7 @@ func (m *Master) prepare() {
 		},
 	}
 	why := &explain.Handler{View: m.view, Messenger: m.config.Messenger, Allocator: m.config.Allocator, MaxExecutors: m.config.MaxExecutors, Ready: m.ready, JoinedAt: m.config.JoinedAt,
-		Grantees: m.grantees}
+		Grantees: m.grants.Grantees}
 	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: m.config.Silent, IsRevoked: m.config.IsRevoked, Quorum: m.config.Quorum != nil}
 }
 

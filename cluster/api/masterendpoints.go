@@ -1,12 +1,16 @@
 package api
 
 import (
+	"errors"
 	"net/http"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/internal/terminal"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 func init() {
@@ -127,11 +131,68 @@ func (m *Master) endpoints() endpoints {
 			m.logins.ServeCode},
 		// Permissions.
 		{"/access", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
-			"The grants in the caller's groups. POST changes some: a list with principal, level and group. The level none revokes a grant.", m.access},
+			"The grants in the caller's groups. POST changes some: a list with principal, level and group. The level none revokes a grant.", m.grants.ServeGrants},
 		{"/tokens", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
-			"The tokens of the groups that the caller administers. POST creates one: name, grants and validity in seconds. DELETE /tokens/NAME revokes it.", m.tokens},
+			"The tokens of the groups that the caller administers. POST creates one: name, grants and validity in seconds. DELETE /tokens/NAME revokes it.", m.grants.ServeTokens},
 		{"/rights", access.Rule{Realm: access.ReadOnly, Identify: true, Anybody: true}, "The caller's principal, and the actions that the ACLs allow it for at least some objects.",
 			m.rights},
 	}...)
 	return all
+}
+
+// secretEndpoints returns the endpoints of stored secrets, which Mesos doesn't have.
+func (m *Master) secretEndpoints() []endpoint {
+	users := access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup()
+	return []endpoint{
+		{secretstore.Path, users, "The names and users of secrets; prefix=TEXT selects some. PUT /secrets/NAME sets a value, or with dry_run=true compares it. " +
+			"With keep_previous=true, it doesn't replace the previous value. " +
+			"POST with rollback=true restores the previous one, and DELETE removes the secret, with force=true also while tasks use it.", m.withSecrets(m.secrets.ServeSecrets)},
+		{secretstore.KeyPath, users, "POST returns the wrapped data key of the secrets, or with exported=ID records its export. PUT imports the key, " +
+			"and DELETE replaces a lost one.",
+			m.withSecrets(m.secrets.ServeKey)},
+		{secretstore.ValuesPath, access.Rule{}, "POST returns the value of a secret to the agent of a task, which authenticates with a token from its registration.",
+			m.withSecrets(m.secrets.ServeValue)},
+	}
+}
+
+// alertEndpoints returns the endpoints of notifications, which Mesos doesn't have.
+func (m *Master) alertEndpoints() []endpoint {
+	users := access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup()
+	return []endpoint{
+		{alertsPath, users, "The receivers of notifications and the silences; history=true adds the problems of the last week. " +
+			"PUT /alerts/NAME adds a receiver: receiver, url and replace. POST sends it a test, and DELETE removes it.", m.withSecrets(m.alerts)},
+		{silencesPath, users, "POST suspends notifications: seconds, and optionally a target. 0 seconds end the silence.", m.withSecrets(m.silence)},
+	}
+}
+
+// snapshotEndpoints returns the endpoints of snapshots, which Mesos doesn't have.
+func (m *Master) snapshotEndpoints() []endpoint {
+	return []endpoint{
+		{snapshots.Path, access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
+			"The snapshots of volumes and of the masters' state. POST /snapshots/create, /restore, /delete, /check, /prune, /accept and /setup change them. " +
+				"GET /snapshots/plan?id=ID returns the other volumes and the changed secrets that a restore concerns.", m.withSecrets(m.serveSnapshots)},
+		{snapshots.JobsPath, access.Rule{}, "POST claims, renews or finishes a job of an agent, which authenticates with a token from its registration.",
+			m.withSecrets(m.snapshotJobs)},
+	}
+}
+
+// withSecrets returns a handler that needs the store of the leading master, and that sends the error of serve.
+func (m *Master) withSecrets(serve func(http.ResponseWriter, *http.Request) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !m.ready(w, r) {
+			return
+		}
+		var err error = web.Refuse(http.StatusNotImplemented, "this master stores no secrets")
+		if m.config.Secrets != nil {
+			w.Header().Set("Cache-Control", "no-store")
+			err = serve(w, r)
+		}
+		if refusal, is := errors.AsType[*web.Refusal](err); is {
+			refusal.Send(w)
+		} else if refusal, is := errors.AsType[*secretstore.Error](err); is {
+			web.Refuse(refusal.Status, refusal.Text).Send(w)
+		} else if err != nil {
+			web.BadRequest("%v", err).Send(w)
+		}
+	}
 }

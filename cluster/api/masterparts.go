@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
+	"github.com/troupe-project/troupe/cluster/api/internal/grantapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/internal/login"
+	"github.com/troupe-project/troupe/cluster/api/internal/secretapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/services"
 	"github.com/troupe-project/troupe/cluster/api/internal/terminal"
 	"github.com/troupe-project/troupe/cluster/api/internal/workloads"
@@ -20,6 +22,8 @@ type parts struct {
 	toAgents  *agentapi.Client
 	services  *services.Directory
 	workloads *workloads.Index
+	secrets   *secretapi.Server
+	grants    *grantapi.Server
 	terminals *terminal.Server
 	logins    *login.Server
 }
@@ -31,6 +35,11 @@ func (m *Master) connectParts() {
 	m.toAgents = &agentapi.Client{View: m.view, Transport: c.ToAgents.transport(), Scheme: cmp.Or(c.ToAgents.Scheme, "http"), Proven: c.ToAgents.Proven}
 	m.services = &services.Directory{View: m.view, Access: c.Access, Principals: c.ServicePrincipals, Transport: services.NewTransport(m.toAgents.Transport)}
 	m.workloads = &workloads.Index{View: m.view, Access: c.Access, Services: m.services, HasServices: len(c.ServicePrincipals) > 0}
+	m.secrets = &secretapi.Server{
+		Store: c.Secrets, View: m.view, Messenger: c.Messenger, Actor: c.Actor, Agents: m.toAgents, Inputs: m.workloads, Versions: m.versions,
+		Access: c.Access, Principal: c.Principal, ServicePrincipals: c.ServicePrincipals, Log: c.Log,
+	}
+	m.grants = &grantapi.Server{Store: c.Grants, Access: c.Access, View: m.view, Versions: m.versions, Inputs: m.workloads.ServeInputs, Now: c.Now}
 	m.terminals = &terminal.Server{View: m.view, Access: c.Access, Agents: m.toAgents}
 	m.logins = &login.Server{View: m.view, Access: c.Access, Provider: c.Provider, Leads: m.leads, Log: c.Log}
 }
@@ -51,8 +60,8 @@ func (m *Master) ownTroubles() (all []*trouble.Trouble) {
 	}
 	all = append(all, m.snapshotTroubles()...)
 	all = append(append(all, m.networkTroubles()...), m.firewallTroubles()...)
-	all = append(all, m.missingSecrets()...)
-	all = append(all, m.expiringTokens()...)
+	all = append(all, m.secrets.Missing()...)
+	all = append(all, m.grants.ExpiringTokens()...)
 	if m.config.Members != nil && m.config.Services != nil {
 		all = append(all, services.WithoutStandby(m.services.Find(nil), m.config.Services.All(), m.config.Members(), time.Now())...)
 	}

@@ -219,3 +219,12 @@ func (m *Master) nameMasters(w http.ResponseWriter) {
 		w.Header().Set(calls.MastersHeader, strings.Join(members, ","))
 	}
 }
+
+// OtherLeader returns the host:port of the leading master, or "" if there is none or this master leads.
+func (m *Master) OtherLeader() string {
+	leader := m.view.Self().GetLeader()
+	if leader == nil || m.config.Grants != nil {
+		return ""
+	}
+	return net.JoinHostPort(leader.GetHostname(), strconv.Itoa(int(leader.GetPort())))
+}

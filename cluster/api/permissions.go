@@ -35,7 +35,7 @@ func (m *Master) permissions() []permission {
 		"snapshots require at least the level deployer for the group of their volume; setup, check and prune require admin for /"))
 	return []permission{
 		{"GET", secretstore.Path, filtered},
-		{"GET PUT POST DELETE", secretstore.Path + "/", m.authenticated(m.mayUseSecret)},
+		{"GET PUT POST DELETE", secretstore.Path + "/", m.authenticated(m.secrets.MayUse)},
 		{"POST PUT DELETE", secretstore.KeyPath, m.authenticated(adminOfRoot)},
 		{"GET", "/access", filtered},
 		{"POST", "/access", changesGrants},

@@ -44,8 +44,7 @@ func (m *Master) planRestore(w http.ResponseWriter, r *http.Request) error {
 		}
 		defined = append(defined, listed.Apps...)
 	}
-	m.noticeRestoredSecrets(r.Context())
-	stored, err := m.config.Secrets.List(r.Context())
+	stored, err := m.secrets.Current(r.Context())
 	if err != nil {
 		return err
 	}

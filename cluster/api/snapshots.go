@@ -29,17 +29,6 @@ import (
 	"github.com/troupe-project/troupe/messages/version"
 )
 
-// snapshotEndpoints returns the endpoints of snapshots, which Mesos doesn't have.
-func (m *Master) snapshotEndpoints() []endpoint {
-	return []endpoint{
-		{snapshots.Path, access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
-			"The snapshots of volumes and of the masters' state. POST /snapshots/create, /restore, /delete, /check, /prune, /accept and /setup change them. " +
-				"GET /snapshots/plan?id=ID returns the other volumes and the changed secrets that a restore concerns.", m.withSecrets(m.serveSnapshots)},
-		{snapshots.JobsPath, access.Rule{}, "POST claims, renews or finishes a job of an agent, which authenticates with a token from its registration.",
-			m.withSecrets(m.snapshotJobs)},
-	}
-}
-
 // requireFor checks a level for the group of a volume. The state, which has no name, is for the admins of /.
 func requireFor(who rights.Set, level rights.Level, volume string) error {
 	if volume == "" {
@@ -269,7 +258,7 @@ func (m *Master) setUpSnapshots(r *http.Request, request *snapshots.Setup) *snap
 		return &snapshots.Outcome{Status: http.StatusConflict, Error: err.Error()}
 	}
 	outcome := proto.CloneOf(m.askSnapshotter(context.WithoutCancel(r.Context()), &snapshots.Configure{Settings: request.Settings}))
-	m.deleteUnused(r, outcome.UnusedSecret)
+	m.secrets.DeleteUnused(r.Context(), outcome.UnusedSecret)
 	outcome.Hosts = hosts
 	return outcome
 }

@@ -28,7 +28,7 @@ type secretTimesRecord struct {
 	Changed map[string]int64 `json:"changed"`
 }
 
-// secretTimes records the latest change of each secret that an agent has received; see cluster/api/secrettimes.go.
+// secretTimes records the latest change of each secret that an agent has received; see cluster/api/internal/secretapi/times.go.
 // A failure of its file stops no task.
 type secretTimes struct {
 	path string

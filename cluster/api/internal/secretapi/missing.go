@@ -1,4 +1,4 @@
-package api
+package secretapi
 
 import (
 	"context"
@@ -8,15 +8,15 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// missingSecrets finds apps and jobs that run with a secret that was deleted since.
-func (m *Master) missingSecrets() (found []*trouble.Trouble) {
-	demands := m.view.SecretDemands(m.config.ServicePrincipals)
-	if len(demands) == 0 || m.config.Secrets == nil {
+// Missing finds apps and jobs that run with a secret that was deleted since.
+func (s *Server) Missing() (found []*trouble.Trouble) {
+	demands := s.View.SecretDemands(s.ServicePrincipals)
+	if len(demands) == 0 || s.Store == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // A busy registrar must not delay the metrics.
 	defer cancel()
-	stored, err := m.config.Secrets.List(ctx)
+	stored, err := s.Store.List(ctx)
 	if err != nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package api
+package grantapi
 
 import (
 	"context"
@@ -13,16 +13,16 @@ import (
 // tokenWarningTime is how long before its expiry a token in use is a problem.
 const tokenWarningTime = 14 * 24 * time.Hour
 
-// expiringTokens finds the tokens in use that expire soon.
-func (m *Master) expiringTokens() (found []*trouble.Trouble) {
-	if m.config.Grants == nil || !m.view.Self().GetRecovered() {
+// ExpiringTokens finds the tokens in use that expire soon.
+func (s *Server) ExpiringTokens() (found []*trouble.Trouble) {
+	if s.Store == nil || !s.View.Self().GetRecovered() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // A busy registrar must not delay the metrics.
 	defer cancel()
-	grantees, _, _ := m.config.Grants.List(ctx)
+	grantees, _, _ := s.Store.List(ctx)
 	for _, grantee := range grantees {
-		found = append(found, tokenTroubles(grantee, m.config.Now())...)
+		found = append(found, tokenTroubles(grantee, s.Now())...)
 	}
 	return found
 }

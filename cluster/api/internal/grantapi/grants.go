@@ -1,35 +1,48 @@
-package api
+// Package grantapi serves the grants and tokens, and reports tokens that expire. Package access checks and stores their changes. Mesos has
+// none of these endpoints.
+package grantapi
 
 import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
+	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
-// access handles /access, which Mesos doesn't have. Viewers of a group see its grants, so that they can plan its file.
-func (m *Master) access(w http.ResponseWriter, r *http.Request) {
+// Server handles the requests for grants and tokens.
+type Server struct {
+	// Store is nil if this master doesn't lead.
+	Store    *access.Store
+	Access   *access.Guard
+	View     *view.OfMaster
+	Versions handler.Versions
+	// Inputs handles gateway.InputsPath, which is below /access.
+	Inputs http.HandlerFunc
+	Now    func() time.Time
+}
+
+// ServeGrants handles /access. Viewers of a group see its grants, so that they can plan its file.
+func (s *Server) ServeGrants(w http.ResponseWriter, r *http.Request) {
 	if name := handler.NameBelow(r, "/access"); name != "" {
-		m.accessForNodes(w, r, "/access/"+name)
+		s.serveNodes(w, r, "/access/"+name)
 		return
 	}
 	if r.Method == http.MethodPost {
-		m.changeGrants(w, r)
+		s.changeGrants(w, r)
 		return
 	}
-	grantees, enforced, err := m.config.Grants.List(r.Context())
+	grantees, enforced, err := s.Store.List(r.Context())
 	if err != nil {
 		sendChangeError(w, err)
 		return
@@ -41,19 +54,19 @@ func (m *Master) access(w http.ResponseWriter, r *http.Request) {
 	web.Value(w, http.StatusOK, map[string]any{"enforced": enforced, "grants": grants})
 }
 
-// accessForNodes handles the requests of standbys and services below /access.
-func (m *Master) accessForNodes(w http.ResponseWriter, r *http.Request, path string) {
+// serveNodes handles the requests of standbys and services below /access.
+func (s *Server) serveNodes(w http.ResponseWriter, r *http.Request, path string) {
 	switch {
 	case path == gateway.InputsPath:
-		m.workloads.ServeInputs(w, r)
-	case path != access.LimitedPath || m.config.Access == nil || m.config.Access.Grants == nil:
+		s.Inputs(w, r)
+	case path != access.LimitedPath || s.Access == nil || s.Access.Grants == nil:
 		web.NotFound().Send(w)
 	case r.Method != http.MethodPost:
-		web.Value(w, http.StatusOK, m.config.Access.Grants.Limited())
+		web.Value(w, http.StatusOK, s.Access.Grants.Limited())
 	default:
 		var names []string
-		if m.readAccessChange(w, r, &names) {
-			m.config.Access.Grants.AddLimited(names)
+		if s.readChange(w, r, &names) {
+			s.Access.Grants.AddLimited(names)
 			web.Value(w, http.StatusOK, struct{}{})
 		}
 	}
@@ -69,12 +82,12 @@ func visibleGrants(who rights.Set, of *local.Grantee) []access.Grant {
 	return grants
 }
 
-func (m *Master) changeGrants(w http.ResponseWriter, r *http.Request) {
+func (s *Server) changeGrants(w http.ResponseWriter, r *http.Request) {
 	var asked []struct {
 		Principal, Group, User string
 		Level                  *rights.Level
 	}
-	if !m.readAccessChange(w, r, &asked) {
+	if !s.readChange(w, r, &asked) {
 		return
 	}
 	changes := make([]access.Grant, len(asked))
@@ -88,13 +101,13 @@ func (m *Master) changeGrants(w http.ResponseWriter, r *http.Request) {
 	dryRun := web.Query(r).Get("dry_run") == "true"
 	access.NoteChange(r, !dryRun)
 	access.Note(r, web.Convert(changes, describeGrant)...)
-	if err := m.config.Access.ChangeGrants(r, m.config.Grants, changes, dryRun); err != nil {
+	if err := s.Access.ChangeGrants(r, s.Store, changes, dryRun); err != nil {
 		sendChangeError(w, err)
 		return
 	}
 	web.Value(w, http.StatusOK, struct {
 		Warning string `json:"warning,omitempty"`
-	}{m.config.Access.GrantWarning(r, m.config.Grants, changes)})
+	}{s.Access.GrantWarning(r, s.Store, changes)})
 }
 
 func describeGrant(grant access.Grant) string {
@@ -105,8 +118,8 @@ func describeGrant(grant access.Grant) string {
 	return text
 }
 
-// readAccessChange decodes the body of a change, if the cluster supports it. Otherwise it responds.
-func (m *Master) readAccessChange(w http.ResponseWriter, r *http.Request, into any) bool {
+// readChange decodes the body of a change, if the cluster supports it. Otherwise it responds.
+func (s *Server) readChange(w http.ResponseWriter, r *http.Request, into any) bool {
 	const largest = 1 << 20
 	decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, largest))
 	decoder.DisallowUnknownFields()
@@ -115,8 +128,8 @@ func (m *Master) readAccessChange(w http.ResponseWriter, r *http.Request, into a
 		return false
 	}
 	// Once grants are enforced, a daemon of an earlier version must not prevent a revocation.
-	if _, enforced, _ := m.config.Grants.List(r.Context()); !enforced {
-		if err := m.versions.Check(r.Context(), version.Grants); err != nil {
+	if _, enforced, _ := s.Store.List(r.Context()); !enforced {
+		if err := s.Versions.Check(r.Context(), version.Grants); err != nil {
 			web.Refuse(http.StatusConflict, err.Error()).Send(w)
 			return false
 		}
@@ -132,24 +145,24 @@ func sendChangeError(w http.ResponseWriter, err error) {
 	web.Refuse(status, err.Error()).Send(w)
 }
 
-// tokens handles /tokens, which Mesos doesn't have.
-func (m *Master) tokens(w http.ResponseWriter, r *http.Request) {
+// ServeTokens handles /tokens.
+func (s *Server) ServeTokens(w http.ResponseWriter, r *http.Request) {
 	switch r.Method {
 	case http.MethodPost:
-		m.createToken(w, r)
+		s.createToken(w, r)
 	case http.MethodDelete:
-		if err := m.config.Access.RevokeToken(r, m.config.Grants, strings.Trim(handler.NameBelow(r, "/tokens"), "/")); err != nil {
+		if err := s.Access.RevokeToken(r, s.Store, strings.Trim(handler.NameBelow(r, "/tokens"), "/")); err != nil {
 			sendChangeError(w, err)
 			return
 		}
 		web.Value(w, http.StatusOK, struct{}{})
 	default:
-		m.listTokens(w, r)
+		s.listTokens(w, r)
 	}
 }
 
-func (m *Master) listTokens(w http.ResponseWriter, r *http.Request) {
-	grantees, _, err := m.config.Grants.List(r.Context())
+func (s *Server) listTokens(w http.ResponseWriter, r *http.Request) {
+	grantees, _, err := s.Store.List(r.Context())
 	if err != nil {
 		sendChangeError(w, err)
 		return
@@ -164,21 +177,21 @@ func (m *Master) listTokens(w http.ResponseWriter, r *http.Request) {
 	web.Value(w, http.StatusOK, map[string]any{"tokens": tokens})
 }
 
-func (m *Master) createToken(w http.ResponseWriter, r *http.Request) {
+func (s *Server) createToken(w http.ResponseWriter, r *http.Request) {
 	var asked struct {
 		Name   string
 		Grants []access.Grant
 		// Validity is in seconds; 0: the token doesn't expire.
 		Validity uint32
 	}
-	if !m.readAccessChange(w, r, &asked) {
+	if !s.readChange(w, r, &asked) {
 		return
 	}
 	access.Note(r, web.Convert(asked.Grants, func(grant access.Grant) string {
 		grant.Principal = "token:" + asked.Name
 		return describeGrant(grant)
 	})...)
-	credential, err := m.config.Access.CreateToken(r, m.config.Grants, asked.Name, asked.Grants, time.Duration(asked.Validity)*time.Second)
+	credential, err := s.Access.CreateToken(r, s.Store, asked.Name, asked.Grants, time.Duration(asked.Validity)*time.Second)
 	if err != nil {
 		sendChangeError(w, err)
 		return
@@ -187,19 +200,10 @@ func (m *Master) createToken(w http.ResponseWriter, r *http.Request) {
 	web.Value(w, http.StatusOK, credential)
 }
 
-// OtherLeader returns the host:port of the leading master, or "" if there is none or this master leads.
-func (m *Master) OtherLeader() string {
-	leader := m.view.Self().GetLeader()
-	if leader == nil || m.config.Grants != nil {
-		return ""
-	}
-	return net.JoinHostPort(leader.GetHostname(), strconv.Itoa(int(leader.GetPort())))
-}
-
-// grantees returns all users and tokens with grants, unless the registry is slow to provide them.
-func (m *Master) grantees() (all []*local.Grantee, known bool) {
+// Grantees returns all users and tokens with grants, unless the registry is slow to provide them.
+func (s *Server) Grantees() (all []*local.Grantee, known bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	all, _, err := m.config.Grants.List(ctx)
+	all, _, err := s.Store.List(ctx)
 	return all, err == nil
 }

@@ -1,4 +1,4 @@
-package api
+package grantapi
 
 import (
 	"strings"

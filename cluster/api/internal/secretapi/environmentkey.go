@@ -1,4 +1,4 @@
-package api
+package secretapi
 
 import (
 	"errors"
@@ -11,19 +11,19 @@ import (
 )
 
 // provideEnvironmentKey creates the secret for the environments of package hosttask when a service first asks for it.
-func (m *Master) provideEnvironmentKey(r *http.Request) error {
-	if _, err := m.config.Secrets.Get(r.Context(), hosttask.KeySecret); !errors.Is(err, secretstore.ErrNotFound) {
+func (s *Server) provideEnvironmentKey(r *http.Request) error {
+	if _, err := s.Store.Get(r.Context(), hosttask.KeySecret); !errors.Is(err, secretstore.ErrNotFound) {
 		return err
 	}
-	if err := m.versions.Require(r.Context(), version.StoredSecrets); err != nil {
+	if err := s.Versions.Require(r.Context(), version.StoredSecrets); err != nil {
 		return err
 	}
-	return m.config.Secrets.Generate(r.Context(), hosttask.KeySecret)
+	return s.Store.Generate(r.Context(), hosttask.KeySecret)
 }
 
 // sendEnvironmentKey sends the key of a submitter to the agent of its task.
-func (m *Master) sendEnvironmentKey(w http.ResponseWriter, r *http.Request, submitter string) error {
-	value, err := m.config.Secrets.Get(r.Context(), hosttask.KeySecret)
+func (s *Server) sendEnvironmentKey(w http.ResponseWriter, r *http.Request, submitter string) error {
+	value, err := s.Store.Get(r.Context(), hosttask.KeySecret)
 	if errors.Is(err, secretstore.ErrNotFound) {
 		return web.Refuse(http.StatusNotFound, "the masters no longer have the key of the environment; submit the job again")
 	} else if err != nil {
