@@ -221,6 +221,23 @@ func (a *Agent) ended(container string) bool {
 
 func (a *Agent) recovered() bool { return a.view.Self().Recovered }
 
+// startSnapshotJob handles the master's notification at an agent.
+func (a *Agent) startSnapshotJob(w http.ResponseWriter, r *http.Request) {
+	switch id := web.Query(r).Get("id"); {
+	case !web.Allow(w, r, http.MethodPost):
+	case id == "":
+		web.BadRequest("Expecting 'id=value' in query, with the ID of a job.\n").Send(w)
+	case a.config.StartSnapshotJob == nil || !a.recovered():
+		web.Recovering("Agent").Send(w)
+	default:
+		if err := a.config.StartSnapshotJob(r.Context(), id); err != nil {
+			web.Refuse(http.StatusBadGateway, err.Error()).Send(w)
+			return
+		}
+		web.Empty(w, http.StatusOK)
+	}
+}
+
 func init() {
 	access.Define(access.AgentEndpoints, func() map[string]access.Rule { return NewAgent(AgentConfig{}).endpoints().rules() })
 }

@@ -1,20 +1,16 @@
 package api
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"net/http"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cluster/api/files"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/operator"
@@ -25,9 +21,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/hooks"
 	"github.com/troupe-project/troupe/cluster/imagestore"
-	"github.com/troupe-project/troupe/cluster/notify"
 	"github.com/troupe-project/troupe/cluster/provider"
-	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/egress"
@@ -138,14 +132,9 @@ type Master struct {
 	view       *view.OfMaster
 	schedulers *scheduler.Gateway
 	calls      *operator.Master
-	troubles   *explain.Troubles
 	probes     agentProbes
 	reachable  reachability
 	ports      portTables
-	sender     *notify.Sender
-	snapshots  *snapshotRunner
-	// failingReceivers are the problems that the alerter has last reported.
-	failingReceivers atomic.Pointer[[]*trouble.Trouble]
 }
 
 // NewMaster creates the handler. All requests are rejected until View has been opened as an adapter and has received
@@ -163,8 +152,6 @@ func NewMaster(config MasterConfig) *Master {
 	if len(config.Hooks) > 0 {
 		m.view.Lost = func(agent *mesos.AgentInfo) { config.Messenger.Send(config.LossesPID, agent) }
 	}
-	m.sender = m.newSender()
-	m.snapshots = &snapshotRunner{m: m, began: time.Now(), leases: map[string]*lease{}, measurements: map[string]*measurement{}}
 	m.connectParts()
 	m.prepare()
 	m.endpoints().addTo(m.routes, config.Access, m.view.Fresh)
@@ -213,9 +200,6 @@ func (m *Master) prepare() {
 			Services: m.config.Services,
 		},
 	}
-	why := &explain.Handler{View: m.view, Messenger: m.config.Messenger, Allocator: m.config.Allocator, MaxExecutors: m.config.MaxExecutors, Ready: m.ready, JoinedAt: m.config.JoinedAt,
-		Grantees: m.grants.Grantees}
-	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: m.config.Silent, IsRevoked: m.config.IsRevoked, Quorum: m.config.Quorum != nil}
 }
 
 // logFile returns the attachment for the log, if it is a file.
@@ -266,51 +250,4 @@ func (m *Master) rights(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	web.JSON(w, r, web.NewBody(append(body, '}')))
-}
-
-// backup handles GET /registry/backup, which Mesos doesn't have. It returns the current registry as a file for `troupe
-// restore`. The data comes from the registrar, because the view doesn't contain all of it.
-func (m *Master) backup(w http.ResponseWriter, r *http.Request) {
-	copied, ok := fromRegistrar[*local.RegistryCopied](m, w, r, &local.CopyRegistry{})
-	if !ok {
-		return
-	}
-	whole := registry.Backup{Entries: copied.GetEntries(), Header: &local.BackupHeader{
-		Build: m.config.Build.Version + " " + m.config.Build.GitSHA,
-		Node:  m.config.Actor.Address, MadeNanos: m.config.Now().UnixNano(),
-	}}
-	var err error
-	if whole.Frameworks, err = m.memories(r.Context()); err != nil {
-		web.Unavailable("failed to read the stored data of frameworks: " + err.Error()).Send(w)
-		return
-	}
-	var file bytes.Buffer
-	if err := whole.Write(&file); err != nil {
-		web.Unavailable("failed to write the backup: " + err.Error()).Send(w)
-		return
-	}
-	w.Header().Set("Content-Type", "application/octet-stream")
-	web.SendFile(w, &file, int64(file.Len()))
-}
-
-// memories returns the stored data of frameworks, if the masters have a quorum. The leaders of frameworks are not part
-// of a backup.
-func (m *Master) memories(ctx context.Context) (kept []*local.FrameworkData, err error) {
-	if m.config.Quorum == nil {
-		return nil, nil
-	}
-	answer, err := m.config.Quorum(ctx, &local.CopyFrameworkData{})
-	if err != nil {
-		return nil, err
-	}
-	copied, _ := answer.(*local.FrameworkDataCopied)
-	if copied.GetError() != "" {
-		return nil, errors.New(copied.GetError())
-	}
-	for _, one := range copied.GetFrameworks() {
-		if len(one.Entries) > 0 {
-			kept = append(kept, &local.FrameworkData{Framework: one.Framework, Principal: one.Principal, Entries: one.Entries})
-		}
-	}
-	return kept, nil
 }

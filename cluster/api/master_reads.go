@@ -227,5 +227,5 @@ func (m *Master) addGauges(s metrics.Snapshot) {
 	roles := m.view.Roles(nil)
 	view.EachRole(roles, &g.Total, func(name string, value float64) { s["allocator/mesos/"+name] = value })
 	m.addFilters(s, roles)
-	m.addSnapshotGauges(s)
+	m.snapshots.AddGauges(s)
 }

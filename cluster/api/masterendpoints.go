@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/alertapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/terminal"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/secretstore"
@@ -159,9 +160,9 @@ func (m *Master) secretEndpoints() []endpoint {
 func (m *Master) alertEndpoints() []endpoint {
 	users := access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup()
 	return []endpoint{
-		{alertsPath, users, "The receivers of notifications and the silences; history=true adds the problems of the last week. " +
-			"PUT /alerts/NAME adds a receiver: receiver, url and replace. POST sends it a test, and DELETE removes it.", m.withSecrets(m.alerts)},
-		{silencesPath, users, "POST suspends notifications: seconds, and optionally a target. 0 seconds end the silence.", m.withSecrets(m.silence)},
+		{alertapi.ReceiversPath, users, "The receivers of notifications and the silences; history=true adds the problems of the last week. " +
+			"PUT /alerts/NAME adds a receiver: receiver, url and replace. POST sends it a test, and DELETE removes it.", m.withSecrets(m.alerts.ServeReceivers)},
+		{alertapi.SilencesPath, users, "POST suspends notifications: seconds, and optionally a target. 0 seconds end the silence.", m.withSecrets(m.alerts.ServeSilence)},
 	}
 }
 
@@ -170,9 +171,9 @@ func (m *Master) snapshotEndpoints() []endpoint {
 	return []endpoint{
 		{snapshots.Path, access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
 			"The snapshots of volumes and of the masters' state. POST /snapshots/create, /restore, /delete, /check, /prune, /accept and /setup change them. " +
-				"GET /snapshots/plan?id=ID returns the other volumes and the changed secrets that a restore concerns.", m.withSecrets(m.serveSnapshots)},
+				"GET /snapshots/plan?id=ID returns the other volumes and the changed secrets that a restore concerns.", m.withSecrets(m.snapshots.ServeUser)},
 		{snapshots.JobsPath, access.Rule{}, "POST claims, renews or finishes a job of an agent, which authenticates with a token from its registration.",
-			m.withSecrets(m.snapshotJobs)},
+			m.withSecrets(m.snapshots.ServeAgent)},
 	}
 }
 

@@ -4,12 +4,16 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
+	"github.com/troupe-project/troupe/cluster/api/internal/alertapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/grantapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/internal/login"
 	"github.com/troupe-project/troupe/cluster/api/internal/secretapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/services"
+	"github.com/troupe-project/troupe/cluster/api/internal/snapshotapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/terminal"
 	"github.com/troupe-project/troupe/cluster/api/internal/workloads"
 	"github.com/troupe-project/troupe/cluster/imagestore"
@@ -24,6 +28,9 @@ type parts struct {
 	workloads *workloads.Index
 	secrets   *secretapi.Server
 	grants    *grantapi.Server
+	snapshots *snapshotapi.Server
+	troubles  *explain.Troubles
+	alerts    *alertapi.Server
 	terminals *terminal.Server
 	logins    *login.Server
 }
@@ -40,6 +47,18 @@ func (m *Master) connectParts() {
 		Access: c.Access, Principal: c.Principal, ServicePrincipals: c.ServicePrincipals, Log: c.Log,
 	}
 	m.grants = &grantapi.Server{Store: c.Grants, Access: c.Access, View: m.view, Versions: m.versions, Inputs: m.workloads.ServeInputs, Now: c.Now}
+	m.snapshots = snapshotapi.New(snapshotapi.Config{
+		View: m.view, Messenger: c.Messenger, Snapshotter: c.Snapshotter, Agents: m.toAgents, Services: m.services, Secrets: m.secrets, Images: c.Images,
+		CopyState: m.copyState, Versions: m.versions, Principal: c.Principal,
+	})
+	why := &explain.Handler{
+		View: m.view, Messenger: c.Messenger, Allocator: c.Allocator, MaxExecutors: c.MaxExecutors, Ready: m.ready, JoinedAt: c.JoinedAt, Grantees: m.grants.Grantees,
+	}
+	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: c.Silent, IsRevoked: c.IsRevoked, Quorum: c.Quorum != nil}
+	m.alerts = alertapi.New(alertapi.Config{
+		View: m.view, Messenger: c.Messenger, Alerter: c.Alerter, Troubles: m.troubles, Secrets: m.secrets, SnapshotsKnown: m.snapshots.KnowsTroubles,
+		Members: c.Members, Masters: c.Masters, Egress: c.Egress, Versions: m.versions, Principal: c.Principal, Cluster: c.Flags["cluster"], Scheme: m.toAgents.Scheme, Log: c.Log,
+	})
 	m.terminals = &terminal.Server{View: m.view, Access: c.Access, Agents: m.toAgents}
 	m.logins = &login.Server{View: m.view, Access: c.Access, Provider: c.Provider, Leads: m.leads, Log: c.Log}
 }
@@ -50,15 +69,19 @@ func (m *Master) ServiceKind(name string) string { return m.services.KindByName(
 // ImageUsers returns the users of pushed images. It is not meant for use outside Troupe.
 func (m *Master) ImageUsers() imagestore.Users { return m.workloads }
 
+// AlertSender returns the adapter of the alerter.
+func (m *Master) AlertSender() actors.Adapter { return m.alerts.Sender() }
+
+// SnapshotRunner returns the adapter of the snapshotter.
+func (m *Master) SnapshotRunner() actors.Adapter { return m.snapshots }
+
 // ownTroubles returns the problems that this master's node has found, and missing standbys.
 func (m *Master) ownTroubles() (all []*trouble.Trouble) {
 	if m.config.Troubles != nil {
 		all = append(all, m.config.Troubles()...)
 	}
-	if failing := m.failingReceivers.Load(); failing != nil {
-		all = append(all, *failing...)
-	}
-	all = append(all, m.snapshotTroubles()...)
+	all = append(all, m.alerts.FailingReceivers()...)
+	all = append(all, m.snapshots.Troubles()...)
 	all = append(append(all, m.networkTroubles()...), m.firewallTroubles()...)
 	all = append(all, m.secrets.Missing()...)
 	all = append(all, m.grants.ExpiringTokens()...)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/alertapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/secretstore"
@@ -43,9 +44,9 @@ func (m *Master) permissions() []permission {
 		{"GET", "/tokens", filtered},
 		{"POST", "/tokens", changesGrants},
 		{"DELETE", "/tokens/", changesGrants},
-		{"GET", alertsPath, filtered},
-		{"PUT POST DELETE", alertsPath + "/", changesAlerts},
-		{"POST", silencesPath, changesAlerts},
+		{"GET", alertapi.ReceiversPath, filtered},
+		{"PUT POST DELETE", alertapi.ReceiversPath + "/", changesAlerts},
+		{"POST", alertapi.SilencesPath, changesAlerts},
 		{"GET", snapshots.Path, filtered},
 		{"GET POST", snapshots.Path + "/", usesSnapshots},
 		{"GET", images.DistributionPath, m.registryClient},

@@ -1,6 +1,9 @@
 package api
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
 
@@ -17,31 +20,31 @@ import (
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
-// fromRegistrar returns the registrar's response to a GET. If it is an error, it sends that to the client, and ok is
-// false.
-func fromRegistrar[A interface{ GetError() string }](m *Master, w http.ResponseWriter, r *http.Request, question actors.Message) (shown A, ok bool) {
-	if !m.ready(w, r) || !web.Allow(w, r, http.MethodGet) {
-		return shown, false
-	}
-	answer, err := m.config.Messenger.Ask(r.Context(), m.config.Registrar, question)
+// askRegistrar returns the registrar's response, or the error in it.
+func askRegistrar[Response interface{ GetError() string }](ctx context.Context, m *Master, request actors.Message) (response Response, err error) {
+	answer, err := m.config.Messenger.Ask(ctx, m.config.Registrar, request)
 	if err != nil {
-		web.Unavailable("the registrar doesn't respond: " + err.Error()).Send(w)
-		return shown, false
+		return response, fmt.Errorf("the registrar doesn't respond: %w", err)
 	}
-	shown, ok = answer.(A)
-	if !ok || shown.GetError() != "" {
-		web.Unavailable("failed to read the registry: " + shown.GetError()).Send(w)
-		return shown, false
+	response, ok := answer.(Response)
+	if !ok || response.GetError() != "" {
+		return response, errors.New("failed to read the registry: " + response.GetError())
 	}
-	return shown, true
+	return response, nil
 }
 
 // registry handles /registrar(1)/registry, which returns the parts of the registry that the reader may view, in the
 // format of Mesos' Registry message.
 func (m *Master) registry(w http.ResponseWriter, r *http.Request) {
-	if shown, ok := fromRegistrar[*local.RegistryShown](m, w, r, &local.ShowRegistry{}); ok {
-		web.JSON(w, r, web.NewBody(appendRegistry(nil, registryTo(access.Rights(r), shown.GetRegistry()))))
+	if !m.ready(w, r) || !web.Allow(w, r, http.MethodGet) {
+		return
 	}
+	shown, err := askRegistrar[*local.RegistryShown](r.Context(), m, &local.ShowRegistry{})
+	if err != nil {
+		web.Unavailable(err.Error()).Send(w)
+		return
+	}
+	web.JSON(w, r, web.NewBody(appendRegistry(nil, registryTo(access.Rights(r), shown.GetRegistry()))))
 }
 
 // registryTo removes the parts that a reader may not view.

@@ -58,7 +58,7 @@ var commandLine = []string{module + "cmd/troupe", "github.com/spf13"}
 // cluster/ and of the command troupe is part of the client, so the rule also covers indirect imports.
 var daemonSide = []string{
 	module + "isolation", module + "cluster/quorum", module + "cluster/balancer", module + "cluster/api$", module + "cluster/imagestore", module + "cmd/node",
-	module + "cluster/api/internal/workloads",
+	module + "cluster/api/internal/snapshotapi", module + "cluster/api/internal/workloads",
 	module + "cmd/troupe/daemon", module + "cmd/troupe/migrate", module + "cmd/troupe/start", module + "cmd/troupe/internal/masterlog/disk",
 }
 

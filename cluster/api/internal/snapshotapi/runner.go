@@ -1,4 +1,4 @@
-package api
+package snapshotapi
 
 import (
 	"bytes"
@@ -10,8 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -23,24 +21,11 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// snapshotRunner is the adapter of the snapshotter. It passes jobs to agents, and keeps their leases. A new term knows none of
-// the earlier jobs, so their agents stop them.
-type snapshotRunner struct {
-	m         *Master
-	began     time.Time
-	report    atomic.Pointer[snapshots.Report]
-	surveying atomic.Bool
-
-	mu           sync.Mutex
-	leases       map[string]*lease       // by job
-	measurements map[string]*measurement // by agent
-}
-
 // lease is a job that an agent may run.
 type lease struct {
 	agent    string
 	finished chan *snapshots.JobFinished
-	// The runner's lock protects the following fields. order is nil until it is complete, and after it was claimed.
+	// Server.leasing protects the following fields. order is nil until it is complete, and after it was claimed.
 	order    *snapshots.Order
 	renewed  time.Time
 	canceled bool
@@ -48,45 +33,42 @@ type lease struct {
 
 const maxJobReport = 64 << 20
 
-// SnapshotRunner returns the adapter of the snapshotter.
-func (m *Master) SnapshotRunner() actors.Adapter { return m.snapshots }
-
 // Receive implements actors.Adapter.
-func (s *snapshotRunner) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
+func (s *Server) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *snapshots.Report:
 		s.report.Store(msg)
 	case *snapshots.Survey:
-		if s.m.view.Self().GetRecovered() && s.surveying.CompareAndSwap(false, true) {
+		if s.View.Self().GetRecovered() && s.surveying.CompareAndSwap(false, true) {
 			go func() {
 				defer s.surveying.Store(false)
-				messenger.Send(from, s.m.surveyVolumes(context.Background()))
+				messenger.Send(from, s.surveyVolumes(context.Background()))
 			}()
 		}
 	case *snapshots.Job:
 		l := s.grant(msg)
 		go func() { messenger.Send(from, s.run(l, msg, nil)) }()
 	case *snapshots.CancelJob:
-		s.mu.Lock()
-		defer s.mu.Unlock()
+		s.leasing.Lock()
+		defer s.leasing.Unlock()
 		if l := s.leases[msg.Id]; l != nil {
 			l.canceled = true
 		}
 	}
 }
 
-func (s *snapshotRunner) grant(job *snapshots.Job) *lease {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *Server) grant(job *snapshots.Job) *lease {
+	s.leasing.Lock()
+	defer s.leasing.Unlock()
 	s.leases[job.Id] = &lease{agent: job.Agent.GetId(), finished: make(chan *snapshots.JobFinished, 1)}
 	return s.leases[job.Id]
 }
 
 // run returns when the job has ended on its agent, or its lease has expired. A nil target is the stored one.
-func (s *snapshotRunner) run(l *lease, job *snapshots.Job, target *snapshots.Target) *snapshots.JobFinished {
+func (s *Server) run(l *lease, job *snapshots.Job, target *snapshots.Target) *snapshots.JobFinished {
 	defer func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
+		s.leasing.Lock()
+		defer s.leasing.Unlock()
 		delete(s.leases, job.Id)
 	}()
 	order, err := s.prepare(job, target)
@@ -108,7 +90,7 @@ func (s *snapshotRunner) run(l *lease, job *snapshots.Job, target *snapshots.Tar
 }
 
 // prepare adds what the actor must not see. It returns nil if the job has nothing to do.
-func (s *snapshotRunner) prepare(job *snapshots.Job, target *snapshots.Target) (*snapshots.Order, error) {
+func (s *Server) prepare(job *snapshots.Job, target *snapshots.Target) (*snapshots.Order, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), snapshots.MasterLease)
 	defer cancel()
 	order := &snapshots.Order{Job: proto.CloneOf(job), Target: target}
@@ -117,7 +99,7 @@ func (s *snapshotRunner) prepare(job *snapshots.Job, target *snapshots.Target) (
 	case job.Secret == "":
 		return nil, errors.New("`troupe restore --kit` hasn't stored the target yet; if it was interrupted, repeat it")
 	default:
-		value, err := s.m.config.Secrets.Get(ctx, job.Secret)
+		value, err := s.Secrets.Get(ctx, job.Secret)
 		if errors.Is(err, secretstore.ErrNotFound) {
 			return nil, errors.New("the repository's credentials were deleted with the data key; repeat `sudo troupe snapshot setup` with a new target and kit")
 		}
@@ -129,9 +111,9 @@ func (s *snapshotRunner) prepare(job *snapshots.Job, target *snapshots.Target) (
 	if job.Kind != snapshots.Job_SAVE_STATE {
 		return order, nil
 	}
-	state, digest, err := s.m.wholeState(ctx)
+	state, digest, err := s.wholeState(ctx)
 	if err == nil {
-		order.Images, digest, err = s.m.imagesToSave(ctx, digest)
+		order.Images, digest, err = s.imagesToSave(ctx, digest)
 	}
 	if err != nil || len(job.Previous) > 0 && job.Previous[0].Digest == digest {
 		return nil, err
@@ -140,16 +122,16 @@ func (s *snapshotRunner) prepare(job *snapshots.Job, target *snapshots.Target) (
 	return order, nil
 }
 
-func (s *snapshotRunner) await(l *lease, order *snapshots.Order) (*snapshots.JobFinished, error) {
-	s.mu.Lock()
+func (s *Server) await(l *lease, order *snapshots.Order) (*snapshots.JobFinished, error) {
+	s.leasing.Lock()
 	l.order, l.renewed = order, time.Now()
-	s.mu.Unlock()
-	token := s.m.view.SecretToken(l.agent)
+	s.leasing.Unlock()
+	token := s.View.SecretToken(l.agent)
 	if err := s.notify(order.Job); err != nil {
-		s.mu.Lock()
+		s.leasing.Lock()
 		isClaimed := l.order == nil
 		l.order = nil
-		s.mu.Unlock()
+		s.leasing.Unlock()
 		if !isClaimed { // Otherwise it may be running.
 			return nil, err
 		}
@@ -162,10 +144,10 @@ func (s *snapshotRunner) await(l *lease, order *snapshots.Order) (*snapshots.Job
 			return result, nil
 		case <-ticker.C:
 		}
-		s.mu.Lock()
+		s.leasing.Lock()
 		silence := time.Since(l.renewed)
-		s.mu.Unlock()
-		if now := s.m.view.SecretToken(l.agent); len(now) > 0 && !bytes.Equal(now, token) {
+		s.leasing.Unlock()
+		if now := s.View.SecretToken(l.agent); len(now) > 0 && !bytes.Equal(now, token) {
 			return nil, errors.New("the agent has restarted")
 		}
 		if silence > snapshots.MasterLease {
@@ -175,8 +157,8 @@ func (s *snapshotRunner) await(l *lease, order *snapshots.Order) (*snapshots.Job
 }
 
 // notify makes an agent claim a job.
-func (s *snapshotRunner) notify(job *snapshots.Job) error {
-	address := s.m.toAgents.Address(job.Agent.GetId())
+func (s *Server) notify(job *snapshots.Job) error {
+	address := s.Agents.Address(job.Agent.GetId())
 	if address == "" {
 		return errors.New("the agent is not connected")
 	}
@@ -187,7 +169,7 @@ func (s *snapshotRunner) notify(job *snapshots.Job) error {
 		return err
 	}
 	request.Close = true
-	response, err := s.m.toAgents.RoundTrip(request)
+	response, err := s.Agents.RoundTrip(request)
 	if err != nil {
 		return fmt.Errorf("the master can't reach the agent at %s: %s", address, handler.Reason(ctx, err))
 	}
@@ -202,8 +184,8 @@ func (s *snapshotRunner) notify(job *snapshots.Job) error {
 	return errors.New(cmp.Or(strings.TrimSpace(string(text)), response.Status))
 }
 
-// snapshotJobs handles the reports of agents.
-func (m *Master) snapshotJobs(w http.ResponseWriter, r *http.Request) error {
+// ServeAgent handles snapshots.JobsPath, at which agents report their jobs.
+func (s *Server) ServeAgent(w http.ResponseWriter, r *http.Request) error {
 	if !web.Allow(w, r, http.MethodPost) {
 		return nil
 	}
@@ -212,11 +194,11 @@ func (m *Master) snapshotJobs(w http.ResponseWriter, r *http.Request) error {
 		if proto.Unmarshal(body, report) != nil {
 			return web.BadRequest("expected the report of an agent")
 		}
-		return m.toAgents.CheckToken(report.AgentId, report.Token)
+		return s.Agents.CheckToken(report.AgentId, report.Token)
 	}); refusal != nil {
 		return refusal
 	}
-	order, err := m.snapshots.renew(report, handler.IsConfidential(r))
+	order, err := s.renew(report, handler.IsConfidential(r))
 	if err != nil {
 		return err
 	}
@@ -229,9 +211,9 @@ func (m *Master) snapshotJobs(w http.ResponseWriter, r *http.Request) error {
 }
 
 // renew applies a report. It returns the order for the first claim.
-func (s *snapshotRunner) renew(report *snapshots.JobReport, isSecure bool) (order *snapshots.Order, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *Server) renew(report *snapshots.JobReport, isSecure bool) (order *snapshots.Order, err error) {
+	s.leasing.Lock()
+	defer s.leasing.Unlock()
 	l, gone := s.leases[report.Id], web.Refuse(http.StatusGone, "the master has no such job for this agent")
 	switch {
 	case l == nil || l.agent != report.AgentId:
@@ -251,21 +233,4 @@ func (s *snapshotRunner) renew(report *snapshots.JobReport, isSecure bool) (orde
 	}
 	l.renewed = time.Now()
 	return order, nil
-}
-
-// startSnapshotJob handles the master's notification at an agent.
-func (a *Agent) startSnapshotJob(w http.ResponseWriter, r *http.Request) {
-	switch id := web.Query(r).Get("id"); {
-	case !web.Allow(w, r, http.MethodPost):
-	case id == "":
-		web.BadRequest("Expecting 'id=value' in query, with the ID of a job.\n").Send(w)
-	case a.config.StartSnapshotJob == nil || !a.recovered():
-		web.Recovering("Agent").Send(w)
-	default:
-		if err := a.config.StartSnapshotJob(r.Context(), id); err != nil {
-			web.Refuse(http.StatusBadGateway, err.Error()).Send(w)
-			return
-		}
-		web.Empty(w, http.StatusOK)
-	}
 }

@@ -1,4 +1,4 @@
-package api
+package snapshotapi
 
 import (
 	"context"
@@ -68,8 +68,8 @@ func (a loadingActor) Ask(context.Context, actors.PID, actors.Message) (actors.M
 func TestRequestsWaitForActorsOfNewLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for delay, want := range map[time.Duration]string{time.Second: "", time.Hour: calls.NotLoaded} {
-			master := &Master{config: MasterConfig{Messenger: loadingActor{loaded: time.Now().Add(delay)}}}
-			if got := master.askSnapshotter(t.Context(), &snapshots.CheckRepository{}).Error; got != want {
+			server := New(Config{Messenger: loadingActor{loaded: time.Now().Add(delay)}})
+			if got := server.askSnapshotter(t.Context(), &snapshots.CheckRepository{}).Error; got != want {
 				t.Errorf("loaded after %v: got the error %q, want %q", delay, got, want)
 			}
 		}

@@ -1,4 +1,4 @@
-package api
+package alertapi
 
 import (
 	"cmp"
@@ -23,10 +23,13 @@ import (
 	"github.com/troupe-project/troupe/messages/version"
 )
 
+// Paths of the endpoints.
 const (
-	alertsPath   = "/alerts"
-	silencesPath = "/silences"
+	ReceiversPath = "/alerts"
+	SilencesPath  = "/silences"
+)
 
+const (
 	// maxReceiversOfGroup applies to the limited users of a top-level group, and maxReceivers to the admins of /.
 	maxReceiversOfGroup = 20
 	maxReceivers        = 200
@@ -37,13 +40,13 @@ const (
 )
 
 // askAlerter returns the alerter's response. It doesn't stop when the client disconnects, because a change has further steps.
-func askAlerter[Response interface{ GetError() string }](m *Master, request proto.Message) (response Response, err error) {
-	if m.config.Alerter.Name == "" {
+func askAlerter[Response interface{ GetError() string }](s *Server, request proto.Message) (response Response, err error) {
+	if s.Alerter.Name == "" {
 		return response, web.Refuse(http.StatusNotImplemented, "this master sends no notifications")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), alerterTimeout)
 	defer cancel()
-	answer, err := handler.AskWhenLoaded(ctx, m.config.Messenger, m.config.Alerter, request)
+	answer, err := handler.AskWhenLoaded(ctx, s.Messenger, s.Alerter, request)
 	response, expected := answer.(Response)
 	if changed, is := answer.(*alerts.AlertsChanged); is && changed.Status != 0 {
 		return response, web.Refuse(int(changed.Status), changed.Error)
@@ -54,8 +57,8 @@ func askAlerter[Response interface{ GetError() string }](m *Master, request prot
 	return response, nil
 }
 
-func (m *Master) listAlerts(w http.ResponseWriter, r *http.Request) error {
-	all, err := askAlerter[*alerts.AlertsListed](m, &alerts.ListAlerts{History: web.Query(r).Get("history") == "true"})
+func (s *Server) listAlerts(w http.ResponseWriter, r *http.Request) error {
+	all, err := askAlerter[*alerts.AlertsListed](s, &alerts.ListAlerts{History: web.Query(r).Get("history") == "true"})
 	if err != nil {
 		return err
 	}
@@ -88,19 +91,20 @@ func (m *Master) listAlerts(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (m *Master) alerts(w http.ResponseWriter, r *http.Request) (err error) {
-	name, groups := handler.NameBelow(r, alertsPath), access.Rights(r).Groups(rights.Admin)
+// ServeReceivers handles ReceiversPath.
+func (s *Server) ServeReceivers(w http.ResponseWriter, r *http.Request) (err error) {
+	name, groups := handler.NameBelow(r, ReceiversPath), access.Rights(r).Groups(rights.Admin)
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
-		return m.listAlerts(w, r)
+		return s.listAlerts(w, r)
 	case http.MethodPut:
-		return m.addReceiver(w, r, name, groups)
+		return s.addReceiver(w, r, name, groups)
 	case http.MethodPost:
-		err = m.testReceiver(r, name, groups)
+		err = s.testReceiver(r, name, groups)
 	default:
 		var changed *alerts.AlertsChanged
-		changed, err = askAlerter[*alerts.AlertsChanged](m, &alerts.DeleteReceiver{Name: name, Groups: groups})
-		m.secrets.DeleteUnused(r.Context(), changed.GetUnusedSecret())
+		changed, err = askAlerter[*alerts.AlertsChanged](s, &alerts.DeleteReceiver{Name: name, Groups: groups})
+		s.Secrets.DeleteUnused(r.Context(), changed.GetUnusedSecret())
 	}
 	if err == nil {
 		web.Empty(w, http.StatusOK)
@@ -108,7 +112,7 @@ func (m *Master) alerts(w http.ResponseWriter, r *http.Request) (err error) {
 	return err
 }
 
-func (m *Master) addReceiver(w http.ResponseWriter, r *http.Request, name string, groups []string) error {
+func (s *Server) addReceiver(w http.ResponseWriter, r *http.Request, name string, groups []string) error {
 	request := &alerts.NewReceiver{}
 	if err := handler.ReadMessage(w, r, request); err != nil {
 		return err
@@ -116,7 +120,7 @@ func (m *Master) addReceiver(w http.ResponseWriter, r *http.Request, name string
 	who, given := access.Rights(r), request.GetReceiver()
 	receiver := &alerts.Receiver{
 		Name: name, Type: given.GetType(), Group: cmp.Or(given.GetGroup(), "/"), Severity: given.GetSeverity(), Events: given.GetEvents(), Email: given.GetEmail(),
-		From: given.GetFrom(), Secret: alerts.SecretPrefix + rand.Text(), Confined: who.Level("/") < rights.Admin, Creator: m.config.Principal(r),
+		From: given.GetFrom(), Secret: alerts.SecretPrefix + rand.Text(), Confined: who.Level("/") < rights.Admin, Creator: s.Principal(r),
 	}
 	if err := rights.CheckGrant("receiver", receiver.Group); err != nil {
 		return err
@@ -124,7 +128,7 @@ func (m *Master) addReceiver(w http.ResponseWriter, r *http.Request, name string
 	if err := who.Require(rights.Admin, receiver.Group); err != nil {
 		return handler.Forbid(errors.New(err.Error() + ". Your groups for --group: " + strings.Join(groups, ", ")))
 	}
-	if err := cmp.Or(m.sender.Prepare(r.Context(), receiver, request.Url), m.versions.Require(r.Context(), version.Notifications)); err != nil {
+	if err := cmp.Or(s.sender.Prepare(r.Context(), receiver, request.Url), s.Versions.Require(r.Context(), version.Notifications)); err != nil {
 		return err
 	}
 	add := &alerts.AddReceiver{Receiver: receiver, Replace: request.Replace, Groups: groups}
@@ -135,22 +139,22 @@ func (m *Master) addReceiver(w http.ResponseWriter, r *http.Request, name string
 		add.Limits = []*alerts.ReceiverLimit{{Group: "/", Count: maxReceivers}}
 	}
 	// Each receiver has a new secret, so a refused or interrupted replacement leaves the former URL in use.
-	if _, err := m.config.Secrets.Set(r.Context(), receiver.Secret, []byte(request.Url), receiver.Creator); err != nil {
+	if _, err := s.Secrets.Set(r.Context(), receiver.Secret, []byte(request.Url), receiver.Creator); err != nil {
 		return err
 	}
-	changed, err := askAlerter[*alerts.AlertsChanged](m, add)
+	changed, err := askAlerter[*alerts.AlertsChanged](s, add)
 	if changed.GetStatus() == http.StatusConflict {
-		m.secrets.DeleteUnused(r.Context(), receiver.Secret)
+		s.Secrets.DeleteUnused(r.Context(), receiver.Secret)
 	}
-	m.secrets.DeleteUnused(r.Context(), changed.GetUnusedSecret())
+	s.Secrets.DeleteUnused(r.Context(), changed.GetUnusedSecret())
 	if err == nil {
-		handler.SendMessage(w, r, &alerts.AlertsChanged{UnknownTarget: !m.troubles.Knows(who, receiver.Group)})
+		handler.SendMessage(w, r, &alerts.AlertsChanged{UnknownTarget: !s.Troubles.Knows(who, receiver.Group)})
 	}
 	return err
 }
 
-func (m *Master) testReceiver(r *http.Request, name string, groups []string) error {
-	all, err := askAlerter[*alerts.AlertsListed](m, &alerts.ListAlerts{})
+func (s *Server) testReceiver(r *http.Request, name string, groups []string) error {
+	all, err := askAlerter[*alerts.AlertsListed](s, &alerts.ListAlerts{})
 	if err != nil {
 		return err
 	}
@@ -160,14 +164,15 @@ func (m *Master) testReceiver(r *http.Request, name string, groups []string) err
 	if at < 0 {
 		return web.Refuse(http.StatusNotFound, "there is no receiver "+strconv.Quote(name)+" in the groups that you administer; see `troupe alert list`")
 	}
-	if err := m.sender.Send(r.Context(), &alerts.SendMessage{Receiver: all.Receivers[at], Test: true}); err != nil {
+	if err := s.sender.Send(r.Context(), &alerts.SendMessage{Receiver: all.Receivers[at], Test: true}); err != nil {
 		return web.Refuse(http.StatusBadGateway, "the test of "+name+" failed: "+err.Error())
 	}
-	m.config.Messenger.Send(m.config.Alerter, &alerts.MessageSent{Receiver: name, Test: true})
+	s.Messenger.Send(s.Alerter, &alerts.MessageSent{Receiver: name, Test: true})
 	return nil
 }
 
-func (m *Master) silence(w http.ResponseWriter, r *http.Request) error {
+// ServeSilence handles SilencesPath.
+func (s *Server) ServeSilence(w http.ResponseWriter, r *http.Request) error {
 	request := &alerts.SetSilence{}
 	if err := handler.ReadMessage(w, r, request); err != nil {
 		return err
@@ -178,29 +183,29 @@ func (m *Master) silence(w http.ResponseWriter, r *http.Request) error {
 	if len(request.Target) > maxTargetLength || !utf8.ValidString(request.Target) || strings.ContainsFunc(request.Target, unicode.IsControl) {
 		return errors.New("invalid target: expected a host, an app, a group or a job")
 	}
-	request.Creator, request.Groups = m.config.Principal(r), access.Rights(r).Groups(rights.Admin)
+	request.Creator, request.Groups = s.Principal(r), access.Rights(r).Groups(rights.Admin)
 	if strings.HasPrefix(request.Target, "/") {
 		if err := access.Rights(r).Require(rights.Admin, request.Target); err != nil {
 			return handler.Forbid(err)
 		}
 		request.Groups = slices.DeleteFunc(request.Groups, func(group string) bool { return !alerts.Within(request.Target, group) })
 	}
-	if err := m.versions.Require(r.Context(), version.Notifications); err != nil {
+	if err := s.Versions.Require(r.Context(), version.Notifications); err != nil {
 		return err
 	}
-	changed, err := askAlerter[*alerts.AlertsChanged](m, request)
-	for _, name := range m.troubles.HostNames(access.Rights(r), request.Target) {
+	changed, err := askAlerter[*alerts.AlertsChanged](s, request)
+	for _, name := range s.Troubles.HostNames(access.Rights(r), request.Target) {
 		if changed.GetStatus() == http.StatusNotFound { // The silence can have begun under another name of the host.
 			other := proto.CloneOf(request)
 			other.Target = name
-			if ended, otherErr := askAlerter[*alerts.AlertsChanged](m, other); ended.GetStatus() != http.StatusNotFound {
+			if ended, otherErr := askAlerter[*alerts.AlertsChanged](s, other); ended.GetStatus() != http.StatusNotFound {
 				changed, err = ended, otherErr
 			}
 		}
 	}
 	if err == nil {
 		changed = proto.CloneOf(changed)
-		changed.UnknownTarget = request.Target != "" && changed.Silenced == 0 && !m.troubles.Knows(access.Rights(r), request.Target)
+		changed.UnknownTarget = request.Target != "" && changed.Silenced == 0 && !s.Troubles.Knows(access.Rights(r), request.Target)
 		handler.SendMessage(w, r, changed)
 	}
 	return err

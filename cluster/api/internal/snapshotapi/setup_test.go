@@ -1,4 +1,4 @@
-package api
+package snapshotapi
 
 import (
 	"errors"

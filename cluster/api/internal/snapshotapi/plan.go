@@ -1,4 +1,4 @@
-package api
+package snapshotapi
 
 import (
 	"encoding/json"
@@ -25,17 +25,17 @@ type restorePlan struct {
 
 // planRestore handles GET /snapshots/plan. It considers only the apps and secrets that the caller may view, so the result is that of
 // `troupe volume restore` and reveals nothing of other groups.
-func (m *Master) planRestore(w http.ResponseWriter, r *http.Request) error {
+func (s *Server) planRestore(w http.ResponseWriter, r *http.Request) error {
 	who := access.Rights(r)
-	one, status, err := m.findSnapshot(r, web.Query(r).Get("id"), rights.Deployer)
+	one, status, err := s.findSnapshot(r, web.Query(r).Get("id"), rights.Deployer)
 	if err != nil {
 		return err
 	}
 	var defined []restoreplan.App
-	managers, _ := m.volumeManagers()
+	managers, _ := s.volumeManagers()
 	for _, name := range managers {
 		var listed struct{ Apps []restoreplan.App }
-		body, err := m.services.Call(r.Context(), name, http.MethodGet, "/v2/apps", nil)
+		body, err := s.Services.Call(r.Context(), name, http.MethodGet, "/v2/apps", nil)
 		if err == nil {
 			err = json.Unmarshal(body, &listed)
 		}
@@ -44,7 +44,7 @@ func (m *Master) planRestore(w http.ResponseWriter, r *http.Request) error {
 		}
 		defined = append(defined, listed.Apps...)
 	}
-	stored, err := m.secrets.Current(r.Context())
+	stored, err := s.Secrets.Current(r.Context())
 	if err != nil {
 		return err
 	}

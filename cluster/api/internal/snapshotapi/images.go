@@ -1,4 +1,4 @@
-package api
+package snapshotapi
 
 import (
 	"context"
@@ -13,10 +13,10 @@ import (
 
 // imagesToSave returns snapshots.Order.Images, and adds them to the digest of a state. It is called after the state was read, so
 // that it has all images that the state names.
-func (m *Master) imagesToSave(ctx context.Context, stateDigest string) (names []string, digest string, err error) {
+func (s *Server) imagesToSave(ctx context.Context, stateDigest string) (names []string, digest string, err error) {
 	var all []images.Image
-	if m.config.Images != nil {
-		if all, err = m.config.Images.All(ctx); err != nil {
+	if s.Images != nil {
+		if all, err = s.Images.All(ctx); err != nil {
 			return nil, "", fmt.Errorf("list the pushed images: %w", err)
 		}
 	}

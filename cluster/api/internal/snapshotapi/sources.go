@@ -1,4 +1,4 @@
-package api
+package snapshotapi
 
 import (
 	"bytes"
@@ -6,15 +6,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -39,15 +36,15 @@ func volumeLabels(total resources.Resources) map[string]namedvolume.Label {
 
 // volumeManagers returns the names of the Marathon frameworks that have volumes on an agent or are connected, the usual name first.
 // Without any, it returns the usual name, so that a request fails with an explanation.
-func (m *Master) volumeManagers() (names []string, haveVolumes bool) {
+func (s *Server) volumeManagers() (names []string, haveVolumes bool) {
 	owners := map[string]bool{}
-	for _, a := range m.view.Agents(nil) {
+	for _, a := range s.View.Agents(nil) {
 		for _, label := range volumeLabels(a.Total) {
 			owners[label.Framework] = true
 		}
 	}
-	for _, fact := range m.view.RegisteredFrameworks() {
-		if name := fact.Framework.GetName(); m.services.KindOf(fact.Framework) == service.Marathon && (fact.Connected || owners[name]) {
+	for _, fact := range s.View.RegisteredFrameworks() {
+		if name := fact.Framework.GetName(); s.Services.KindOf(fact.Framework) == service.Marathon && (fact.Connected || owners[name]) {
 			names = append(names, name)
 		}
 	}
@@ -58,10 +55,10 @@ func (m *Master) volumeManagers() (names []string, haveVolumes bool) {
 	return names, len(owners) > 0
 }
 
-// snapshotAgents returns the connected agents that can run jobs.
-func (m *Master) snapshotAgents() (agents []*snapshots.Agent) {
-	_, outdated := m.view.AgentVersions(version.Reported())
-	for _, a := range m.view.Agents(nil) {
+// capableAgents returns the connected agents that can run jobs.
+func (s *Server) capableAgents() (agents []*snapshots.Agent) {
+	_, outdated := s.View.AgentVersions(version.Reported())
+	for _, a := range s.View.Agents(nil) {
 		if reported, differs := outdated[a.ID()]; a.Fact.Connected && (!differs || version.Level(reported) >= version.Snapshots.Level) {
 			agents = append(agents, &snapshots.Agent{Id: a.ID(), Host: a.Fact.Agent.GetHostname()})
 		}
@@ -72,13 +69,13 @@ func (m *Master) snapshotAgents() (agents []*snapshots.Agent) {
 	return agents
 }
 
-func (m *Master) surveyVolumes(ctx context.Context) *snapshots.Surveyed {
-	managers, haveVolumes := m.volumeManagers()
-	survey, managerOf := &snapshots.Surveyed{Agents: m.snapshotAgents()}, map[string]string{}
+func (s *Server) surveyVolumes(ctx context.Context) *snapshots.Surveyed {
+	managers, haveVolumes := s.volumeManagers()
+	survey, managerOf := &snapshots.Surveyed{Agents: s.capableAgents()}, map[string]string{}
 	var all []*marathon.VolumeStatus
 	for _, name := range managers {
 		found := &marathon.VolumesFound{}
-		if err := m.services.Ask(ctx, name, "/v2/volumes", found); err != nil && haveVolumes {
+		if err := s.Services.Ask(ctx, name, "/v2/volumes", found); err != nil && haveVolumes {
 			survey.Error = "the volumes are unknown: " + strings.ToValidUTF8(err.Error(), "?")
 			return survey
 		}
@@ -121,35 +118,30 @@ func policyOf(backup *marathon.VolumeBackup) *snapshots.Policy {
 
 // wholeState returns the file of `troupe backup`, and a digest of its entries. Unlike that command, it fails if a scheduler's
 // state is missing, because a restore takes the latest snapshot.
-func (m *Master) wholeState(ctx context.Context) (file []byte, digest string, err error) {
-	answer, err := m.config.Messenger.Ask(ctx, m.config.Registrar, &local.CopyRegistry{})
-	copied, _ := answer.(*local.RegistryCopied)
-	if err != nil || copied.GetError() != "" {
-		return nil, "", fmt.Errorf("read the registry: %w", cmp.Or(err, errors.New(copied.GetError())))
-	}
-	whole := registry.Backup{Entries: copied.GetEntries(), Header: &local.BackupHeader{}}
-	if whole.Frameworks, err = m.memories(ctx); err != nil {
-		return nil, "", fmt.Errorf("read the stored data of frameworks: %w", err)
+func (s *Server) wholeState(ctx context.Context) (file []byte, digest string, err error) {
+	whole, err := s.CopyState(ctx)
+	if err != nil {
+		return nil, "", err
 	}
 	for _, entry := range whole.Entries {
 		registered := &local.RegisteredFramework{}
 		if !strings.HasPrefix(entry.Key, "framework/") || proto.Unmarshal(entry.Value, registered) != nil || registered.UnregisteredTime != nil {
 			continue
 		}
-		name, kind := registered.Info.GetName(), m.services.KindOf(registered.Info)
+		name, kind := registered.Info.GetName(), s.Services.KindOf(registered.Info)
 		if kind != "" && !slices.ContainsFunc(whole.Frameworks, func(f *local.FrameworkData) bool { return f.Framework == name }) {
 			state := &local.FrameworkData{}
-			if err := m.services.Ask(ctx, name, service.StatePath(kind), state); err != nil {
+			if err := s.Services.Ask(ctx, name, service.StatePath(kind), state); err != nil {
 				return nil, "", err
 			}
 			whole.Frameworks = append(whole.Frameworks, state)
 		}
 	}
-	sum := sha256.New()
-	if err := whole.Write(sum); err != nil {
+	sum, entries := sha256.New(), whole
+	entries.Header = &local.BackupHeader{} // It contains the time.
+	if err := entries.Write(sum); err != nil {
 		return nil, "", err
 	}
-	whole.Header = &local.BackupHeader{Build: m.config.Build.Version + " " + m.config.Build.GitSHA, Node: m.config.Actor.Address, MadeNanos: m.config.Now().UnixNano()}
 	var buffer bytes.Buffer
 	err = whole.Write(&buffer)
 	return buffer.Bytes(), hex.EncodeToString(sum.Sum(nil)[:16]), err

@@ -1,4 +1,4 @@
-package api
+package snapshotapi
 
 import (
 	"context"
@@ -20,7 +20,7 @@ const (
 	sizesShare  = 100
 )
 
-// measurement contains the sizes of the volumes on one agent. The runner's lock protects its fields.
+// measurement contains the sizes of the volumes on one agent. Server.measuring protects its fields.
 type measurement struct {
 	sizes map[string]int64 // by persistence ID
 	// done is closed when the last job has ended, and ended is zero until then.
@@ -29,31 +29,31 @@ type measurement struct {
 	duration time.Duration
 }
 
-func (m *measurement) hasExpired(wanted []string) bool {
-	pause := m.duration * sizesShare
-	if slices.ContainsFunc(wanted, func(id string) bool { _, isKnown := m.sizes[id]; return !isKnown }) {
-		pause = m.duration
+func (last *measurement) hasExpired(wanted []string) bool {
+	pause := last.duration * sizesShare
+	if slices.ContainsFunc(wanted, func(id string) bool { _, isKnown := last.sizes[id]; return !isKnown }) {
+		pause = last.duration
 	}
-	return !m.ended.IsZero() && time.Since(m.ended) >= max(pause, minSizesAge)
+	return !last.ended.IsZero() && time.Since(last.ended) >= max(pause, minSizesAge)
 }
 
 // volumeSizes returns the sizes of the volumes on connected agents that a caller may view.
-func (m *Master) volumeSizes(ctx context.Context, who rights.Set) (visible []*snapshots.VolumeSize) {
+func (s *Server) volumeSizes(ctx context.Context, who rights.Set) (visible []*snapshots.VolumeSize) {
 	ctx, cancel := context.WithTimeout(ctx, sizesPatience)
 	defer cancel()
 	wanted := map[string][]string{} // persistence IDs by agent
-	for _, a := range m.view.Agents(nil) {
+	for _, a := range s.View.Agents(nil) {
 		for id, label := range volumeLabels(a.Total) {
 			if requireFor(who, rights.Viewer, label.Name) == nil {
 				wanted[a.ID()] = append(wanted[a.ID()], id)
 			}
 		}
 	}
-	agents := m.snapshotAgents()
+	agents := s.capableAgents()
 	var running []<-chan struct{}
 	for _, agent := range agents {
 		if wanted[agent.Id] != nil {
-			running = append(running, m.snapshots.measure(agent, wanted[agent.Id]))
+			running = append(running, s.measure(agent, wanted[agent.Id]))
 		}
 	}
 	for _, done := range running {
@@ -62,11 +62,11 @@ func (m *Master) volumeSizes(ctx context.Context, who rights.Set) (visible []*sn
 		case <-ctx.Done():
 		}
 	}
-	m.snapshots.mu.Lock()
-	defer m.snapshots.mu.Unlock()
+	s.measuring.Lock()
+	defer s.measuring.Unlock()
 	for _, agent := range agents {
 		for _, id := range wanted[agent.Id] {
-			if bytes, isKnown := m.snapshots.measurements[agent.Id].sizes[id]; isKnown {
+			if bytes, isKnown := s.measurements[agent.Id].sizes[id]; isKnown {
 				visible = append(visible, &snapshots.VolumeSize{AgentId: agent.Id, PersistenceId: id, Bytes: bytes})
 			}
 		}
@@ -75,9 +75,9 @@ func (m *Master) volumeSizes(ctx context.Context, who rights.Set) (visible []*sn
 }
 
 // measure starts a job on an agent whose sizes have expired. It returns a channel that is closed when none is running.
-func (s *snapshotRunner) measure(agent *snapshots.Agent, wanted []string) <-chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *Server) measure(agent *snapshots.Agent, wanted []string) <-chan struct{} {
+	s.measuring.Lock()
+	defer s.measuring.Unlock()
 	last := s.measurements[agent.Id]
 	if last == nil {
 		last = &measurement{}
@@ -89,8 +89,8 @@ func (s *snapshotRunner) measure(agent *snapshots.Agent, wanted []string) <-chan
 	go func() {
 		job, began := &snapshots.Job{Id: rand.Text(), Kind: snapshots.Job_MEASURE, Agent: agent}, time.Now()
 		result := s.run(s.grant(job), job, nil)
-		s.mu.Lock()
-		defer s.mu.Unlock()
+		s.measuring.Lock()
+		defer s.measuring.Unlock()
 		last.sizes, last.ended, last.duration = map[string]int64{}, time.Now(), time.Since(began)
 		for _, size := range result.Sizes {
 			last.sizes[size.PersistenceId] = size.Bytes

@@ -1,0 +1,69 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+// backup handles GET /registry/backup, which Mesos doesn't have. It returns the current registry as a file for `troupe restore`.
+func (m *Master) backup(w http.ResponseWriter, r *http.Request) {
+	if !m.ready(w, r) || !web.Allow(w, r, http.MethodGet) {
+		return
+	}
+	whole, err := m.copyState(r.Context())
+	if err != nil {
+		web.Unavailable(err.Error()).Send(w)
+		return
+	}
+	var file bytes.Buffer
+	if err := whole.Write(&file); err != nil {
+		web.Unavailable("failed to write the backup: " + err.Error()).Send(w)
+		return
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	web.SendFile(w, &file, int64(file.Len()))
+}
+
+// copyState returns all that the masters store. It asks the registrar, because the view contains only a part.
+func (m *Master) copyState(ctx context.Context) (registry.Backup, error) {
+	copied, err := askRegistrar[*local.RegistryCopied](ctx, m, &local.CopyRegistry{})
+	if err != nil {
+		return registry.Backup{}, err
+	}
+	frameworks, err := m.memories(ctx)
+	if err != nil {
+		return registry.Backup{}, fmt.Errorf("failed to read the stored data of frameworks: %w", err)
+	}
+	return registry.Backup{Entries: copied.GetEntries(), Frameworks: frameworks, Header: &local.BackupHeader{
+		Build: m.config.Build.Version + " " + m.config.Build.GitSHA, Node: m.config.Actor.Address, MadeNanos: m.config.Now().UnixNano(),
+	}}, nil
+}
+
+// memories returns the stored data of frameworks, if the masters have a quorum. The leaders of frameworks are not part
+// of a backup.
+func (m *Master) memories(ctx context.Context) (kept []*local.FrameworkData, err error) {
+	if m.config.Quorum == nil {
+		return nil, nil
+	}
+	answer, err := m.config.Quorum(ctx, &local.CopyFrameworkData{})
+	if err != nil {
+		return nil, err
+	}
+	copied, _ := answer.(*local.FrameworkDataCopied)
+	if copied.GetError() != "" {
+		return nil, errors.New(copied.GetError())
+	}
+	for _, one := range copied.GetFrameworks() {
+		if len(one.Entries) > 0 {
+			kept = append(kept, &local.FrameworkData{Framework: one.Framework, Principal: one.Principal, Entries: one.Entries})
+		}
+	}
+	return kept, nil
+}

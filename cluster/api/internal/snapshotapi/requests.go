@@ -1,0 +1,199 @@
+package snapshotapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// requireFor checks a level for the group of a volume. The state, which has no name, is for the admins of /.
+func requireFor(who rights.Set, level rights.Level, volume string) error {
+	if volume == "" {
+		level, volume = rights.Admin, "/"
+	}
+	if err := who.Require(level, path.Dir(volume)); err != nil {
+		return handler.Forbid(err)
+	}
+	return nil
+}
+
+// visibleStatus returns what a caller may view.
+func (s *Server) visibleStatus(r *http.Request) (*snapshots.Status, error) {
+	if s.Snapshotter.Name == "" {
+		return nil, web.Refuse(http.StatusNotImplemented, "this master takes no snapshots")
+	}
+	answer, err := handler.AskWhenLoaded(r.Context(), s.Messenger, s.Snapshotter, &snapshots.GetStatus{})
+	all, _ := answer.(*snapshots.Status)
+	if err != nil || all == nil || all.Error != "" {
+		return nil, web.Unavailable(cmp.Or(all.GetError(), "the master's snapshotter doesn't respond"))
+	}
+	who, visible := access.Rights(r), &snapshots.Status{Listed: all.Listed, Checked: all.Checked, Problem: all.Problem, Damaged: all.Damaged}
+	if all.Settings != nil {
+		visible.Settings = proto.CloneOf(all.Settings)
+		if visible.Settings.Secret = ""; requireFor(who, rights.Admin, "") != nil {
+			if visible.Settings.Repository = ""; all.Problem != "" {
+				visible.Problem = "ask an admin of the cluster"
+			}
+		}
+	}
+	for _, one := range all.Snapshots {
+		if requireFor(who, rights.Viewer, one.Volume) == nil {
+			visible.Snapshots = append(visible.Snapshots, one)
+		}
+	}
+	return visible, nil
+}
+
+// findSnapshot returns a snapshot for whose group the caller has a level, and the status that contains it.
+func (s *Server) findSnapshot(r *http.Request, id string, level rights.Level) (*snapshots.Snapshot, *snapshots.Status, error) {
+	status, err := s.visibleStatus(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	if one := ordered.First(status.Snapshots, func(one *snapshots.Snapshot) bool { return one.Id == id }); one != nil {
+		return one, status, requireFor(access.Rights(r), level, one.Volume)
+	}
+	return nil, nil, web.Refuse(http.StatusNotFound, fmt.Sprintf("there is no snapshot %.80q; see `troupe snapshot list`", id))
+}
+
+// ServeUser handles snapshots.Path.
+func (s *Server) ServeUser(w http.ResponseWriter, r *http.Request) error {
+	action, who := handler.NameBelow(r, snapshots.Path), access.Rights(r)
+	if r.Method != http.MethodPost && action != "" {
+		if action != "plan" {
+			return web.Refuse(http.StatusMethodNotAllowed, "expected POST, or GET /snapshots/plan")
+		}
+		return s.planRestore(w, r)
+	}
+	if r.Method != http.MethodPost {
+		status, err := s.visibleStatus(r)
+		if err != nil {
+			return err
+		}
+		if web.Query(r).Get("sizes") == "true" {
+			status.Sizes = s.volumeSizes(r.Context(), who)
+		}
+		handler.SendMessage(w, r, status)
+		return nil
+	}
+	request := map[string]proto.Message{
+		"setup": &snapshots.Setup{}, "create": &snapshots.CreateSnapshots{}, "restore": &snapshots.RestoreSnapshot{}, "delete": &snapshots.DeleteSnapshot{},
+		"check": &snapshots.CheckRepository{}, "prune": &snapshots.PruneRepository{}, "accept": &snapshots.AcceptVolume{},
+	}[action]
+	if request == nil || s.Snapshotter.Name == "" {
+		return web.Refuse(http.StatusNotFound, "expected /snapshots/create, /restore, /delete, /check, /prune, /accept or /setup")
+	}
+	err := handler.ReadMessage(w, r, request)
+	if err != nil {
+		return err
+	}
+	work := func() *snapshots.Outcome { return s.askSnapshotter(r.Context(), request) }
+	switch request := request.(type) {
+	case *snapshots.Setup:
+		if err = requireFor(who, rights.Admin, ""); err == nil {
+			err, work = s.checkSetup(r, request), func() *snapshots.Outcome { return s.setUp(r, request) }
+		}
+	case *snapshots.CreateSnapshots:
+		if request.Volume != "" {
+			request.Volume = path.Clean("/" + request.Volume)
+		}
+		if err = requireFor(who, rights.Deployer, request.Volume); err == nil {
+			request.Survey, request.Expire = s.surveyVolumes(r.Context()), request.Expire && request.Volume == ""
+		}
+	case *snapshots.RestoreSnapshot:
+		if _, _, err = s.findSnapshot(r, request.Id, rights.Deployer); err == nil {
+			err = s.findDestination(who, request)
+		}
+		work = func() *snapshots.Outcome {
+			outcome := s.askSnapshotter(r.Context(), request)
+			if r.Context().Err() != nil {
+				s.Messenger.Send(s.Snapshotter, &snapshots.CancelRestore{PersistenceId: request.PersistenceId})
+			}
+			return outcome
+		}
+	case *snapshots.PruneRepository:
+		if err = requireFor(who, rights.Admin, ""); err == nil {
+			request.Survey = s.surveyVolumes(r.Context())
+		}
+	case *snapshots.AcceptVolume:
+		request.Volume = path.Clean("/" + request.Volume)
+		err = requireFor(who, rights.Deployer, request.Volume)
+	case *snapshots.DeleteSnapshot:
+		_, _, err = s.findSnapshot(r, request.Id, rights.Admin)
+	default:
+		err = requireFor(who, rights.Admin, "")
+	}
+	if err != nil {
+		return err
+	}
+	return sendOutcome(w, r, work)
+}
+
+// findDestination completes the agent of a restore. The name of the volume comes from that agent, not from the caller.
+func (s *Server) findDestination(who rights.Set, request *snapshots.RestoreSnapshot) error {
+	for _, a := range s.View.Agents(nil) {
+		if a.ID() != request.Agent.GetId() {
+			continue
+		}
+		if label, found := volumeLabels(a.Total)[request.PersistenceId]; found {
+			request.Agent = &snapshots.Agent{Id: a.ID(), Host: a.Fact.Agent.GetHostname()}
+			return requireFor(who, rights.Deployer, label.Name)
+		}
+	}
+	return web.Refuse(http.StatusNotFound, "the agent has no named volume with this persistence ID")
+}
+
+func (s *Server) askSnapshotter(ctx context.Context, request proto.Message) *snapshots.Outcome {
+	answer, _ := handler.AskWhenLoaded(ctx, s.Messenger, s.Snapshotter, request)
+	if outcome, ok := answer.(*snapshots.Outcome); ok {
+		return outcome
+	}
+	return &snapshots.Outcome{Status: http.StatusServiceUnavailable, Error: "the master has lost its leadership; repeat the command"}
+}
+
+// keepAliveInterval is the time between two spaces in a response that isn't complete yet.
+const keepAliveInterval = 5 * time.Second
+
+// sendOutcome keeps the connection busy while the work lasts. After that has begun, only the body can contain a failure.
+func sendOutcome(w http.ResponseWriter, r *http.Request, work func() *snapshots.Outcome) error {
+	web.Long(w, r)
+	done := make(chan *snapshots.Outcome, 1)
+	go func() { done <- work() }()
+	ticker := time.NewTicker(keepAliveInterval)
+	defer ticker.Stop()
+	w.Header().Set("Content-Type", "application/json")
+	control := http.NewResponseController(w)
+	for begun := false; ; begun = true {
+		// If the client has disconnected, the request's context ends.
+		_ = control.SetWriteDeadline(time.Now().Add(keepAliveInterval + web.WriteTimeout))
+		select {
+		case <-ticker.C:
+			_, _ = w.Write([]byte(" "))
+			_ = control.Flush()
+		case outcome := <-done:
+			if outcome.Status != 0 && !begun && len(outcome.Snapshots) == 0 {
+				return web.Refuse(int(outcome.Status), outcome.Error)
+			}
+			who, visible := access.Rights(r), proto.CloneOf(outcome)
+			visible.UnusedSecret = ""
+			visible.Snapshots = slices.DeleteFunc(visible.Snapshots, func(one *snapshots.Snapshot) bool { return requireFor(who, rights.Viewer, one.Volume) != nil })
+			visible.Failures = slices.DeleteFunc(visible.Failures, func(one *snapshots.Failure) bool { return requireFor(who, rights.Viewer, one.Volume) != nil })
+			_, _ = w.Write(codec.AppendJSON(nil, visible))
+			return nil
+		}
+	}
+}

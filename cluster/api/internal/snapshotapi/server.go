@@ -1,0 +1,119 @@
+// Package snapshotapi connects the snapshotter, which decides about snapshots, to users, agents and services. It serves the requests of
+// users, surveys the volumes, and passes jobs to agents under a lease. Mesos has none of these endpoints.
+package snapshotapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
+	"github.com/troupe-project/troupe/cluster/api/metrics"
+	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/imagestore"
+	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// Config contains what a Server needs from its master.
+type Config struct {
+	View *view.OfMaster
+	// Messenger reaches Snapshotter, which is zero if this master takes no snapshots.
+	Messenger   actors.Messenger
+	Snapshotter actors.PID
+	Agents      Agents
+	Services    Services
+	Secrets     Secrets
+	// Images is nil if the master stores none.
+	Images *imagestore.Store
+	// CopyState returns all that the masters store.
+	CopyState func(context.Context) (registry.Backup, error)
+	Versions  handler.Versions
+	Principal func(*http.Request) string
+}
+
+// Agents reaches and authenticates agents; see agentapi.Client.
+type Agents interface {
+	http.RoundTripper
+	Address(id string) string
+	CheckToken(agent, token string) *web.Refusal
+}
+
+// Services identifies and reaches Marathon, Chronos and the batch queue; see services.Directory.
+type Services interface {
+	KindOf(*mesos.FrameworkInfo) string
+	Ask(ctx context.Context, name, path string, into proto.Message) error
+	Call(ctx context.Context, name, method, path string, request any) ([]byte, error)
+}
+
+// Secrets stores the credentials of the repository; see secretapi.Server.
+type Secrets interface {
+	Current(context.Context) ([]*local.SecretInfo, error)
+	Get(ctx context.Context, name string) ([]byte, error)
+	Set(ctx context.Context, name string, value []byte, author string) (*local.SecretInfo, error)
+	DeleteUnused(ctx context.Context, name string)
+}
+
+// Server is the adapter of the snapshotter for one term. Its handlers return errors instead of sending them.
+type Server struct {
+	Config
+	began     time.Time
+	report    atomic.Pointer[snapshots.Report]
+	surveying atomic.Bool
+
+	// leases contains the running jobs by their IDs. A new term knows none of the earlier ones, so their agents stop them.
+	leasing sync.Mutex
+	leases  map[string]*lease
+
+	measuring    sync.Mutex
+	measurements map[string]*measurement // by agent
+}
+
+// New returns a Server whose term begins now.
+func New(config Config) *Server {
+	return &Server{Config: config, began: time.Now(), leases: map[string]*lease{}, measurements: map[string]*measurement{}}
+}
+
+// unprotectedTime is how long a master leads before it notes volumes without a backup.
+const unprotectedTime = time.Hour
+
+// Troubles returns the problems that the snapshotter has reported, or a notice if volumes have no snapshots.
+func (s *Server) Troubles() []*trouble.Trouble {
+	report := s.report.Load()
+	if report == nil || report.Settings != nil || time.Since(s.began) < unprotectedTime {
+		return report.GetTroubles()
+	}
+	if _, haveVolumes := s.volumeManagers(); !haveVolumes {
+		return nil
+	}
+	return []*trouble.Trouble{{
+		Kind: "snapshots_missing", Next: "troupe snapshot setup --help",
+		Text: "no snapshots of the named volumes are taken, so the loss of a disk loses their data",
+	}}
+}
+
+// KnowsTroubles reports whether the snapshotter has found all problems.
+func (s *Server) KnowsTroubles() bool {
+	report := s.report.Load()
+	return report != nil && !report.Incomplete
+}
+
+// AddGauges adds the metrics of the latest snapshots.
+func (s *Server) AddGauges(to metrics.Snapshot) {
+	for _, one := range s.report.Load().GetLatest() {
+		prefix := "master/snapshots/" + url.PathEscape(cmp.Or(one.Volume, "state")) + "/"
+		to[prefix+"age_secs"], to[prefix+"duration_secs"] = time.Since(time.Unix(one.Time, 0)).Seconds(), one.DurationSeconds
+		to[prefix+"size_bytes"], to[prefix+"pause_secs"] = float64(one.Bytes), one.PauseSeconds
+	}
+}
