@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/executor"
 	"github.com/troupe-project/troupe/cluster/api/files"
 	"github.com/troupe-project/troupe/cluster/api/internal/secretapi"
+	"github.com/troupe-project/troupe/cluster/api/internal/volumearchive"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/operator"
 	"github.com/troupe-project/troupe/cluster/api/state"
@@ -88,6 +89,9 @@ type AgentConfig struct {
 	Now func() time.Time
 }
 
+// Volumes provides the archives of an agent's named volumes.
+type Volumes = volumearchive.Volumes
+
 // Agent is the agent's http.Handler.
 type Agent struct {
 	common
@@ -96,6 +100,7 @@ type Agent struct {
 	reads     operator.Agent
 	executors *executor.Gateway
 	usage     *usage.History
+	archives  *volumearchive.Server
 }
 
 // NewAgent creates the handler. Most endpoints are unavailable until View has been opened as an adapter and has
@@ -191,6 +196,7 @@ func (a *Agent) prepare() {
 		View: a.view, Files: a.files, Build: a.config.Build, Flags: a.config.Flags,
 		Metrics: a.Metrics, Containers: a.config.Containers, Heartbeat: a.config.Heartbeat, BodyLimit: a.config.BodyLimit, Access: a.config.Access,
 	}
+	a.archives = &volumearchive.Server{Volumes: a.config.Volumes, Recovered: a.recovered, Log: a.config.Log}
 	a.usage = &usage.History{Sampler: a.config.Sampler, Meter: usage.Meter{
 		View: a.view, Containers: a.config.Containers, MemoryGroup: a.config.MemoryGroup,
 	}}
@@ -271,7 +277,7 @@ func (a *Agent) endpoints() endpoints {
 		{"/forward", inside, "Connects a client to a port in a container, with container_id=ID&port=NUMBER and the header Upgrade: tcp.", a.reads.Forward},
 		{"/container-file", inside, "Reads or writes a file in a running container, with container_id=ID&path=PATH.", a.reads.File},
 		{"/volume-archive", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
-			"Reads the files of a named volume as a tar archive, or fills a new one with PUT: id=PERSISTENCE_ID.", a.volumeArchive},
+			"Reads the files of a named volume as a tar archive, or fills a new one with PUT: id=PERSISTENCE_ID.", a.archives.ServeHTTP},
 		{snapshots.JobsPath, access.Rule{}, "POST makes the agent ask the leading master for a job of snapshots: id=ID.", a.startSnapshotJob},
 		{secretapi.TimesPath, access.Rule{}, "The times of the secrets that this agent has received, only for the leading master.",
 			secretapi.TimesHandler(a.config.SecretTimes, a.config.TokenDigest)},

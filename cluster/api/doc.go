@@ -26,4 +26,16 @@
 //	marathon, chronos    the REST APIs of Marathon and Chronos
 //	gateway              common code of these two
 //	requests             custom APIs of frameworks, whose requests the scheduler handles itself
+//
+// This package has the tables of routes and permissions. Most endpoints that Mesos doesn't have belong to parts with their own state, which
+// masterparts.go connects. They are in the folder internal:
+//
+//	handler                  common code of the parts
+//	agentapi, services       requests to agents and services; the APIs below /services
+//	workloads                the images, secrets and volumes that tasks and definitions use
+//	secretapi, grantapi      secrets; grants and tokens
+//	alertapi, snapshotapi    the endpoints and adapters of the alerter and the snapshotter
+//	instances                elections, stored data and versions for frameworks
+//	login, terminal          sessions and terminals of the web UI
+//	volumearchive            archives of an agent's volumes
 package api

@@ -35,7 +35,7 @@ func (m *Master) endpoints() endpoints {
 		{"/network", access.Rule{Realm: access.Scheduler}, "POST asks which agents accept tasks on the network troupe, and publishes a framework's services.",
 			m.joinNetwork},
 		{"/instances", access.Rule{Realm: access.Scheduler, Identify: true, Within: []rights.Action{rights.RegisterFramework}}.ByGroup(),
-			"POST lets instances of a framework elect a leader and store data: stand, read or change. versions lists those of the nodes.", m.instances},
+			"POST lets instances of a framework elect a leader and store data: stand, read or change. versions lists those of the nodes.", m.instances.ServeCall},
 	}...)
 	all.own = append(all.own, m.secretEndpoints()...)
 	all.own = append(all.own, m.alertEndpoints()...)
@@ -108,7 +108,7 @@ func (m *Master) endpoints() endpoints {
 			m.restoreQuorum},
 		{"/release-framework", stored.In(access.ReadWrite),
 			"POST allows another principal to take over the name and stored data of a framework, or deletes the data: framework and delete_entries.",
-			m.releaseFramework},
+			m.instances.ServeRelease},
 		{"/state-rows", access.Within(access.Cluster...).In(access.ReadOnly).ByGroup(),
 			"A summary of the cluster for tables, with one JSON array per line. SUBSCRIBE continues from its header Troupe-Next-Event.", m.calls.Rows},
 		{"/kill-task", access.Within(rights.TeardownFramework).In(access.ReadWrite).ByGroup(), "POST kills a task: frameworkId, taskId and optionally gracePeriod.",

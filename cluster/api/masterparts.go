@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/alertapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/grantapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
+	"github.com/troupe-project/troupe/cluster/api/internal/instances"
 	"github.com/troupe-project/troupe/cluster/api/internal/login"
 	"github.com/troupe-project/troupe/cluster/api/internal/secretapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/services"
@@ -31,6 +32,7 @@ type parts struct {
 	snapshots *snapshotapi.Server
 	troubles  *explain.Troubles
 	alerts    *alertapi.Server
+	instances *instances.Server
 	terminals *terminal.Server
 	logins    *login.Server
 }
@@ -59,6 +61,10 @@ func (m *Master) connectParts() {
 		View: m.view, Messenger: c.Messenger, Alerter: c.Alerter, Troubles: m.troubles, Secrets: m.secrets, SnapshotsKnown: m.snapshots.KnowsTroubles,
 		Members: c.Members, Masters: c.Masters, Egress: c.Egress, Versions: m.versions, Principal: c.Principal, Cluster: c.Flags["cluster"], Scheme: m.toAgents.Scheme, Log: c.Log,
 	})
+	m.instances = &instances.Server{
+		View: m.view, Messenger: c.Messenger, Actor: c.Actor, Quorum: c.Quorum, Known: c.Services, IsRevoked: c.IsRevoked, Versions: m.versions,
+		KindByName: m.services.KindByName, Firewalls: m.firewalls, Leads: m.leads, Ready: m.ready, NameMasters: m.nameMasters, Principal: c.Principal, BodyLimit: c.BodyLimit,
+	}
 	m.terminals = &terminal.Server{View: m.view, Access: c.Access, Agents: m.toAgents}
 	m.logins = &login.Server{View: m.view, Access: c.Access, Provider: c.Provider, Leads: m.leads, Log: c.Log}
 }

@@ -64,7 +64,7 @@ func (m *Master) permissions() []permission {
 
 func (a *Agent) permissions() []permission {
 	return []permission{
-		{"GET PUT", "/volume-archive", a.deployerOfVolume},
+		{"GET PUT", "/volume-archive", a.archives.Authorize},
 		{"GET", diskUsagePath, filtered},
 		{"GET", "/image-volumes", levelIn(rights.Viewer, groupOfImage)},
 		{"GET", "/image-digest", levelIn(rights.Deployer, groupOfImage)},
@@ -112,16 +112,6 @@ func (e endpoints) authorized(one endpoint) http.HandlerFunc {
 	}
 }
 
-// permitted reports whether there is no refusal. Otherwise it responds with status 403.
-func permitted(w http.ResponseWriter, refusal error) bool {
-	if complete, is := refusal.(*web.Refusal); is {
-		complete.Send(w)
-	} else if refusal != nil {
-		web.Refuse(http.StatusForbidden, refusal.Error()).Send(w)
-	}
-	return refusal == nil
-}
-
 // filtered is for lists, whose handlers omit what the caller may not view.
 func filtered(http.ResponseWriter, *http.Request) bool { return true }
 
@@ -133,14 +123,14 @@ func levelIn(level rights.Level, object func(url.Values) (string, *web.Refusal))
 			invalid.Send(w)
 			return false
 		}
-		return permitted(w, access.Rights(r).Require(level, id))
+		return handler.Permitted(w, access.Rights(r).Require(level, id))
 	}
 }
 
 // authenticated also requires a credential if the cluster has any, and refuses requests of other web sites.
 func (m *Master) authenticated(require func(*http.Request) error) handler.Precondition {
 	return func(w http.ResponseWriter, r *http.Request) bool {
-		return m.config.Access.Require(w, r) && handler.SameOrigin(w, r) && permitted(w, require(r))
+		return m.config.Access.Require(w, r) && handler.SameOrigin(w, r) && handler.Permitted(w, require(r))
 	}
 }
 

@@ -82,3 +82,13 @@ func Reason(ctx context.Context, err error) string {
 	}
 	return err.Error()
 }
+
+// Permitted reports whether there is no refusal. Otherwise it responds with status 403.
+func Permitted(w http.ResponseWriter, refusal error) bool {
+	if complete, is := refusal.(*web.Refusal); is {
+		complete.Send(w)
+	} else if refusal != nil {
+		web.Refuse(http.StatusForbidden, refusal.Error()).Send(w)
+	}
+	return refusal == nil
+}

@@ -1,42 +1,64 @@
-package api
+// Package instances serves the calls of a framework that Mesos doesn't have. Its instances elect a leader, store data, learn the versions in the
+// cluster, and publish their volumes and references.
+package instances
 
 import (
+	"context"
 	"net/http"
-	"time"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/internal/limited"
-	"github.com/troupe-project/troupe/cluster/api/stream"
+	"github.com/troupe-project/troupe/cluster/api/operator"
+	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// instances handles POST /instances, which Mesos doesn't have. Masters with a built-in quorum elect a leader among the
-// instances of a framework, and store the data that the next leader needs. Other masters only record which instances are
-// running. All masters report the versions in the cluster.
-func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
+// Server handles these calls.
+type Server struct {
+	View *view.OfMaster
+	// Messenger reaches Actor, the master's actor.
+	Messenger actors.Messenger
+	Actor     actors.PID
+	// Quorum sends a request to the built-in quorum; nil: the masters have none.
+	Quorum func(context.Context, actors.Message) (actors.Message, error)
+	// Known records the running instances.
+	Known *operator.Services
+	// IsRevoked reports whether a host was revoked; nil: none was.
+	IsRevoked func(hostname string) bool
+	Versions  handler.Versions
+	// KindByName returns the kind of a service. Marathon also gets the result of Firewalls.
+	KindByName func(framework string) string
+	Firewalls  func() []*local.HostFirewall
+	// Leads requires the leading master, and Ready one that has also recovered.
+	Leads, Ready handler.Precondition
+	// NameMasters adds the addresses of all masters to a response.
+	NameMasters func(http.ResponseWriter)
+	Principal   func(*http.Request) string
+	BodyLimit   int64
+}
+
+// ServeCall handles POST /instances. Masters with a built-in quorum elect a leader among the instances of a framework, and store the
+// data that the next leader needs. Other masters only record which instances are running.
+// All masters report the versions in the cluster.
+func (s *Server) ServeCall(w http.ResponseWriter, r *http.Request) {
 	if !web.Allow(w, r, http.MethodPost) {
 		return
 	}
 	call := &local.InstanceCall{}
 	media, refusal := web.Negotiate(r)
 	if refusal == nil {
-		refusal = web.ReadCall(w, r, call, limited.BodyLimit(r, m.config.BodyLimit, limited.Call))
+		refusal = web.ReadCall(w, r, call, limited.BodyLimit(r, s.BodyLimit, limited.Call))
 	}
-	if refusal == nil && call.GetSyncVolumes() != nil {
-		m.syncVolumes(w, r, media, call.GetSyncVolumes())
-		return
-	}
-	if refusal == nil && call.GetPublishReferences() != nil {
-		m.publishReferences(w, r, media, call.GetPublishReferences())
+	if refusal == nil && (call.GetSyncVolumes() != nil || call.GetPublishReferences() != nil) {
+		s.passToMaster(w, r, media, call)
 		return
 	}
 	onlyRecorded := call.GetStand().GetElectedElsewhere()
-	if refusal == nil && m.config.Quorum == nil && !onlyRecorded && call.GetVersions() == nil && call.GetVolumes() == nil {
+	if refusal == nil && s.Quorum == nil && !onlyRecorded && call.GetVersions() == nil && call.GetVolumes() == nil {
 		refusal = refuseNoQuorum()
 	}
 	if refusal == nil && !access.Rights(r).MayAny(rights.RegisterFramework) {
@@ -44,42 +66,42 @@ func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
 	}
 	var question actors.Message
 	if refusal == nil {
-		question, refusal = instanceQuestion(call, m.config.Principal(r))
+		question, refusal = instanceQuestion(call, s.Principal(r))
 	}
 	if refusal != nil {
 		refusal.Send(w)
 		return
 	}
-	if !m.leads(w, r) {
+	if !s.Leads(w, r) {
 		return
 	}
 	if stand := call.GetStand(); stand != nil {
 		// The former host of a master has the credential of all these hosts, so authentication doesn't exclude it.
-		if host := stand.GetInstance().GetHostname(); !stand.Leaves && m.config.IsRevoked != nil && m.config.IsRevoked(host) {
-			m.config.Services.Registered(&local.RegisterInstance{Framework: stand.Framework, Instance: stand.Instance, Leaves: true})
+		if host := stand.GetInstance().GetHostname(); !stand.Leaves && s.IsRevoked != nil && s.IsRevoked(host) {
+			s.Known.Registered(&local.RegisterInstance{Framework: stand.Framework, Instance: stand.Instance, Leaves: true})
 			web.Refuse(http.StatusForbidden, "Not authorized: the host "+host+" was revoked; stop its services, or let it join again").Send(w)
 			return
 		}
-		m.config.Services.Registered(stand)
+		s.Known.Registered(stand)
 	}
 	if list := call.GetVersions(); list != nil {
-		web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_Versions{Versions: m.awaitVersions(w, r, list.Framework)}})
+		web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_Versions{Versions: s.awaitVersions(w, r, list.Framework)}})
 		return
 	}
 	if list := call.GetVolumes(); list != nil {
-		web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_Volumes{Volumes: m.namedVolumes(access.Rights(r), list.Framework)}})
+		web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_Volumes{Volumes: s.namedVolumes(access.Rights(r), list.Framework)}})
 		return
 	}
 	if onlyRecorded {
 		web.Message(w, r, media, &local.InstanceResponse{})
 		return
 	}
-	reply, err := m.config.Quorum(r.Context(), question)
+	reply, err := s.Quorum(r.Context(), question)
 	if err != nil {
 		web.Unavailable("the masters' quorum doesn't respond: " + err.Error()).Send(w)
 		return
 	}
-	m.nameMasters(w)
+	s.NameMasters(w)
 	answer := &local.InstanceResponse{}
 	switch reply := reply.(type) {
 	case *local.InstanceRegistered:
@@ -122,17 +144,17 @@ func instanceQuestion(call *local.InstanceCall, principal string) (actors.Messag
 	return question, nil
 }
 
-// releaseFramework handles POST /release-framework, which Mesos doesn't have.
-func (m *Master) releaseFramework(w http.ResponseWriter, r *http.Request) {
-	if !m.leads(w, r) || !web.Allow(w, r, http.MethodPost) {
+// ServeRelease handles POST /release-framework.
+func (s *Server) ServeRelease(w http.ResponseWriter, r *http.Request) {
+	if !s.Leads(w, r) || !web.Allow(w, r, http.MethodPost) {
 		return
 	}
-	if m.config.Quorum == nil {
+	if s.Quorum == nil {
 		refuseNoQuorum().Send(w)
 		return
 	}
 	release := &local.ReleaseFramework{}
-	refusal := web.ReadCall(w, r, release, m.config.BodyLimit)
+	refusal := web.ReadCall(w, r, release, s.BodyLimit)
 	if refusal == nil && release.Framework == "" {
 		refusal = web.BadRequest("Expecting 'framework', its name")
 	}
@@ -140,7 +162,7 @@ func (m *Master) releaseFramework(w http.ResponseWriter, r *http.Request) {
 		refusal.Send(w)
 		return
 	}
-	reply, err := m.config.Quorum(r.Context(), release)
+	reply, err := s.Quorum(r.Context(), release)
 	released, _ := reply.(*local.EntriesStored)
 	switch {
 	case err != nil:
@@ -152,47 +174,6 @@ func (m *Master) releaseFramework(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// forgetService handles POST /forget-service, which Mesos doesn't have.
-func (m *Master) forgetService(w http.ResponseWriter, r *http.Request) {
-	if !m.ready(w, r) || !web.Allow(w, r, http.MethodPost) {
-		return
-	}
-	service, host := web.Query(r).Get("service"), web.Query(r).Get("host")
-	if service == "" || host == "" {
-		web.BadRequest("Expecting the query parameters 'service' and 'host'").Send(w)
-		return
-	}
-	var found bool
-	var err error
-	if m.config.ForgetService != nil {
-		found, err = m.config.ForgetService(r.Context(), service, host)
-	}
-	switch {
-	case err != nil:
-		web.Unavailable("failed to store the change; try again: " + err.Error()).Send(w)
-	case !found:
-		web.Refuse(http.StatusNotFound, "No service '"+service+"' is missing on '"+host+"'; `troupe trouble` shows the command for each missing service").Send(w)
-	default:
-		web.Empty(w, http.StatusOK)
-	}
-}
-
 func refuseNoQuorum() *web.Refusal {
 	return web.Refuse(http.StatusNotFound, "These masters store no data of frameworks: they were not started with --masters")
-}
-
-// publishReferences passes the request of a subscribed framework to the master's actor.
-func (m *Master) publishReferences(w http.ResponseWriter, r *http.Request, media web.MediaType, request *wire.PublishReferences) {
-	if !m.ready(w, r) {
-		return
-	}
-	const registryTimeout = 20 * time.Second
-	response, err := handler.Ask[*wire.ReferencesPublished](r.Context(), m.config.Messenger, m.config.Actor, &local.HandlePublishReferences{
-		Request: request, Principal: m.config.Principal(r), StreamId: r.Header.Get(stream.IDHeader),
-	}, registryTimeout)
-	if err != nil {
-		web.Unavailable("the master doesn't respond: " + err.Error()).Send(w)
-		return
-	}
-	web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_ReferencesPublished{ReferencesPublished: response}})
 }

@@ -1,4 +1,5 @@
-package api
+// Package volumearchive lets deployers read and fill the named volumes of an agent as tar archives. Mesos doesn't have this endpoint.
+package volumearchive
 
 import (
 	"cmp"
@@ -11,17 +12,15 @@ import (
 	"path"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
-	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/calls"
-	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/namedvolume"
-	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/units"
-	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // Volumes provides the archives of an agent's named volumes by their persistence IDs. Its errors can be
@@ -32,45 +31,53 @@ type Volumes interface {
 	Restore(ctx context.Context, id string, archive io.Reader) error
 }
 
-// deployerOfVolume requires the level deployer in the group of the requested volume.
-func (a *Agent) deployerOfVolume(w http.ResponseWriter, r *http.Request) bool {
+// Server handles /volume-archive.
+type Server struct {
+	// Volumes is nil if the agent has none.
+	Volumes   Volumes
+	Recovered func() bool
+	Log       zerolog.Logger
+}
+
+// Authorize requires the level deployer in the group of the requested volume.
+func (s *Server) Authorize(w http.ResponseWriter, r *http.Request) bool {
 	id := web.Query(r).Get("id")
 	switch {
 	case id == "":
 		web.BadRequest("Expecting 'id=value' in query, with the persistence ID of a named volume.\n").Send(w)
 		return false
-	case a.config.Volumes == nil || !a.recovered(): // Until then, it is unknown which containers use the volume.
+	case s.Volumes == nil || !s.Recovered(): // Until then, it is unknown which containers use the volume.
 		web.Recovering("Agent").Send(w)
 		return false
 	}
-	name, err := a.config.Volumes.Name(r.Context(), id)
+	name, err := s.Volumes.Name(r.Context(), id)
 	if err != nil {
 		name = "/" // Only those who may use all volumes learn which ones exist.
 	}
 	access.Note(r, name)
 	access.NoteChange(r, true) // Reading reveals the data, like a command in a task.
-	return permitted(w, access.Rights(r).Require(rights.Deployer, path.Dir(name)))
+	return handler.Permitted(w, access.Rights(r).Require(rights.Deployer, path.Dir(name)))
 }
 
-// volumeArchive handles /volume-archive, which Mesos doesn't have.
-func (a *Agent) volumeArchive(w http.ResponseWriter, r *http.Request) {
+// ServeHTTP handles a request that Authorize has permitted.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	id := web.Query(r).Get("id")
-	name, err := a.config.Volumes.Name(r.Context(), id)
+	name, err := s.Volumes.Name(r.Context(), id)
 	web.Long(w, r)
 	out := &archiveWriter{ResponseWriter: w}
 	switch {
 	case err != nil:
 	case r.Method == http.MethodPut:
-		err = a.config.Volumes.Restore(r.Context(), id, r.Body)
+		err = s.Volumes.Restore(r.Context(), id, r.Body)
 	default:
-		err = a.backUpVolume(r, id, out)
+		err = s.backUp(r, id, out)
 	}
 	switch {
 	case err == nil && !out.begun:
 		web.Empty(w, http.StatusOK)
 	case err == nil:
 	case out.begun:
-		a.config.Log.Warn().Err(err).Str("volume", name).Msg("backup of a volume failed")
+		s.Log.Warn().Err(err).Str("volume", name).Msg("backup of a volume failed")
 		panic(http.ErrAbortHandler) // so that the client notices the incomplete archive
 	case errors.Is(err, namedvolume.ErrConflict):
 		web.SetCode(w, http.StatusConflict, err)
@@ -84,15 +91,15 @@ func (a *Agent) volumeArchive(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// backUpVolume writes an archive. If tasks use the volume, this requires the parameter max_pause.
-func (a *Agent) backUpVolume(r *http.Request, id string, out *archiveWriter) error {
+// backUp writes an archive. If tasks use the volume, this requires the parameter max_pause.
+func (s *Server) backUp(r *http.Request, id string, out *archiveWriter) error {
 	text := cmp.Or(web.Query(r).Get("max_pause"), "0secs")
 	maxPause, err := units.ParseDuration(text)
 	if err != nil || maxPause < 0 || maxPause > namedvolume.LongestPause {
 		return fmt.Errorf("%w: max_pause=%.40q; expected a duration of at most %s", fs.ErrInvalid, text, units.FormatDuration(namedvolume.LongestPause))
 	}
-	err = a.config.Volumes.Backup(r.Context(), id, out)
-	volumes, canPause := a.config.Volumes.(interface {
+	err = s.Volumes.Backup(r.Context(), id, out)
+	volumes, canPause := s.Volumes.(interface {
 		BackupInUse(ctx context.Context, id string, maxPause time.Duration, to io.Writer, paused func(time.Duration)) error
 	})
 	var coded interface{ GetCode() string }
@@ -117,34 +124,4 @@ func (w *archiveWriter) Write(p []byte) (int, error) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 	}
 	return w.ResponseWriter.Write(p)
-}
-
-// syncVolumes passes the request of a subscribed framework to the master's actor.
-func (m *Master) syncVolumes(w http.ResponseWriter, r *http.Request, media web.MediaType, request *wire.SyncVolumes) {
-	if !m.ready(w, r) {
-		return
-	}
-	synced, err := handler.Ask[*wire.VolumesSynced](r.Context(), m.config.Messenger, m.config.Actor, &local.HandleSyncVolumes{
-		Request: request, Principal: m.config.Principal(r), StreamId: r.Header.Get(stream.IDHeader),
-	}, networkTimeout+namedvolume.HoldTime(request))
-	if err != nil {
-		web.Unavailable("the master doesn't respond: " + err.Error()).Send(w)
-		return
-	}
-	web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_VolumesSynced{VolumesSynced: synced}})
-}
-
-// namedVolumes returns the named volumes of a framework on all connected agents, for Marathon of version 0.1.0.
-func (m *Master) namedVolumes(who rights.Set, framework string) *local.ClusterVolumes {
-	found := &local.ClusterVolumes{Incomplete: len(m.view.RecoveringAgents(nil)) > 0}
-	for _, agent := range m.view.Agents(nil) {
-		volumes := agent.Total.Filter(func(r *resources.Resource) bool {
-			label, ok := namedvolume.LabelOf(r)
-			return ok && label.Framework == framework && resources.PersistentVolumes(r) && who.May(rights.RegisterFramework, r.ReservationRole())
-		})
-		if agent.Fact.GetConnected() && !volumes.IsEmpty() {
-			found.Agents = append(found.Agents, &local.AgentVolumes{AgentId: agent.ID(), Host: agent.Fact.Agent.GetHostname(), Volumes: volumes.Protos()})
-		}
-	}
-	return found
 }

@@ -1,4 +1,4 @@
-package api
+package instances
 
 import (
 	"context"
@@ -13,6 +13,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/service"
 	"github.com/troupe-project/troupe/messages/version"
@@ -23,16 +25,16 @@ const digestInterval = 2 * time.Second
 
 // awaitVersions returns the versions of all nodes, and sets calls.DigestHeader in the response. While the digest is that
 // of the request, it waits for a change.
-func (m *Master) awaitVersions(w http.ResponseWriter, r *http.Request, framework string) *local.ClusterVersions {
+func (s *Server) awaitVersions(w http.ResponseWriter, r *http.Request, framework string) *local.ClusterVersions {
 	waiting, cancel := context.WithTimeout(r.Context(), calls.DigestWait)
 	defer cancel()
 	for {
-		versions := m.allVersions(r.Context(), framework)
-		versions.Quotas, versions.DeactivatedAgents = m.quotasFor(access.Rights(r)), m.view.DeactivatedAgents()
-		if m.ServiceKind(framework) == service.Marathon {
-			versions.Firewalls = m.firewalls()
+		versions := s.allVersions(r.Context(), framework)
+		versions.Quotas, versions.DeactivatedAgents = s.quotasFor(access.Rights(r)), s.View.DeactivatedAgents()
+		if s.KindByName(framework) == service.Marathon {
+			versions.Firewalls = s.Firewalls()
 		}
-		digest := digestOf(versions, m.namedVolumes(access.Rights(r), framework))
+		digest := digestOf(versions, s.namedVolumes(access.Rights(r), framework))
 		if digest != r.Header.Get(calls.DigestHeader) || !sleep.UntilNext(waiting, digestInterval) {
 			w.Header().Set(calls.DigestHeader, digest)
 			return versions
@@ -41,8 +43,8 @@ func (m *Master) awaitVersions(w http.ResponseWriter, r *http.Request, framework
 }
 
 // quotasFor returns the quotas for a framework with these permissions. It learns only the names of roles that it may not use.
-func (m *Master) quotasFor(who rights.Set) (quotas []*local.RoleQuota) {
-	for _, config := range m.view.QuotaStatus(nil).Configs {
+func (s *Server) quotasFor(who rights.Set) (quotas []*local.RoleQuota) {
+	for _, config := range s.View.QuotaStatus(nil).Configs {
 		quota := &local.RoleQuota{Role: config.GetRole(), Limits: config.Limits}
 		if err := who.Check(rights.RegisterFramework, quota.Role); err != nil {
 			quota.Limits, quota.Refusal = nil, err.Error()
@@ -62,12 +64,27 @@ func digestOf(messages ...proto.Message) string {
 }
 
 // allVersions returns the versions of all nodes.
-func (m *Master) allVersions(ctx context.Context, framework string) *local.ClusterVersions {
+func (s *Server) allVersions(ctx context.Context, framework string) *local.ClusterVersions {
 	versions := &local.ClusterVersions{}
-	if m.config.Versions != nil {
-		versions = m.config.Versions(ctx, framework)
+	if s.Versions != nil {
+		versions = s.Versions(ctx, framework)
 	}
 	versions.UsualVersion = version.Reported()
-	versions.UsualAgents, versions.OtherAgents = m.view.AgentVersions(versions.UsualVersion)
+	versions.UsualAgents, versions.OtherAgents = s.View.AgentVersions(versions.UsualVersion)
 	return versions
+}
+
+// namedVolumes returns the named volumes of a framework on all connected agents, for Marathon of version 0.1.0.
+func (s *Server) namedVolumes(who rights.Set, framework string) *local.ClusterVolumes {
+	found := &local.ClusterVolumes{Incomplete: len(s.View.RecoveringAgents(nil)) > 0}
+	for _, agent := range s.View.Agents(nil) {
+		volumes := agent.Total.Filter(func(r *resources.Resource) bool {
+			label, ok := namedvolume.LabelOf(r)
+			return ok && label.Framework == framework && resources.PersistentVolumes(r) && who.May(rights.RegisterFramework, r.ReservationRole())
+		})
+		if agent.Fact.GetConnected() && !volumes.IsEmpty() {
+			found.Agents = append(found.Agents, &local.AgentVolumes{AgentId: agent.ID(), Host: agent.Fact.Agent.GetHostname(), Volumes: volumes.Protos()})
+		}
+	}
+	return found
 }

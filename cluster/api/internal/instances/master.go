@@ -1,0 +1,45 @@
+package instances
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
+	"github.com/troupe-project/troupe/cluster/api/stream"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// Timeouts for the master's actor. It stores references in the registry, and can hold a request for volumes in addition.
+const (
+	volumesTimeout    = 5 * time.Second
+	referencesTimeout = 20 * time.Second
+)
+
+// passToMaster passes the call of a subscribed framework to the master's actor.
+func (s *Server) passToMaster(w http.ResponseWriter, r *http.Request, media web.MediaType, call *local.InstanceCall) {
+	if !s.Ready(w, r) {
+		return
+	}
+	principal, streamID := s.Principal(r), r.Header.Get(stream.IDHeader)
+	var response local.InstanceResponse
+	var err error
+	if request := call.GetSyncVolumes(); request != nil {
+		answer := &local.InstanceResponse_VolumesSynced{}
+		answer.VolumesSynced, err = handler.Ask[*wire.VolumesSynced](r.Context(), s.Messenger, s.Actor,
+			&local.HandleSyncVolumes{Request: request, Principal: principal, StreamId: streamID}, volumesTimeout+namedvolume.HoldTime(request))
+		response.Answer = answer
+	} else {
+		answer := &local.InstanceResponse_ReferencesPublished{}
+		answer.ReferencesPublished, err = handler.Ask[*wire.ReferencesPublished](r.Context(), s.Messenger, s.Actor,
+			&local.HandlePublishReferences{Request: call.GetPublishReferences(), Principal: principal, StreamId: streamID}, referencesTimeout)
+		response.Answer = answer
+	}
+	if err != nil {
+		web.Unavailable("the master doesn't respond: " + err.Error()).Send(w)
+		return
+	}
+	web.Message(w, r, media, &response)
+}
