@@ -30,7 +30,7 @@
 // This package has the tables of routes and permissions. Most endpoints that Mesos doesn't have belong to parts with their own state, which
 // masterparts.go connects. They are in the folder internal:
 //
-//	handler                  common code of the parts
+//	handler, lookup          common code of the parts: requests; problems that last while an actor is slow
 //	agentapi, services       requests to agents and services; the APIs below /services
 //	workloads                the images, secrets and volumes that tasks and definitions use
 //	secretapi, grantapi      secrets; grants and tokens

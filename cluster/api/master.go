@@ -133,6 +133,7 @@ type Master struct {
 	schedulers *scheduler.Gateway
 	calls      *operator.Master
 	probes     agentProbes
+	lookups    lookups
 	reachable  reachability
 	ports      portTables
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"time"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api/explain"
@@ -18,7 +17,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/terminal"
 	"github.com/troupe-project/troupe/cluster/api/internal/workloads"
 	"github.com/troupe-project/troupe/cluster/imagestore"
-	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // parts contains the parts of a Master that have their own packages. Like the Master, they last for one term.
@@ -58,8 +56,9 @@ func (m *Master) connectParts() {
 	}
 	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: c.Silent, IsRevoked: c.IsRevoked, Quorum: c.Quorum != nil}
 	m.alerts = alertapi.New(alertapi.Config{
-		View: m.view, Messenger: c.Messenger, Alerter: c.Alerter, Troubles: m.troubles, Secrets: m.secrets, SnapshotsKnown: m.snapshots.KnowsTroubles,
-		Members: c.Members, Masters: c.Masters, Egress: c.Egress, Versions: m.versions, Principal: c.Principal, Cluster: c.Flags["cluster"], Scheme: m.toAgents.Scheme, Log: c.Log,
+		View: m.view, Messenger: c.Messenger, Alerter: c.Alerter, Troubles: m.troubles, Secrets: m.secrets,
+		OwnKnown: m.lookups.areKnown, SnapshotsKnown: m.snapshots.KnowsTroubles, Members: c.Members, Masters: c.Masters, Egress: c.Egress,
+		Versions: m.versions, Principal: c.Principal, Cluster: c.Flags["cluster"], Scheme: m.toAgents.Scheme, Log: c.Log,
 	})
 	m.instances = &instances.Server{
 		View: m.view, Messenger: c.Messenger, Actor: c.Actor, Quorum: c.Quorum, Known: c.Services, IsRevoked: c.IsRevoked, Versions: m.versions,
@@ -80,19 +79,3 @@ func (m *Master) AlertSender() actors.Adapter { return m.alerts.Sender() }
 
 // SnapshotRunner returns the adapter of the snapshotter.
 func (m *Master) SnapshotRunner() actors.Adapter { return m.snapshots }
-
-// ownTroubles returns the problems that this master's node has found, and missing standbys.
-func (m *Master) ownTroubles() (all []*trouble.Trouble) {
-	if m.config.Troubles != nil {
-		all = append(all, m.config.Troubles()...)
-	}
-	all = append(all, m.alerts.FailingReceivers()...)
-	all = append(all, m.snapshots.Troubles()...)
-	all = append(append(all, m.networkTroubles()...), m.firewallTroubles()...)
-	all = append(all, m.secrets.Missing()...)
-	all = append(all, m.grants.ExpiringTokens()...)
-	if m.config.Members != nil && m.config.Services != nil {
-		all = append(all, services.WithoutStandby(m.services.Find(nil), m.config.Services.All(), m.config.Members(), time.Now())...)
-	}
-	return all
-}

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
+	"github.com/troupe-project/troupe/cluster/api/internal/lookup"
 	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
@@ -111,12 +112,10 @@ func (m *Master) closeTunnel(w http.ResponseWriter, r *http.Request) {
 	m.schedulers.Call(w, r, call)
 }
 
-func (m *Master) networkTroubles() []*trouble.Trouble {
+func (m *Master) networkTroubles(ctx context.Context) ([]*trouble.Trouble, error) {
 	if !m.config.Network || !m.view.Self().GetRecovered() {
-		return nil
+		return nil, lookup.ErrSkipped
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // A busy master must not delay the metrics.
-	defer cancel()
-	shown, _ := askMaster[*routing.Network](ctx, m, &local.ShowNetwork{})
-	return explain.NetworkTroubles(shown)
+	shown, err := askMaster[*routing.Network](ctx, m, &local.ShowNetwork{})
+	return explain.NetworkTroubles(shown), err
 }

@@ -8,10 +8,13 @@ import (
 	"sync"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
+	"github.com/troupe-project/troupe/cluster/api/internal/lookup"
 	"github.com/troupe-project/troupe/cluster/api/internal/services"
 	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -42,16 +45,20 @@ func (m *Master) hasGrants() bool {
 
 // Unprotected returns the daemons and tasks through which a user can bypass the grants, once the cluster has had one. A standby only
 // finds out whether it has, so that it doesn't trust unknown users while no master leads.
-func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
+func (m *Master) Unprotected(ctx context.Context) []*trouble.Trouble {
 	if leader := m.OtherLeader(); leader != "" && m.config.Access.IsClosed() {
 		m.config.Access.Grants.LearnFromLeader(func() (enforced, answered bool) { return m.probe(ctx, leader) })
 	}
+	return web.Convert(m.lookups.unprotected.Refresh(ctx, m.findUnprotected), proto.CloneOf)
+}
+
+func (m *Master) findUnprotected(ctx context.Context) (found []*trouble.Trouble, err error) {
 	if m.config.Grants == nil || !m.view.Self().GetRecovered() {
-		return nil
+		return nil, lookup.ErrSkipped
 	}
-	grantees, enforced, _ := m.config.Grants.List(ctx)
+	grantees, enforced, err := m.config.Grants.List(ctx)
 	if !enforced {
-		return nil
+		return nil, err
 	}
 	found = m.workloads.ExposedHosts(ctx, grantees)
 	report := func(daemon, remedy string) {
@@ -71,7 +78,7 @@ func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
 	for _, host := range m.unprotectedAgents(ctx) {
 		report("agent "+host, "upgrade it, add master to --http_authenticators, and set --authenticate_http_readonly and --authenticate_http_readwrite")
 	}
-	return found
+	return found, nil
 }
 
 // isOpen reports whether a service responds to a client without credentials.

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/api/internal/lookup"
 	"github.com/troupe-project/troupe/cluster/api/internal/troublegroup"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -15,9 +16,6 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
-
-// leadingMaster is the observer of the problems that any leading master finds.
-const leadingMaster = "master"
 
 // observerOf returns the name of a framework as an observer. A deployer's framework can't pass for a service with its name.
 func observerOf(f *view.Framework) string {
@@ -48,7 +46,7 @@ func (s *snapshot) identify(all []*trouble.Trouble) {
 		for n, host := range one.Hosts { // Masters and services use other names than agents.
 			one.Hosts[n] = s.namesOf(host)[0]
 		}
-		one.Observer = cmp.Or(one.Observer, leadingMaster)
+		one.Observer = cmp.Or(one.Observer, lookup.Observer)
 		one.Key += subjectOf(one)
 		if seen[one.Key]++; seen[one.Key] > 1 {
 			one.Key += fmt.Sprintf(" (%d)", seen[one.Key])

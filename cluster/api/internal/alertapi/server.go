@@ -20,6 +20,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
+	"github.com/troupe-project/troupe/cluster/api/internal/lookup"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/notify"
 	"github.com/troupe-project/troupe/cluster/secretstore"
@@ -40,8 +41,8 @@ type Config struct {
 	Alerter   actors.PID
 	Troubles  Troubles
 	Secrets   Secrets
-	// SnapshotsKnown reports whether the snapshotter has found all its problems.
-	SnapshotsKnown func() bool
+	// OwnKnown and SnapshotsKnown report whether the master and the snapshotter have found all their problems.
+	OwnKnown, SnapshotsKnown func() bool
 	// Members and Masters return the addresses and the state of the masters with a built-in quorum. Without one, Members is nil.
 	Members func() []string
 	Masters func(context.Context) (*local.QuorumShown, error)
@@ -104,7 +105,7 @@ func (s *Server) findProblems(ctx context.Context, request *alerts.FindProblems)
 	}
 	s.failing.Store(&request.Failing)
 	found := s.Troubles.Found(ctx, request)
-	found.Observers = append(found.Observers, observer(kinds.Snapshotter, s.SnapshotsKnown()))
+	found.Observers = append(found.Observers, observer(lookup.Observer, s.OwnKnown()), observer(kinds.Snapshotter, s.SnapshotsKnown()))
 	if slices.ContainsFunc(request.Observers, func(name string) bool { return strings.HasPrefix(name, masterObserver) }) {
 		found.Observers = append(found.Observers, s.masterObservers(ctx)...)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/api/internal/lookup"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -14,17 +15,15 @@ import (
 const tokenWarningTime = 14 * 24 * time.Hour
 
 // ExpiringTokens finds the tokens in use that expire soon.
-func (s *Server) ExpiringTokens() (found []*trouble.Trouble) {
+func (s *Server) ExpiringTokens(ctx context.Context) (found []*trouble.Trouble, err error) {
 	if s.Store == nil || !s.View.Self().GetRecovered() {
-		return nil
+		return nil, lookup.ErrSkipped
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // A busy registrar must not delay the metrics.
-	defer cancel()
-	grantees, _, _ := s.Store.List(ctx)
+	grantees, _, err := s.Store.List(ctx)
 	for _, grantee := range grantees {
 		found = append(found, tokenTroubles(grantee, s.Now())...)
 	}
-	return found
+	return found, err
 }
 
 // tokenTroubles returns a problem for each group of a token, so that the receivers of each group are notified. The problems last until

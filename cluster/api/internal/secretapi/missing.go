@@ -2,23 +2,21 @@ package secretapi
 
 import (
 	"context"
-	"time"
 
+	"github.com/troupe-project/troupe/cluster/api/internal/lookup"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // Missing finds apps and jobs that run with a secret that was deleted since.
-func (s *Server) Missing() (found []*trouble.Trouble) {
+func (s *Server) Missing(ctx context.Context) (found []*trouble.Trouble, err error) {
 	demands := s.View.SecretDemands(s.ServicePrincipals)
 	if len(demands) == 0 || s.Store == nil {
-		return nil
+		return nil, lookup.ErrSkipped
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // A busy registrar must not delay the metrics.
-	defer cancel()
 	stored, err := s.Store.List(ctx)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	exists := map[string]bool{}
 	for _, secret := range stored {
@@ -38,5 +36,5 @@ func (s *Server) Missing() (found []*trouble.Trouble) {
 			Next: text.ShellLine("troupe", "secret", "set", demand.Secret),
 		})
 	}
-	return found
+	return found, nil
 }

@@ -1,0 +1,36 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/troupe-project/troupe/cluster/api/internal/lookup"
+	"github.com/troupe-project/troupe/cluster/api/internal/services"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// lookupTimeout keeps busy actors from delaying the metrics, which count the problems.
+const lookupTimeout = time.Second
+
+// lookups contains the problems for which the master asks its actor or the registrar.
+type lookups struct{ network, secrets, tokens, unprotected lookup.Problems }
+
+func (l *lookups) areKnown() bool {
+	return !slices.ContainsFunc([]*lookup.Problems{&l.network, &l.secrets, &l.tokens, &l.unprotected}, (*lookup.Problems).AreUnknown)
+}
+
+// ownTroubles returns the problems that this master's node and its parts have found.
+func (m *Master) ownTroubles() (all []*trouble.Trouble) {
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	defer cancel()
+	if m.config.Troubles != nil {
+		all = m.config.Troubles()
+	}
+	all = slices.Concat(all, m.alerts.FailingReceivers(), m.snapshots.Troubles(), m.lookups.network.Refresh(ctx, m.networkTroubles), m.firewallTroubles(),
+		m.lookups.secrets.Refresh(ctx, m.secrets.Missing), m.lookups.tokens.Refresh(ctx, m.grants.ExpiringTokens))
+	if m.config.Members != nil && m.config.Services != nil {
+		all = append(all, services.WithoutStandby(m.services.Find(nil), m.config.Services.All(), m.config.Members(), time.Now())...)
+	}
+	return all
+}
