@@ -476,9 +476,12 @@ func (c *Complaint) Suffix() string {
 func frameworksFor(text string, listed *masterv1.Response) []*masterv1.Response_GetFrameworks_Framework {
 	var named, declared []*masterv1.Response_GetFrameworks_Framework
 	for _, f := range listed.GetGetFrameworks().GetFrameworks() {
-		if info := f.GetFrameworkInfo(); isNamed(info.GetName(), text) && info.GetWebuiUrl() != "" {
+		info := f.GetFrameworkInfo()
+		switch kind := service.ClaimedKind(info); {
+		case kind != "" && kind != text && !service.IsFormer(info): // It has declared another kind.
+		case isNamed(info.GetName(), text) && info.GetWebuiUrl() != "":
 			named = append(named, f)
-		} else if service.ClaimedKind(info) == text {
+		case kind == text:
 			declared = append(declared, f)
 		}
 	}

@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+	"github.com/troupe-project/troupe/messages/service"
 )
 
 // Calls are repeated while a new leader recovers. Other refusals are returned at once, since the call may have had an effect.
@@ -140,5 +142,18 @@ func TestLostHost(t *testing.T) {
 	_, err = leaderAt(lost.Addr().String(), Endpoint{}).MasterCall(t.Context(), masterv1.Call_GET_HEALTH)
 	if took := time.Since(began); StatusOf(ForScripts(err)) != StatusUnreachable || took > silence/2 {
 		t.Errorf("got %v after %v", err, took)
+	}
+}
+
+// The name of a framework doesn't overrule the kind that it declares.
+func TestFrameworksOfAnotherKindAreIgnored(t *testing.T) {
+	listed := &masterv1.Response{GetFrameworks: &masterv1.Response_GetFrameworks{}}
+	for name, kind := range map[string]string{"marathon-jobs": service.Chronos, "apps": service.Marathon} {
+		info := &mesos.FrameworkInfo{Name: &name, WebuiUrl: new("http://" + name)}
+		service.Declare(info, kind)
+		listed.GetFrameworks.Frameworks = append(listed.GetFrameworks.Frameworks, &masterv1.Response_GetFrameworks_Framework{FrameworkInfo: info})
+	}
+	if found := frameworksFor(service.Marathon, listed); len(found) != 1 || found[0].FrameworkInfo.GetName() != "apps" {
+		t.Errorf("got %v, want apps", found)
 	}
 }

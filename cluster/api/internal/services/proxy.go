@@ -35,6 +35,7 @@ func (d *Directory) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead && !handler.SameOrigin(w, r) {
 		return
 	}
+	name = d.resolve(access.Rights(r), name)
 	to := Service{Name: name, Kind: d.KindByName(name)}
 	all := d.Find(nil)
 	if place := slices.IndexFunc(all, func(one Service) bool { return one.Name == name }); place >= 0 {

@@ -75,6 +75,25 @@ func (d *Directory) Find(who rights.Set) []Service {
 	return slices.CompactFunc(found, func(a, b Service) bool { return a.Name == b.Name })
 }
 
+// resolve returns the name of the service that a path means. A kind stands for the only service of that kind, unless one has this name.
+// Disconnected services count, so that clients don't turn to another one during a failover.
+func (d *Directory) resolve(who rights.Set, name string) string {
+	var ofKind []string
+	for _, fact := range d.View.RegisteredFrameworks() {
+		switch info := fact.Framework; {
+		case !slices.Contains(d.Principals, info.GetPrincipal()):
+		case info.GetName() == name:
+			return name
+		case d.KindOf(info) == name && !slices.Contains(ofKind, info.GetName()):
+			ofKind = append(ofKind, info.GetName())
+		}
+	}
+	if len(ofKind) == 1 && mayUse(who, ofKind[0], name) { // Other users must not learn its name.
+		return ofKind[0]
+	}
+	return name
+}
+
 // mayUse reports whether a user may read from a service. Only the built-in ones know groups.
 func mayUse(who rights.Set, name, kind string) bool {
 	return who.CheckService(name) == nil || who.MayIn(rights.GetEndpoint, "/services/"+name, "/") ||
