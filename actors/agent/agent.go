@@ -66,6 +66,7 @@ type Agent struct {
 	drain          drain
 	revocable      oversubscription
 	network        network
+	ports          ports
 	volumes        namedVolumes
 
 	// retired means that the agent ends, and that later ones with its work directory must not register.
@@ -100,8 +101,8 @@ func (p phase) String() string {
 func New(config *local.AgentConfig) *Agent {
 	parse := func(text string) actors.PID { return actors.MustParsePID("agent", text) }
 	return &Agent{
-		network: network{router: parse(config.GetRouterPid())},
-		config:  config, containers: parse(config.GetContainersPid()), checkpoint: parse(config.GetCheckpointPid()),
+		network: network{router: parse(config.GetRouterPid())}, ports: ports{guard: parse(config.GetGuardPid())},
+		config: config, containers: parse(config.GetContainersPid()), checkpoint: parse(config.GetCheckpointPid()),
 		view: parse(config.GetViewPid()), node: parse(config.GetNodePid()),
 		info: config.GetInfo(), total: resources.New(config.GetInfo().GetResources()...), running: map[string]*executor{},
 	}
@@ -200,6 +201,12 @@ func (a *Agent) Receive(ctx actors.Context, msg actors.Message) {
 	case *wire.ChangeDiskRecords:
 		a.changeDiskRecords(ctx, msg)
 
+	// The port table: ports.go
+	case *local.HostChanged:
+		a.hostChanged(ctx, msg)
+	case *wire.ChangePorts:
+		a.changePorts(ctx, msg)
+
 	// Disk: store.go, disk.go, recovery.go, gc.go
 	case *local.CheckpointStored:
 		a.checkpointStored(ctx, msg)
@@ -249,6 +256,7 @@ func (a *Agent) Receive(ctx actors.Context, msg actors.Message) {
 		ctx.Log().Warn().Stringer("from", ctx.Sender()).Str("message", string(msg.ProtoReflect().Descriptor().FullName())).
 			Msg("ignoring an unknown message")
 	}
+	a.reviewPortSource(ctx)
 	a.publish(ctx)
 }
 

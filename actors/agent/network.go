@@ -28,10 +28,8 @@ type network struct {
 	// provided means that the last master provides the network.
 	provided bool
 	// block is empty until a master has sent the table.
-	block string
-	// number is that of the master's last change; valid if current is set.
-	number  uint64
-	current bool
+	block   string
+	changes changeSequence
 	// confirmations contains the numbers of changes by the correlation of their ApplyTable, oldest first.
 	confirmations ordered.Map[uint64, uint64]
 	correlation   uint64
@@ -94,7 +92,7 @@ func (a *Agent) tellNetwork(ctx actors.Context, msg actors.Message) {
 // requestTable sends the master all that the agent knows, and ignores changes until the table arrives.
 func (a *Agent) requestTable(ctx actors.Context) {
 	n := &a.network
-	n.current, n.confirmations = false, ordered.Map[uint64, uint64]{}
+	n.changes, n.confirmations = changeSequence{}, ordered.Map[uint64, uint64]{}
 	if a.sharesNetwork() {
 		a.tellNetwork(ctx, &wire.UpdateMembers{AgentId: a.id(), All: true, Members: n.entries()})
 		a.tellNetwork(ctx, &wire.UpdateRouter{AgentId: a.id(), Report: n.report, NeedsTable: true})
@@ -132,18 +130,17 @@ func (a *Agent) restoreRouter(ctx actors.Context) {
 // changeTable passes a change to the router.
 func (a *Agent) changeTable(ctx actors.Context, msg *wire.ChangeTable) {
 	n := &a.network
-	switch {
-	case !a.fromMaster(ctx, msg) || !a.sharesNetwork() || msg.Change == nil:
-		return
-	case msg.First:
-	case !n.current:
-		return
-	case msg.Number != n.number+1:
-		ctx.Log().Warn().Uint64("number", msg.Number).Uint64("last", n.number).Msg("missed a change of the network's table")
-		a.requestTable(ctx)
+	if !a.fromMaster(ctx, msg) || !a.sharesNetwork() || msg.Change == nil {
 		return
 	}
-	n.number, n.current = msg.Number, true
+	accepted, missed := n.changes.accept(msg.Number, msg.First)
+	if missed {
+		ctx.Log().Warn().Uint64("number", msg.Number).Uint64("last", n.changes.number).Msg("missed a change of the network's table")
+		a.requestTable(ctx)
+	}
+	if !accepted {
+		return
+	}
 	isOwn := func(host *routing.Host) bool { return host.AgentId == a.id() }
 	own := slices.IndexFunc(msg.Change.Hosts, isOwn)
 	if own >= 0 {

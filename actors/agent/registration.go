@@ -260,7 +260,7 @@ func (a *Agent) admitted(connection *wire.AgentConnection) {
 	a.registration.admitted, a.registration.isClone = true, false
 	a.registration.pingTimeout = pingTimeout(connection)
 	a.registration.cluster = connection.GetCluster()
-	a.network.provided = connection.GetNetwork()
+	a.network.provided, a.ports.provided = connection.GetNetwork(), connection.GetPortTable()
 	a.volumes.reported = connection.GetClusterId() != ""
 	a.volumes.clusterID = cmp.Or(connection.GetClusterId(), a.volumes.clusterID)
 }

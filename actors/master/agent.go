@@ -261,6 +261,9 @@ func (m *Master) connection(a *agent) *wire.AgentConnection {
 	if m.config.GetNetworkRange() != "" {
 		connection.Network = proto.Bool(true)
 	}
+	if a.troupeVersion != "" {
+		connection.PortTable = proto.Bool(true)
+	}
 	return connection
 }
 

@@ -86,6 +86,7 @@ type Master struct {
 	machines      map[mesos.MachineName]*mesos.MachineInfo `image:"-"` // an index of maintenance
 
 	network network
+	ports   portTable
 	volumes namedVolumes
 
 	weights   []*mesos.WeightInfo
@@ -161,6 +162,8 @@ func (m *Master) Receive(ctx actors.Context, msg actors.Message) {
 			m.network.outdated = err.Error()
 		}
 		m.reviewReferenceGate(ctx, msg)
+	case *local.ServersResolved:
+		m.ports.servers = msg.Servers
 	case *local.UpdateWhitelist:
 		// Sent at the start and after each change.
 		m.whitelist = msg
@@ -174,6 +177,7 @@ func (m *Master) Receive(ctx actors.Context, msg actors.Message) {
 	}
 	m.finishDrains(ctx)
 	m.sendTable(ctx)
+	m.sendPorts(ctx)
 	m.divideBatches()
 	m.releaseVolumeRequests(ctx)
 	m.publishFacts(ctx)
@@ -204,6 +208,10 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.executorMessage(ctx, msg)
 	case *wire.UpdateVolumes:
 		m.updateVolumes(ctx, msg)
+	case *wire.UpdateHost:
+		m.updateHost(ctx, msg)
+	case *local.PollPortTable:
+		ctx.Reply(m.pollPortTable(ctx, msg))
 
 	// Messages from frameworks.
 	case *wire.SyncVolumes:
@@ -249,6 +257,8 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.demandsDue(ctx)
 	case *local.TaskReportsDue:
 		m.reconciliationDue(ctx, msg.GetFrameworkId())
+	case *local.PortChangeDue:
+		m.ports.pause = 0
 	case *local.HeartbeatDue:
 		m.heartbeat(ctx)
 	case *local.RegistryPruningDue:

@@ -213,8 +213,9 @@ func eventsOf(effects actortest.Effects) (events []*schedulerv1.Event) {
 	return events
 }
 
-// shorten removes default capabilities of agents and frameworks, which would be on every line.
+// shorten removes default capabilities of agents, frameworks and the master, which would be on every line.
 var shorten = strings.NewReplacer(
+	" port_table:true", "",
 	" capabilities:["+strings.ReplaceAll("{type:"+usualAgentAbilities+"}", ",", "} {type:")+"]", " capabilities:[all]",
 	" capabilities:["+strings.ReplaceAll("{type:"+usualFrameworkAbilities+"}", ",", "} {type:")+"]", "",
 )

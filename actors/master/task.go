@@ -95,6 +95,7 @@ func (m *Master) addTask(t *task) {
 	}
 	t.framework.tasks.Put(t)
 	t.agent.tasks.add(t)
+	m.ports.taskChanged(t)
 	m.changedTask(t.proto, local.TaskChanged_ACTIVE, nil)
 }
 
@@ -120,6 +121,7 @@ func (m *Master) updateTask(ctx actors.Context, t *task, status *mesos.TaskStatu
 	if endsUse(before) || !endsUse(p.GetState()) {
 		return
 	}
+	m.ports.taskChanged(t)
 	m.returnResources(ctx, t.framework.frameworkID, p.AgentId, p.Resources, nil)
 	m.countEnd(ctx, t.framework, p.GetState(), status)
 }
@@ -151,6 +153,7 @@ func (m *Master) dropTask(t *task) {
 	t.framework.taskBytes -= t.size
 	t.framework.tasks.Delete(t.id())
 	t.agent.tasks.remove(t)
+	m.ports.taskChanged(t)
 	delete(t.agent.killed, t)
 	m.noteTermination(t.agent)
 }

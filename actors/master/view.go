@@ -39,11 +39,12 @@ func (m *Master) changedRoles() {
 }
 
 func (m *Master) changedAgent(a *agent) {
+	m.ports.agentChanged(a.id)
 	m.fact(&local.MasterFact_Agent{Agent: &local.AgentChanged{
 		Agent: a.info, Pid: a.pid.String(), Version: a.version, TroupeVersion: a.troupeVersion,
 		Connected: a.connected, Active: a.active(), Deactivated: a.deactivated,
 		RegisteredTime: seconds(a.registeredTime), ReregisteredTime: seconds(a.reregisteredTime),
-		Capabilities: a.capabilities, Total: a.publishedTotal(), SecretAccess: a.secretAccess,
+		Capabilities: a.capabilities, Total: a.publishedTotal(), SecretAccess: a.secretAccess, Host: m.ports.reports[a.id].report,
 		DrainInfo: a.drain, EstimatedDrainStartTime: a.estimatedDrain,
 		Number: a.number, Offered: a.offered, InverseOffers: a.inverseOfferResponses, Impediment: a.impediment, Troubles: a.troubles,
 	}})
@@ -56,11 +57,14 @@ func (m *Master) recoveringAgent(r *recoveringAgent) {
 
 func (m *Master) forgotAgent(id *mesos.AgentID, reason local.AgentForgotten_Reason) {
 	m.network.departed = append(m.network.departed, id.GetValue())
+	delete(m.ports.reports, id.GetValue())
+	m.ports.agentChanged(id.GetValue())
 	m.fact(&local.MasterFact_AgentForgotten{AgentForgotten: &local.AgentForgotten{AgentId: id, Reason: reason}})
 }
 
 // lostAgent adds the change for an unreachable agent.
 func (m *Master) lostAgent(id *mesos.AgentID) {
+	m.ports.agentChanged(id.GetValue())
 	u := m.unreachable.Get(id.GetValue())
 	m.fact(&local.MasterFact_AgentForgotten{AgentForgotten: &local.AgentForgotten{
 		AgentId: id, Reason: local.AgentForgotten_UNREACHABLE, Hostname: u.host, UnreachableTime: seconds(timeOf(u.time)), Libprocess: u.libprocess,

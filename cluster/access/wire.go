@@ -155,6 +155,7 @@ func messages() map[string]Rule {
 		"troupe.wire.UpdateOperationStatus": {},
 		"troupe.wire.UpdateRouter":          {},
 		"troupe.wire.UpdateMembers":         {},
+		"troupe.wire.UpdateHost":            {},
 		"troupe.wire.UpdateVolumes":         {},
 		"troupe.wire.TableConfirmed":        {},
 		"troupe.wire.PortProbed":            {},

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/apitest"
@@ -127,8 +129,9 @@ func TestFirewallsForMarathon(t *testing.T) {
 	node := apitest.NewNode(func(*apitest.Node, actors.Message) (actors.Message, error) { return nil, nil })
 	m := NewMaster(MasterConfig{Messenger: node.Messenger(), Actor: actors.PID{Name: "master", Address: apitest.Address}, Build: goldenBuild})
 	m.View().Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: sightFacts()})
-	m.noteHost(routing.PortReport{AgentID: m.view.Agents(nil)[0].ID(), Machine: "edge", ClosedWebPorts: []uint16{443}})
-	m.noteHost(routing.PortReport{AgentID: "removed", Machine: "attic"})
+	agent := proto.CloneOf(m.view.Agents(nil)[0].Fact)
+	agent.Host = &routing.HostReport{Machine: "edge", ClosedWebPorts: []uint32{443}}
+	m.View().Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{{Fact: &local.MasterFact_Agent{Agent: agent}}}})
 	for framework, want := range map[string]bool{"marathon": true, "chronos": false} {
 		body := bodyOf(t, request(m, http.MethodPost, "/instances", `{"versions":{"framework":"`+framework+`"}}`, "Content-Type", "application/json"))
 		if strings.Contains(string(body), `"firewalls":[{"host":"edge","closed_ports":[443]}]`) != want {

@@ -135,7 +135,6 @@ type Master struct {
 	probes     agentProbes
 	lookups    lookups
 	reachable  reachability
-	ports      portTables
 }
 
 // NewMaster creates the handler. All requests are rejected until View has been opened as an adapter and has received

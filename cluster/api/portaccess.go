@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/porttable"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -28,27 +29,27 @@ func (m *Master) appPorts(w http.ResponseWriter, r *http.Request) {
 	}
 	app, who := path.Join("/", web.Query(r).Get("app")), access.Rights(r)
 	prefix := strings.ReplaceAll(app[1:], "/", "_") + ".instance-"
-	hosts, ports := m.ports.reportedHosts(), []routing.AppPort{}
+	ports := []routing.AppPort{}
 	for _, task := range m.view.TasksWithPorts() {
 		if strings.HasPrefix(task.GetTaskId().GetValue(), prefix) && who.MayFor(rights.ViewTask, rights.TaskOwner(task, m.view.FrameworkInfo(task.GetFrameworkId().GetValue()))) {
-			ports = append(ports, portsOfTask(task, hosts)...)
+			ports = append(ports, portsOfTask(task, m.view.HostReport(task.GetAgentId().GetValue()))...)
 		}
 	}
 	web.Value(w, http.StatusOK, ports)
 }
 
 // portsOfTask returns the ports of the host that a task has, in ascending order.
-func portsOfTask(task *mesos.Task, hosts map[string]reportedHost) (ports []routing.AppPort) {
-	host, hasFilters := hosts[task.GetAgentId().GetValue()] // Earlier agents neither report nor filter.
-	held, published := resourcePorts(task), map[uint16]routing.PortAccess{}
+// host is nil for an agent that neither reports nor filters.
+func portsOfTask(task *mesos.Task, host *routing.HostReport) (ports []routing.AppPort) {
+	held, published := porttable.ResourcePorts(task), map[uint16]routing.PortAccess{}
 	for _, mapping := range routing.PortMappings(task.Container) {
 		number, clients := uint16(mapping.GetHostPort()), routing.AccessBypass
 		switch listed, _ := routing.FindHostPort(task.Labels, mapping.GetHostPort(), mapping.GetProtocol()); {
 		case listed.Address.IsLoopback():
 			clients = routing.AccessHost
-		case hasFilters && !host.hasFirewall && routing.ListsPort(task.Labels, routing.ProtectedPortsLabel, mapping.GetHostPort()):
+		case host != nil && !host.GetHasFirewall() && routing.ListsPort(task.Labels, routing.ProtectedPortsLabel, mapping.GetHostPort()):
 			clients = routing.AccessProtected
-		case !host.hasFirewall:
+		case !host.GetHasFirewall():
 			clients = routing.AccessAnyone
 		case routing.ListsPort(task.Labels, routing.PrivatePortsLabel, mapping.GetHostPort()):
 			clients = routing.AccessCluster
@@ -59,7 +60,7 @@ func portsOfTask(task *mesos.Task, hosts map[string]reportedHost) (ports []routi
 	}
 	unmapped := routing.AccessAnyone
 	switch {
-	case !host.hasFirewall:
+	case !host.GetHasFirewall():
 	case task.ExecutorId != nil && task.Discovery != nil && slices.ContainsFunc(task.Discovery.GetPorts().GetPorts(), isMappedPort):
 		unmapped = routing.AccessBypass // The mappings of a pod belong to its executor.
 	default:
@@ -81,26 +82,16 @@ func isMappedPort(port *mesos.Port) bool {
 	})
 }
 
-// resourcePorts returns the ports in the resources of a task.
-func resourcePorts(task *mesos.Task) (ports []uint16) {
-	for _, r := range routing.PortRanges(task.Resources) {
-		for port := int(r[0]); port <= int(r[1]); port++ {
-			ports = append(ports, uint16(port))
-		}
-	}
-	return ports
-}
-
 // firewallTroubles returns a notice for each host with published ports that bypass its firewall.
 func (m *Master) firewallTroubles() (found []*trouble.Trouble) {
-	hosts := m.ports.reportedHosts()
-	if maps.DeleteFunc(hosts, func(_ string, host reportedHost) bool { return !host.hasFirewall }); len(hosts) == 0 {
+	hosts := m.view.HostReports()
+	if maps.DeleteFunc(hosts, func(_ string, host *routing.HostReport) bool { return !host.HasFirewall }); len(hosts) == 0 {
 		return nil
 	}
 	bypassing := map[string][]string{} // by hostname
 	for _, task := range m.view.TasksWithPorts() {
-		if agent := task.GetAgentId().GetValue(); hosts[agent].hasFirewall {
-			for _, port := range portsOfTask(task, hosts) {
+		if agent := task.GetAgentId().GetValue(); hosts[agent] != nil {
+			for _, port := range portsOfTask(task, hosts[agent]) {
 				if hostname := m.view.AgentInfo(agent).GetHostname(); port.Access == routing.AccessBypass {
 					bypassing[hostname] = append(bypassing[hostname], fmt.Sprintf("%d of %s", port.Port, ownerName(task)))
 				}
@@ -126,15 +117,15 @@ func (m *Master) firewallTroubles() (found []*trouble.Trouble) {
 // localhost, an open port counts.
 func (m *Master) firewalls() (all []*local.HostFirewall) {
 	closed := map[string][]int32{}
-	for id, host := range m.ports.reportedHosts() {
-		if host.machine == "" || m.view.AgentPID(id) == "" {
+	for _, host := range m.view.HostReports() {
+		if host.Machine == "" {
 			continue
 		}
-		others, isShared := closed[host.machine]
-		closed[host.machine] = nil
-		for _, port := range host.closedWebPorts {
+		others, isShared := closed[host.Machine]
+		closed[host.Machine] = nil
+		for _, port := range host.ClosedWebPorts {
 			if !isShared || slices.Contains(others, int32(port)) {
-				closed[host.machine] = append(closed[host.machine], int32(port))
+				closed[host.Machine] = append(closed[host.Machine], int32(port))
 			}
 		}
 	}
@@ -142,6 +133,16 @@ func (m *Master) firewalls() (all []*local.HostFirewall) {
 		all = append(all, &local.HostFirewall{Host: machine, ClosedPorts: closed[machine]})
 	}
 	return all
+}
+
+// FrameworkHosts returns the hostnames of the connected frameworks that have an API. They can reach private ports.
+func (m *Master) FrameworkHosts() (names []string) {
+	for _, connected := range m.view.ConnectedFrameworks() {
+		if info := connected.GetFramework(); info.GetWebuiUrl() != "" {
+			names = append(names, info.GetHostname())
+		}
+	}
+	return names
 }
 
 // ownerName returns the ID of a task's app, or the task's name.

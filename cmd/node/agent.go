@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/cmd/internal/specs"
+	"github.com/troupe-project/troupe/cmd/node/internal/portfeed"
 	"github.com/troupe-project/troupe/cmd/node/internal/snapshotjobs"
 	"github.com/troupe-project/troupe/isolation/cgroups"
 	"github.com/troupe-project/troupe/isolation/checkpoint"
@@ -204,7 +205,11 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	options.egress = egress.Policy{IsTroupe: cluster.isTroupe, IsContainer: network.LeadsToContainer}
 	storedSecrets := useStoredSecrets(&options, config)
 	options.pushedImages = &imagestore.Client{Token: storedSecrets.token}
-	startGuard := n.openGuard(&options, config, storedSecrets)
+	ports, startGuard, err := n.openGuard(&options, config, func() string { return storedSecrets.agent.ID() })
+	if err != nil {
+		return err
+	}
+	cluster.fetch = ports.Daemons
 
 	startRouter, err := n.openRouter(&options, config)
 	if err != nil {
@@ -251,7 +256,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	n.connectImages(options, toMaster, handler)
 	jobs.Masters = rest.Client{HTTP: toMaster, Leader: storedSecrets.masters.Leader, Limit: snapshotjobs.MaxOrder}
 	n.atStop(jobs.Stop)
-	cluster.fetch = daemonsAt(toMaster, func() (string, error) { return options.pageOf(handler.Master()) }, options.authorize)
+	ports.Former = portfeed.Former{HTTP: toMaster, Leader: storedSecrets.masters.Leader, Token: storedSecrets.token, Authorize: options.authorize}
 	if options.Masters != nil {
 		options.Masters.Client = toMaster
 		options.Masters.Leader = func(context.Context) (string, error) {

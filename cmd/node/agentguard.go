@@ -1,37 +1,29 @@
 package node
 
 import (
-	"context"
-	"net/http"
 	"os"
 
-	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cmd/node/internal/portfeed"
 	"github.com/troupe-project/troupe/isolation/network"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
-// openGuard adds the guard for the ports of containers to options. It uses the agent's token and connection for secrets.
-// Call start when these are set.
-func (n *Node) openGuard(options *AgentOptions, config *local.AgentConfig, masters *secretClient) (start func()) {
+// openGuard opens the adapter for the port table, and adds it to config, and the guard for the ports of containers to
+// options. Call start when the agent's actor exists.
+func (n *Node) openGuard(options *AgentOptions, config *local.AgentConfig, agentID func() string) (feed *portfeed.Feed, start func(), err error) {
+	feed = portfeed.New(func(msg actors.Message) { n.runtime.Messenger().Send(n.runtime.PID(agentName), msg) })
+	if config.GuardPid, err = n.open("guard", feed); err != nil {
+		return nil, nil, err
+	}
 	guard := network.NewGuard(network.GuardOptions{
-		Ranges: routing.PortRanges(config.Info.GetResources()), AgentID: func() string { return masters.agent.ID() }, Report: masters.reportPorts, Log: options.Log,
+		Ranges: routing.PortRanges(config.Info.GetResources()), AgentID: agentID, Report: feed.Report, TableChanged: feed.Changed(), Log: options.Log,
 	})
 	options.Network.Guard = guard
-	return func() {
+	return feed, func() {
 		if os.Geteuid() == 0 { // Other users can neither read the firewall nor write filters.
 			n.background(guard.Run)
 		}
-	}
-}
-
-// reportPorts implements network.GuardOptions.Report.
-func (c *secretClient) reportPorts(ctx context.Context, report routing.PortReport) (*routing.PortTable, error) {
-	report.Token = c.token
-	var table *routing.PortTable
-	_, err := rest.Client{HTTP: c.masters.HTTP, Leader: c.masters.Leader, Limit: maxClusterResponse}.Call(ctx, http.MethodPost, routing.PortTablePath, report, &table)
-	if rest.StatusOf(err) == http.StatusNotFound { // Mesos and earlier versions have no table.
-		return nil, nil
-	}
-	return table, err
+	}, nil
 }

@@ -6,13 +6,10 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/isolation/network"
 	"github.com/troupe-project/troupe/messages/egress"
@@ -23,7 +20,7 @@ import (
 var usualPorts = []uint16{5050, 5051, 4400, 4443, 4500, 4543, 8080, 8443, 8123, 9090, 9091}
 
 const (
-	// daemonsLifetime is how long an agent uses the master's list of daemons.
+	// daemonsLifetime is how long the resolved addresses of daemons are used.
 	daemonsLifetime = time.Minute
 	daemonsTimeout  = 3 * time.Second
 )
@@ -100,40 +97,6 @@ func isLocal(address netip.Addr) bool {
 		prefix, err := netip.ParsePrefix(one.String())
 		return err == nil && prefix.Addr() == address
 	})
-}
-
-// maxClusterResponse limits responses of the masters that grow with the cluster.
-const maxClusterResponse = 1 << 30
-
-// daemonsAt returns a function that asks the leading master for the addresses of all masters and agents. authorize adds
-// the agent's credential to a request.
-func daemonsAt(client *http.Client, page func() (string, error), authorize func(*http.Request)) func(context.Context) ([]string, error) {
-	return func(ctx context.Context) ([]string, error) {
-		leader, err := page()
-		if err != nil {
-			return nil, err
-		}
-		var answer struct {
-			Agents  []struct{ PID string } `json:"slaves"`
-			Members []struct{ Address string }
-		}
-		credentials := &http.Request{Header: http.Header{}}
-		authorize(credentials)
-		master := rest.Client{HTTP: client, URL: leader, Header: credentials.Header, Limit: maxClusterResponse}
-		if _, err := master.Call(ctx, http.MethodGet, "/slaves", nil, &answer); err != nil {
-			return nil, err
-		}
-		_, _ = master.Call(ctx, http.MethodGet, "/masters", nil, &answer) // A single master has no such list.
-		_, own, _ := strings.Cut(strings.TrimSuffix(leader, "/"), "://")
-		addresses := []string{own}
-		for _, agent := range answer.Agents {
-			addresses = append(addresses, actors.AddressOf(agent.PID))
-		}
-		for _, member := range answer.Members {
-			addresses = append(addresses, member.Address)
-		}
-		return addresses, nil
-	}
 }
 
 // auditImages checks the images that earlier agents have stored and used, until ctx ends.

@@ -1,12 +1,19 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cmd/node/internal/portfeed"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // isTroupe connects only to the master, so the other addresses are only values.
@@ -28,7 +35,19 @@ func TestPortsOfTroupe(t *testing.T) {
 	}
 	check(true, "203.0.113.1:5050") // Any host can be a master until one has answered.
 	check(false, "203.0.113.1:5000")
-	cluster.fetch = daemonsAt(master.Client(), func() (string, error) { return master.URL + "/", nil }, func(*http.Request) {})
+	feed := portfeed.New(func(actors.Message) {})
+	cluster.fetch = feed.Daemons
+	feed.Receive(nil, actors.PID{}, &local.PortSourceChanged{Source: local.PortSourceChanged_MESSAGES})
+	feed.Receive(nil, actors.PID{}, &wire.ChangePorts{First: true, Change: &routing.PortChange{
+		Hosts: []*routing.PortHost{{AgentId: "S0", Endpoint: "198.51.100.3:6001"}}, Servers: &routing.Servers{Masters: []string{"198.51.100.4:7001"}},
+	}})
+	check(true, "198.51.100.3:6001 198.51.100.3:31005 198.51.100.4:7001 198.51.100.4:4400")
+	check(false, "198.51.100.1:6000 198.51.100.3:5000")
+
+	// A master of version 0.2.0 is asked over HTTP.
+	cluster.known = nil
+	feed.Former = portfeed.Former{HTTP: master.Client(), Leader: func(context.Context) (string, error) { return master.URL + "/", nil }, Authorize: func(*http.Request) {}}
+	feed.Receive(nil, actors.PID{}, &local.PortSourceChanged{Source: local.PortSourceChanged_HTTP})
 	check(true, "198.51.100.1:6000 198.51.100.1:8080 198.51.100.1:31005 198.51.100.2:7000 198.51.100.2:4400 "+master.Listener.Addr().String())
 	check(false, "203.0.113.1:5050 203.0.113.1:6000 203.0.113.1:31005 198.51.100.1:5000 198.51.100.1:443")
 }

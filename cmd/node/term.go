@@ -73,6 +73,7 @@ func (t *term) begin(ctx context.Context, options MasterOptions, info *mesos.Mas
 	if _, err := t.spawn(masterName, master.Kind, config); err != nil {
 		return err
 	}
+	t.followServers(masterPID)
 	senderPID, err := t.open("alert-sender", t.node.front.current.Load().AlertSender())
 	if err != nil {
 		return err

@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// tableInterval is the time between two reports while a container depends on the table, and after a failed report.
-	tableInterval = time.Second
-	// reportInterval applies otherwise. A new leading master knows all hosts after this time.
+	// retryInterval is the time after a failure, and between two polls of the table without GuardOptions.TableChanged.
+	retryInterval = time.Second
+	// reportInterval is the time after which the host is read and reported without an event.
 	reportInterval = 15 * time.Second
 	// reportTimeout limits one report, for which a launch may wait.
 	reportTimeout = 5 * time.Second
@@ -71,9 +71,11 @@ type GuardOptions struct {
 	Ranges [][2]uint16
 	// AgentID returns "" until the agent has registered.
 	AgentID func() string
-	// Report sends a report to the leading master. The table is nil if the response has none.
+	// Report passes a report to the leading master, and returns the requested table; nil if the guard has it, or needs none.
 	Report func(context.Context, routing.PortReport) (*routing.PortTable, error)
-	Log    zerolog.Logger
+	// TableChanged makes the guard call Report; nil: it polls while a container depends on the table.
+	TableChanged <-chan struct{}
+	Log          zerolog.Logger
 }
 
 // GuardedContainer is a container with its own network namespace.
@@ -167,8 +169,9 @@ func (g *Guard) Run(ctx context.Context) {
 		if time.Until(due) <= 0 || unreported == nil && g.hasNews() {
 			var hasTable bool
 			hasTable, unreported = g.report(ctx)
-			if isOutdated, due = isOutdated || hasTable, time.Now().Add(reportInterval); unreported != nil || g.newReport().NeedsTable {
-				due = time.Now().Add(tableInterval)
+			isOutdated, due = isOutdated || hasTable, time.Now().Add(reportInterval)
+			if unreported != nil || g.options.TableChanged == nil && g.newReport().NeedsTable {
+				due = time.Now().Add(retryInterval)
 			}
 		}
 		if isOutdated {
@@ -178,20 +181,20 @@ func (g *Guard) Run(ctx context.Context) {
 			}
 			failed = err
 		}
-		isOutdated = g.awaitChange(ctx, due) || failed != nil
+		if failed != nil {
+			due = time.Now().Add(min(time.Until(due), retryInterval))
+		}
+		isOutdated = failed != nil
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Until(due)):
+		case <-g.options.TableChanged:
+			due = time.Now()
+		case <-g.changed:
+			time.Sleep(combineTime)
+			isOutdated = true
+		}
 	}
-}
-
-// awaitChange reports whether a container or the host has changed before a time, or before ctx has ended.
-func (g *Guard) awaitChange(ctx context.Context, until time.Time) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(time.Until(until)):
-	case <-g.changed:
-		time.Sleep(combineTime)
-		return true
-	}
-	return false
 }
 
 // readHost reads the addresses and the firewall of the host.

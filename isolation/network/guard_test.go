@@ -375,6 +375,15 @@ func TestGuardWithoutMaster(t *testing.T) {
 	s.table.Agents = append(s.table.Agents, routing.PortAgent{ID: "again", Addresses: registered.Addresses, Ranges: agentRanges})
 	s.mu.Unlock()
 	s.await(refused, web, ":0", own)
+
+	// After a failover and a restart, the agent doesn't know the addresses of one that has not returned.
+	s.setTable(routing.PortAgent{Ranges: agentRanges, Unreported: true, Away: true}, nil)
+	s.restartAgent(web)
+	if _, err := s.guard.report(t.Context()); err != nil || s.guard.updateAll() != nil {
+		t.Fatal(err)
+	}
+	s.expectClosed(web, foreign, second)
+	s.await(reached, web, ":0", stranger+":80")
 }
 
 // The guard doesn't wait for its next report to notice a new address of the host.

@@ -120,15 +120,20 @@ func (g *Guard) portsFor(c *guarded) (open []netip.AddrPort, closed []firewall.P
 		return nil, closed
 	}
 	byAgent, byRange := map[string][]netip.Addr{}, map[[2]uint16][]netip.Addr{}
+	isAnywhere := map[[2]uint16]bool{}
 	self := routing.PortAgent{ID: g.options.AgentID(), Ranges: g.options.Ranges} // The table may be older than its registration.
 	for _, agent := range append([]routing.PortAgent{self}, g.table.Agents...) {
 		byAgent[agent.ID] = g.addressesOf(agent)
 		for _, r := range agent.Ranges {
 			byRange[r] = append(byRange[r], byAgent[agent.ID]...)
+			// After a failover and a restart of this agent, neither has the addresses of an agent that has not returned.
+			isAnywhere[r] = isAnywhere[r] || agent.Away && len(agent.Addresses) == 0
 		}
 	}
 	for _, r := range slices.SortedFunc(maps.Keys(byRange), func(a, b [2]uint16) int { return slices.Compare(a[:], b[:]) }) {
-		if len(byRange[r]) > 0 {
+		if isAnywhere[r] {
+			closed = append(closed, firewall.PortRange{First: r[0], Last: r[1]})
+		} else if len(byRange[r]) > 0 {
 			closed = append(closed, firewall.PortRange{First: r[0], Last: r[1], Addresses: sortedSet(byRange[r], netip.Addr.Compare)})
 		}
 	}

@@ -1,10 +1,9 @@
 package view
 
 import (
-	"slices"
-
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/porttable"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -14,11 +13,26 @@ func (v *OfMaster) TasksWithPorts() (found []*mesos.Task) {
 	defer v.mu.RUnlock()
 	for node := range v.frameworks.Read {
 		for task := range node.tasks[local.TaskChanged_ACTIVE].Read {
-			hasPorts := slices.ContainsFunc(task.Resources, func(r *mesos.Resource) bool { return r.GetName() == "ports" })
-			if !task.GetState().IsTerminal() && (hasPorts || len(routing.PortMappings(task.Container)) > 0) {
+			if !task.GetState().IsTerminal() && porttable.HasPorts(task.Task) {
 				found = append(found, task.Task)
 			}
 		}
 	}
 	return found
+}
+
+// HostReport returns what a registered agent has read on its host; nil if it has sent no report.
+func (v *OfMaster) HostReport(agent string) *routing.HostReport { return v.agentFact(agent).GetHost() }
+
+// HostReports returns the reports of the registered agents, by ID.
+func (v *OfMaster) HostReports() map[string]*routing.HostReport {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	reports := map[string]*routing.HostReport{}
+	for node := range v.agents.Read {
+		if host := node.fact.GetHost(); host != nil {
+			reports[node.fact.GetAgent().GetId().GetValue()] = host
+		}
+	}
+	return reports
 }

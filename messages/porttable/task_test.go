@@ -1,4 +1,4 @@
-package api
+package porttable
 
 import (
 	"fmt"
@@ -19,8 +19,11 @@ func TestOpenPorts(t *testing.T) {
 			Name: new("ports"), Ranges: &mesos.Value_Ranges{Range: []*mesos.Value_Range{{Begin: new(uint64(31500)), End: new(uint64(31501))}}},
 		}},
 	}
-	const want = "map[*:[{S2 31501} {S2 31005}] /prod:[{S2 31500}]]"
-	if got := fmt.Sprint(openPorts([]*mesos.Task{task})); got != want {
+	var got string
+	for _, entry := range OpenPorts("S2", []*mesos.Task{task}) {
+		got += fmt.Sprintln(entry.Group, entry.AgentId, entry.Ports)
+	}
+	if want := "* S2 [31005 31501]\n/prod S2 [31500]\n"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
