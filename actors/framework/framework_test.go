@@ -132,7 +132,25 @@ func (r *referrer) Receive(s *Session, msg actors.Message) {
 	s.Reply(&local.EventsDelivered{})
 }
 
-// TestScripts runs testdata/*.txt. `new [store] [keeps [records]] [refers] [adopts=TASK] [nameless] [repeats] [waits] [idle]`
+// stopper requests the stops of each StopMembers that it receives, and cancels that of each TaskID.
+type stopper struct{ keeper }
+
+func (r *stopper) Receive(s *Session, msg actors.Message) {
+	switch msg := msg.(type) {
+	case *wire.StopMembers:
+		for _, stop := range msg.Stops {
+			s.StopMember(stop.TaskId, StopOptions{GracePeriod: time.Second})
+		}
+	case *mesos.TaskID:
+		s.CancelStop(msg.GetValue())
+	}
+}
+
+func (r *stopper) StopChanged(_ *Session, task string, status StopStatus) {
+	r.tell("stop of %s: granted=%t obstacle=%v error=%q", task, status.Granted, status.Obstacle.GetReason(), status.Error)
+}
+
+// TestScripts runs testdata/*.txt. `new [store] [keeps [records]] [refers] [stops] [adopts=TASK] [nameless] [repeats] [waits] [idle]`
 // starts a framework, LeaveCluster makes its scheduler reconcile, `from NAME` delivers one message per line from
 // NAME@10.0.0.1:5050, and `wait D` advances the clock. The output shows the effects of the framework and the events
 // that its scheduler receives.
@@ -170,6 +188,10 @@ func runScripts(t *testing.T, images bool) {
 				if d.HasArg("refers") {
 					referring := &referrer{}
 					inside, scheduler = referring, &referring.teller
+				}
+				if d.HasArg("stops") {
+					stopping := &stopper{}
+					inside, scheduler = stopping, &stopping.teller
 				}
 				rt = actortest.New(self, New(config, inside))
 				if images {

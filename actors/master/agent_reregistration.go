@@ -142,6 +142,7 @@ func (m *Master) resumeAgent(ctx actors.Context, a *agent, info *mesos.AgentInfo
 	}
 	a.health.missed = 0
 	m.changedAgent(a)
+	m.resumeMembers(a)
 	m.sendDrain(ctx, a)
 	m.updateReportedFrameworks(ctx, a, msg.GetFrameworks())
 	ctx.Log().Info().Str("agent", a.id).Str("at", pid.String()).Msg("reregistered agent")
@@ -218,6 +219,7 @@ func (m *Master) returnAgent(ctx actors.Context, info *mesos.AgentInfo, msg *wir
 	m.reportMissingTasks(ctx, givenUp, msg)
 	ctx.Count("master/slave_reregistrations", 1)
 	m.addAgent(ctx, a)
+	m.resumeMembers(a)
 	m.sendDrain(ctx, a)
 	ctx.Send(pid, m.reregistrationResponse(a, msg))
 	m.killUnknownTasks(ctx, a, msg)

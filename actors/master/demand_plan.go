@@ -130,7 +130,7 @@ func (m *Master) newRoomPlan(now time.Time) *roomPlan {
 			if !t.holdsResources() {
 				continue
 			}
-			preemptible := t.framework.isPreemptible()
+			preemptible := t.framework.isPreemptible() && t.member == nil // A member is from before the framework became preemptible.
 			stopping := preemptible && t.stopsSoon()
 			if p.count(r, t.proto.Resources, preemptible, stopping); preemptible && !stopping {
 				r.addVictim(t, gangs, now)

@@ -25,7 +25,7 @@
 // continuation contains the remaining steps (registry.go). This applies to
 //
 //	agents      that are admitted, return after being unreachable or with a changed description, become unreachable, or are removed
-//	frameworks  that subscribe, change their description, or are removed
+//	frameworks  that subscribe, change their description, are granted the stop of a task, or are removed
 //	operators   that set weights, quotas or maintenance, and deactivate or drain agents
 //
 // Agents are notified immediately when a framework is updated or removed, and only the response waits. If a write

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/sets"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -20,6 +21,10 @@ type framework struct {
 	volumes     *volumeUse // nil until it publishes them
 	volumeWaits volumeWaits
 	references  published
+	// members contains the tasks of each set.
+	members ordered.Map[string, []*task]
+	// waitingStops are those of its last request on this connection that wait for a member; replaced, never modified.
+	waitingStops []*sets.Decision
 
 	id          string
 	frameworkID *mesos.FrameworkID

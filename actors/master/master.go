@@ -80,6 +80,7 @@ type Master struct {
 	// Invariant: contentionCheck is set while a framework is unresponsive.
 	contentionCheck actors.Timer
 	demands         demandBook
+	sets            setBook
 
 	inverseOffers ordered.Map[string, *inverseOffer]
 	maintenance   *local.SetMaintenance                    // published; replaced by plan, never modified
@@ -176,6 +177,7 @@ func (m *Master) Receive(ctx actors.Context, msg actors.Message) {
 		m.receive(ctx, msg)
 	}
 	m.finishDrains(ctx)
+	m.armSets(ctx)
 	m.sendTable(ctx)
 	m.sendPorts(ctx)
 	m.divideBatches()
@@ -222,6 +224,10 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.publishReferences(ctx, caller{pid: ctx.Sender()}, msg)
 	case *local.HandlePublishReferences:
 		m.publishReferences(ctx, caller{principal: msg.Principal, http: true, streamID: msg.StreamId}, msg.Request)
+	case *wire.StopMembers:
+		m.stopMembers(ctx, caller{pid: ctx.Sender()}, msg)
+	case *local.HandleStopMembers:
+		m.stopMembers(ctx, caller{principal: msg.Principal, http: true, streamID: msg.StreamId}, msg.Request)
 
 	// Messages from the allocator.
 	case *local.ResourcesAllocated:
@@ -255,6 +261,8 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.checkContention(ctx)
 	case *local.DeadlineDue:
 		m.demandsDue(ctx)
+	case *local.SetsDue:
+		m.setsDue(ctx)
 	case *local.TaskReportsDue:
 		m.reconciliationDue(ctx, msg.GetFrameworkId())
 	case *local.PortChangeDue:
@@ -263,6 +271,7 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.heartbeat(ctx)
 	case *local.RegistryPruningDue:
 		m.pruneRegistry(ctx)
+		m.followGrants(ctx)       // Their agents may have been removed.
 		m.sums = resources.Sums{} // It refers to the resources of tasks that have ended.
 
 	default:

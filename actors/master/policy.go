@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+	"github.com/troupe-project/troupe/messages/sets"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -14,6 +15,8 @@ import (
 type policy struct {
 	deactivated bool
 	drain       *mesos.DrainInfo // published; replaced, never modified
+	// held is set while the drain waits for members of sets, and without a drain if it has failed. It is published too.
+	held *sets.HeldDrain
 }
 
 // policyOf returns the policy of a registered, recovering or unreachable agent; nil: the agent is unknown.
@@ -46,7 +49,7 @@ func (m *Master) deactivateAgent(ctx actors.Context, id *mesos.AgentID) answer {
 	if p == nil {
 		return refused(statusBadRequest, "Unknown agent")
 	}
-	m.storePolicy(ctx, id, policy{deactivated: true, drain: p.drain}, ctx.Sender())
+	m.storePolicy(ctx, id, policy{deactivated: true, drain: p.drain, held: p.held}, ctx.Sender())
 	return answeredLater
 }
 
@@ -54,7 +57,7 @@ func (m *Master) reactivateAgent(ctx actors.Context, id *mesos.AgentID) answer {
 	switch p := cmp.Or(m.pendingPolicy(id.GetValue()), m.policyOf(id.GetValue())); {
 	case p == nil || !p.deactivated:
 		return refused(statusBadRequest, "Agent is not deactivated")
-	case p.drain.GetState() == mesos.DrainState_DRAINING:
+	case p.drain.GetState() == mesos.DrainState_DRAINING && p.held.GetObstacle() == nil: // A drain that waits for a member can be canceled.
 		return refused(statusBadRequest, "Agent is still in the DRAINING state")
 	}
 	m.storePolicy(ctx, id, policy{}, ctx.Sender())
@@ -62,7 +65,7 @@ func (m *Master) reactivateAgent(ctx actors.Context, id *mesos.AgentID) answer {
 }
 
 // drainAgent drains an agent. GET_AGENTS returns the progress.
-func (m *Master) drainAgent(ctx actors.Context, call *masterv1.Call_DrainAgent) answer {
+func (m *Master) drainAgent(ctx actors.Context, call *masterv1.Call_DrainAgent, ignoreLimits bool) answer {
 	id := call.GetAgentId().GetValue()
 	if m.policyOf(id) == nil {
 		return refused(statusBadRequest, "Unknown agent")
@@ -85,15 +88,19 @@ func (m *Master) drainAgent(ctx actors.Context, call *masterv1.Call_DrainAgent) 
 		}
 		config.MaxGracePeriod = &mesos.DurationInfo{Nanoseconds: new(int64(grace.AsDuration()))}
 	}
-	drain := &mesos.DrainInfo{State: mesos.DrainState_DRAINING.Enum(), Config: config}
-	m.storePolicy(ctx, call.GetAgentId(), policy{deactivated: true, drain: drain}, ctx.Sender())
+	p := policy{deactivated: true, drain: &mesos.DrainInfo{State: mesos.DrainState_DRAINING.Enum(), Config: config}}
+	if !ignoreLimits {
+		p.held = m.holdFor(ctx, id)
+	}
+	m.sets.drains.Delete(id) // Its time begins again.
+	m.storePolicy(ctx, call.GetAgentId(), p, ctx.Sender())
 	return answeredLater
 }
 
 // storePolicy stores the policy and then applies it. If asker is zero, no response is sent.
 func (m *Master) storePolicy(ctx actors.Context, id *mesos.AgentID, p policy, asker actors.PID) {
 	m.store(ctx, &local.ApplyRegistryOperation_SetDrain{
-		SetDrain: &local.SetAgentDrain{AgentId: id, DrainInfo: p.drain, Deactivated: p.deactivated},
+		SetDrain: &local.SetAgentDrain{AgentId: id, DrainInfo: p.drain, Deactivated: p.deactivated, HeldDrain: p.held},
 	}, &policyChange{id.GetValue(), p, asker})
 }
 
@@ -141,9 +148,9 @@ func (m *Master) followPolicy(ctx actors.Context, a *agent) {
 	m.changedAgent(a)
 }
 
-// sendDrain sends the drain to the agent, and again each time it re-registers.
+// sendDrain sends the drain to the agent unless it is held, and again each time the agent re-registers.
 func (m *Master) sendDrain(ctx actors.Context, a *agent) {
-	if a.drain != nil {
+	if a.drain != nil && !m.holdsDrain(a) {
 		ctx.Send(a.pid, &wire.DrainAgent{Config: a.drain.GetConfig()})
 		m.noteTermination(a)
 	}

@@ -86,6 +86,7 @@ func (m *Master) recover(ctx actors.Context, msg *local.RegistryRecovered) {
 	m.recovered = true
 	m.recoverFrameworks(ctx, registry)
 	m.recoverReferences(ctx, registry.GetReferences())
+	m.recoverGrants(ctx, registry.GetStopGrants())
 	ctx.After(time.Duration(m.config.GetRegistryGcIntervalNanos()), &local.RegistryPruningDue{})
 	if len(registry.GetAgents()) > 0 {
 		ctx.After(m.reregisterTimeout(), &local.RecoveredAgentsDue{})
@@ -99,14 +100,15 @@ func (m *Master) recover(ctx actors.Context, msg *local.RegistryRecovered) {
 func (m *Master) recoverAgents(registry *local.Registry) {
 	m.agentsAtStart = len(registry.GetAgents())
 	for _, known := range registry.GetAgents() {
-		r := &recoveringAgent{known.GetInfo(), policy{known.GetDeactivated(), known.GetDrainInfo()}, known.GetLibprocess()}
+		r := &recoveringAgent{known.GetInfo(), recoveredPolicy(known.GetDeactivated(), known.GetDrainInfo(), known.GetHeldDrain()), known.GetLibprocess()}
 		m.recovering.Set(r.info.GetId().GetValue(), r)
 		m.recoveringAgent(r)
 	}
 	// The registry lists them by ID. They are sorted by time, so that the oldest are removed first.
 	for _, u := range byTime(registry.GetUnreachable()) {
 		m.unreachable.Set(u.GetId().GetValue(), &unreachableAgent{
-			time: u.GetTimestamp(), host: u.GetHostname(), policy: policy{u.GetDeactivated(), u.GetDrainInfo()}, libprocess: u.GetLibprocess(),
+			time: u.GetTimestamp(), host: u.GetHostname(), libprocess: u.GetLibprocess(),
+			policy: recoveredPolicy(u.GetDeactivated(), u.GetDrainInfo(), u.GetHeldDrain()),
 		})
 		m.lostAgent(u.GetId())
 	}

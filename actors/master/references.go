@@ -35,6 +35,7 @@ type published struct {
 	// keys are those of the registry's entries, by group. isStored means that they match the groups.
 	keys     ordered.Map[string, []string]
 	isStored bool
+	sets     map[string]*references.Set `image:"-"` // an index of groups; see declaredSet
 }
 
 // storedState returns the state for the framework's entry in the registry.
@@ -173,6 +174,9 @@ func isAbsolute(name string) bool { return path.IsAbs(name) && path.Clean(name) 
 
 // checkReferences returns an error unless the tasks of a framework could use everything that a definition names.
 func (f *framework) checkReferences(group string, definition *references.Definition) error {
+	if err := f.checkSet(definition); err != nil {
+		return err
+	}
 	for _, volume := range definition.Volumes {
 		switch name := volume.GetName(); {
 		case !isAbsolute(name):
@@ -203,6 +207,7 @@ func (f *framework) checkReferences(group string, definition *references.Definit
 }
 
 func (m *Master) setReferences(f *framework, group *references.Group) {
+	f.references.sets = nil
 	if f.references.groups.Set(group.Name, group.Definitions); len(group.Definitions) == 0 {
 		f.references.groups.Delete(group.Name)
 	}

@@ -253,6 +253,7 @@ func (s *script) launch(t *testing.T, d *datadriven.TestData) actortest.Effects 
 		if image := arg(d, "image", ""); image != "" {
 			tasks[len(tasks)-1].Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: &image}}
 		}
+		makeMember(tasks[len(tasks)-1], d)
 		if level := arg(d, "level", ""); level != "" {
 			tasks[len(tasks)-1].Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(version.LevelLabel), Value: &level}}}
 		}

@@ -46,6 +46,7 @@ import (
 //
 // The output contains the master's effects. Changes of the view are shown with the argument `facts`, counters with
 // `counters`, and pings and heartbeats with `all`. fw1, fw2, … are actors. http1, http2, … are streams of HTTP clients.
+// `quiet` omits the output. See setCommand for the commands about sets.
 func TestScripts(t *testing.T) {
 	paths, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(paths) == 0 {
@@ -67,6 +68,9 @@ type script struct {
 	rt      *actortest.Runtime
 	pending []*local.ApplyRegistryOperation
 	roles   map[string]string // of frameworks by name
+
+	agentOfTask map[string]string // of the members of setCommand
+	updates     int
 }
 
 var wellKnown = map[string]actors.PID{
@@ -158,7 +162,10 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "state":
 		return s.master.describeState()
 	default:
-		d.Fatalf(t, "unknown command %q", d.Cmd)
+		effects = s.setCommand(t, d)
+	}
+	if d.HasArg("quiet") {
+		return ""
 	}
 	return show(effects, d)
 }
@@ -183,7 +190,7 @@ func show(effects actortest.Effects, d *datadriven.TestData) string {
 			if msg.GetType() == schedulerv1.Event_HEARTBEAT && !all {
 				continue
 			}
-		case *wire.PingAgent, *local.AgentPingsDue, *local.HeartbeatDue, *local.RegistryPruningDue, *local.OfferContentionDue:
+		case *wire.PingAgent, *local.AgentPingsDue, *local.HeartbeatDue, *local.RegistryPruningDue, *local.OfferContentionDue, *local.SetsDue:
 			if !all {
 				continue
 			}

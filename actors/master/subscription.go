@@ -214,7 +214,7 @@ func (m *Master) unlink(ctx actors.Context, f *framework) {
 	ctx.Unwatch(f.pid)
 	delete(m.frameworksByPID, f.pid)
 	f.pid, f.streamID = actors.PID{}, ""
-	f.reconciliation, f.askedForAll = nil, false
+	f.reconciliation, f.askedForAll, f.waitingStops = nil, false, nil
 }
 
 func (m *Master) closeStream(f *framework, reason string) {

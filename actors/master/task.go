@@ -25,6 +25,9 @@ type task struct {
 	// yet.
 	lastSent int64
 
+	// member is nil unless the task belongs to a set.
+	member *setMember
+
 	placeOnAgent int
 	// size is what it counts toward framework.taskBytes.
 	size int
@@ -96,6 +99,7 @@ func (m *Master) addTask(t *task) {
 	t.framework.tasks.Put(t)
 	t.agent.tasks.add(t)
 	m.ports.taskChanged(t)
+	m.addMember(t)
 	m.changedTask(t.proto, local.TaskChanged_ACTIVE, nil)
 }
 
@@ -154,6 +158,7 @@ func (m *Master) dropTask(t *task) {
 	t.framework.tasks.Delete(t.id())
 	t.agent.tasks.remove(t)
 	m.ports.taskChanged(t)
+	t.dropMember()
 	delete(t.agent.killed, t)
 	m.noteTermination(t.agent)
 }

@@ -62,6 +62,7 @@ func (m *Master) statusUpdate(ctx actors.Context, msg *wire.ForwardStatusUpdate)
 		ctx.Count("master/invalid_status_updates", 1)
 	}
 	m.updateTask(ctx, t, status, latest, valid)
+	m.memberUpdated(ctx, t, status, answered)
 }
 
 // If a framework reuses the ID of a task, it attributes late updates of the earlier task to the new one. Updates are
@@ -154,8 +155,10 @@ func (m *Master) acknowledge(ctx actors.Context, f *framework, call *schedulerv1
 			ctx.Count("master/invalid_status_update_acknowledgements", 1)
 			return
 		}
-		if t.proto.GetStatusUpdateState().IsTerminal() && bytes.Equal(t.proto.StatusUpdateUuid, call.Uuid) {
-			m.removeTask(ctx, t)
+		if bytes.Equal(t.proto.StatusUpdateUuid, call.Uuid) {
+			if m.memberAcknowledged(t); t.proto.GetStatusUpdateState().IsTerminal() {
+				m.removeTask(ctx, t)
+			}
 		}
 	}
 	if f.answered == nil {

@@ -48,6 +48,9 @@ func (acc *acceptance) validateAnyTask(info *mesos.TaskInfo) error {
 	if err := acc.agent.validateLevel(info); err != nil {
 		return err
 	}
+	if err := acc.framework.validateMember(info); err != nil {
+		return err
+	}
 	if err := acc.validateNetwork(info.GetContainer(), info.GetExecutor().GetContainer()); err != nil {
 		return err
 	}

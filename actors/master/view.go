@@ -45,13 +45,13 @@ func (m *Master) changedAgent(a *agent) {
 		Connected: a.connected, Active: a.active(), Deactivated: a.deactivated,
 		RegisteredTime: seconds(a.registeredTime), ReregisteredTime: seconds(a.reregisteredTime),
 		Capabilities: a.capabilities, Total: a.publishedTotal(), SecretAccess: a.secretAccess, Host: m.ports.reports[a.id].report,
-		DrainInfo: a.drain, EstimatedDrainStartTime: a.estimatedDrain,
+		DrainInfo: a.drain, HeldDrain: a.held, EstimatedDrainStartTime: a.estimatedDrain,
 		Number: a.number, Offered: a.offered, InverseOffers: a.inverseOfferResponses, Impediment: a.impediment, Troubles: a.troubles,
 	}})
 }
 
 func (m *Master) recoveringAgent(r *recoveringAgent) {
-	changed := &local.AgentRecovering{Agent: r.info, Deactivated: r.deactivated, DrainInfo: r.drain, Libprocess: r.libprocess}
+	changed := &local.AgentRecovering{Agent: r.info, Deactivated: r.deactivated, DrainInfo: r.drain, HeldDrain: r.held, Libprocess: r.libprocess}
 	m.fact(&local.MasterFact_AgentRecovering{AgentRecovering: changed})
 }
 
@@ -81,7 +81,7 @@ func (m *Master) changedFramework(f *framework) {
 		UnregisteredTime: seconds(f.unregisteredTime),
 		SuppressedRoles:  f.suppressed, OfferConstraints: f.constraints,
 		Troubles: f.troubles, Reports: f.reports, Libprocess: f.recovered && f.libprocess, AwaitedVolumes: f.volumeWaits.awaited,
-		References: f.references.state, ReferencesRejection: f.references.rejection,
+		References: f.references.state, ReferencesRejection: f.references.rejection, WaitingStops: f.waitingStops,
 	}
 	if f.streamID == "" {
 		changed.Pid = f.pid.String()

@@ -85,6 +85,8 @@ func perform(o *overlay, msg *local.ApplyRegistryOperation) (changed bool, err e
 		return true, nil
 	case *local.ApplyRegistryOperation_ChangeReferences:
 		return changeReferences(o, op.ChangeReferences), nil
+	case *local.ApplyRegistryOperation_ChangeStopGrants:
+		return changeStopGrants(o, op.ChangeStopGrants), nil
 	case *local.ApplyRegistryOperation_AdmitAgent:
 		return admitAgent(o, op.AdmitAgent)
 	case *local.ApplyRegistryOperation_UpdateAgent:
@@ -172,7 +174,7 @@ func markUnreachable(o *overlay, op *local.MarkAgentUnreachable) (bool, error) {
 	o.delete(prefixAgent + id)
 	o.putMessage(prefixUnreachable+id, &local.UnreachableAgent{
 		Id: op.AgentId, Timestamp: op.Timestamp, DrainInfo: stored.DrainInfo, Deactivated: stored.Deactivated, Hostname: op.Hostname,
-		Libprocess: op.Libprocess,
+		Libprocess: op.Libprocess, HeldDrain: stored.HeldDrain,
 	})
 	return true, nil
 }
@@ -189,7 +191,7 @@ func markReachable(o *overlay, op *local.MarkAgentReachable) (bool, error) {
 	returned := &local.RegisteredAgent{Info: agent, Libprocess: op.Libprocess}
 	unreachable := &local.UnreachableAgent{}
 	if o.getMessage(prefixUnreachable+id, unreachable) {
-		returned.DrainInfo, returned.Deactivated = unreachable.DrainInfo, unreachable.Deactivated
+		returned.DrainInfo, returned.Deactivated, returned.HeldDrain = unreachable.DrainInfo, unreachable.Deactivated, unreachable.HeldDrain
 		o.delete(prefixUnreachable + id)
 	}
 	o.putMessage(prefixAgent+id, returned)
@@ -223,13 +225,13 @@ func setDrain(o *overlay, op *local.SetAgentDrain) (bool, error) {
 	id := op.AgentId.GetValue()
 	agent := &local.RegisteredAgent{}
 	if o.getMessage(prefixAgent+id, agent) {
-		agent.DrainInfo, agent.Deactivated = op.DrainInfo, op.Deactivated
+		agent.DrainInfo, agent.Deactivated, agent.HeldDrain = op.DrainInfo, op.Deactivated, op.HeldDrain
 		o.putMessage(prefixAgent+id, agent)
 		return true, nil
 	}
 	unreachable := &local.UnreachableAgent{}
 	if o.getMessage(prefixUnreachable+id, unreachable) {
-		unreachable.DrainInfo, unreachable.Deactivated = op.DrainInfo, op.Deactivated
+		unreachable.DrainInfo, unreachable.Deactivated, unreachable.HeldDrain = op.DrainInfo, op.Deactivated, op.HeldDrain
 		o.putMessage(prefixUnreachable+id, unreachable)
 		return true, nil
 	}

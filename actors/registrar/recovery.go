@@ -18,6 +18,7 @@ import (
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/sets"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
@@ -121,6 +122,9 @@ func decodeEntry(registry *local.Registry, key string, value []byte) error {
 	}
 	if strings.HasPrefix(key, prefixReference) {
 		return decodeInto(&registry.References, &references.Stored{}, value)
+	}
+	if strings.HasPrefix(key, prefixStopGrant) {
+		return decodeInto(&registry.StopGrants, &sets.Grant{}, value)
 	}
 	prefix, _, _ := strings.Cut(key, "/")
 	switch prefix + "/" {

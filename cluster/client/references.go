@@ -16,12 +16,7 @@ const publicationTimeout = 20 * time.Second
 
 // publishReferences sends a request in the background. It belongs to the current subscription, even if another one follows.
 func (s *Scheduler) publishReferences(messenger actors.Messenger, from actors.PID, request *wire.PublishReferences) {
-	var stream, master string
-	s.mu.Lock()
-	if s.stream != nil {
-		stream, master = s.stream.id, s.stream.at
-	}
-	s.mu.Unlock()
+	stream, master := s.subscription()
 	go func() {
 		call := &local.InstanceCall{Call: &local.InstanceCall_PublishReferences{PublishReferences: request}}
 		answer, _, err := s.askInstances(call, "", stream, publicationTimeout)
@@ -37,6 +32,16 @@ func (s *Scheduler) publishReferences(messenger actors.Messenger, from actors.PI
 		}
 		messenger.Send(from, response)
 	}()
+}
+
+// subscription returns the ID of the current stream, and the address of its master. Both are empty without a subscription.
+func (s *Scheduler) subscription() (stream, master string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stream == nil {
+		return "", ""
+	}
+	return s.stream.id, s.stream.at
 }
 
 // isBelow reports whether a master is known to have a lower level. A refusal doesn't show this: it can come from an outdated standby.

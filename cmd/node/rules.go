@@ -41,7 +41,8 @@ var (
 			"UpdateAgent", "ForwardStatusUpdate", "ExecutorExited", "ExecutorMessage", "UpdateOperationStatus",
 			"UpdateRouter", "UpdateMembers", "TableConfirmed", "PortProbed", "UpdateVolumes", "UpdateHost")},
 		{From: kindMaster, To: []string{quorum.Name}, Messages: wireMessages("ConsultMember")},
-		{From: kindFramework, To: []string{masterName}, Messages: []string{"mesos.v1.scheduler.Call", "troupe.wire.Resubscribe", "troupe.wire.PublishReferences"}},
+		{From: kindFramework, To: []string{masterName}, Messages: []string{"mesos.v1.scheduler.Call", "troupe.wire.Resubscribe", "troupe.wire.PublishReferences",
+			"troupe.wire.StopMembers"}},
 	}
 	agentRules = []transport.Rule{
 		{From: kindMaster, Dialled: true, To: []string{agentName}, Messages: wireMessages("AgentRegistered", "AgentReregistered", "PingAgent", "DrainAgent",

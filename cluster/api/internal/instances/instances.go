@@ -53,7 +53,7 @@ func (s *Server) ServeCall(w http.ResponseWriter, r *http.Request) {
 	if refusal == nil {
 		refusal = web.ReadCall(w, r, call, limited.BodyLimit(r, s.BodyLimit, limited.Call))
 	}
-	if refusal == nil && (call.GetSyncVolumes() != nil || call.GetPublishReferences() != nil) {
+	if refusal == nil && (call.GetSyncVolumes() != nil || call.GetPublishReferences() != nil || call.GetStopMembers() != nil) {
 		s.passToMaster(w, r, media, call)
 		return
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// Timeouts for the master's actor. It stores references in the registry, and can hold a request for volumes in addition.
+// Timeouts for the master's actor. It stores references and stops in the registry, and can hold a request for volumes in addition.
 const (
-	volumesTimeout    = 5 * time.Second
-	referencesTimeout = 20 * time.Second
+	volumesTimeout  = 5 * time.Second
+	registryTimeout = 20 * time.Second
 )
 
 // passToMaster passes the call of a subscribed framework to the master's actor.
@@ -31,10 +31,15 @@ func (s *Server) passToMaster(w http.ResponseWriter, r *http.Request, media web.
 		answer.VolumesSynced, err = handler.Ask[*wire.VolumesSynced](r.Context(), s.Messenger, s.Actor,
 			&local.HandleSyncVolumes{Request: request, Principal: principal, StreamId: streamID}, volumesTimeout+namedvolume.HoldTime(request))
 		response.Answer = answer
+	} else if request := call.GetStopMembers(); request != nil {
+		answer := &local.InstanceResponse_StopsDecided{}
+		answer.StopsDecided, err = handler.Ask[*wire.StopsDecided](r.Context(), s.Messenger, s.Actor,
+			&local.HandleStopMembers{Request: request, Principal: principal, StreamId: streamID}, registryTimeout)
+		response.Answer = answer
 	} else {
 		answer := &local.InstanceResponse_ReferencesPublished{}
 		answer.ReferencesPublished, err = handler.Ask[*wire.ReferencesPublished](r.Context(), s.Messenger, s.Actor,
-			&local.HandlePublishReferences{Request: call.GetPublishReferences(), Principal: principal, StreamId: streamID}, referencesTimeout)
+			&local.HandlePublishReferences{Request: call.GetPublishReferences(), Principal: principal, StreamId: streamID}, registryTimeout)
 		response.Answer = answer
 	}
 	if err != nil {

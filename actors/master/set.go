@@ -1,0 +1,249 @@
+package master
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/internal/disruption"
+	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/references"
+	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/sets"
+)
+
+// This file follows the members of sets and their health, and passes them to the rule in package disruption. set_stop.go and
+// set_drain.go act on its results.
+
+// setBook contains the stops and drains that are in progress.
+type setBook struct {
+	// clock counts seconds, so that a change of the host's clock makes no member available. It runs until busyUntil.
+	clock, busyUntil int
+	timer            actors.Timer
+
+	grants ordered.Map[taskKey, *stopGrant]
+	// drains contains the seconds that the held drains of registered agents have waited without progress, by agent ID.
+	drains ordered.Map[string, int]
+}
+
+const (
+	// stableTicks has one more than sets.StableTime, because the first tick can follow at once.
+	stableTicks = int(sets.StableTime/time.Second) + 1
+	// acknowledgmentTicks is the time after which an update without an acknowledgment makes a member's health unknown. The agent
+	// holds back later updates meanwhile.
+	acknowledgmentTicks = 3
+	// reportDelay allows for the time that an update takes from the agent.
+	reportDelay = time.Second
+)
+
+// keepTicking lets the clock run for some seconds.
+func (b *setBook) keepTicking(ticks int) { b.busyUntil = max(b.busyUntil, b.clock+ticks) }
+
+// armSets ends a turn.
+func (m *Master) armSets(ctx actors.Context) {
+	if b := &m.sets; b.timer == 0 && b.clock < b.busyUntil {
+		b.timer = ctx.After(time.Second, &local.SetsDue{})
+	}
+}
+
+func (m *Master) setsDue(ctx actors.Context) {
+	m.sets.timer = 0
+	m.sets.clock++
+	m.followGrants(ctx)
+	m.ageDrains()
+	m.reviewDrains(ctx)
+}
+
+// setMember is the part of a task that is a member of a set. Numbers of ticks are values of setBook.clock.
+type setMember struct {
+	set    string
+	number int
+
+	// passing is the last reported result of its health check. It has been true since passingTick, which was at passingTime.
+	passing     bool
+	passingTick int
+	passingTime time.Time
+	// knownTick is when the master can rely on this result again after reports were delayed.
+	knownTick int
+	// unacknowledged means that an update has waited for its framework since updateTick.
+	unacknowledged bool
+	updateTick     int
+}
+
+// addMember is called for each new task.
+func (m *Master) addMember(t *task) {
+	set, number, ok := sets.MemberOf(t.proto.Labels)
+	if !ok {
+		return
+	}
+	t.member = &setMember{set: set, number: number}
+	for _, status := range t.proto.Statuses { // of a task that an agent has reported
+		if status.Healthy != nil {
+			t.member.passing, t.member.passingTick = status.GetHealthy(), m.sets.clock
+		}
+	}
+	t.framework.members.Set(set, append(t.framework.members.Get(set), t))
+}
+
+func (t *task) dropMember() {
+	if t.member == nil {
+		return
+	}
+	members, set := &t.framework.members, t.member.set
+	if members.Set(set, slices.DeleteFunc(members.Get(set), func(other *task) bool { return other == t })); len(members.Get(set)) == 0 {
+		members.Delete(set)
+	}
+}
+
+// memberUpdated is called for each update of an agent. repeated means that its acknowledgment was lost.
+func (m *Master) memberUpdated(ctx actors.Context, t *task, status *mesos.TaskStatus, repeated bool) {
+	member := t.member
+	if member == nil {
+		return
+	}
+	if status.Healthy != nil && status.GetHealthy() != member.passing {
+		member.passing, member.passingTick, member.passingTime = status.GetHealthy(), m.sets.clock, ctx.Now()
+	}
+	if repeated {
+		m.doubtMember(t)
+	} else if !member.unacknowledged {
+		member.unacknowledged, member.updateTick = true, m.sets.clock
+	}
+	m.sets.keepTicking(stableTicks)
+}
+
+// memberAcknowledged is called for the acknowledgment of a task's last update.
+func (m *Master) memberAcknowledged(t *task) {
+	if t.member == nil {
+		return
+	}
+	if t.member.isHeldBack(m.sets.clock) {
+		m.doubtMember(t)
+	}
+	t.member.unacknowledged = false
+}
+
+func (member *setMember) isHeldBack(clock int) bool {
+	return member.unacknowledged && clock-member.updateTick > acknowledgmentTicks
+}
+
+// doubtMember is called when the updates of a member can arrive again after an interruption.
+func (m *Master) doubtMember(t *task) {
+	t.member.knownTick = m.sets.clock + stableTicks
+	m.sets.keepTicking(stableTicks)
+}
+
+// resumeMembers is called when an agent has re-registered.
+func (m *Master) resumeMembers(a *agent) {
+	for _, t := range a.tasks.list {
+		if t.member != nil {
+			m.doubtMember(t)
+		}
+	}
+	if m.sets.grants.Len() > 0 {
+		m.sets.keepTicking(1)
+	}
+}
+
+// availabilityOf returns the state of an active member.
+func (m *Master) availabilityOf(ctx actors.Context, t *task) disruption.Task {
+	member, clock := t.member, m.sets.clock
+	state := disruption.Task{Member: member.number, ID: t.id(), Hostname: t.agent.hostname()}
+	_, killed := t.agent.killed[t]
+	switch {
+	case killed || t.proto.GetState() == mesos.TaskState_TASK_KILLING || m.grantOf(t) != nil || m.isDrainGranted(t.agent.id):
+		state.Unavailable = sets.Obstacle_STOPPING
+	case !t.agent.responds() || clock < member.knownTick || member.isHeldBack(clock):
+		state.Unavailable, state.Uncertain = sets.Obstacle_UNKNOWN, true
+	case !member.passing:
+		state.Unavailable = sets.Obstacle_UNHEALTHY
+	case clock-member.passingTick < stableTicks:
+		state.Unavailable, state.Uncertain = sets.Obstacle_STARTING, ctx.Now().Sub(member.passingTime) >= sets.StableTime-reportDelay
+	}
+	return state
+}
+
+// obstacleTo returns nil if members of one set may stop together.
+func (m *Master) obstacleTo(ctx actors.Context, stop ...*task) *sets.Obstacle {
+	f, name := stop[0].framework, stop[0].member.set
+	var tasks []disruption.Task
+	for _, t := range f.members.Get(name) {
+		if t.holdsResources() {
+			state := m.availabilityOf(ctx, t)
+			state.Stop = slices.Contains(stop, t)
+			tasks = append(tasks, state)
+		}
+	}
+	obstacle := disruption.Check(f.references.declaredSet(name), tasks)
+	if obstacle != nil {
+		obstacle.FrameworkId, obstacle.Set, obstacle.Group = f.id, name, secrets.GroupOf(stop[0].proto.Labels)
+	}
+	return obstacle
+}
+
+// declaredSet returns the strictest of the last known declarations of a set; nil if none is known. A framework publishes several
+// while it stores a change.
+func (p *published) declaredSet(name string) *references.Set {
+	if p.sets != nil {
+		return p.sets[name]
+	}
+	p.sets = map[string]*references.Set{}
+	for definitions := range p.groups.Values() {
+		for _, d := range definitions {
+			switch other := p.sets[d.Id]; {
+			case d.Set == nil:
+			case other == nil:
+				p.sets[d.Id] = d.Set
+			default:
+				p.sets[d.Id] = &references.Set{Size: max(d.Set.Size, other.Size), MaxUnavailable: min(d.Set.MaxUnavailable, other.MaxUnavailable)}
+			}
+		}
+	}
+	return p.sets[name]
+}
+
+var errPreemptibleSet = errors.New("the tasks of a preemptible framework can't have a set, because the master may stop them at any time")
+
+func (f *framework) maxSetSize() int {
+	if f.isConfined() {
+		return sets.MaxConfinedSize
+	}
+	return sets.MaxSize
+}
+
+// checkSet returns an error if a definition declares an invalid set.
+func (f *framework) checkSet(definition *references.Definition) error {
+	switch set := definition.Set; {
+	case set == nil:
+	case f.isPreemptible():
+		return errPreemptibleSet
+	case definition.Id == "" || len(definition.Id) > sets.MaxNameLength:
+		return fmt.Errorf("the ID of a set must have 1 to %d bytes", sets.MaxNameLength)
+	case set.Size > uint32(f.maxSetSize()):
+		return fmt.Errorf("the set has %d members, over the limit of %d", set.Size, f.maxSetSize())
+	case set.MaxUnavailable == 0:
+		return errors.New("max_unavailable of a set must be at least 1, so that its hosts can be drained")
+	}
+	return nil
+}
+
+// validateMember returns an error if a task has labels of a set, but can't be a member.
+func (f *framework) validateMember(info *mesos.TaskInfo) error {
+	if !slices.ContainsFunc(info.GetLabels().GetLabels(), sets.IsLabel) {
+		return nil
+	}
+	switch set, number, ok := sets.MemberOf(info.Labels); {
+	case !ok || number >= f.maxSetSize():
+		return fmt.Errorf("a member of a set needs the label %s with a name of 1 to %d bytes, and the label %s with a number from 0 to %d",
+			sets.NameLabel, sets.MaxNameLength, sets.MemberLabel, f.maxSetSize()-1)
+	case f.isPreemptible():
+		return errPreemptibleSet
+	case info.HealthCheck == nil:
+		return fmt.Errorf("member %d of the set %s needs a health check, because it would never count as available", number, set)
+	}
+	return nil
+}

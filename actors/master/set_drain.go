@@ -1,0 +1,153 @@
+package master
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/ordered"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/sets"
+)
+
+// The master holds a drain until all members on the agent may stop together. The stored policy without the hold is their grant. If an
+// agent has more members of a set than may be unavailable, some of them stop earlier, so that their framework replaces them elsewhere.
+
+// recoveredPolicy drops a hold that doesn't match the other fields, because a master of an earlier version has changed them.
+func recoveredPolicy(deactivated bool, drain *mesos.DrainInfo, held *sets.HeldDrain) policy {
+	if !deactivated || held.GetFailed() != (drain == nil) || drain.GetState() == mesos.DrainState_DRAINED {
+		held = nil
+	}
+	return policy{deactivated, drain, held}
+}
+
+func (p *policy) isHeld() bool { return p.drain != nil && p.held != nil }
+
+// isDrainGranted also counts a drain that is still being stored.
+func (m *Master) isDrainGranted(agentID string) bool {
+	p := cmp.Or(m.pendingPolicy(agentID), m.policyOf(agentID))
+	return p != nil && p.drain != nil && p.held == nil
+}
+
+// holdFor returns the hold for a new drain; nil if it can begin.
+func (m *Master) holdFor(ctx actors.Context, agentID string) *sets.HeldDrain {
+	a := m.agents.Get(agentID)
+	switch {
+	case m.isDrainGranted(agentID):
+		return nil
+	case a == nil: // Its tasks are unknown until it returns.
+		return &sets.HeldDrain{}
+	}
+	if _, obstacle := m.planDrain(ctx, a); obstacle != nil {
+		return &sets.HeldDrain{Obstacle: obstacle}
+	}
+	return nil
+}
+
+// holdsDrain reports whether the drain of a registered agent must wait for a review.
+func (m *Master) holdsDrain(a *agent) bool {
+	if !a.isHeld() {
+		return false
+	}
+	if m.pendingPolicy(a.id) == nil && !slices.ContainsFunc(a.tasks.list, func(t *task) bool { return t.member != nil }) {
+		a.held = nil // The agent gets no new tasks, so the next master decides the same.
+		m.changedAgent(a)
+		return false
+	}
+	m.sets.drains.Set(a.id, m.sets.drains.Get(a.id))
+	m.sets.keepTicking(1)
+	return true
+}
+
+// planDrain returns no obstacle if all members on an agent may stop. Otherwise, it returns those that should stop now. It stops none
+// while a set allows no progress, because the drain may still fail.
+func (m *Master) planDrain(ctx actors.Context, a *agent) (first []*task, obstacle *sets.Obstacle) {
+	var bySet ordered.Map[taskKey, []*task]
+	for _, t := range a.tasks.list {
+		if t.member != nil && t.holdsResources() {
+			key := taskKey{t.framework.id, t.member.set}
+			bySet.Set(key, append(bySet.Get(key), t))
+		}
+	}
+	for members := range bySet.Values() {
+		found := m.obstacleTo(ctx, members...)
+		if found == nil {
+			continue
+		}
+		// The longest prefix that may stop. Its unavailable members go with it, so that it disrupts as few others as possible.
+		slices.SortStableFunc(members, func(a, b *task) int { return cmp.Compare(m.disruptionOf(ctx, a), m.disruptionOf(ctx, b)) })
+		allowed, _ := slices.BinarySearchFunc(members, 0, func(t *task, _ int) int {
+			if m.obstacleTo(ctx, members[:slices.Index(members, t)+1]...) == nil {
+				return -1
+			}
+			return 1
+		})
+		step := slices.DeleteFunc(members[:allowed], func(t *task) bool { return m.availabilityOf(ctx, t).Unavailable == sets.Obstacle_STOPPING })
+		if len(step) == 0 {
+			return nil, found
+		}
+		first, obstacle = append(first, step...), cmp.Or(obstacle, found)
+	}
+	return first, obstacle
+}
+
+// disruptionOf returns 0 for a member that can always stop, and otherwise 1.
+func (m *Master) disruptionOf(ctx actors.Context, t *task) int {
+	if m.availabilityOf(ctx, t).MayBeAvailable() {
+		return 1
+	}
+	return 0
+}
+
+func (m *Master) ageDrains() {
+	for id, waited := range m.sets.drains.All() {
+		m.sets.drains.Set(id, waited+1)
+	}
+}
+
+// reviewDrains continues the held drains, the oldest first.
+func (m *Master) reviewDrains(ctx actors.Context) {
+	for id := range m.sets.drains.All() {
+		a := m.agents.Get(id)
+		if a == nil || !a.isHeld() {
+			m.sets.drains.Delete(id)
+			continue
+		}
+		if m.sets.keepTicking(1); m.pendingPolicy(id) == nil && m.transitions[id] == 0 {
+			m.reviewDrain(ctx, a)
+		}
+	}
+}
+
+func (m *Master) reviewDrain(ctx actors.Context, a *agent) {
+	first, obstacle := m.planDrain(ctx, a)
+	switch {
+	case obstacle == nil:
+		m.storePolicy(ctx, a.agentID, policy{deactivated: true, drain: a.drain}, actors.PID{})
+	case len(first) > 0 && m.referenceGate.isOpen():
+		var entries []*sets.Grant
+		for _, t := range first {
+			entries = append(entries, m.grantStop(ctx, t, &sets.Stop{GracePeriod: drainGrace(a.drain.GetConfig(), t)}))
+		}
+		m.storeGrants(ctx, entries)
+		m.sets.drains.Set(a.id, 0)
+	case time.Duration(m.sets.drains.Get(a.id))*time.Second >= sets.DrainTimeout:
+		ctx.Log().Warn().Str("agent", a.id).Str("waited_for", obstacle.Describe()).Msg("the drain has failed")
+		m.storePolicy(ctx, a.agentID, policy{deactivated: true, held: &sets.HeldDrain{Failed: true, Obstacle: obstacle}}, actors.PID{})
+	case !proto.Equal(obstacle, a.held.Obstacle):
+		a.held = &sets.HeldDrain{Obstacle: obstacle}
+		m.changedAgent(a)
+	}
+}
+
+// drainGrace returns the grace period that a drain gives a task, as its agent would; nil: its own.
+func drainGrace(config *mesos.DrainConfig, t *task) *mesos.DurationInfo {
+	limit := config.GetMaxGracePeriod()
+	if own := t.proto.KillPolicy.GetGracePeriod(); own != nil && own.GetNanoseconds() <= limit.GetNanoseconds() {
+		return nil
+	}
+	return limit
+}
