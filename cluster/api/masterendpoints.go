@@ -113,6 +113,8 @@ func (m *Master) endpoints() endpoints {
 			"A summary of the cluster for tables, with one JSON array per line. SUBSCRIBE continues from its header Troupe-Next-Event.", m.calls.Rows},
 		{"/kill-task", access.Within(rights.TeardownFramework).In(access.ReadWrite).ByGroup(), "POST kills a task: frameworkId, taskId and optionally gracePeriod.",
 			m.calls.KillTask},
+		{"/drain", access.Needs(rights.DrainAgent).In(access.ReadWrite),
+			"POST drains an agent: agent_id, max_grace_period and mark_gone in JSON. With ignore_disruption_limit=true, it doesn't wait for the members of sets.", m.calls.Drain},
 		{"/registry/backup", stored.And(rights.ViewFlags, rights.ViewRole, rights.GetQuota, rights.GetMaintenanceSchedule).In(access.ReadWrite),
 			"The registry as a file for `troupe restore`.", m.backup},
 		// Files of agents, which check the permissions themselves.

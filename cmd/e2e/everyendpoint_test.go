@@ -104,6 +104,7 @@ var masterRequests = []endpointRequest{
 	{"GET", "/master/secrets", "", ok, ""},
 	{"PUT", "/master/secrets-key", "no key", http.StatusBadRequest, ""},
 	{"POST", "/master/secret-values", "{}", http.StatusServiceUnavailable, ""},
+	{"POST", "/master/drain", `{"agent_id": {"value": "none"}}`, http.StatusBadRequest, ""},
 	{"POST", "/master/kill-task", "frameworkId=none&taskId=none", http.StatusBadRequest, ""},
 }
 

@@ -53,7 +53,11 @@ func (h *Handler) agent(ctx context.Context, s *snapshot, a *view.Agent) (*Expla
 	default:
 		e.Summary, e.Values = sentence("Of %s, these resources are idle: %s.", amounts(total.String()), amounts(idle.String()))
 	}
-	if reason := condition(a); reason != nil {
+	held := s.heldDrain(a)
+	if held != nil {
+		e.Reasons = append(e.Reasons, held)
+	}
+	if reason := condition(a); reason != nil && (held == nil || !a.Fact.Connected) {
 		if left := s.tasksOn(a); left > 0 && reason.Cause == "draining" {
 			reason.Text, reason.Tasks = reason.Text+": waiting for "+count(left, "task"), left
 		}

@@ -21,6 +21,8 @@ var causes = []cause{
 	{"inactive", "Check that its process is running and can reach this master. It gets offers again when it subscribes."},
 	{"no_roles", "Subscribe it with a role."},
 	{"whitelist", "Add the host to the file in the master's --whitelist."},
+	{DrainFailed, "Repair the set and drain the agent again, or add --ignore_disruption_limit. To use the agent again, run troupe reactivate."},
+	{DisruptionLimit, "The drain fails after ten minutes without progress. troupe drain --ignore_disruption_limit doesn't wait, and troupe reactivate cancels it."},
 	{"deactivated", "To undo this, run troupe reactivate."},
 	{"agent_impeded", "Free or repair the disk of its work_dir. It is offered again a few seconds later."},
 	{"draining", "When it is drained, run troupe reactivate to use it again."},

@@ -50,6 +50,9 @@ func (s *snapshot) explainTask(f *view.Framework, task *view.Task) *Explanation 
 			e.Reasons = append(e.Reasons, reason)
 		}
 	}
+	if reason := s.waitingStop(f, task); reason != nil {
+		e.Reasons = append(e.Reasons, reason)
+	}
 	return e
 }
 
@@ -58,6 +61,9 @@ func (s *snapshot) explainName(f *view.Framework, tasks []*view.Task) *Explanati
 	var counts view.States
 	for _, task := range tasks {
 		counts[task.GetState()]++
+		if reason := s.waitingStop(f, task); reason != nil {
+			e.Reasons = append(e.Reasons, reason)
+		}
 	}
 	var parts []string
 	args := []any{frameworkName(f)}

@@ -238,6 +238,8 @@ func drainingAgents(s *snapshot, now time.Time) []*trouble.Trouble {
 		draining := &trouble.Trouble{Kind: "agent_draining", Severity: trouble.Severity_NOTICE, Since: a.Fact.EstimatedDrainStartTime, Text: "agent " + hostOf(a) + " is being drained"}
 		if a.Fact.DrainInfo.GetState() == mesos.DrainState_DRAINED {
 			draining.Text, draining.Next = "agent "+hostOf(a)+" is drained and gets no tasks", command("reactivate", s.argumentFor(a))
+		} else if held := s.heldDrain(a); held != nil {
+			draining.Text = "agent " + hostOf(a) + ": " + held.Text
 		} else if isOverdue(draining.Since, now) {
 			draining.Severity, draining.Text = trouble.Severity_WARNING, draining.Text+", and its tasks haven't ended within an hour"
 		}
@@ -248,6 +250,9 @@ func drainingAgents(s *snapshot, now time.Time) []*trouble.Trouble {
 // deactivatedAgents returns the agents that get no new tasks without being drained, as after an incomplete `troupe drain --move`.
 func deactivatedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 	return s.agentsThat(func(a *view.Agent) bool { return a.Fact.Deactivated && a.Fact.DrainInfo == nil && a.Fact.Connected }, func(a *view.Agent) *trouble.Trouble {
+		if failed := s.heldDrain(a); failed != nil {
+			return &trouble.Trouble{Kind: "drain_failed", Next: command("why", s.argumentFor(a)), Text: "agent " + hostOf(a) + " gets no new tasks: " + failed.Text}
+		}
 		return &trouble.Trouble{
 			Kind: "agent_deactivated", Next: command("reactivate", s.argumentFor(a)),
 			Text: "agent " + hostOf(a) + " is deactivated and gets no new tasks",

@@ -100,6 +100,11 @@ func TestTroubles(t *testing.T) {
 			want: "NOTICE agent_draining: agent host-of-S1 is drained and gets no tasks [] troupe reactivate host-of-S1\n"},
 		"an agent is deactivated": {facts: []any{agentFact("S1", func(a *local.AgentChanged) { a.Deactivated = true })},
 			want: "NOTICE agent_deactivated: agent host-of-S1 is deactivated and gets no new tasks [] troupe reactivate host-of-S1\n"},
+		"a drain waits": {facts: []any{agentFact("S1", waitingDrain), frameworkFact("F", "shop")},
+			want: "NOTICE agent_draining: agent host-of-S1: its drain waits for member 1 of /shop/db on node2, whose health check doesn't pass [] troupe why host-of-S1\n"},
+		"a drain has failed": {facts: []any{agentFact("S1", failedDrain), frameworkFact("F", "shop")},
+			want: "WARNING drain_failed: agent host-of-S1 gets no new tasks: its drain has failed after ten minutes without progress; " +
+				"it waited for member 1 of /shop/db on node2, whose health check doesn't pass [] troupe why host-of-S1\n"},
 		"one of two agents of a host is drained": {facts: []any{
 			agentFact("S1", func(a *local.AgentChanged) { a.DrainInfo = &mesos.DrainInfo{State: mesos.DrainState_DRAINED.Enum()} }),
 			agentFact("S2", func(a *local.AgentChanged) { a.Agent.Hostname = new("host-of-S1") })},

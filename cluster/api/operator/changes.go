@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -34,7 +35,11 @@ func (m *Master) change(w http.ResponseWriter, r *http.Request, call *masterv1.C
 			return
 		}
 	}
-	m.Ask(w, r, &local.HandleOperatorCall{Call: call, Principal: m.Principal(r), Rights: m.Access.Rights(r, access.MasterCalls, call.GetType().String())})
+	m.Ask(w, r, m.operatorCall(r, call))
+}
+
+func (m *Master) operatorCall(r *http.Request, call *masterv1.Call) *local.HandleOperatorCall {
+	return &local.HandleOperatorCall{Call: call, Principal: m.Principal(r), Rights: m.Access.Rights(r, access.MasterCalls, call.GetType().String())}
 }
 
 // objectsOf returns the agents, frameworks, tasks, roles and machines that a change names, for the audit trail.
@@ -234,6 +239,24 @@ func (m *Master) KillTask(w http.ResponseWriter, r *http.Request) {
 	m.Ask(w, r, kill)
 }
 
+// Drain handles POST /drain, which Mesos doesn't have. It is DRAIN_AGENT with an option that this call lacks.
+func (m *Master) Drain(w http.ResponseWriter, r *http.Request) {
+	call := m.readCall(w, r, http.MethodPost, func(body []byte) (*masterv1.Call, *web.Refusal) {
+		drain := &masterv1.Call_DrainAgent{}
+		if err := codec.JSONInRoom(body, func() error { return codec.UnmarshalJSON(body, drain) }); err != nil {
+			return nil, web.BadRequest("Failed to parse drain request JSON '%.1000s': %v", body, err)
+		}
+		return &masterv1.Call{Type: masterv1.Call_DRAIN_AGENT.Enum(), DrainAgent: drain}, nil
+	})
+	if call == nil {
+		return
+	}
+	request := m.operatorCall(r, call)
+	request.IgnoreDisruptionLimit = web.Query(r).Get("ignore_disruption_limit") == "true"
+	access.Note(r, append(objectsOf(call.ProtoReflect()), "ignore_disruption_limit="+strconv.FormatBool(request.IgnoreDisruptionLimit))...)
+	m.Ask(w, r, request)
+}
+
 // form converts the parameters of a POST to a call.
 func (m *Master) form(w http.ResponseWriter, r *http.Request, read func(*form) *masterv1.Call) {
 	m.endpoint(w, r, http.MethodPost, func(body []byte) (*masterv1.Call, *web.Refusal) {
@@ -244,8 +267,15 @@ func (m *Master) form(w http.ResponseWriter, r *http.Request, read func(*form) *
 
 // endpoint converts a body to a call.
 func (m *Master) endpoint(w http.ResponseWriter, r *http.Request, method string, read func(body []byte) (*masterv1.Call, *web.Refusal)) {
+	if call := m.readCall(w, r, method, read); call != nil {
+		m.change(w, r, call)
+	}
+}
+
+// readCall returns a call that the client may make. Otherwise it responds, and returns nil.
+func (m *Master) readCall(w http.ResponseWriter, r *http.Request, method string, read func(body []byte) (*masterv1.Call, *web.Refusal)) *masterv1.Call {
 	if !m.Ready(w, r) || !web.Allow(w, r, method) {
-		return
+		return nil
 	}
 	var call *masterv1.Call
 	refusal := web.ReadBody(w, r, bodyLimit(r, m.BodyLimit), func(body []byte) (refusal *web.Refusal) {
@@ -257,9 +287,9 @@ func (m *Master) endpoint(w http.ResponseWriter, r *http.Request, method string,
 	}
 	if refusal != nil {
 		refusal.Send(w)
-		return
+		return nil
 	}
-	m.change(w, r, call)
+	return call
 }
 
 // form parses parameters and keeps the first error.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"slices"
 	"strings"
@@ -29,6 +30,9 @@ func newDrainCommand() *cobra.Command {
 		Long: `Drain agents: stop their tasks and make no new offers until they are reactivated. The command waits until all tasks have stopped; draining
 continues if it is interrupted.
 
+If a task is a member of a set, such as a replicated database, the drain first waits until enough other members are available. After ten
+minutes without progress it fails: the agent stays deactivated, and the exit status is 6.
+
 With --move, Marathon first replaces the instances of its apps on other agents, within the limits of each upgradeStrategy, and one-off
 commands and releases can finish. If an instance can't move, it keeps running, the agent stays deactivated, and the exit status is 6.
 
@@ -45,6 +49,7 @@ Disconnected and unreachable agents are removed at once, and their tasks count a
 	detach := set.Bool("detach", false, "don't wait until the agents are drained")
 	all := set.Bool("all", false, "apply a hostname to all agents of that host")
 	move := set.Bool("move", false, "replace the instances of apps on other agents before they stop")
+	ignoreLimits := set.Bool("ignore_disruption_limit", false, "stop members of sets at once, even if their database or service then fails")
 	marathon, timeout := apps.DefineMarathons(set), apps.DefineMoveTimeout(set)
 	var cluster *cli.Cluster
 	cluster = cli.AtLeader(command, set, agentNames, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
@@ -52,6 +57,8 @@ Disconnected and unreachable agents are removed at once, and their tasks count a
 		switch {
 		case *move && *detach:
 			return cli.UsageError{Err: errors.New("--move and --detach can't be used together, because this command drains the agents after the moves")}
+		case *move && *ignoreLimits:
+			return cli.UsageError{Err: errors.New("--move and --ignore_disruption_limit can't be used together, because moves always respect the limits of sets")}
 		case !*move && set.Changed("timeout"):
 			return cli.UsageError{Err: errors.New("flag --timeout requires --move")}
 		}
@@ -78,11 +85,12 @@ Disconnected and unreachable agents are removed at once, and their tasks count a
 			if set.Changed("grace") {
 				drain.MaxGracePeriod = durationpb.New(*grace)
 			}
-			call := &masterv1.Call{Type: masterv1.Call_DRAIN_AGENT.Enum(), DrainAgent: drain}
 			if absent[agentID(a)] {
-				call = markGone(a)
+				err = leader.Call(ctx, markGone(a), nil)
+			} else {
+				err = startDrain(ctx, leader, drain, *ignoreLimits)
 			}
-			if err := leader.Call(ctx, call, nil); err != nil {
+			if err != nil {
 				return err
 			}
 		}
@@ -92,7 +100,7 @@ Disconnected and unreachable agents are removed at once, and their tasks count a
 		if *detach {
 			return printAgentStates(command, chosen, "draining")
 		}
-		if err := awaitDrained(ctx, leader, chosen, *gone); err != nil {
+		if err := awaitDrained(ctx, command.ErrOrStderr(), leader, chosen, *gone); err != nil {
 			return err
 		}
 		return printAgentStates(command, chosen, map[bool]string{false: "drained", true: "gone"}[*gone])
@@ -162,8 +170,8 @@ func checkUnambiguous(chosen []*agent, words []string) error {
 const changeInterval = 100 * time.Millisecond
 
 // awaitDrained waits until the agents are drained. Agents that are marked gone are then removed.
-func awaitDrained(ctx context.Context, leader cli.Endpoint, chosen []*agent, gone bool) error {
-	left := chosen
+func awaitDrained(ctx context.Context, stderr io.Writer, leader cli.Endpoint, chosen []*agent, gone bool) error {
+	left, notes := chosen, &drainNotes{out: stderr, printed: map[string]string{}}
 	defer cli.ShowActivity(func() string { return "waiting for the tasks of " + hosts(chosen) + " to stop" })()
 	for {
 		all, err := allAgents(ctx, leader)
@@ -179,14 +187,14 @@ func awaitDrained(ctx context.Context, leader cli.Endpoint, chosen []*agent, gon
 				return gone
 			}
 			if all[now].Active != nil && all[now].GetDrainInfo() == nil { // Recovering agents have no information yet.
-				err = fmt.Errorf("%s was reactivated before it was drained", cli.Printable(a.GetAgentInfo().GetHostname()))
+				err = errors.Join(err, endedDrain(ctx, leader, all[now]))
 			}
 			return !gone && all[now].GetDrainInfo().GetState() == mesos.DrainState_DRAINED
 		})
 		if err != nil || len(left) == 0 {
 			return err
 		}
-		if !sleep.For(ctx, changeInterval) {
+		if notes.update(ctx, leader, left); !sleep.For(ctx, changeInterval) {
 			return errors.New("still draining: " + hosts(left))
 		}
 	}

@@ -1,6 +1,8 @@
 package operator
 
 import (
+	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -9,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
@@ -25,8 +28,37 @@ func TestReactivatedWhileDraining(t *testing.T) {
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(text) }))
 	defer master.Close()
 	leader := cli.Endpoint{Access: cli.Access{Scheme: "http", Client: master.Client()}, Address: master.Listener.Addr().String()}
-	if err := awaitDrained(t.Context(), leader, all, false); err == nil || !strings.Contains(err.Error(), "node1 was reactivated") {
+	if err := awaitDrained(t.Context(), io.Discard, leader, all, false); err == nil || !strings.Contains(err.Error(), "node1 was reactivated") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// `troupe drain` names the member that a drain waits for, and exits with 6 when the drain has failed.
+func TestDrainFails(t *testing.T) {
+	info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("a")}, Hostname: new("node1")}
+	var failed atomic.Bool
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/explain" {
+			cause := map[bool]string{false: explain.DisruptionLimit, true: explain.DrainFailed}[failed.Swap(true)]
+			fmt.Fprintf(w, `{"explanations": [{"reasons": [{"cause": %[1]q, "text": "text of %[1]s"}]}]}`, cause)
+			return
+		}
+		listed := &agent{AgentInfo: info, Active: new(false), Deactivated: new(true), Version: new("1.11.0")}
+		if !failed.Load() {
+			listed.DrainInfo = &mesos.DrainInfo{State: mesos.DrainState_DRAINING.Enum(), Config: &mesos.DrainConfig{}}
+		}
+		text, _ := proto.Marshal(&masterv1.Response{Type: masterv1.Response_GET_AGENTS.Enum(), GetAgents: &masterv1.Response_GetAgents{Agents: []*agent{listed}}})
+		w.Write(text)
+	}))
+	defer master.Close()
+	leader := cli.Endpoint{Access: cli.Access{Scheme: "http", Client: master.Client()}, Address: master.Listener.Addr().String()}
+	var notes strings.Builder
+	err := awaitDrained(t.Context(), &notes, leader, []*agent{{AgentInfo: info}}, false)
+	if cli.StatusOf(cli.ForScripts(err)) != cli.StatusNotRunning || !strings.HasPrefix(err.Error(), "agent node1: text of drain_failed") {
+		t.Errorf("got %v", err)
+	}
+	if notes.String() != "note: agent node1: text of disruption_limit\n" {
+		t.Errorf("the notes are %q", &notes)
 	}
 }
 
