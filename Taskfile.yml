@@ -113,6 +113,7 @@ tasks:
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --volumes --pause=1mins --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --alerts --hours=1 --pause=1mins --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --operations --hours=0.08 --pause=1mins --calm=20mins {{.CLI_ARGS}}
+      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=4 --frameworks=0 --sets --hours=0.4 --pause=1mins --calm=25mins {{.CLI_ARGS}}
 
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)

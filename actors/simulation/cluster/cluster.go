@@ -28,6 +28,7 @@ type Cluster struct {
 	frameworks   []*frameworkHost
 	operators    *operators
 	storm        *storm
+	sets         *setChecker
 	apps         *apps.Client       // nil without Marathon
 	jobs         *jobs.Client       // nil without Chronos
 	volumes      *volumeWorkload    // nil without Options.Volumes
@@ -43,7 +44,8 @@ func New(options Options) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{coordination: coordination.New(0)}
-	options.Recorders = slices.Clone(options.Recorders)
+	c.sets = newSetChecker(c)
+	options.Recorders = append(slices.Clone(options.Recorders), c.sets)
 	if options.Marathon {
 		c.apps = apps.NewClient()
 		c.apps.Network = options.Network
@@ -82,6 +84,9 @@ func New(options Options) (*Cluster, error) {
 	}
 	for i := range options.Frameworks {
 		c.frameworks = append(c.frameworks, c.addFramework(i))
+	}
+	if options.Sets {
+		c.addSets()
 	}
 	if c.apps != nil {
 		c.addMarathon()

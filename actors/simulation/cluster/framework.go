@@ -108,11 +108,15 @@ type versions struct{ cluster *Cluster }
 
 // Receive implements actors.Actor.
 func (v versions) Receive(ctx actors.Context, _ actors.Message) {
-	all := &local.ClusterVersions{UsualVersion: version.Reported(), UsualAgents: uint32(len(v.cluster.agents))}
-	for _, master := range v.cluster.masters {
+	ctx.Send(schedulerOf(ctx), v.cluster.versions())
+}
+
+func (c *Cluster) versions() *local.ClusterVersions {
+	all := &local.ClusterVersions{UsualVersion: version.Reported(), UsualAgents: uint32(len(c.agents))}
+	for _, master := range c.masters {
 		all.Servers = append(all.Servers, &local.ServerVersion{Name: "master", Address: master.Address(), Version: version.Reported()})
 	}
-	ctx.Send(schedulerOf(ctx), all)
+	return all
 }
 
 // frameworkConfig returns the configuration for one life of a framework, and spawns the actors that it refers to.

@@ -40,10 +40,15 @@ func (c *Cluster) addOperators() *operators {
 // call makes a call. Without a leader or a response, it calls then with status 0. The master may still have processed
 // the call.
 func (o *operators) call(call *masterv1.Call, then func(*local.CallAnswered)) {
+	o.request(call, false, then)
+}
+
+// request is like call. With ignoreLimits, a drain doesn't wait for the members of sets.
+func (o *operators) request(call *masterv1.Call, ignoreLimits bool, then func(*local.CallAnswered)) {
 	o.calls++
 	name := fmt.Sprintf("call-%d", o.calls)
 	o.waiting[name] = then
-	o.node.Spawn(name, callerKind, &local.HandleOperatorCall{Call: call, Principal: principal})
+	o.node.Spawn(name, callerKind, &local.HandleOperatorCall{Call: call, Principal: principal, IgnoreDisruptionLimit: ignoreLimits})
 }
 
 // Operators retry necessary calls at this interval, and give up after this many rejections.

@@ -37,6 +37,9 @@ type Options struct {
 	// Operations adds Marathon with an operator that renames apps, stops, starts and restarts a group, and updates apps with
 	// rollbacks. Marathon, masters and hosts also fail between the steps. The cluster has no other frameworks.
 	Operations bool
+	// Sets adds two frameworks that keep updating the members of a set, and more drains and failovers of the master. They are not
+	// included in Frameworks. The limits of all sets are checked also without this option.
+	Sets bool
 	// Secrets contains the names of the secrets that exist, such as lab/token. A task fails if it uses another one.
 	Secrets []string
 	// Storm is the duration of the phase with faults. Calm is the time to converge afterwards.
@@ -101,6 +104,8 @@ func (o Options) validateSizes() error {
 		return errors.New("the checks of alerts require at least one agent, and no other frameworks")
 	case o.Operations && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Frameworks > 0):
 		return errors.New("the checks of operations require at least one agent, and no other frameworks")
+	case o.Sets && (o.Agents == 0 || o.Volumes || o.Alerts != nil || o.Operations):
+		return errors.New("sets require at least one agent, and can't be combined with the checks of volumes, alerts or operations")
 	case o.Snapshots && !o.Volumes:
 		return errors.New("snapshots require the operator of volumes")
 	case o.Frameworks > 0 && o.Agents == 0:

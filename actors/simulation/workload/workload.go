@@ -3,6 +3,7 @@
 //
 //	batch    runs a number of jobs, single tasks or groups, each of which must finish; failed and lost ones are launched again
 //	service  runs a number of instances; some are deliberately killed and replaced
+//	members  runs the members of a set, and updates them within its limit
 //	greedy   accepts complete offers for a short time, up to a number
 //	choosy   declines most offers, and suppresses and revives offers
 //

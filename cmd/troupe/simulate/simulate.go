@@ -32,7 +32,7 @@ type simulateFlags struct {
 	twice, encode               *bool
 	quorum, marathon, chronos   *bool
 	network, volumes, snapshots *bool
-	alerts, operations          *bool
+	alerts, operations, sets    *bool
 }
 
 func NewCommand() *cobra.Command {
@@ -60,6 +60,7 @@ status 1, the reason, and a recording of the run (see "troupe trace").`,
 		snapshots:  set.Bool("snapshots", false, "let the operator of --volumes also restore snapshots while the apps run"),
 		alerts:     set.Bool("alerts", false, "check notifications about problems that begin and end at random; requires --frameworks=0"),
 		operations: set.Bool("operations", false, "check renames, rollbacks, and stops and starts of groups; requires --frameworks=0"),
+		sets:       set.Bool("sets", false, "include frameworks that update the members of sets, with more drains and failovers"),
 		hours:      set.Float64("hours", 0.5, "duration of fault injection, in hours of virtual time"),
 		calm:       set.Duration("calm", cluster.DefaultCalm, "time after the last fault within which the cluster must recover"),
 		pause:      set.Duration("pause", cluster.DefaultPause, "average time between faults"),
@@ -87,7 +88,7 @@ func (f *simulateFlags) options() (cluster.Options, error) {
 		Masters: int(*f.masters), Agents: int(*f.agents), Frameworks: int(*f.frameworks),
 		Storm: time.Duration(*f.hours * float64(time.Hour)), Calm: *f.calm, Pause: *f.pause, Encode: *f.encode,
 		Quorum: *f.quorum, Marathon: *f.marathon, Chronos: *f.chronos, Network: *f.network, Volumes: *f.volumes, Snapshots: *f.snapshots,
-		Operations: *f.operations,
+		Operations: *f.operations, Sets: *f.sets,
 	}
 	if *f.alerts {
 		options.Alerts = newProblemLister
