@@ -166,6 +166,9 @@ func (m *Master) volumeCopies(matches func(*wire.VolumeCopy) bool) (copies, lost
 // maxUnreachableHosts limits a response. The registry can contain many thousands, and messages name only a few.
 const maxUnreachableHosts = 10
 
+// maxListedHosts is the size of the largest cluster whose agents a response lists. Larger ones rarely lack hosts for a set.
+const maxListedHosts = 100
+
 // succeeds reports whether a framework may be the one with another ID, which has lost its state. It then lists the volumes of that one.
 func (m *Master) succeeds(f *framework, formerID string) bool {
 	name := volumes.DefaultManager
@@ -205,6 +208,11 @@ func (m *Master) reportCopies(ctx actors.Context, f *framework, request *wire.Ma
 			synced.GoneAgents = append(synced.GoneAgents, id)
 		} else if a != nil && a.connected {
 			synced.ConnectedAgents = append(synced.ConnectedAgents, id)
+		}
+	}
+	if m.agents.Len() <= maxListedHosts {
+		for a := range m.agents.All() {
+			synced.Hosts = append(synced.Hosts, &wire.VolumeHost{AgentId: a.id, Host: a.info.GetHostname(), Attributes: a.info.GetAttributes(), Domain: a.info.GetDomain()})
 		}
 	}
 	for id, u := range m.unreachable.All() {

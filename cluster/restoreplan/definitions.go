@@ -21,7 +21,9 @@ func (d Definitions) mounts(id string) map[string]*marathon.PersistentVolume {
 	found := map[string]*marathon.PersistentVolume{}
 	for _, v := range d[id].GetContainer().GetVolumes() {
 		if name := v.GetPersistent().GetName(); name != "" {
-			found[appid.Volume(id, name)] = v.Persistent
+			for _, name := range appid.Volumes(id, name, d[id].GetMembers()) {
+				found[name] = v.Persistent
+			}
 		}
 	}
 	return found

@@ -47,7 +47,7 @@ func adjustAnonymousVolumes(a *pb.App) {
 		return
 	}
 	before := len(a.Container.Volumes)
-	if a.GetInstances() > 1 || computed(a) || resident(a) || a.GetUpgradeStrategy().GetCanary() != nil {
+	if a.GetInstances() > 1 || computed(a) || resident(a) || hasMembers(a) || a.GetUpgradeStrategy().GetCanary() != nil {
 		if hasAnonymousVolumes(a) {
 			a.Container = withoutAnonymousVolumes(a).Container
 		}

@@ -18,12 +18,13 @@ type app struct {
 	instances []*instance // in launch order
 	tally     tally       // counts of the instances, valid unless recount is set
 	recount   bool
-	queue     *demand   // for its instances
-	coverage  *coverage // only with everyAgent
-	scaler    *scaler   // only with autoscale
-	vacant    []string  // IDs of the next tasks of instances that have no task now
-	ready     int32     // number of ready instances of the current configuration when failures were last considered
-	level     int       // the value of its entry under keyLevel; 0 if there is none
+	queue     *demand    // for its instances
+	coverage  *coverage  // only with everyAgent
+	scaler    *scaler    // only with autoscale
+	set       *memberSet // only with members
+	vacant    []string   // IDs of the next tasks of instances that have no task now
+	ready     int32      // number of ready instances of the current configuration when failures were last considered
+	level     int        // the value of its entry under keyLevel; 0 if there is none
 
 	servicePorts []int32 // its entries in the portIndex
 	refusals     []portRefusal

@@ -40,12 +40,11 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 	if a.hasCanaries {
 		regular = m.balanceCanaries(s, a)
 	}
-	launch, kill := compare(a.target(), regular, m.isDeploying(a.id()))
-	if a.coverage != nil {
-		launch, kill = m.coverAgents(s, a)
-	}
-	for _, i := range m.awaitPulls(s, a, kill) {
-		m.decommission(s, i)
+	var launch int
+	if a.followMembers(); a.set != nil {
+		launch = m.balanceMembers(s, a)
+	} else {
+		launch = m.balanceInstances(s, a, regular)
 	}
 	if launch > 0 && m.portTaker(a, a.current()) != "" { // It continues at its own step, without the port.
 		launch = 0
@@ -56,6 +55,18 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 	a.queue.want(s, launch)
 	a.vacant = a.vacant[:min(len(a.vacant), launch)]
 	m.queued.Set(a.id(), true)
+}
+
+// balanceInstances kills those of an app's regular instances that should stop now, and returns the number to launch.
+func (m *Marathon) balanceInstances(s *framework.Session, a *app, regular []*instance) int {
+	launch, kill := compare(a.target(), regular, m.isDeploying(a.id()))
+	if a.coverage != nil {
+		launch, kill = m.coverAgents(s, a)
+	}
+	for _, i := range m.awaitPulls(s, a, kill) {
+		m.decommission(s, i)
+	}
+	return launch
 }
 
 // active returns the instances that count: all except those that have been replaced and those that wait for their next

@@ -285,6 +285,7 @@ func withServicePorts(after, before *pb.App) *pb.App {
 // check returns an error if definitions are invalid or conflict with other apps.
 func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.GroupRecord, force bool) *pb.Refused {
 	for _, c := range changes {
+		adjustMembers(c)
 		adjustAnonymousVolumes(c.after)
 	}
 	if refused := m.checkLimits(changes, groups); refused != nil {
@@ -312,7 +313,10 @@ func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.Gr
 		m.config.validate(p, c.after)
 		m.checkRole(p, c, groups, force)
 		checkVolumes(p, c)
-		m.checkNamedVolumes(p, c)
+		for _, after := range taskDefinitions(c.after) {
+			m.checkNamedVolumes(p, c, after)
+		}
+		m.checkMembers(p, c)
 		if c.before == nil {
 			m.checkPlace(p, c, created)
 		}
@@ -330,6 +334,7 @@ func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.Gr
 	m.checkExclusive(p, changes)
 	m.checkWriters(p, changes)
 	m.checkSingleWriters(p, changes)
+	m.checkMemberNames(p, changes)
 	m.checkDomains(p, changes)
 	p.at = ""
 	checkSuccessors(p, changes)

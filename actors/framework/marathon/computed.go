@@ -101,7 +101,9 @@ func checkRequestedInstances(p *problems, c change) {
 func checkScaling(changes []change) *pb.Refused {
 	p := &problems{}
 	for _, c := range changes {
-		checkRequestedInstances(p, c)
+		if checkRequestedInstances(p, c); hasMembers(c.before) {
+			p.add("/instances", "only the member with the highest number can be removed; use `troupe app scale %s NUMBER`", c.id)
+		}
 	}
 	return p.refusal()
 }
@@ -110,6 +112,17 @@ func checkScaling(changes []change) *pb.Refused {
 func dropUnusedPolicies(a *pb.App) {
 	if !a.GetEveryAgent() {
 		a.EveryAgent = nil
+	}
+	if policy := a.MemberPolicy; policy != nil {
+		if !policy.GetShareHosts() {
+			policy.ShareHosts = nil
+		}
+		if !policy.GetCommonName() {
+			policy.CommonName = nil
+		}
+		if proto.Size(policy) == 0 {
+			a.MemberPolicy = nil
+		}
 	}
 	if a.GetPriority() == 0 {
 		a.Priority = nil
@@ -121,7 +134,7 @@ func dropUnusedPolicies(a *pb.App) {
 
 // scalingNotes explains the number of an app's instances; nil if only clients determine it.
 func (m *Marathon) scalingNotes(s *framework.Session, a *app) []*pb.ScalingNote {
-	return slices.Concat(m.coverageNotes(a), a.autoscaleNotes(), m.priorityNotes(s, a))
+	return slices.Concat(m.coverageNotes(a), a.autoscaleNotes(), m.memberNotes(s, a), m.priorityNotes(s, a))
 }
 
 func scalingNote(kind, text, advice string) *pb.ScalingNote {

@@ -58,7 +58,7 @@ func onlyScales(before, after *pb.App) bool {
 	for _, a := range []*pb.App{before, after} {
 		pb.Canonicalize(a)
 		setInstances(a, 0)
-		a.Version, a.VersionInfo = nil, nil
+		a.Version, a.VersionInfo, a.Members = nil, nil, nil
 	}
 	return proto.Equal(before, after)
 }

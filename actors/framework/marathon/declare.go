@@ -45,7 +45,7 @@ func (c change) declaredInstances() int32 {
 	return *asked
 }
 
-// instancesInFile returns nil if the change doesn't come from a file, or the file has no number of instances.
+// instancesInFile returns nil if the change doesn't come from a file, or the file has no number of instances or members.
 func (c change) instancesInFile() *int32 {
 	switch {
 	case !c.asked.GetDeclared():
@@ -55,7 +55,7 @@ func (c change) instancesInFile() *int32 {
 	case slices.Contains(c.asked.Fields, "instances"):
 		return c.asked.App.Instances
 	}
-	return nil
+	return c.asked.App.Members
 }
 
 // appliedInstances returns the number of instances in the file that was applied last; nil if there was none.

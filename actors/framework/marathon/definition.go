@@ -170,7 +170,12 @@ func comparableForm(a *pb.App) *pb.App {
 
 // clearPolicies removes the fields that only the scheduler reads. Changing them replaces no tasks.
 func clearPolicies(a *pb.App) *pb.App {
-	a.Autoscale, a.Priority, a.Release = nil, nil, nil
+	a.Autoscale, a.Priority, a.Release, a.Members = nil, nil, nil, nil
+	if a.GetMemberPolicy().GetCommonName() {
+		a.MemberPolicy.ShareHosts = nil
+	} else {
+		a.MemberPolicy = nil
+	}
 	for _, volume := range a.GetContainer().GetVolumes() {
 		if volume.Persistent != nil {
 			volume.Persistent.Backup = nil

@@ -10,14 +10,15 @@ import (
 )
 
 // demand is a number of tasks with one definition that need resources. Placement and preemption work only on demands.
-// Each app has one for its instances, which is its queue. Canaries, runs, pulls and moves have their own while they wait.
-// Demands are not stored.
+// Each app has one for its instances, which is its queue. Canaries, runs, pulls and moves have their own while they wait,
+// and members always. Demands are not stored.
 type demand struct {
 	purpose purpose
 	app     *app    // nil for a run, which can outlast its app
 	run     *run    // nil unless the task is for a run
-	version *pb.App // nil for instances, which have the current version of their app
-	key     string  // in role.extras; empty for instances
+	version *pb.App // nil for the queue of an app, whose instances have its current version
+	key     string  // in role.extras, or the ID of a member; empty for the queue of an app
+	number  int32   // of a member
 	// moving is the instance that a move would replace, while offers are compared.
 	moving *instance
 	// home is the ID of the agent that the next instance prefers; see noteHome.
@@ -43,7 +44,7 @@ const (
 
 // definition returns the definition of the tasks; nil if an app must not have any.
 func (d *demand) definition() *pb.App {
-	if d.purpose == forInstances {
+	if d.version == nil {
 		return d.app.current()
 	}
 	return d.version
@@ -65,6 +66,11 @@ func (d *demand) priority() int32 {
 
 // isOneOff reports whether the tasks won't be instances of their app. They are only clients of its network.
 func (d *demand) isOneOff() bool { return d.purpose == forRun || d.purpose == forPull }
+
+// joinsService reports whether the tasks get the connections to their app's name on the network "troupe".
+func (d *demand) joinsService() bool {
+	return !d.isOneOff() && (!d.isMember() || d.version.GetMemberPolicy().GetCommonName())
+}
 
 // peers returns the instances that count for constraints and spreading.
 func (d *demand) peers() []*instance {

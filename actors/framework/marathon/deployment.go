@@ -140,6 +140,9 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 		if before == nil {
 			before = &pb.App{Id: new(c.id)}
 		}
+		if c.asked.GetTogether() && hasMembers(c.after) {
+			record.Together = append(record.Together, c.id)
+		}
 		record.Before = append(record.Before, cmp.Or(returning[c.id], before))
 		if n < len(changes) { // The definitions of the others are already stored.
 			m.apply(s, c, d.GetVersion())

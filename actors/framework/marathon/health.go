@@ -124,6 +124,9 @@ func (i *instance) shown() *pb.Task {
 	if i.record.GetLeaving() != nil {
 		task.Leaving = new(true)
 	}
+	if number, isMember := i.member(); isMember {
+		task.Member, task.MemberName = &number, new(memberName(i.app.id(), number))
+	}
 	if at := i.agent.domain.GetFaultDomain(); at != nil {
 		task.Region, task.Zone = new(at.GetRegion().GetName()), new(at.GetZone().GetName())
 	}

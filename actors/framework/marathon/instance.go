@@ -221,7 +221,8 @@ func (m *Marathon) follow(s *framework.Session, i *instance, status *mesos.TaskS
 	m.followVolumes(i)
 	if status.GetState().IsTerminal() {
 		// If the offer was rescinded before the launch arrived, this is not a failure of the app.
-		if !i.record.GetKilling() && status.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS && !m.completes(s, i, status) {
+		isRequested := i.record.GetKilling() || i.record.GetStopRequested() && status.GetState() == mesos.TaskState_TASK_KILLED
+		if !isRequested && status.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS && !m.completes(s, i, status) {
 			m.failed(s, a, i, status)
 			m.canaryEnded(i, status)
 		}

@@ -118,6 +118,7 @@ func runScripts(t *testing.T, images bool) {
 // world is the environment of the scheduler.
 type world struct {
 	entry    entry
+	members  members
 	caller   *local.Caller // of requests
 	t        *testing.T
 	load     load
@@ -152,7 +153,7 @@ type world struct {
 }
 
 func (w *world) run(t *testing.T, d *datadriven.TestData) {
-	if w.runScaling(t, d) {
+	if w.runScaling(t, d) || w.runMembers(d) {
 		return
 	}
 	switch d.Cmd {
@@ -497,7 +498,7 @@ func (w *world) change(t *testing.T, d *datadriven.TestData) {
 		if app.Pod != nil {
 			app.Id = app.Pod.Id
 		}
-		changed := &pb.AppChange{App: app, Kind: kind, Whole: d.HasArg("file"), Declared: d.HasArg("file"), ForceInstances: d.HasArg("force")}
+		changed := &pb.AppChange{App: app, Kind: kind, Whole: d.HasArg("file"), Declared: d.HasArg("file"), ForceInstances: d.HasArg("force"), Together: d.HasArg("together")}
 		changed.AcceptedWriters, changed.File = strings.Fields(argument(t, d, "writer")), argument(t, d, "number")
 		if seen := argument(t, d, "seen"); seen != "" {
 			app.VersionInfo = &pb.VersionInfo{LastConfigChangeAt: &seen}
@@ -568,7 +569,7 @@ func (w *world) see(effects actortest.Effects) {
 		if effect.Kind != actortest.Sent {
 			continue
 		}
-		if w.note(effect.Msg); w.showRollout(effect.Msg) || w.seeEntry(effect.PID, effect.Msg) {
+		if w.note(effect.Msg); w.showRollout(effect.Msg) || w.seeMembers(effect.Msg) || w.seeEntry(effect.PID, effect.Msg) {
 			continue
 		}
 		switch msg := effect.Msg.(type) {
@@ -588,6 +589,9 @@ func (w *world) see(effects actortest.Effects) {
 			for _, group := range msg.Groups {
 				for _, definition := range group.Definitions {
 					fmt.Fprintln(&w.out, "reference", definition.Id, definition.AllImages())
+					if set := definition.Set; set != nil {
+						fmt.Fprintf(&w.out, "  set of %d, of which %d may be unavailable\n", set.Size, set.MaxUnavailable)
+					}
 				}
 			}
 			w.receive(master, &wire.ReferencesPublished{Revision: msg.Revision})

@@ -60,19 +60,24 @@ func volumeRole(role string) string {
 	return role
 }
 
-// volumeNames returns the absolute names of an app's named volumes.
+// volumeNames returns the absolute names of an app's named volumes, including those of all its members.
 func volumeNames(a *pb.App) (names []string) {
 	for _, volume := range a.GetContainer().GetVolumes() {
 		if isNamed(volume) {
-			names = append(names, appid.Volume(a.GetId(), volume.Persistent.GetName()))
+			names = append(names, namesOfVolume(a, volume)...)
 		}
 	}
 	return names
 }
 
+// namesOfVolume returns the absolute name of a named volume in a definition, or one for each member.
+func namesOfVolume(a *pb.App, volume *pb.Volume) []string {
+	return appid.Volumes(a.GetId(), volume.Persistent.GetName(), a.GetMembers())
+}
+
 // isSingleWriter reports whether an app declares that no other task may write to one of its volumes.
-func isSingleWriter(_ *pb.App, volume *pb.Volume) bool {
-	return volume.GetPersistent().GetSingleWriter()
+func isSingleWriter(a *pb.App, volume *pb.Volume) bool {
+	return volume.GetPersistent().GetSingleWriter() || hasMembers(a) && volume.GetMode() != "RO"
 }
 
 // newVolume adds the next generation of a name. It is created when a suitable agent is offered.
@@ -121,6 +126,12 @@ func isUncreated(g *pb.VolumeRecord) bool { return !g.Present && !g.Used && g.Se
 // requireVolumes adds the named volumes of a new definition that don't exist yet, and gives the others its sizes. It doesn't
 // add an empty volume in place of one that a restore is filling.
 func (m *Marathon) requireVolumes(s *framework.Session, definition *pb.App) {
+	if hasMembers(definition) {
+		for _, member := range taskDefinitions(definition) {
+			m.requireVolumes(s, member)
+		}
+		return
+	}
 	for _, volume := range definition.GetContainer().GetVolumes() {
 		if !isNamed(volume) {
 			continue
@@ -147,7 +158,7 @@ func (m *Marathon) requireVolumes(s *framework.Session, definition *pb.App) {
 func (m *Marathon) requestedSize(name string) (size int64) {
 	for _, a := range m.apps {
 		for _, volume := range a.definition().GetContainer().GetVolumes() {
-			if isNamed(volume) && appid.Volume(a.id(), volume.Persistent.GetName()) == name {
+			if isNamed(volume) && slices.Contains(namesOfVolume(a.definition(), volume), name) {
 				size = max(size, volume.Persistent.GetSize())
 			}
 		}
@@ -179,7 +190,7 @@ func (m *Marathon) usersByVolume() map[string][]*app {
 func (m *Marathon) instancesOn(name string) (instances []*instance) {
 	for _, a := range m.usersByVolume()[name] {
 		for _, i := range a.instances {
-			if slices.Contains(volumeNames(a.at(i.made.version)), name) {
+			if slices.Contains(volumeNames(i.definition()), name) {
 				instances = append(instances, i)
 			}
 		}
@@ -216,7 +227,9 @@ func (m *Marathon) wakeUsers(name string) {
 	for _, r := range m.roles.All() {
 		for id := range r.waiting.All() {
 			if a := m.apps.Get(id); a != nil && slices.Contains(volumeNames(a.current()), name) {
-				a.queue.offers = offerTally{} // Its reasons refer to the former place.
+				for _, d := range append(a.demands(), a.queue) {
+					d.offers = offerTally{} // Its reasons refer to the former place.
+				}
 			}
 		}
 		r.more = true
@@ -226,7 +239,7 @@ func (m *Marathon) wakeUsers(name string) {
 // followVolumes records that the named volumes of a running instance may contain data.
 func (m *Marathon) followVolumes(i *instance) {
 	if m.volumes.Len() > 0 && i.runs() && !i.record.GetWiped() {
-		m.noteUsedVolumes(i.app.at(i.made.version), i.agent.id.GetValue())
+		m.noteUsedVolumes(i.definition(), i.agent.id.GetValue())
 	}
 }
 

@@ -24,7 +24,7 @@ func (w *world) sync(request *wire.SyncVolumes) {
 	if revision := w.reports + 1; request.KnownRevision != revision {
 		w.receive(master, &wire.VolumesSynced{
 			Sequence: request.Sequence, Revision: revision, Copies: w.report.GetCopies(), Returning: w.report.GetReturning(),
-			ConnectedAgents: w.report.GetConnectedAgents(),
+			ConnectedAgents: w.report.GetConnectedAgents(), Hosts: w.members.hosts,
 		})
 	}
 }
@@ -108,6 +108,9 @@ func (w *world) showUnusedVolumes(id string) {
 func (w *world) showVolumes(volumes ...*pb.VolumeStatus) {
 	for _, v := range volumes {
 		fmt.Fprintf(&w.out, "%s: %s on '%s', generation %d, %d MB, apps %v", v.Id, v.State, v.Host, v.Generation, v.Size, v.Apps)
+		if v.Member != nil {
+			fmt.Fprintf(&w.out, ", member %d (%s of %s)", v.GetMember(), v.MemberName, v.MemberOf)
+		}
 		if v.Problem != "" {
 			fmt.Fprintf(&w.out, "; %s", v.Problem)
 		}

@@ -143,6 +143,9 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 			return nil, refuse(invalid, "%v", err)
 		}
 	}
+	if refused := m.refuseMemberHost(name, msg.Host); refused != nil {
+		return nil, refused
+	}
 	current := m.volumes.Current(name)
 	role, disk := m.newRole(name, m.groups), &pb.PersistentVolume{Type: new(diskRoot)}
 	if current != nil {
@@ -170,6 +173,9 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 		}
 	}
 	g.Host, g.Restored, g.FormerWriter = msg.Host, !msg.Empty, m.volumes.LastWriter(current)
+	if g.Restored {
+		g.Origin = m.originOfRestore(name)
+	}
 	if g.Host == "" && current.GetPresent() {
 		g.Host = current.Host
 	}

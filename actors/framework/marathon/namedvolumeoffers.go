@@ -3,6 +3,7 @@ package marathon
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -132,7 +133,8 @@ func (m *Marathon) placeVolume(s *framework.Session, g *pb.VolumeRecord, users m
 	if m.awaitsAgents(g) || m.volumes.Withheld(g) != "" || !m.volumes.link.Answered(1) {
 		return
 	}
-	apps, peers := companions(g.Name, users), m.peerVolumes(g.Name, users)
+	apps, definitions := companions(g.Name, users)
+	peers := m.peerVolumes(g.Name, users)
 	if m.volumes.Current(g.Name).GetLost() {
 		peers = m.allVolumes()
 	}
@@ -143,7 +145,7 @@ func (m *Marathon) placeVolume(s *framework.Session, g *pb.VolumeRecord, users m
 	}
 	var best *openOffer
 	for _, one := range list {
-		if one.to == m.roles.Get(g.Role) && diskOn(g, one) != nil && m.suitsHost(s, g, apps, one) &&
+		if one.to == m.roles.Get(g.Role) && diskOn(g, one) != nil && m.suitsHost(s, g, definitions, one) && m.spreadsMembers(g, apps, placeOf(one.offer)) &&
 			(best == nil || cmp.Or(cmp.Compare(away(one), away(best)), cmp.Compare(crowding(one), crowding(best)), cmp.Compare(best.room.Disk(), one.room.Disk())) < 0) {
 			best = one
 		}
@@ -160,7 +162,7 @@ func (m *Marathon) placeVolume(s *framework.Session, g *pb.VolumeRecord, users m
 // homeOf returns the ID of the agent on which clients reach the published ports of one of the apps; empty if there is none.
 func homeOf(apps []*app) string {
 	for _, a := range apps {
-		if len(composePorts(a.definition())) == 0 {
+		if len(composePorts(a.definition())) == 0 || hasMembers(a.definition()) {
 			continue
 		}
 		if len(a.instances) == 1 && a.instances[0].started != 0 {
@@ -173,22 +175,30 @@ func homeOf(apps []*app) string {
 	return ""
 }
 
-// peerVolumes counts, by agent, the volumes of other apps that have the same group and image as an app of this volume. They are
-// often the members of a replicated database.
+// peerVolumes counts, by agent, the volumes of other members, and those of other apps that have the same group and image as an app of
+// this volume. Such apps often form a replicated database, too.
 func (m *Marathon) peerVolumes(name string, users map[string][]*app) map[string]int {
-	image := func(a *app) string { return volumes.Repository(a.definition().GetContainer().GetDocker().GetImage()) }
-	peers := map[string]int{}
+	peers, own := map[string]int{}, memberVolumes(memberOn(name, users[name]))
 	for other, apps := range users { // any order: it only counts
 		g := m.volumes.Current(other)
 		if g.GetAgentId() != "" && slices.ContainsFunc(apps, func(peer *app) bool {
-			return !slices.Contains(users[name], peer) && slices.ContainsFunc(users[name], func(own *app) bool {
-				return image(own) != "" && image(own) == image(peer) && appid.Parent(own.id()) == appid.Parent(peer.id())
+			if slices.Contains(users[name], peer) {
+				return hasMembers(peer.definition()) && !slices.Contains(own, other)
+			}
+			return slices.ContainsFunc(users[name], func(user *app) bool {
+				return isSameImage(imageOf(user.definition()), imageOf(peer.definition())) && appid.Parent(user.id()) == appid.Parent(peer.id())
 			})
 		}) {
 			peers[g.AgentId]++
 		}
 	}
 	return peers
+}
+
+// isSameImage compares the repositories and the digests. One build is pushed to a repository for each of its apps.
+func isSameImage(a, b string) bool {
+	_, digest, _ := strings.Cut(a, "@")
+	return a != "" && volumes.Repository(a) == volumes.Repository(b) || digest != "" && strings.HasSuffix(b, "@"+digest)
 }
 
 // allVolumes counts the volumes by agent. Lost volumes are restored at the same time and before their apps use any resources, so they
@@ -230,16 +240,17 @@ func (m *Marathon) separatesJob(lost *pb.VolumeRecord, agentID string) bool {
 }
 
 // companions returns the apps that must run on the host of a volume: those that name it, and those that share another
-// volume with them.
-func companions(name string, users map[string][]*app) (apps []*app) {
+// volume with them. For an app with members, definitions contains that of the member there.
+func companions(name string, users map[string][]*app) (apps []*app, definitions []*pb.App) {
 	for names := []string{name}; len(names) > 0; names = names[1:] {
 		for _, a := range users[names[0]] {
-			if own := volumeNames(a.definition()); slices.Contains(own, names[0]) && !slices.Contains(apps, a) {
-				apps, names = append(apps, a), append(names, own...)
+			definition := a.definitionOn(names[0])
+			if own := volumeNames(definition); slices.Contains(own, names[0]) && !slices.Contains(apps, a) {
+				apps, definitions, names = append(apps, a), append(definitions, definition), append(names, own...)
 			}
 		}
 	}
-	return apps
+	return apps, definitions
 }
 
 // awaitsAgents reports whether an agent that hasn't registered yet may have an unknown volume with the name of a new one.
@@ -258,7 +269,7 @@ func (m *Marathon) movedByRestore(g *pb.VolumeRecord) []*instance {
 
 // suitsHost reports whether the apps that name a new generation can run on the agent of an offer. A host that the client
 // has chosen only needs to support named volumes, unless the move would stop a running app permanently.
-func (m *Marathon) suitsHost(s *framework.Session, g *pb.VolumeRecord, users []*app, one *openOffer) bool {
+func (m *Marathon) suitsHost(s *framework.Session, g *pb.VolumeRecord, users []*pb.App, one *openOffer) bool {
 	agentID, place := one.offer.GetAgentId().GetValue(), placeOf(one.offer)
 	switch {
 	case !m.supportsVolumes(agentID):
@@ -271,8 +282,7 @@ func (m *Marathon) suitsHost(s *framework.Session, g *pb.VolumeRecord, users []*
 		return false
 	}
 	var need resources.Resources
-	for _, a := range users {
-		definition := a.definition()
+	for _, definition := range users {
 		if !m.canRunInRegion(definition, place) || one.all.GPUs() > 0 && !m.canUseGPUAgents(definition) ||
 			sharedNetwork(definition) != nil && !m.services.link.Accepts(agentID) ||
 			slices.ContainsFunc(constraintsOf(definition), func(c constraint) bool { return !c.allows(place, nil, 1) }) {
@@ -285,7 +295,7 @@ func (m *Marathon) suitsHost(s *framework.Session, g *pb.VolumeRecord, users []*
 				return false
 			}
 		}
-		if !slices.ContainsFunc(a.instances, func(i *instance) bool { return i.agent.id.GetValue() == agentID }) {
+		if !slices.ContainsFunc(m.apps.Get(definition.GetId()).instances, func(i *instance) bool { return i.agent.id.GetValue() == agentID }) {
 			need = need.Add(resources.New(m.config.needs(definition)...))
 		}
 	}

@@ -42,6 +42,7 @@ func (m *Marathon) volumesSynced(s *framework.Session, msg actors.Message) {
 			waiting = append(waiting, open.record)
 		}
 	}
+	isGrowing := len(report.Hosts) > len(v.Hosts())
 	v.Observe(volumeEffects{m, s}, report)
 	for _, g := range waiting {
 		if v.IsDestroyable(g) {
@@ -60,6 +61,8 @@ func (m *Marathon) volumesSynced(s *framework.Session, msg actors.Message) {
 	pause := usualReports
 	if v.haste > 0 && v.IsBusy() {
 		v.haste, pause = v.haste-1, hastyReports
+	} else if isGrowing { // Members are refused if a host is missing in the last report.
+		pause = hastyReports
 	}
 	v.link.WatchAfter(s, pause)
 }

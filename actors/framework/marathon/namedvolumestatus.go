@@ -20,6 +20,7 @@ func (m *Marathon) volumeStatus(s *framework.Session, g *pb.VolumeRecord, users 
 		Host: g.Host, AgentId: g.AgentId, PersistenceId: g.Id, Size: g.Disk.GetSize(), CreatedAt: g.Since, Problem: m.problemOf(g), Restored: g.Restored,
 		Used: g.Used, Lost: g.Lost,
 	}
+	describeMember(status, users[g.Name])
 	if used := g.Seen.GetLastUse(); used != 0 {
 		status.LastUsedAt = time.Unix(used, 0).UTC().Format(timeFormat)
 	}
@@ -71,7 +72,8 @@ func (m *Marathon) problemOf(g *pb.VolumeRecord) string {
 		return fmt.Sprintf("volume %s is waiting for an active, upgraded agent on %s with %s; `troupe agents` lists the hosts%s", id, g.Host, disk,
 			ifText(g.State == pb.VolumeRecord_CURRENT, ", and `troupe volume create "+id+" --host=HOST` chooses another one"))
 	case g.Id == "":
-		return fmt.Sprintf("volume %s is waiting for an active, upgraded agent with %s that has room for its apps and meets their constraints", id, disk)
+		return fmt.Sprintf("volume %s is waiting for an active, upgraded agent with %s that has room for its apps and meets their constraints%s", id, disk,
+			m.separationText(g.Name))
 	case g.State == pb.VolumeRecord_RESTORING && m.volumes.Absence(g) != "":
 		return fmt.Sprintf("volume %s was being restored on %s, which is connected but doesn't have it; mount its disk, or repeat `troupe volume restore %s`",
 			id, g.Host, g.Name)
@@ -94,6 +96,7 @@ func ifText(condition bool, text string) string {
 
 // volumeProblem returns why volumes keep an app waiting, and the resource that their host lacks; empty if they don't.
 func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
+	d = d.representative()
 	if m.isHeld(d.definition()) {
 		return heldText(d.appID()), ""
 	}
@@ -156,7 +159,7 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 
 // unusableVolume returns the first volume of a demand that can't be used; nil if there is none.
 func (m *Marathon) unusableVolume(d *demand) *pb.VolumeRecord {
-	for _, name := range volumeNames(d.definition()) {
+	for _, name := range volumeNames(d.representative().definition()) {
 		if g := m.volumes.Current(name); g != nil && !m.volumes.Usable(g) {
 			return g
 		}

@@ -44,6 +44,7 @@ func (c Config) normalize(before *pb.App, asked *pb.AppChange, rules int32) *pb.
 		r.merge(before)
 	}
 	a := r.app
+	completeMembers(a)
 	nameNetworks(a, c.DefaultNetwork)
 	if a.Networks[0].GetMode() == modeHost {
 		r.completeOnHost()

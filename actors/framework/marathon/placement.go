@@ -81,6 +81,10 @@ func (m *Marathon) place(s *framework.Session, to *role, list []*openOffer) {
 			m.placeOnEveryAgent(s, a, left)
 			continue
 		}
+		if a.set != nil {
+			m.placeMembers(s, a, left)
+			continue
+		}
 		around := m.spreadOf(a.queue)
 		for a.queue.ready() {
 			best, found := m.choose(s, around, left)

@@ -195,13 +195,13 @@ func (m *Marathon) nextClaimant(s *framework.Session) (next *demand, others bool
 	waiting := m.waitingExtras()
 	for r := range m.roles.Values() {
 		for id := range r.waiting.All() {
-			waiting = append(waiting, m.apps.Get(id).queue)
+			waiting = append(waiting, m.apps.Get(id).demands()...)
 		}
 	}
 	for _, d := range waiting {
 		// An app that has just launched an instance may find room for more.
 		if d.priority() <= lowest || now.Before(d.attempts.next) || now.Sub(d.offers.lastUsed) < preemptionInterval ||
-			now.Sub(d.since) < preemptAfter || now.Sub(d.until) < preemptAfter || d.app != nil && d == d.app.queue && d.app.preemptedInVain(now) {
+			now.Sub(d.since) < preemptAfter || now.Sub(d.until) < preemptAfter || d.purpose == forInstances && d.app.preemptedInVain(now) {
 			continue
 		}
 		others = next != nil

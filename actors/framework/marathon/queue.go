@@ -57,7 +57,7 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 		succeeded, message = false, "it exited with status 0 before it was healthy, and another service waits until it is healthy"
 	}
 	if m.lostNetwork(i, status) {
-		m.pauseQueue(s, a, nextDelay(a.current(), 0)) // The end of the owner may not be known yet.
+		m.pauseQueue(s, i.queue(), nextDelay(a.current(), 0)) // The end of the owner may not be known yet.
 		return
 	}
 	m.noteFailure(s, i, status.GetState(), message, termination.Of(status))
@@ -69,7 +69,7 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 		return // The task had an outdated configuration, or was killed on request.
 	}
 	if i.wasNotLaunched(status) || a.noteRefusal(s, i, status) {
-		m.pauseQueue(s, a, max(a.queue.delay, nextDelay(definition, 0)))
+		m.pauseQueue(s, i.queue(), max(a.queue.delay, nextDelay(definition, 0)))
 		return
 	}
 	a.notePullFailure(i, status)
@@ -90,7 +90,7 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 	}
 	switch {
 	case !immediate:
-		m.pauseQueue(s, a, a.queue.delay)
+		m.pauseQueue(s, i.queue(), a.queue.delay)
 	case !a.queue.paused:
 		a.queue.until = s.Now() // for failedRecently
 	}
@@ -112,13 +112,15 @@ func (i *instance) wasNotLaunched(status *mesos.TaskStatus) bool {
 	return false
 }
 
-// pauseQueue delays the next launch.
-func (m *Marathon) pauseQueue(s *framework.Session, a *app, delay time.Duration) {
+// pauseQueue delays the next launch of an app or a member.
+func (m *Marathon) pauseQueue(s *framework.Session, q *demand, delay time.Duration) {
 	if delay == 0 {
 		return
 	}
+	a := q.app
 	a.queue.pause++
-	a.queue.paused, a.queue.until = true, s.Now().Add(delay)
+	a.queue.until = s.Now().Add(delay)
+	q.pause, q.paused, q.until = a.queue.pause, true, a.queue.until
 	m.queued.Set(a.id(), true)
 	s.After(delay, &pb.LaunchDue{AppId: a.id(), Pause: a.queue.pause})
 }
@@ -139,10 +141,15 @@ func seconds(n float64) time.Duration {
 }
 
 func (m *Marathon) launchDue(msg *pb.LaunchDue) {
-	if a := m.apps.Get(msg.AppId); a != nil && a.queue.pause == msg.Pause {
+	a := m.apps.Get(msg.AppId)
+	if a == nil {
+		return
+	}
+	if a.queue.pause == msg.Pause {
 		a.queue.paused = false
 		m.queued.Set(a.id(), true)
 	}
+	m.resumeMembers(a, func(q *demand) bool { return q.pause == msg.Pause })
 }
 
 func (m *Marathon) resetDelay(s *framework.Session, msg *pb.ResetDelay) {
@@ -158,6 +165,7 @@ func (m *Marathon) resetDelay(s *framework.Session, msg *pb.ResetDelay) {
 // resumeQueue ends the delay and resets the failures.
 func (m *Marathon) resumeQueue(a *app) {
 	a.queue.paused, a.queue.delay = false, 0
+	m.resumeMembers(a, func(*demand) bool { return true })
 	m.queued.Set(a.id(), true)
 }
 

@@ -47,8 +47,10 @@ func (m *Marathon) reclaimers(yield func(*demand) bool) {
 			}
 		}
 		for id := range r.byRank {
-			if !yield(m.apps.Get(id).queue) {
-				return
+			for _, d := range m.apps.Get(id).demands() {
+				if !yield(d) {
+					return
+				}
 			}
 		}
 	}
@@ -113,5 +115,5 @@ func (d *demand) isAdditional() bool {
 	for _, i := range d.peers() {
 		running += countTrue(i.state == mesos.TaskState_TASK_RUNNING)
 	}
-	return !d.isOneOff() && running > 0 && running >= int(d.definition().GetInstances())
+	return !d.isOneOff() && !d.isMember() && running > 0 && running >= int(d.definition().GetInstances())
 }

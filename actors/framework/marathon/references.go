@@ -98,7 +98,11 @@ func referencesOf(definition *pb.App) *references.Definition {
 	case isPod(definition):
 		return exposure.ReferencesOfPod(definition.Pod)
 	}
-	return exposure.ReferencesOfApp(definition)
+	found := exposure.ReferencesOfApp(definition)
+	if hasMembers(definition) {
+		found.Set = &references.Set{Size: uint32(definition.GetMembers()), MaxUnavailable: 1}
+	}
+	return found
 }
 
 // requireMaster refuses changes that could only be stored after the next subscription. All other requests would wait behind them.

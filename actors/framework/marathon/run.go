@@ -76,13 +76,14 @@ func runDefinition(of *pb.App, cmd string, args []string) *pb.App {
 		d.Cmd, d.Args = textOf(cmd), args
 	}
 	d.Instances, d.EveryAgent, d.Autoscale, d.Release, d.Tty = new(int32(1)), nil, nil, nil, nil
+	d.Members, d.MemberPolicy = nil, nil
 	d.PortDefinitions, d.HealthChecks, d.ReadinessChecks, d.Check = nil, nil, nil, nil
 	if c := d.Container; c != nil {
 		c.PortMappings = nil
 		c.Volumes = slices.DeleteFunc(c.Volumes, func(volume *pb.Volume) bool {
 			return slices.ContainsFunc(of.Container.Volumes, func(own *pb.Volume) bool {
 				path := own.GetContainerPath()
-				return belongsToInstance(own) && (volume.GetContainerPath() == path || volume.GetHostPath() == path)
+				return belongsToInstance(of, own) && (volume.GetContainerPath() == path || volume.GetHostPath() == path)
 			})
 		})
 		if c.Docker != nil {
@@ -107,8 +108,8 @@ func commandDefinition(of *pb.App, cmd string, args []string) *pb.App {
 }
 
 // belongsToInstance reports whether no other task can use a volume while an instance does.
-func belongsToInstance(volume *pb.Volume) bool {
-	return isUnnamed(volume) || isExclusive(volume)
+func belongsToInstance(a *pb.App, volume *pb.Volume) bool {
+	return isUnnamed(volume) || isExclusive(volume) || isNamed(volume) && hasMembers(a)
 }
 
 // addRun creates a run. settings contains its deployment, timeout and whether it is detached.

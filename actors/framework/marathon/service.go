@@ -70,16 +70,22 @@ func (m *Marathon) checkService(p *problems, c change) {
 	}
 }
 
-// serviceDefinition returns the definition that determines an app's names; nil if the app is not on the network.
+// isService reports whether the name of an app resolves. Members have their own names, and a common one only on request: unconnected
+// databases behind one name would split the writes.
+func isService(definition *pb.App) bool {
+	return sharedNetwork(definition) != nil && (!hasMembers(definition) || definition.GetMemberPolicy().GetCommonName())
+}
+
+// serviceDefinition returns the definition that determines an app's names; nil if the app is not a service.
 func (a *app) serviceDefinition() *pb.App {
 	for _, definition := range []*pb.App{a.current(), a.definition()} {
-		if sharedNetwork(definition) != nil {
+		if isService(definition) {
 			return definition
 		}
 	}
 	if a.record.GetServiceNumber() != 0 && !a.record.GetDeleted() { // The app may be leaving the network.
 		for _, i := range a.instances {
-			if definition := a.at(i.made.version); sharedNetwork(definition) != nil {
+			if definition := a.at(i.made.version); isService(definition) {
 				return definition
 			}
 		}
@@ -204,7 +210,7 @@ func (m *Marathon) lacksNetwork(d *demand, offer *mesos.Offer) bool {
 		return false
 	}
 	link := &m.services.link
-	return !link.Accepts(offer.GetAgentId().GetValue()) || link.Enabled() && !d.isOneOff() && d.app.record.GetServiceNumber() == 0
+	return !link.Accepts(offer.GetAgentId().GetValue()) || link.Enabled() && d.joinsService() && d.app.record.GetServiceNumber() == 0
 }
 
 // joinNetwork completes the container of a task or pod for the network "troupe". Without an instance, the container is

@@ -44,11 +44,7 @@ func (m *Marathon) taskOf(d *demand, i *instance, offer *mesos.Offer, taken reso
 	m.overrideImageUser(info, offer)
 	mountOwnVolumes(definition, i, info)
 	m.mountVolumes(definition, info, !d.isOneOff())
-	member := id
-	if d.isOneOff() {
-		member = ""
-	}
-	m.joinNetwork(info.Container, definition, member)
+	m.joinNetwork(info.Container, definition, ifText(d.joinsService(), id))
 	m.config.runByExecutor(definition, info)
 	if definition.GetConfined() {
 		admission.Confine(info)
@@ -73,11 +69,11 @@ func (m *Marathon) nextTask(s *framework.Session, a *app, offer *mesos.Offer, po
 	return m.instanceOf(s, a.queue, offer, ports, next)
 }
 
-// continues reports whether the app's next task can belong to the same instance. Instances with volumes are handled
-// separately.
+// continues reports whether the app's next task can belong to the same instance. Instances with volumes and members are
+// handled separately.
 func (i *instance) continues() bool {
 	definition := i.app.current()
-	return definition != nil && !i.stale(definition) && !resident(definition) && !isPod(definition)
+	return definition != nil && !i.stale(definition) && !resident(definition) && !isPod(definition) && !hasMembers(definition)
 }
 
 // releaseID makes the ID of an instance available to the next task after its task has ended by itself. Pods always get

@@ -29,6 +29,7 @@ func (c Config) validate(p *problems, a *pb.App) {
 	validateConstraints(p, a)
 	validateStrategies(p, a)
 	validateEveryAgent(p, a)
+	c.validateMembers(p, a)
 	c.validateAutoscale(p, a)
 	validateNetworks(p, a)
 	validatePorts(p, a)

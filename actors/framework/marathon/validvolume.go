@@ -52,7 +52,7 @@ func validatePersistent(p *problems, at string, a *pb.App, volume *pb.Volume) {
 	if disk.GetSingleWriter() && (disk.GetShared() || volume.GetMode() == "RO") {
 		p.add(at+"/persistent/singleWriter", "can't be used with 'shared: true' or the mode RO; set it in the one app that writes to the volume")
 	}
-	if a.GetInstances() > 1 && !disk.GetShared() {
+	if a.GetInstances() > 1 && !disk.GetShared() && a.Members == nil {
 		p.add("/instances", "expected at most 1, or 'shared: true' if several instances can use the volume %s at the same time", name)
 	}
 	if resident(a) {
@@ -70,9 +70,10 @@ func validatePodDisk(p *problems, at string, disk *pb.PersistentVolume) {
 }
 
 // checkNamedVolumes rejects the volumes that a change adds to an app if they can't be used as the definition says.
-func (m *Marathon) checkNamedVolumes(p *problems, c change) {
-	had, names := volumeNames(c.before), volumeNames(c.after)
-	for n, volume := range c.after.GetContainer().GetVolumes() {
+// after is one of the taskDefinitions of the change.
+func (m *Marathon) checkNamedVolumes(p *problems, c change, after *pb.App) {
+	had, names := volumeNames(c.before), volumeNames(after)
+	for n, volume := range after.GetContainer().GetVolumes() {
 		if !isNamed(volume) {
 			continue
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -39,7 +38,7 @@ func backupOf(name string, users []*app) (backup *pb.VolumeBackup) {
 	first := ""
 	for _, a := range users {
 		for _, volume := range a.definition().GetContainer().GetVolumes() {
-			if volume.GetPersistent().GetBackup() != nil && appid.Volume(a.id(), volume.Persistent.GetName()) == name && (backup == nil || a.id() < first) {
+			if volume.GetPersistent().GetBackup() != nil && slices.Contains(namesOfVolume(a.definition(), volume), name) && (backup == nil || a.id() < first) {
 				backup, first = volume.Persistent.Backup, a.id()
 			}
 		}

@@ -51,7 +51,7 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 		}
 		inherited, predecessor := m.recreationEffects(c, changes)
 		planned[n].PredecessorImage = predecessor.GetContainer().GetDocker().GetImage()
-		planned[n].Volumes = slices.Concat(planned[n].Volumes, m.unusedVolumeEffects(c), m.scalingEffects(c), m.hostEffects(c),
+		planned[n].Volumes = slices.Concat(planned[n].Volumes, m.unusedVolumeEffects(c), m.scalingEffects(c), memberEffects(c), m.hostEffects(c),
 			m.variableEffects(c.before, c.after), inherited, copies[n], releaseEffects(c), m.overlapEffects(c, planned[n].Restart))
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(volumeNames(c.before)))) {
 			if _, wrote := appdata.MountOf(c.before, name); !wrote && c.after != nil && m.volumes.Current(name).GetUsed() && !slices.Contains(volumeNames(c.after), name) {
@@ -110,9 +110,11 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 // or by constraints that exclude the host.
 func (m *Marathon) hostEffects(c change) (effects volumeWarnings) {
 	host := m.excludedHost(c)
-	if names := volumeNames(c.after); host != "" && len(names) > 0 && m.volumes.Current(names[0]).GetHost() == host {
-		effects.add(names[0], "can't start, because its constraints exclude %s, which has its volume %s", host, names[0])
-		host = ""
+	for _, name := range volumeNames(c.after) {
+		if host != "" && m.volumes.Current(name).GetHost() == host {
+			effects.add(name, "can't start, because its constraints exclude %s, which has its volume %s", host, name)
+			host = ""
+		}
 	}
 	if host != "" && resident(c.before) && resident(c.after) {
 		effects.add(c.id, "stays on %s, which has its volumes, although its constraints exclude that host", host)
@@ -171,7 +173,7 @@ func runsOnOneHost(a *pb.App) bool {
 			return strings.TrimPrefix(rule.field, "@") == "hostname" && slices.Contains(operators, rule.operator)
 		})
 	}
-	return (len(volumeNames(a)) > 0 || has("IS", "CLUSTER", "LIKE")) && !has("UNIQUE")
+	return (len(volumeNames(a)) > 0 && !hasMembers(a) || has("IS", "CLUSTER", "LIKE")) && !has("UNIQUE")
 }
 
 // hidingEffects warns of new mounts that hide a folder of a volume.

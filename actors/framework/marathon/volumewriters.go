@@ -139,7 +139,7 @@ func (m *Marathon) formerWriter(d *demand) string {
 		return ""
 	}
 	a := d.app
-	for _, mount := range appdata.Mounts(a.current()) {
+	for _, mount := range appdata.Mounts(d.definition()) {
 		g := m.volumes.Current(mount.Name)
 		if !m.volumes.Usable(g) {
 			return ""
@@ -152,7 +152,7 @@ func (m *Marathon) formerWriter(d *demand) string {
 				if i.agent.id.GetValue() != g.AgentId {
 					continue
 				}
-				theirs, writes := appdata.MountOf(other.at(i.made.version), mount.Name)
+				theirs, writes := appdata.MountOf(i.definition(), mount.Name)
 				then := definitionAt(a.record, i.made.version)
 				if _, wasPair := appdata.MountOf(then, mount.Name); writes && !(theirs.Shared && mount.Shared) && !(wasPair && then.GetInstances() > 0) {
 					return fmt.Sprintf("volume %s is still in use by an old instance of %s, which must stop first; see `troupe why %[2]s`", mount.Name, other.id())

@@ -63,7 +63,7 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 		Kind, Group, Version                       string
 		Definitions                                []json.RawMessage
 		Apps, Remove, Profiles, Secrets, Revocable []string
-		Rollback                                   bool
+		Rollback, Together                         bool
 		TimeoutSeconds                             float64
 	}
 	if !g.read(w, r, func(text []byte) error {
@@ -78,13 +78,16 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	case !isKnown:
 		sendError(w, http.StatusUnprocessableEntity, "kind: expected one of "+strings.Join(slices.Sorted(maps.Keys(operationKinds)), ", "))
 		return
+	case body.Together && kind != pb.StartOperation_RESTART:
+		sendError(w, http.StatusUnprocessableEntity, "together: only for an operation of the kind restart")
+		return
 	case body.Definitions != nil && !hasChanges, body.Remove != nil && kind != pb.StartOperation_APPLY:
 		sendError(w, http.StatusUnprocessableEntity, "An operation of the kind "+body.Kind+" can't have definitions or remove")
 		return
 	}
 	request := &pb.StartOperation{
 		Kind: kind, Apps: web.Convert(body.Apps, appid.Absolute), Remove: web.Convert(body.Remove, appid.Absolute), Group: body.Group, Version: body.Version,
-		Profiles: body.Profiles, Secrets: body.Secrets, Revocable: body.Revocable, Rollback: body.Rollback,
+		Profiles: body.Profiles, Secrets: body.Secrets, Revocable: body.Revocable, Rollback: body.Rollback, Together: body.Together,
 		Timeout: durationpb.New(time.Duration(min(max(body.TimeoutSeconds, 0), maxTimeoutSeconds) * float64(time.Second))),
 	}
 	var ok bool

@@ -28,7 +28,9 @@ func (p planner) leaveFormerNetworks(ctx context.Context, out io.Writer) error {
 		}
 		p.project.SetNetworkGroups(fields, p.project.FinalGroups[id])
 		if instances, isKnown := applied[id]; isKnown { // Another number would count as a change of the file.
-			fields["instances"] = instances
+			if fields["instances"] = instances; fields["members"] != nil && instances > 0 {
+				fields["members"] = instances
+			}
 		}
 		changes = append(changes, change{Kind: app, ID: id, definition: definition{fields: fields}})
 		definitions = append(definitions, fields)

@@ -175,7 +175,7 @@ func (p planner) existing(ctx context.Context) ([]definition, error) {
 		if service.Pod {
 			one.kind = pod
 		}
-		if apps.HasComputedInstances(one.fields) {
+		if apps.HasComputedInstances(one.fields) || one.fields["members"] != nil && instancesOf(one.fields) > 0 {
 			delete(one.fields, "instances")
 		}
 		found = append(found, one)

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -292,6 +293,8 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 			c.Action = create
 			if c.Note = count(instances, "instance"); service.After["everyAgent"] == true {
 				c.Note = "one instance on every agent"
+			} else if service.After["members"] != nil && instances > 0 {
+				c.Note = count(instances, "member")
 			}
 			if one.checkRemoved {
 				c.Note += "; the HEALTHCHECK of the image is ignored, because this cluster doesn't support it yet"
@@ -351,11 +354,13 @@ func without(all, others []string) []string {
 
 func distinct(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
 
-func isScaling(path string) bool { return path == "instances" || path == "scaling.instances" }
+func isScaling(path string) bool {
+	return path == "instances" || path == "members" || path == "scaling.instances"
+}
 
 // instancesOf returns the number of instances in a definition; -1: it has none.
 func instancesOf(definition map[string]any) int {
-	value := definition["instances"]
+	value := cmp.Or(definition["instances"], definition["members"])
 	if scaling, isPod := definition["scaling"].(map[string]any); isPod {
 		value = scaling["instances"]
 	}

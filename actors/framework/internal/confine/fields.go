@@ -49,7 +49,7 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 	"troupe.marathon.MemberPolicy":     {allowed: "shareHosts commonName"},
 	"troupe.marathon.Network":          {allowed: "mode name labels"},
 	"troupe.marathon.Parameter":        {allowed: "key value"},
-	"troupe.marathon.PersistentVolume": {allowed: "type size maxSize profileName constraints name shared noCopy backup"},
+	"troupe.marathon.PersistentVolume": {allowed: "type size maxSize profileName constraints name shared singleWriter noCopy backup"},
 	"troupe.marathon.VolumeBackup":     {allowed: "schedule keep off maxPauseSeconds", excluded: "live"}, // restic follows a link that replaces a folder while it reads.
 	"troupe.marathon.BackupRetention":  {allowed: "hours daily weekly monthly"},
 	"troupe.marathon.PortDefinition":   {allowed: "port protocol name labels"},

@@ -218,7 +218,7 @@ func (p *project) tiesOf(s *service) (ties []string) {
 	add("volume", writtenVolumes(s.Before, false)...)
 	for _, volume := range s.After.GetContainer().GetVolumes() {
 		if name := volume.GetPersistent().GetName(); name != "" {
-			add("volume", appid.Volume(s.target.Id, name))
+			add("volume", appid.Volumes(s.target.Id, name, s.After.GetMembers())...)
 		}
 	}
 	add("app", s.steps...)

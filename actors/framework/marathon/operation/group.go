@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -16,6 +18,10 @@ func (o *operation) addChanges(changes []*pb.AppChange) int32 {
 	part := &pb.Part{}
 	for _, change := range changes {
 		t := &pb.Target{Id: appid.Absolute(change.App.GetId()), Change: change}
+		if o.Request.Together { // The change takes the place of the restart.
+			t.Change = proto.CloneOf(change)
+			t.Change.Together = true
+		}
 		t.Retry = change.Kind == pb.AppChange_UPDATE && len(without(change.Fields, []string{"id", "instances"})) == 0
 		tag := imageOf(o.cluster.App(t.Id).GetApp()) + "@"
 		if t.Retry && !slices.Contains(change.Fields, "instances") &&
@@ -287,6 +293,9 @@ func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
 	if refused != nil {
 		return refused
 	}
+	if o.Request.Together && !slices.ContainsFunc(members, func(app *pb.AppStatus) bool { return app.App.GetMembers() > 0 }) {
+		return refuse(invalid, "Only apps with members can restart together; for others, use `troupe app stop` and `troupe app start`")
+	}
 	var previous []int32
 	if len(changes) > 0 {
 		previous = []int32{o.addChanges(changes)}
@@ -314,7 +323,7 @@ func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
 	for _, app := range members {
 		id, pod := app.App.GetId(), app.App.Pod != nil
 		if ids = append(ids, id); app.App.GetInstances() > 0 || isComputed(app.App) || o.Request.Group == "" && !slices.Contains(stopped, app) {
-			change := &pb.AppChange{App: reference(id, pod), Kind: pb.AppChange_RESTART}
+			change := &pb.AppChange{App: reference(id, pod), Kind: pb.AppChange_RESTART, Together: o.Request.Together}
 			previous = []int32{o.add(&pb.Part{Targets: []*pb.Target{{Id: id, Pod: pod, Change: change}}, After: previous})}
 		}
 	}

@@ -53,11 +53,14 @@ func (h History) BeforeScaling(version string) string {
 	return ""
 }
 
-// LastInstances returns the number of instances in the newest version that has any. It is 0 for a release step.
+// LastInstances returns the number of instances in the newest version that has any, or that of its members. It is 0 for a release step.
 func (h History) LastInstances() int32 {
 	for _, definition := range h.Versions {
 		if isReleaseStep(definition) {
 			break
+		}
+		if definition.GetMembers() > 0 {
+			return definition.GetMembers()
 		}
 		if definition.GetInstances() > 0 && !isComputed(definition) {
 			return definition.GetInstances()
@@ -94,7 +97,7 @@ func (h History) until(version string) History {
 func (h History) haveSameConfiguration(i, j int) bool {
 	bare := func(definition *pb.App) *pb.App {
 		definition = proto.CloneOf(definition)
-		definition.Version, definition.VersionInfo, definition.Instances, definition.Rules = nil, nil, nil, nil
+		definition.Version, definition.VersionInfo, definition.Instances, definition.Members, definition.Rules = nil, nil, nil, nil, nil
 		return definition
 	}
 	return proto.Equal(bare(h.Versions[i]), bare(h.Versions[j])) && !h.HasOtherImages(i, j)

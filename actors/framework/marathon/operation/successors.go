@@ -63,7 +63,7 @@ func takeover(removed, before, after *pb.App) Takeover {
 func writtenVolumes(a *pb.App, onlyUnshared bool) (names []string) {
 	for _, volume := range a.GetContainer().GetVolumes() {
 		if name := volume.GetPersistent().GetName(); name != "" && isWritable(volume) && !(onlyUnshared && volume.Persistent.GetShared()) {
-			names = append(names, appid.Volume(a.GetId(), name))
+			names = append(names, appid.Volumes(a.GetId(), name, a.GetMembers())...)
 		}
 	}
 	return names

@@ -40,6 +40,7 @@ type Request struct {
 	Secrets        []string `json:"secrets,omitempty"`
 	Revocable      []string `json:"revocable,omitempty"`
 	Rollback       bool     `json:"rollback,omitempty"`
+	Together       bool     `json:"together,omitempty"`
 	TimeoutSeconds float64  `json:"timeoutSeconds,omitempty"`
 
 	// RestoreSecrets is called before a rollback. It describes its result.

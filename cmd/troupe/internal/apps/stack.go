@@ -67,9 +67,11 @@ func newStackCommand(name, short string, run func(command *cobra.Command, way ma
 }
 
 func newAppRestartCommand() *cobra.Command {
-	var pull bool
+	var pull, together bool
 	command := newStackCommand("restart", "Replace all instances of an app", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
-		if pull {
+		if pull && together {
+			return cli.UsageError{Err: errors.New("--pull can't be used with --together")}
+		} else if pull {
 			return way.pullAndRestart(command, id, isGroup)
 		}
 		members, err := readMembers(command.Context(), way.api, id, isGroup)
@@ -80,6 +82,7 @@ func newAppRestartCommand() *cobra.Command {
 			return err
 		}
 		request := requestFor("restart", id, isGroup)
+		request.Together = together
 		if err := way.addPushedImages(command, &request, members); err != nil {
 			return err
 		}
@@ -90,6 +93,7 @@ func newAppRestartCommand() *cobra.Command {
 		return err
 	})
 	command.Flags().BoolVar(&pull, "pull", false, "ask the registry for the tag of the image, and restart only if the image has changed")
+	command.Flags().BoolVar(&together, "together", false, "stop all members of an app before any of them starts again")
 	return command
 }
 

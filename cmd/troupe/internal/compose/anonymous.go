@@ -51,7 +51,7 @@ func (p *Project) keepPaths(place string, app object, paths []string) {
 	} else if !found {
 		instances = max(instances, instancesOf(stored))
 	}
-	if instances > 1 || app["everyAgent"] == true || app["autoscale"] != nil || field(app, "upgradeStrategy", "canary") != nil {
+	if instances > 1 || app["members"] != nil || app["everyAgent"] == true || app["autoscale"] != nil || field(app, "upgradeStrategy", "canary") != nil {
 		p.note(place, "%s loses the files in %s at each restart, because it can have several instances", id, strings.Join(paths, " and "))
 		if stored != nil && len(anonymousPaths(stored)) == 0 { // The label would restart it without a benefit.
 			return

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path"
@@ -36,7 +37,7 @@ func count(n int, what string) string {
 
 // instancesOf returns the number of instances of an app; -1 if its definition has none.
 func instancesOf(app object) (n int) {
-	if _, err := fmt.Sscan(fmt.Sprint(app["instances"]), &n); err != nil {
+	if _, err := fmt.Sscan(fmt.Sprint(cmp.Or(app["instances"], app["members"])), &n); err != nil {
 		return -1
 	}
 	return n

@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // unsetVariable lists the variables of the image that the agent omits.
@@ -59,7 +60,7 @@ func (p *Project) convert(config types.ServiceConfig) {
 	for _, step := range []func(){
 		s.setProgram, s.setEnvironment, s.labelEntrypoint, s.setBuild, s.setPullPolicy, s.setParameters, s.setResources, s.setGPUs,
 		s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts, s.setVolumes, s.stayWithNeighbors, s.stayWithHostPaths, s.setFiles,
-		s.setInstances, s.setPlacement, s.setStrategy, s.setExtension, s.setAnonymousVolumes, s.checkTraefikLabels, s.checkLabelNames,
+		s.setInstances, s.setPlacement, s.setStrategy, s.setExtension, s.setMembers, s.setAnonymousVolumes, s.checkTraefikLabels, s.checkLabelNames,
 	} {
 		step()
 	}
@@ -514,6 +515,25 @@ func (s *composeService) setExtension() {
 		}
 	}
 	maps.DeleteFunc(s.app, isNull)
+}
+
+// setMembers completes a service whose extension has members. Their number replaces that of the replicas.
+func (s *composeService) setMembers() {
+	if s.app["members"] == nil {
+		return
+	}
+	if s.GetScale() > 1 {
+		s.invalid("x-troupe", "members replace replicas and scale; remove these")
+	} else if field(s.Extensions["x-troupe"], "instances") == nil && s.app["instances"] == 1 {
+		delete(s.app, "instances")
+	}
+	for _, volume := range listAt(s.container, "volumes") {
+		name, isNamed := field(volume, "persistent", "name").(string)
+		if folder := s.folders[appid.Under(s.Group, name)]; isNamed && folder != "" {
+			s.invalid("volumes", "each member starts with its own empty volume, which can't be filled from %s; put these files into the image, "+
+				"or mount each of them read-only", s.relative(folder))
+		}
+	}
 }
 
 func (s *composeService) checkLabelNames() {

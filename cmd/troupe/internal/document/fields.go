@@ -3,6 +3,7 @@ package document
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -31,16 +32,24 @@ func WrittenVolumes(id string, fields map[string]any) map[string]bool {
 	for _, volume := range ListAt(fields, "container", "volumes") {
 		name, isNamed := Field(volume, "persistent", "name").(string)
 		if mode, _ := Field(volume, "mode").(string); isNamed && !strings.EqualFold(mode, "RO") {
-			volumes[appid.Volume(id, name)] = Field(volume, "persistent", "shared") == true
+			for _, name := range appid.Volumes(id, name, membersOf(fields)) {
+				volumes[name] = Field(volume, "persistent", "shared") == true
+			}
 		}
 	}
 	return volumes
 }
 
+// membersOf returns 0 for an app without members.
+func membersOf(fields map[string]any) (members int32) {
+	fmt.Sscan(fmt.Sprint(fields["members"]), &members)
+	return members
+}
+
 // MountPath returns the first path at which an app has a named volume.
 func MountPath(id string, fields map[string]any, name string) string {
 	for _, volume := range ListAt(fields, "container", "volumes") {
-		if relative, isNamed := Field(volume, "persistent", "name").(string); isNamed && appid.Volume(id, relative) == name {
+		if relative, isNamed := Field(volume, "persistent", "name").(string); isNamed && slices.Contains(appid.Volumes(id, relative, membersOf(fields)), name) {
 			return path.Clean(fmt.Sprint(Field(volume, "containerPath")))
 		}
 	}

@@ -18,11 +18,13 @@ type Mount struct {
 	Index      int // in the volumes of the definition
 }
 
-// Mounts returns the named volumes to which an app can write.
+// Mounts returns the named volumes to which an app or one of its members can write.
 func Mounts(a *pb.App) (mounts []Mount) {
 	for i, volume := range a.GetContainer().GetVolumes() {
 		if disk := volume.Persistent; disk != nil && disk.Name != nil && volume.GetMode() != "RO" {
-			mounts = append(mounts, Mount{appid.Volume(a.GetId(), *disk.Name), path.Clean(volume.GetContainerPath()), disk.GetShared(), i})
+			for _, name := range appid.Volumes(a.GetId(), *disk.Name, a.GetMembers()) {
+				mounts = append(mounts, Mount{name, path.Clean(volume.GetContainerPath()), disk.GetShared(), i})
+			}
 		}
 	}
 	return mounts

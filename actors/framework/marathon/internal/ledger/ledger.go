@@ -251,6 +251,9 @@ func (l *Ledger) IsDestroyable(g *Entry) bool {
 // Returning returns the hosts whose agents haven't registered with the leading master yet.
 func (l *Ledger) Returning() []string { return l.report.GetReturning() }
 
+// Hosts returns all registered agents; nil if they are unknown or too many.
+func (l *Ledger) Hosts() []*wire.VolumeHost { return l.report.GetHosts() }
+
 // absent returns the hosts that may have unknown volumes. The master can give up waiting for them long before ReturnTimeout.
 func (l *Ledger) absent() []string { return slices.Concat(l.Returning(), l.report.GetUnreachable()) }
 

@@ -1,0 +1,261 @@
+package marathon
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// Members start as soon as they lack an instance, because they wait for each other. An update only chooses which member is next. The
+// master decides when it may stop, because it also knows the drains; see package sets.
+
+// memberSet is the state of an app whose current definition has members.
+type memberSet struct {
+	// queues contains a demand for each member, by number. The app's queue is their sum.
+	queues []*demand
+	// configuration is the target of the last update. broken contains the IDs of the tasks that weren't ready when it began, and
+	// unreached the versions of the other members that it hasn't asked to stop. A new leader begins the update again.
+	configuration string
+	broken        []string
+	unreached     map[int32]string
+}
+
+// isMember reports whether the demand is for the instance of one member.
+func (d *demand) isMember() bool { return d.purpose == forInstances && d.version != nil }
+
+// demands returns those for an app's instances that can be compared with offers.
+func (a *app) demands() []*demand {
+	if a.set == nil {
+		return []*demand{a.queue}
+	}
+	return slices.DeleteFunc(slices.Clone(a.set.queues), func(d *demand) bool { return !d.ready() })
+}
+
+// representative returns the demand whose reasons explain why d waits: that of the first waiting member, or d itself.
+func (d *demand) representative() *demand {
+	if d.app == nil || d != d.app.queue || len(d.app.demands()) == 0 {
+		return d
+	}
+	return d.app.demands()[0]
+}
+
+// queue returns the demand for an instance's successor. A member has its own, so that its failures don't delay the others.
+func (i *instance) queue() *demand {
+	if number, isMember := i.member(); isMember && i.app.set != nil && int(number) < len(i.app.set.queues) {
+		return i.app.set.queues[number]
+	}
+	return i.app.queue
+}
+
+// resumeMembers ends the delays of some members.
+func (m *Marathon) resumeMembers(a *app, selects func(*demand) bool) {
+	if a.set == nil {
+		return
+	}
+	for _, q := range a.set.queues {
+		if q.paused && selects(q) {
+			q.paused, m.role(q.version.GetRole()).more = false, true
+		}
+	}
+	m.markDirty(a.id())
+}
+
+// followMembers gives an app a queue for each member of its current definition.
+func (a *app) followMembers() {
+	count := memberCount(a.current())
+	if a.set == nil && count == 0 {
+		return
+	}
+	a.set = cmp.Or(a.set, &memberSet{})
+	for n := int32(len(a.set.queues)); n < count; n++ {
+		a.set.queues = append(a.set.queues, &demand{app: a, key: appid.Member(a.id(), n), number: n})
+	}
+	for _, removed := range a.set.queues[count:] {
+		removed.missing = 0 // for its claims
+	}
+	if a.set.queues = a.set.queues[:count]; count == 0 {
+		a.set, a.queue.paused = nil, false
+	}
+}
+
+// balanceMembers is the equivalent of compare for an app with members. It returns the number of members to launch.
+func (m *Marathon) balanceMembers(s *framework.Session, a *app) (launch int) {
+	current := a.current()
+	members := make([]*instance, current.GetInstances()) // by number; nil if it has no instance
+	for _, i := range slices.Clone(a.instances) {
+		if number, isMember := i.member(); isMember && int(number) < len(members) {
+			members[number] = i
+		} else {
+			m.decommission(s, i)
+		}
+	}
+	m.noteHealthyMembers(a)
+	m.updateMembers(s, a, members)
+
+	awaitsOthers := m.restartsTogether(a) && slices.ContainsFunc(a.instances, func(i *instance) bool { return i.stale(current) && !i.isUnreachable() })
+	for n, q := range a.set.queues {
+		if next := m.nextVersion(a, q.number); next.GetVersion() != q.version.GetVersion() {
+			q.version = memberDefinition(next, q.number)
+		}
+		wasMissing := q.missing > 0
+		q.want(s, countTrue(n < len(members) && members[n] == nil && !awaitsOthers))
+		if launch += q.missing; q.missing > 0 && !wasMissing { // Its host may have been declined for another member.
+			m.role(current.GetRole()).more = true
+		}
+	}
+	a.queue.paused = launch > 0 && len(a.demands()) == 0
+	return launch
+}
+
+// nextVersion returns the definition for the next task of a member. If a member ends before an update has reached it, and another one
+// isn't ready, it returns with its former version. Otherwise a faulty version would reach a majority.
+func (m *Marathon) nextVersion(a *app, number int32) *pb.App {
+	current, former := a.current(), a.at(a.set.unreached[number])
+	if former == nil || !m.isDeploying(a.id()) || a.set.configuration != configurationOf(current) || ready(a) >= int(current.GetMembers())-1 ||
+		former.GetRole() != current.GetRole() || former.GetConfined() != current.GetConfined() {
+		return current
+	}
+	return former
+}
+
+// restartsTogether reports whether the deployment of an app stops all its members before it starts any.
+func (m *Marathon) restartsTogether(a *app) bool {
+	return m.isDeploying(a.id()) && slices.Contains(m.locks[a.id()].record.Together, a.id())
+}
+
+// stopNotice is the time in which load balancers can withdraw a member whose stop is granted. Marathon then kills it earlier.
+const stopNotice = 30 * time.Second
+
+// updateMembers requests the stops that an update needs now, and withdraws all others.
+func (m *Marathon) updateMembers(s *framework.Session, a *app, members []*instance) {
+	var next []*instance
+	switch current := a.current(); {
+	case m.restartsTogether(a):
+		next = slices.DeleteFunc(slices.Clone(a.instances), func(i *instance) bool { return !i.stale(current) })
+	case m.isDeploying(a.id()):
+		next = a.nextToUpdate(members)
+	}
+	next = m.awaitPulls(s, a, next)
+	for _, i := range slices.Clone(a.instances) {
+		switch {
+		case !slices.Contains(next, i):
+			s.CancelStop(i.taskID)
+		case m.restartsTogether(a):
+			m.decommission(s, i)
+		default:
+			s.StopMember(i.taskID, framework.StopOptions{Notice: stopNotice})
+			delete(a.set.unreached, i.record.GetMember())
+			if !i.record.GetStopRequested() {
+				i.record.StopRequested = new(true)
+				m.keepInstance(i)
+			}
+		}
+	}
+}
+
+// nextToUpdate returns the outdated members that should stop now.
+//
+// Those that were broken before the update stop at once, because they may only recover together. All others wait until the updated
+// members are ready, even if they fail meanwhile: the new version may be the cause.
+func (a *app) nextToUpdate(members []*instance) (next []*instance) {
+	current, set := a.current(), a.set
+	isOutdated := func(i *instance) bool { return i != nil && i.stale(current) && !i.record.GetKilling() }
+	if set.configuration != configurationOf(current) {
+		set.configuration, set.broken, set.unreached = configurationOf(current), nil, map[int32]string{}
+		for _, i := range members {
+			if isOutdated(i) && !i.ready() {
+				set.broken = append(set.broken, i.taskID)
+			}
+		}
+	}
+	var unready, healthy *instance
+	isSettled := len(a.instances) == len(members)
+	for n, i := range members {
+		if i != nil && !i.stale(current) {
+			delete(set.unreached, int32(n))
+		}
+		switch {
+		case !isOutdated(i):
+			isSettled = isSettled && i != nil && i.ready()
+		case i.ready():
+			healthy, set.unreached[int32(n)] = i, i.made.version
+		case slices.Contains(set.broken, i.taskID):
+			next = append(next, i)
+		default:
+			unready, set.unreached[int32(n)] = i, i.made.version
+		}
+	}
+	if one := cmp.Or(unready, healthy); len(next) == 0 && isSettled && one != nil {
+		next = append(next, one)
+	}
+	return next
+}
+
+// StopChanged kills a member whose stop the master has granted.
+func (m *Marathon) StopChanged(s *framework.Session, taskID string, status framework.StopStatus) {
+	if i := m.instances[taskID]; i != nil && status.Granted {
+		m.decommission(s, i)
+		m.markDirty(i.app.id())
+		m.settle(s)
+	}
+}
+
+// placeMembers launches the waiting members on the offers of their hosts.
+func (m *Marathon) placeMembers(s *framework.Session, a *app, left *openOffers) {
+	for _, d := range a.demands() {
+		for _, on := range left.list {
+			found, why := m.fit(s, d, on.offer, on.room, on.all)
+			d.offers.count(s, on.offer, why)
+			a.queue.offers.count(s, on.offer, why)
+			if why != suits {
+				continue
+			}
+			d.missing--
+			a.queue.missing--
+			on.launched++
+			on.room, on.all = on.room.Subtract(found.taken), on.all.Subtract(found.taken)
+			on.tasks = append(on.tasks, m.launchMember(s, d, on.offer, found))
+			m.useClaim(on.offer.GetAgentId().GetValue(), d)
+			m.markDirty(a.id())
+			left.used(on, on.launched == m.config.LaunchesPerOffer)
+			break
+		}
+	}
+}
+
+// memberNotes names the member for which the update of an app waits.
+func (m *Marathon) memberNotes(s *framework.Session, a *app) []*pb.ScalingNote {
+	current := a.current()
+	isOutdated := func(i *instance) bool { return i.stale(current) && !i.record.GetKilling() }
+	if a.set == nil || !m.isDeploying(a.id()) || !slices.ContainsFunc(a.instances, isOutdated) {
+		return nil
+	}
+	note := func(text, advice string) []*pb.ScalingNote {
+		return []*pb.ScalingNote{scalingNote("member_awaited", "its update waits for "+text, advice)}
+	}
+	for _, i := range a.instances {
+		if status, _ := s.StopStatus(i.taskID); status.Obstacle != nil {
+			return note(status.Obstacle.Describe(), "")
+		} else if status.Error != "" {
+			return note("the master: "+status.Error, "")
+		}
+	}
+	for n, name := range memberNames(current) {
+		switch i := ordered.First(a.instances, func(i *instance) bool { return i.record.GetMember() == int32(n) }); {
+		case i == nil:
+			return note("the member "+name+", which has no task", "")
+		case i.isUnreachable():
+			return note("the member "+name+", whose host "+i.agent.host+" is unreachable", "")
+		case i.record.GetKilling():
+			return note("the member "+name+", which is being stopped", "")
+		case !i.ready() && !i.stale(current):
+			return note("the member "+name+", which isn't healthy yet", "If the new version is the cause, apply a corrected definition, or roll back.")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,262 @@
+package marathon
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// A member runs where its volumes are, so placing them places the member. Their records also determine how the member starts: that
+// must outlast the app's own record, and hold for volumes that Marathon has only found.
+
+// memberVolumes returns the absolute names of one member's volumes.
+func memberVolumes(set *pb.App, number int32) (names []string) {
+	for _, volume := range set.GetContainer().GetVolumes() {
+		if isNamed(volume) {
+			names = append(names, appid.Member(appid.Volume(set.GetId(), volume.Persistent.GetName()), number))
+		}
+	}
+	return names
+}
+
+// memberOn returns the definition with members among those of a volume's apps, and the number of its member; nil if it has none.
+func memberOn(name string, users []*app) (set *pb.App, number int32) {
+	for _, a := range users {
+		for n := range memberCount(a.definition()) {
+			if slices.Contains(memberVolumes(a.definition(), n), name) {
+				return a.definition(), n
+			}
+		}
+	}
+	return nil, 0
+}
+
+// definitionOn returns the latest definition of those of an app's tasks that would mount a volume.
+func (a *app) definitionOn(name string) *pb.App {
+	if set, number := memberOn(name, []*app{a}); set != nil {
+		return memberDefinition(set, number)
+	}
+	return a.definition()
+}
+
+// The values of TROUPE_MEMBER_STATE.
+const (
+	memberNew      = "new"
+	memberJoins    = "join"
+	memberRestored = "restored"
+)
+
+// memberState returns how a member should start. Only the first volumes of a set may found a database, and only until their member
+// has been healthy. A restore likewise counts only until then.
+func (m *Marathon) memberState(set *pb.App, number int32) string {
+	has := func(origin pb.VolumeRecord_Origin) bool {
+		return slices.ContainsFunc(memberVolumes(set, number), func(name string) bool { return m.volumes.Current(name).GetOrigin() == origin })
+	}
+	switch {
+	case has(pb.VolumeRecord_ARCHIVE):
+		return memberRestored
+	case has(pb.VolumeRecord_FOUNDING), !m.isFounded(set):
+		return memberNew
+	}
+	return memberJoins
+}
+
+// isFounded reports whether a volume of a set, in any generation, may contain a database.
+func (m *Marathon) isFounded(set *pb.App) bool {
+	return slices.ContainsFunc(volumeNames(set), func(name string) bool {
+		return slices.ContainsFunc(m.volumes.Of(name), func(g *pb.VolumeRecord) bool {
+			return g.Used && g.Origin != pb.VolumeRecord_FOUNDING && g.State != pb.VolumeRecord_DELETING && g.State != pb.VolumeRecord_DELETED
+		})
+	})
+}
+
+// beginMemberState is memberState for a launch. The first launch marks the volumes of all members, so that those that start late get
+// the same state.
+func (m *Marathon) beginMemberState(set *pb.App, number int32) string {
+	if !m.isFounded(set) {
+		for _, name := range volumeNames(set) {
+			m.changeOrigin(m.volumes.Current(name), pb.VolumeRecord_UNSPECIFIED, pb.VolumeRecord_FOUNDING)
+		}
+	}
+	return m.memberState(set, number)
+}
+
+// noteHealthyMembers ends the states new and restored for the members that are healthy, and new for one that was just removed.
+func (m *Marathon) noteHealthyMembers(a *app) {
+	for _, i := range a.instances {
+		number, isMember := i.member()
+		if !isMember || !i.runs() || !i.healthy() || i.record.GetWiped() {
+			continue
+		}
+		for _, name := range memberVolumes(a.at(i.made.version), number) {
+			if g := m.volumes.Current(name); g.GetAgentId() == i.agent.id.GetValue() {
+				m.changeOrigin(g, g.Origin, pb.VolumeRecord_UNSPECIFIED)
+			}
+		}
+		for _, name := range memberVolumes(a.current(), memberCount(a.current())) {
+			m.changeOrigin(m.volumes.Current(name), pb.VolumeRecord_FOUNDING, pb.VolumeRecord_UNSPECIFIED)
+		}
+	}
+}
+
+func (m *Marathon) changeOrigin(g *pb.VolumeRecord, from, to pb.VolumeRecord_Origin) {
+	if g != nil && g.Origin == from && from != to {
+		g.Origin = to
+		m.journal.Keep(keyVolume+g.Uuid, g)
+	}
+}
+
+// originOfRestore returns the origin of a generation that is filled from an archive. The app with members may not exist yet.
+func (m *Marathon) originOfRestore(name string) pb.VolumeRecord_Origin {
+	users := m.usersByVolume()[name]
+	if set, _ := memberOn(name, users); set == nil && len(users) > 0 {
+		return pb.VolumeRecord_UNSPECIFIED
+	}
+	return pb.VolumeRecord_ARCHIVE
+}
+
+// memberConstraints returns the constraints for the volumes of members.
+func memberConstraints(set *pb.App) []constraint {
+	if set.GetMemberPolicy().GetShareHosts() {
+		return constraintsOf(set)
+	}
+	return append(constraintsOf(set), constraint{field: "@hostname", operator: "UNIQUE"})
+}
+
+// placeOfMember returns a volume that determines the next host of a member; nil if it has none yet.
+func (m *Marathon) placeOfMember(set *pb.App, number int32) *pb.VolumeRecord {
+	for _, name := range memberVolumes(set, number) {
+		for _, g := range []*pb.VolumeRecord{m.volumes.Restoring(name), m.volumes.Current(name)} {
+			if g.GetAgentId() != "" && !g.Lost {
+				return g
+			}
+		}
+	}
+	return nil
+}
+
+// locationOf returns the location of a volume. If its agent is unknown, the result has only the host.
+func (m *Marathon) locationOf(g *pb.VolumeRecord) (at location, known bool) {
+	for _, host := range m.volumes.Hosts() {
+		if host.AgentId == g.AgentId {
+			return location{host.Host, host.Attributes, host.Domain}, true
+		}
+	}
+	if agent := m.agents[g.AgentId]; agent != nil {
+		return agent.location, true
+	}
+	if m.offered.Has(g.AgentId) {
+		return m.offered.Get(g.AgentId).location, true
+	}
+	return location{host: g.Host}, false
+}
+
+// otherMembers returns the locations of all placed members except one. complete is false if some of them have only the host.
+func (m *Marathon) otherMembers(set *pb.App, number int32) (others []location, complete bool) {
+	complete = true
+	for n := range memberCount(set) {
+		if g := m.placeOfMember(set, n); g != nil && n != number {
+			at, known := m.locationOf(g)
+			others, complete = append(others, at), complete && known
+		}
+	}
+	return others, complete
+}
+
+// spreadsMembers reports whether a new generation at a location keeps its member apart from the others. While the attributes of
+// another member's agent are unknown, only a client can choose the host.
+func (m *Marathon) spreadsMembers(g *pb.VolumeRecord, users []*app, at location) bool {
+	set, number := memberOn(g.Name, users)
+	if set == nil {
+		return true
+	}
+	others, complete := m.otherMembers(set, number)
+	needsAttributes := func(c constraint) bool { return !c.selectsAgents() && strings.TrimPrefix(c.field, "@") != "hostname" }
+	return allowedBy(memberConstraints(set), at, others, int(set.GetMembers())) &&
+		(complete || g.Host != "" || !slices.ContainsFunc(constraintsOf(set), needsAttributes))
+}
+
+const sharingAdvice = "or allow shared hosts with memberPolicy: {shareHosts: true}"
+
+// refuseMemberHost returns an error if a client chooses a host for a member's volume on which it could never be created.
+func (m *Marathon) refuseMemberHost(name, host string) *pb.Refused {
+	set, number := memberOn(name, m.usersByVolume()[name])
+	for n := range memberCount(set) {
+		if g := m.placeOfMember(set, n); g != nil && n != number && (host == g.Host || host == g.AgentId) && !set.GetMemberPolicy().GetShareHosts() {
+			return refuse(conflict, "Volume %s can't be on %s, which has the member %s; choose another host, %s", name, g.Host, memberName(set.GetId(), n), sharingAdvice)
+		}
+	}
+	return nil
+}
+
+// checkMemberHosts rejects members that share a host without permission, or for which the cluster has no host. If Marathon doesn't
+// know all hosts, their volumes wait instead.
+func (m *Marathon) checkMemberHosts(p *problems, c change) {
+	set := c.after
+	if c.before.GetMembers() >= set.GetMembers() && (!c.before.GetMemberPolicy().GetShareHosts() || set.GetMemberPolicy().GetShareHosts()) &&
+		slices.Equal(memberVolumes(c.before, 0), memberVolumes(set, 0)) {
+		return
+	}
+	var taken []location
+	var unplaced []string
+	for n, name := range memberNames(set) {
+		g := m.placeOfMember(set, int32(n))
+		if g == nil {
+			unplaced = append(unplaced, name)
+			continue
+		}
+		if !set.GetMemberPolicy().GetShareHosts() && m.sees(g.Name) && slices.ContainsFunc(taken, func(other location) bool { return other.host == g.Host }) {
+			p.add("/members", "the volume %s is on %s, like that of another member; move it with `troupe volume backup` and `troupe volume restore`, %s",
+				g.Name, g.Host, sharingAdvice)
+		}
+		at, _ := m.locationOf(g)
+		taken = append(taken, at)
+	}
+	if len(m.volumes.Hosts()) == 0 || len(m.volumes.Returning()) > 0 {
+		return
+	}
+	constraints := memberConstraints(set)
+	for _, name := range unplaced {
+		before := len(taken)
+		for _, host := range m.volumes.Hosts() {
+			if at := (location{host.Host, host.Attributes, host.Domain}); len(taken) == before && allowedBy(constraints, at, taken, int(set.GetMembers())) {
+				taken = append(taken, at)
+			}
+		}
+		if len(taken) == before {
+			advice := cmp.Or(ifText(len(set.Constraints) > 0, "or change the constraints"), sharingAdvice)
+			p.add("/members", "the cluster has hosts for only %d of %d members, and none for %s; add a host, %s", len(taken), set.GetMembers(), name, advice)
+			return
+		}
+	}
+}
+
+// memberEffects marks a change of the number of members in a plan, because Marathon can't inform the database.
+func memberEffects(c change) (effects volumeWarnings) {
+	before, after := c.before.GetMembers(), c.after.GetMembers()
+	switch last := max(before, after) - 1; {
+	case before == 0 || after == 0:
+	case after > before:
+		effects.add(appid.Member(c.id, last), "adds the member %s; the database must also add it, unless the member registers itself", memberName(c.id, last))
+	case after < before:
+		effects.add(appid.Member(c.id, last), "removes the member %s; remove it from the database first, which otherwise counts it as failed", memberName(c.id, last))
+	}
+	return effects
+}
+
+// describeMember adds the member of a volume to its status.
+func describeMember(status *pb.VolumeStatus, users []*app) {
+	if set, number := memberOn(status.Name, users); set != nil {
+		status.MemberOf, status.Member, status.MemberName = set.GetId(), &number, memberName(set.GetId(), number)
+	}
+}
+
+// separationText completes the conditions for the host of a new volume; empty unless it is a member's.
+func (m *Marathon) separationText(name string) string {
+	set, _ := memberOn(name, m.usersByVolume()[name])
+	return ifText(set != nil && !set.GetMemberPolicy().GetShareHosts(), fmt.Sprintf(", and has no other member of %s", set.GetId()))
+}
