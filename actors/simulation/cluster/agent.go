@@ -37,6 +37,7 @@ type agentHost struct {
 	machine  *machine.Machine
 	hostname string
 	router   *routerHost // nil without Options.Network
+	guard    *guard      // likewise
 	// saidDown means that an operator has reported the machine as down to the master. It may still be running, but
 	// unreachable.
 	saidDown bool
@@ -58,6 +59,7 @@ func (c *Cluster) addAgent(i int) *agentHost {
 	kinds[keeperKind] = keeperSpec(func() *simulation.Node { return h.Node }, "")
 	if c.Options.Network {
 		c.addRouter(h, kinds)
+		c.addGuard(h, kinds)
 	}
 	h.Node = c.World.AddNode(address(10, i, agentPort), kinds)
 	c.keep(h.Node)
@@ -69,11 +71,12 @@ func (c *Cluster) addAgent(i int) *agentHost {
 		config.ChecksPid = n.Spawn("checks", machine.Checks, nil).Text()
 		config.NodePid = n.Spawn("keeper", keeperKind, nil).Text()
 		if h.router != nil {
-			config.RouterPid = n.PID("router").Text()
+			config.RouterPid, config.GuardPid = n.PID("router").Text(), n.PID("guard").Text()
 		}
 		self := n.Spawn(agentName, agentKind, config)
 		if h.router != nil {
 			spawnRouter(n)
+			n.Spawn("guard", guardKind, nil)
 		}
 		n.Spawn("detector", coordination.DetectorKind, c.detectorConfig(self))
 	})

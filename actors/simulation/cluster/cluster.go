@@ -60,8 +60,9 @@ func New(options Options) (*Cluster, error) {
 		options.Recorders = append(options.Recorders, c.operations)
 	}
 	network := &networkChecker{cluster: c, removed: map[string]bool{}}
+	ports := &portChecker{cluster: c, terms: map[actors.PID]*portTerm{}}
 	if options.Network {
-		options.Recorders = append(options.Recorders, network)
+		options.Recorders = append(options.Recorders, network, ports)
 	}
 	if options.Quorum {
 		options.Recorders = append(options.Recorders, logRules{c})
@@ -93,6 +94,7 @@ func New(options Options) (*Cluster, error) {
 	}
 	if options.Network {
 		network.watch()
+		ports.watch()
 	}
 	if c.jobs != nil {
 		c.addChronos()

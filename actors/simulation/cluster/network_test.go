@@ -508,6 +508,11 @@ func TestNetworkChecksFindBugs(t *testing.T) {
 				}
 			}
 		}},
+		"port tables have not converged": {agentKind, func(msg actors.Message) { // Ports are never closed.
+			if change, ok := msg.(*wire.ChangePorts); ok {
+				change.Change.Ports = slices.DeleteFunc(change.Change.Ports, func(entry *routing.GroupPorts) bool { return len(entry.Ports) == 0 })
+			}
+		}},
 		"have not converged": {router.Kind, func(msg actors.Message) {
 			if apply, ok := msg.(*local.ApplyTable); ok {
 				apply.Change.RemovedMembers = nil
