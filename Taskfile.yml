@@ -66,7 +66,7 @@ tasks:
       - go run ./cmd/troupe local {{.CLI_ARGS}}
 
   lint:
-    desc: Check formatting, generated code, the released Go API, imports, the purity of actors and the types of the web UI; run vet and staticcheck
+    desc: Check formatting, generated code, the released Go API, imports, calls between nodes, the purity of actors and the types of the web UI; run vet and staticcheck
     cmds:
       - unformatted=$(gofmt -l .); echo "$unformatted"; test -z "$unformatted"
       - go vet {{.TOOLS}} ./...

@@ -1,7 +1,8 @@
 // Command lint checks rules that are specific to this repository:
 //
-//	imports  allowed dependencies between packages (docs/architecture.md)
-//	purity   domain actors don't use clocks, random numbers, goroutines, I/O or the order of maps
+//	channels  only listed files of daemons call other nodes outside the actors
+//	imports   allowed dependencies between packages (docs/architecture.md)
+//	purity    domain actors don't use clocks, random numbers, goroutines, I/O or the order of maps
 //
 // Run it as `go run ./cmd/lint ./...`. Each message contains the reason for the rule.
 package main
@@ -9,8 +10,9 @@ package main
 import (
 	"golang.org/x/tools/go/analysis/multichecker"
 
+	"github.com/troupe-project/troupe/cmd/lint/channels"
 	"github.com/troupe-project/troupe/cmd/lint/imports"
 	"github.com/troupe-project/troupe/cmd/lint/purity"
 )
 
-func main() { multichecker.Main(imports.Analyzer, purity.Analyzer) }
+func main() { multichecker.Main(channels.Analyzer, imports.Analyzer, purity.Analyzer) }
