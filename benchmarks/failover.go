@@ -61,7 +61,7 @@ func (e *environment) measureKills(ctx context.Context, election string, goal fl
 	defer agents.stop()
 	check(agents.hear(new(time.Duration)))
 	o := observer{offered: make(chan time.Time, 1000)}
-	go frameworks{Master: url}.subscribe(ctx, "observer", &o)
+	go pretend.Framework{Name: "observer", Master: url}.Run(ctx, &o)
 	o.await(ctx, time.Time{})
 
 	var offered, complete report.Sample

@@ -10,14 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rs/zerolog"
-
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/benchmarks/pretend"
 	"github.com/troupe-project/troupe/benchmarks/report"
-	"github.com/troupe-project/troupe/cluster/client"
-	"github.com/troupe-project/troupe/cmd/driver"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // frameworks run in their own process. They decline all offers, or launch tasks.
@@ -70,12 +65,13 @@ func (f frameworks) run(ctx context.Context) (performance, error) {
 	var running sync.WaitGroup
 	var done atomic.Int64
 	for i := range f.Count {
-		var scheduler framework.Scheduler = decliner{&done}
+		var scheduler framework.Scheduler = pretend.Decliner{Received: &done}
 		if f.Launch > 0 {
 			scheduler = &launcher{name: fmt.Sprintf("task-%d", i), finished: &done, free: f.Launch}
 		}
 		running.Go(func() {
-			if err := f.subscribe(ctx, fmt.Sprintf("framework-%d", i), scheduler); ctx.Err() == nil {
+			one := pretend.Framework{Name: fmt.Sprintf("framework-%d", i), Master: f.Master, Via: f.Via}
+			if err := one.Run(ctx, scheduler); ctx.Err() == nil {
 				cancel(fmt.Errorf("framework %d: %w", i, err))
 			}
 		})
@@ -84,30 +80,6 @@ func (f frameworks) run(ctx context.Context) (performance, error) {
 	defer cancel(nil)
 	rates, err := countPerSecond(ctx, &done, f.During)
 	return performance{rates, done.Load()}, err
-}
-
-// subscribe runs one framework until ctx ends.
-func (f frameworks) subscribe(ctx context.Context, name string, scheduler framework.Scheduler) error {
-	options := driver.Options{
-		Info: &mesos.FrameworkInfo{
-			User: new("root"), Name: &name, Roles: []string{"*"}, FailoverTimeout: new(time.Hour.Seconds()),
-			Capabilities: []*mesos.FrameworkInfo_Capability{
-				{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()},
-				{Type: mesos.FrameworkInfo_Capability_RESERVATION_REFINEMENT.Enum()},
-			},
-		},
-		Log: zerolog.Nop(),
-	}
-	switch f.Via {
-	case "protobuf":
-		options.HTTP = &client.Config{Masters: []string{f.Master}, Codec: client.Protobuf}
-	case "json":
-		options.HTTP = &client.Config{Masters: []string{f.Master}, Codec: client.JSON}
-	default:
-		options.Wire = f.Master
-	}
-	_, err := driver.Run(ctx, options, scheduler)
-	return err
 }
 
 // warmUp is the time between the first event and the measurement.
@@ -135,18 +107,6 @@ func countPerSecond(ctx context.Context, counter *atomic.Int64, during time.Dura
 	return rates, err
 }
 
-// decliner counts offers and declines them without a filter, so that the next allocation offers them again.
-type decliner struct{ received *atomic.Int64 }
-
-// Offers implements framework.Scheduler.
-func (d decliner) Offers(s *framework.Session, offers []*mesos.Offer) {
-	d.received.Add(int64(len(offers)))
-	s.DeclineFor(0, offers...)
-}
-
-// Update implements framework.Scheduler.
-func (decliner) Update(*framework.Session, *mesos.TaskStatus) {}
-
 // cluster is a master with simulated agents.
 type cluster struct {
 	master *daemon
@@ -154,7 +114,7 @@ type cluster struct {
 }
 
 func (e *environment) simulate(ctx context.Context, fleet pretend.Fleet, masterFlags ...string) *cluster {
-	raiseFileLimit(uint64(fleet.Agents + 4*otherFiles))
+	raiseFileLimit(uint64(fleet.Files() + 4*otherFiles))
 	master := e.startMaster(ctx, masterFlags...)
 	agents, _ := join(ctx, master, fleet)
 	return &cluster{master, agents}
@@ -168,12 +128,12 @@ func (c *cluster) stop() {
 // measureOffers measures frameworks that decline all offers of 5,000 agents every 5 ms.
 func measureOffers(ctx context.Context, e *environment) (measured []report.Measurement) {
 	for _, recording := range []bool{false, true} {
-		flags, suffix := []string{"--allocation_interval=5ms"}, ""
+		flags, suffix := []string{"--allocation_interval=" + pretend.AllocationInterval.String()}, ""
 		protocols := []struct{ name, via string }{{"native protocol", "native"}, {"HTTP with protobuf", "protobuf"}, {"HTTP with JSON", "json"}}
 		if recording {
 			flags, suffix, protocols = append(flags, "--trace="+filepath.Join(e.dir, "recording")), ", master with `--trace`", protocols[:1]
 		}
-		c := e.simulate(ctx, pretend.Fleet{Agents: 5000}, flags...)
+		c := e.simulate(ctx, pretend.Fleet{Agents: 5000, Complete: true}, flags...)
 		for _, protocol := range protocols {
 			p, note := frameworks{Via: protocol.via, Count: 4, During: e.lasting(10 * time.Second)}.measure(ctx, c, "offer")
 			m := report.Best("offers received, "+protocol.name+suffix, "offers/s", p.Rates)

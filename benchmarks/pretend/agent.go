@@ -17,6 +17,8 @@ import (
 // agentName is the actor name of real agents.
 const agentName = "agent(1)"
 
+const mesosVersion = "1.12.0"
+
 const (
 	// retry is the time after which an agent that was not admitted registers again.
 	retry = 10 * time.Second
@@ -24,7 +26,7 @@ const (
 	backoff = time.Second
 )
 
-// agent registers until it is admitted, answers pings, and reports every launched task as running, then as finished.
+// agent is a minimal agent. It registers until it is admitted, answers pings, and reports every launched task as running, then as finished.
 type agent struct {
 	fleet    Fleet
 	number   int
@@ -117,28 +119,30 @@ var capabilities = []*mesos.AgentInfo_Capability{
 
 func (a *agent) registration() actors.Message {
 	if a.fleet.Running == 0 && a.fleet.Completed == 0 {
-		return &wire.RegisterAgent{Agent: a.info(), Version: new("1.12.0"), AgentCapabilities: capabilities, TroupeVersion: new(version.Reported())}
+		return &wire.RegisterAgent{Agent: infoOf(a.number), Version: new(mesosVersion), AgentCapabilities: capabilities, TroupeVersion: new(version.Reported())}
 	}
 	return a.reregistration()
 }
 
-func (a *agent) info() *mesos.AgentInfo {
+func hostnameOf(number int) string { return fmt.Sprintf("agent-%05d.invalid", number) }
+
+func infoOf(number int) *mesos.AgentInfo {
 	return &mesos.AgentInfo{
-		Hostname: new(fmt.Sprintf("agent-%05d.example.com", a.number)), Port: new(int32(5051)),
+		Hostname: new(hostnameOf(number)), Port: new(int32(5051)),
 		Resources: offered(),
 		Attributes: []*mesos.Attribute{{
 			Name: new("rack"), Type: mesos.Value_TEXT.Enum(),
-			Text: &mesos.Value_Text{Value: new(fmt.Sprintf("rack-%03d", a.number/40))},
+			Text: &mesos.Value_Text{Value: new(fmt.Sprintf("rack-%03d", number/40))},
 		}},
 	}
 }
 
 func (a *agent) reregistration() *wire.ReregisterAgent {
-	info := a.info()
+	info := infoOf(a.number)
 	info.Id = a.id()
 	framework := a.framework()
 	msg := &wire.ReregisterAgent{
-		Agent: info, Version: new("1.12.0"), AgentCapabilities: capabilities, Frameworks: []*mesos.FrameworkInfo{framework},
+		Agent: info, Version: new(mesosVersion), AgentCapabilities: capabilities, Frameworks: []*mesos.FrameworkInfo{framework},
 		TroupeVersion: new(version.Reported()),
 	}
 	for i := range a.fleet.Running {

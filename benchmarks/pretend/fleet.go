@@ -3,7 +3,10 @@ package pretend
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
+	"net/netip"
+	"os"
 	"runtime"
 	"strings"
 	"time"
@@ -12,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/live"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/detector"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/transport"
@@ -25,6 +29,16 @@ type Fleet struct {
 	// changes.
 	Master string
 	Agents int
+	// Credential authenticates the agents; optional.
+	Credential *access.Credential
+
+	// Complete selects complete agents instead of minimal ones. They need a single master.
+	Complete bool
+	// TaskDuration is the time after which their tasks finish; nil: package machine interprets the commands.
+	TaskDuration *time.Duration
+
+	// The remaining fields apply to minimal agents. A launched task is running immediately, and finishes when this is acknowledged.
+
 	// Running and Completed are the numbers of tasks that each agent reports. If both are 0, agents register as new.
 	Running, Completed int
 	// Lasting means that launched tasks don't finish.
@@ -35,6 +49,14 @@ type Fleet struct {
 	// because this machine has only one disk. Each update is synced before it is sent, together with all other updates
 	// that are ready at that time.
 	WorkDir string
+}
+
+// Files returns the number of files that the agents keep open, if there is a single master.
+func (f Fleet) Files() int {
+	if f.Complete {
+		return 2 * f.Agents
+	}
+	return f.Agents
 }
 
 // atOnce is the maximum number of agents that register concurrently.
@@ -52,29 +74,26 @@ func (f Fleet) Join(ctx context.Context) (time.Duration, error) {
 		return 0, fmt.Errorf("%d agents exceed the number of loopback addresses", f.Agents)
 	}
 	// Create the nodes before the measurement, because this doesn't involve the master.
-	source, err := f.source()
+	common, err := f.share()
 	if err != nil {
 		return 0, err
 	}
-	var store *checkpoint.Store // for updates of all agents; nil: they aren't stored
-	if f.WorkDir != "" {
-		if store, err = checkpoint.Open(f.WorkDir, zerolog.Nop()); err != nil {
-			return 0, err
-		}
-	}
 	slots := make(chan struct{}, atOnce)
-	nodes := make([]*live.Node, f.Agents)
-	for i := range nodes {
-		if nodes[i], err = f.node(i, source, store, func() { <-slots }); err != nil {
+	if f.Complete { // They spend most of that time in their random delay.
+		slots = make(chan struct{}, 4*atOnce)
+	}
+	starts := make([]func() error, f.Agents)
+	for i := range starts {
+		if starts[i], err = f.prepare(i, common, func() { <-slots }); err != nil {
 			return 0, fmt.Errorf("agent %d: %w", i, err)
 		}
 	}
 	runtime.GC() // Otherwise, the garbage from creating the nodes could be collected during the measurement.
-	return f.admit(ctx, slots, nodes)
+	return f.admit(ctx, slots, starts)
 }
 
 // admit starts all agents, each of which occupies a slot until it is admitted, and returns how long this takes.
-func (f Fleet) admit(ctx context.Context, slots chan struct{}, nodes []*live.Node) (time.Duration, error) {
+func (f Fleet) admit(ctx context.Context, slots chan struct{}, starts []func() error) (time.Duration, error) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("not all of %d agents were admitted within %s", f.Agents, patience))
 	defer cancel()
@@ -85,7 +104,7 @@ func (f Fleet) admit(ctx context.Context, slots chan struct{}, nodes []*live.Nod
 			return 0, context.Cause(ctx)
 		}
 		if i < f.Agents {
-			if _, err := nodes[i].Spawn(agentName, "agent", nil); err != nil {
+			if err := starts[i](); err != nil {
 				return 0, fmt.Errorf("agent %d: %w", i, err)
 			}
 		}
@@ -93,49 +112,102 @@ func (f Fleet) admit(ctx context.Context, slots chan struct{}, nodes []*live.Nod
 	return time.Since(began), nil
 }
 
-// address returns the host:port of the i-th agent.
-func (f Fleet) address(i int) string {
-	n := i + 2
-	return fmt.Sprintf("127.%d.%d.%d:5051", n>>16, n>>8&255, n&255)
+// shared contains what all agents of a fleet use.
+type shared struct {
+	source election.Source
+	client *http.Client
+	wire   *access.Wire
+	store  *checkpoint.Store // for updates of minimal agents; nil: they aren't stored
+	// api responds to the master's checks of the agents' addresses. Its port is 0 until the first agent listens.
+	api  *http.Server
+	port uint16
 }
 
-// node creates the node of the i-th agent. It advertises a separate loopback address, because the master distinguishes
-// agents by their addresses. Nothing connects to this address.
-func (f Fleet) node(i int, source election.Source, store *checkpoint.Store, admitted func()) (*live.Node, error) {
-	link, err := transport.Listen(transport.Config{
-		Advertise: f.address(i), Kind: "agent", Allow: rules, Log: zerolog.Nop(),
-	})
+func (f Fleet) share() (s *shared, err error) {
+	s = &shared{client: &http.Client{Transport: &http.Transport{}}, api: &http.Server{Handler: health(), ReadHeaderTimeout: time.Minute}}
+	if f.queriesMasters() { // Each agent keeps its own connection for these requests, as real agents do.
+		s.client.Transport = &http.Transport{MaxIdleConnsPerHost: f.Agents}
+	}
+	if f.Credential != nil {
+		s.wire = &access.Wire{Own: access.NewProver(*f.Credential)}
+	}
+	if f.WorkDir != "" {
+		if s.store, err = checkpoint.Open(f.WorkDir, zerolog.Nop()); err != nil {
+			return nil, err
+		}
+	}
+	s.source, err = election.ParseSource(f.Master, election.SourceOptions{ManyClients: true, Client: s.client})
+	return s, err
+}
+
+func health() http.Handler {
+	routes := http.NewServeMux()
+	routes.HandleFunc("/health", func(http.ResponseWriter, *http.Request) {})
+	return routes
+}
+
+// queriesMasters reports whether the agents must detect the leader.
+func (f Fleet) queriesMasters() bool {
+	return strings.HasPrefix(f.Master, zookeeper.Scheme) || strings.Contains(f.Master, ",")
+}
+
+// address returns the host:port of the i-th agent. Each agent has a separate loopback address, because the master distinguishes
+// agents by their addresses. All have the port of the first one, so that the master's checks reach no other program. Further
+// minimal agents don't listen, to save files.
+func (s *shared) address(i int, listens bool) (string, error) {
+	n := i + 2
+	address := fmt.Sprintf("127.%d.%d.%d:%d", n>>16, n>>8&255, n&255, s.port)
+	if !listens {
+		return address, nil
+	}
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return "", err
+	}
+	go s.api.Serve(listener)
+	s.port = netip.MustParseAddrPort(listener.Addr().String()).Port()
+	return listener.Addr().String(), nil
+}
+
+// prepare creates the node of the i-th agent, and returns the function that starts its actors.
+func (f Fleet) prepare(i int, common *shared, admitted func()) (start func() error, err error) {
+	address, err := common.address(i, f.Complete || i == 0)
 	if err != nil {
 		return nil, err
 	}
-	node := live.NewNode(live.Config{Address: link.Address(), Log: zerolog.Nop()})
-	one := &agent{fleet: f, number: i, admitted: admitted}
-	if source == nil {
-		one.master = actors.PID{Name: "master", Address: f.Master}
+	link, err := transport.Listen(transport.Config{Advertise: address, Kind: "agent", Allow: rules, Access: common.wire, Log: zerolog.Nop()})
+	if err != nil {
+		return nil, err
 	}
-	if store != nil {
-		disk, err := node.Open("checkpoint", checkpoint.NewAdapter(store))
+	node := live.NewNode(live.Config{Address: link.Address(), Log: zerolog.Nop(), OnEndProcess: func(reason string) {
+		fmt.Fprintf(os.Stderr, "simulated agent %d: %s\n", i, reason)
+		os.Exit(1)
+	}})
+	if err := link.Serve(node.System(), nil, nil); err != nil {
+		return nil, err
+	}
+	follow := func() { detector.Follow(node.Messenger(), link, common.source, node.PID(agentName), zerolog.Nop()) }
+	if f.Complete {
+		spawn := f.prepareComplete(node, i, common.client, admitted)
+		return func() error {
+			defer follow()
+			return spawn()
+		}, nil
+	}
+	one := &agent{fleet: f, number: i, admitted: admitted, master: actors.PID{Name: "master", Address: f.Master}}
+	if f.queriesMasters() {
+		one.master, one.follow = actors.PID{}, follow
+	}
+	if common.store != nil {
+		disk, err := node.Open("checkpoint", checkpoint.NewAdapter(common.store))
 		if err != nil {
 			return nil, err
 		}
 		one.tasks.checkpoint = disk.Self()
 	}
 	node.Register("agent", actors.Spec{New: func(actors.Message) actors.Actor { return one }})
-	if err := link.Serve(node.System(), nil, nil); err != nil {
-		return nil, err
-	}
-	if source != nil {
-		one.follow = func() { detector.Follow(node.Messenger(), link, source, node.PID(agentName), zerolog.Nop()) }
-	}
-	return node, nil
-}
-
-// source returns the source from which agents detect the leader; nil if there is only one master.
-func (f Fleet) source() (election.Source, error) {
-	if !strings.HasPrefix(f.Master, zookeeper.Scheme) && !strings.Contains(f.Master, ",") {
-		return nil, nil
-	}
-	// Each agent keeps its own connection for these requests, as real agents do.
-	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: f.Agents}}
-	return election.ParseSource(f.Master, election.SourceOptions{ManyClients: true, Client: client})
+	return func() error {
+		_, err := node.Spawn(agentName, "agent", nil)
+		return err
+	}, nil
 }
