@@ -9,6 +9,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -54,7 +55,7 @@ func main() {
 func program() *cobra.Command {
 	o := &options{}
 	root := &cobra.Command{Use: "examples", Short: "Run an example framework", SilenceUsage: true}
-	root.PersistentFlags().StringVar(&o.master, "master", "127.0.0.1:5050", "master address: host:port")
+	root.PersistentFlags().StringVar(&o.master, "master", cmp.Or(os.Getenv("MESOS_MASTER"), "127.0.0.1:5050"), "master address: host:port; also from MESOS_MASTER")
 	root.PersistentFlags().BoolVar(&o.http, "http", false, "use the v1 scheduler API instead of Troupe's transport")
 	root.PersistentFlags().StringVar(&o.stateDir, "state_dir", "", "directory for the framework ID, to continue with the same tasks after a restart")
 	root.PersistentFlags().StringVar(&o.resources, "resources", "cpus:0.1;mem:32", "resources of each task")

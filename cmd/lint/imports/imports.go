@@ -60,6 +60,7 @@ var daemonSide = []string{
 	module + "isolation", module + "cluster/quorum", module + "cluster/balancer", module + "cluster/api$", module + "cluster/imagestore", module + "cmd/node",
 	module + "cluster/api/internal/snapshotapi", module + "cluster/api/internal/workloads",
 	module + "cmd/troupe/daemon", module + "cmd/troupe/migrate", module + "cmd/troupe/start", module + "cmd/troupe/internal/masterlog/disk",
+	module + "cmd/troupe/internal/benchmark", module + "benchmarks/pretend",
 }
 
 // clientRoots contains the packages of the client, apart from messages and actors, whose rules are stricter.

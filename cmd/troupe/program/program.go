@@ -121,7 +121,9 @@ func newRootCommand(line []string) *cobra.Command {
 			return slices.Concat(apply.Commands(), apps.Commands(), []*cobra.Command{volumes.NewCommand()}, jobs.Commands(), batch, images.Commands(), secret.Commands())
 		}},
 		{daemonsTitle, func() []*cobra.Command { return daemonCommands(line) }},
-		{"Debug and simulate:", func() []*cobra.Command { return []*cobra.Command{trace.NewCommand(), simulate.NewCommand()} }},
+		{"Debug and simulate:", func() []*cobra.Command {
+			return []*cobra.Command{trace.NewCommand(), simulate.NewCommand(), newBenchmarkCommand()}
+		}},
 	} {
 		if named, _, _ := root.Find(line); named != root {
 			break // The others can't run, and creating them takes a fifteenth of the start time.

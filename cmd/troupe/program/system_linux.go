@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/daemon"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/benchmark"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog/disk"
 	"github.com/troupe-project/troupe/cmd/troupe/migrate"
@@ -21,5 +22,7 @@ func prepareSystem(ctx context.Context) context.Context {
 }
 
 func daemonCommands(line []string) []*cobra.Command { return daemon.Commands(line) }
+
+func newBenchmarkCommand() *cobra.Command { return benchmark.NewCommand() }
 
 func newMigrateCommand() *cobra.Command { return migrate.NewCommand() }

@@ -19,4 +19,6 @@ func prepareSystem(ctx context.Context) context.Context {
 
 func daemonCommands([]string) []*cobra.Command { return daemonPlaceholders() }
 
+func newBenchmarkCommand() *cobra.Command { return needsLinux("benchmark") }
+
 func newMigrateCommand() *cobra.Command { return needsLinux("migrate") }
