@@ -38,8 +38,10 @@ type Sender struct {
 	Policy func() egress.Policy
 	Log    zerolog.Logger
 
-	finding atomic.Bool
-	tls     *tls.Config // nil: the host's certificate authorities
+	// finding is set during a search for problems, which writes nextFind.
+	finding  atomic.Bool
+	nextFind time.Time
+	tls      *tls.Config // nil: the host's certificate authorities
 }
 
 const (
@@ -58,7 +60,8 @@ const (
 func (s *Sender) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *alerts.FindProblems:
-		if s.finding.CompareAndSwap(false, true) {
+		if !s.finding.Load() && !time.Now().Before(s.nextFind) {
+			s.finding.Store(true)
 			go s.find(messenger, from, msg)
 		}
 	case *alerts.SendMessage: // The alerter sends one message at a time to each receiver.
@@ -85,7 +88,8 @@ func (s *Sender) find(messenger actors.Messenger, from actors.PID, request *aler
 		}
 		return nil
 	})
-	time.AfterFunc(min(findPause*time.Since(began), maxFindPause), func() { s.finding.Store(false) })
+	s.nextFind = time.Now().Add(min(findPause*time.Since(began), maxFindPause))
+	s.finding.Store(false)
 }
 
 // guard converts a panic to an error. The runtime only does this for Receive, not for the goroutines that it starts.

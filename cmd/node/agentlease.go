@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"time"
 
 	"github.com/rs/zerolog"
 
@@ -11,12 +10,10 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 )
 
-const leaseInterval = 2 * time.Second
-
 // renewLease keeps the tasks on the hosts' file system running while the agent has a master.
 func (n *Node) renewLease(agent *api.Agent, workDir string, log zerolog.Logger) {
 	n.background(func(ctx context.Context) {
-		for sleep.For(ctx, leaseInterval) {
+		for sleep.UntilNext(ctx, monitorInterval) {
 			if !agent.IsRegistered() {
 				continue
 			}

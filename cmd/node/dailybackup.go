@@ -60,19 +60,22 @@ func (f *front) storedState(ctx context.Context) (backup registry.Backup, err er
 	return backup, err
 }
 
+// firstBackupDelay lets agents and services register with a new cluster before its first backup.
+const firstBackupDelay = 5 * time.Second
+
 // keepDailyBackups runs until ctx ends. A failure is retried less often than a check, because it reads the whole state.
 func (f *front) keepDailyBackups(ctx context.Context, backups *dailyBackups) {
-	for delay := 5 * time.Second; sleep.For(ctx, delay); {
+	for sleep.For(ctx, firstBackupDelay); ctx.Err() == nil; sleep.UntilNext(ctx, monitorInterval) {
 		limited, cancel := context.WithTimeout(ctx, time.Minute)
 		err := backups.update(limited, time.Now())
 		cancel()
-		if delay = 5 * time.Second; err == nil || errors.Is(err, errNoState) || ctx.Err() != nil {
+		if err == nil || errors.Is(err, errNoState) || ctx.Err() != nil {
 			backups.failure.Store(nil)
 			continue
 		}
 		f.options.Log.Error().Err(err).Msg("failed to write the daily backup")
 		backups.failure.Store(&err)
-		delay = time.Minute
+		sleep.For(ctx, time.Minute)
 	}
 }
 

@@ -106,7 +106,7 @@ func (c containers) auditImages(ctx context.Context) {
 	if c.images != nil {
 		classifying.Go(func() { c.images.Classify(ctx) })
 	}
-	for sleep.For(ctx, time.Second) {
+	for sleep.UntilNext(ctx, monitorInterval) {
 		c.AuditImages(ctx)
 	}
 }

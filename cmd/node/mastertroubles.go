@@ -43,7 +43,7 @@ func (f *front) hostTroubles(q *ownQuorum) (found []*trouble.Trouble) {
 // shareTroubles passes the problems of this host to its member of the quorum, until ctx ends. It repeats them for a restarted member.
 func (f *front) shareTroubles(ctx context.Context, q *ownQuorum, member actors.PID) {
 	var shared []*trouble.Trouble
-	for sleep.For(ctx, monitorInterval) {
+	for sleep.UntilNext(ctx, monitorInterval) {
 		if found := f.hostTroubles(q); len(found)+len(shared) > 0 {
 			shared = found
 			f.node.runtime.Messenger().Send(member, &local.ProblemsFound{Troubles: found})

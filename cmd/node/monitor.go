@@ -71,7 +71,8 @@ func (r *running) end(deadline <-chan struct{}) []*trouble.Trouble {
 type finder func(context.Context) []*trouble.Trouble
 
 const (
-	// monitorInterval is the time between two checks.
+	// monitorInterval is the time between two checks. Other periodic work of a node uses it with sleep.UntilNext, because waking an
+	// idle process costs more than most checks.
 	monitorInterval = 4 * time.Second
 	// monitorTimeout is the time limit of a finder, so that an unavailable host doesn't delay the report of other
 	// problems.

@@ -40,9 +40,11 @@ func (s *snapshot) sessions() map[string]string {
 		}
 		sessions[name] = max(sessions[name], session)
 	}
-	away := map[string]bool{} // by ID
+	away := map[string]bool{} // contains the IDs of the disconnected agents
 	for _, a := range s.agents {
-		away[a.ID()] = !a.Fact.Connected || !s.silent[addressOf(a)].IsZero()
+		if !a.Fact.Connected || !s.silent[addressOf(a)].IsZero() {
+			away[a.ID()] = true
+		}
 		add("agent "+hostOf(a), !away[a.ID()], max(a.Fact.RegisteredTime, a.Fact.ReregisteredTime))
 	}
 	for _, info := range s.recovering {
@@ -53,6 +55,9 @@ func (s *snapshot) sessions() map[string]string {
 	}
 	for _, f := range s.registered {
 		add(observerOf(f), f.Fact.Connected, max(f.Fact.RegisteredTime, f.Fact.ReregisteredTime))
+		if len(away) == 0 {
+			continue
+		}
 		for _, task := range f.Tasks {
 			if away[task.GetAgentId().GetValue()] && appOf(task) != "" {
 				add("app "+appOf(task), false, 0)
