@@ -46,6 +46,7 @@ var benchmarks = []benchmark{
 	{"reregister", "agents with running tasks return to a restarted master", measureReregister},
 	{"failover", "the leading master is killed, with ZooKeeper and with the built-in quorum", measureFailover},
 	{"marathon", "Marathon with 10,000 apps, a single app, and a failover", measureMarathon},
+	{"platform", "the leader's CPU time and bytes per agent with 1,000 and 5,000 agents that run confined apps", measurePlatform},
 	{"batch", "the batch queue beside Slurm, with large arrays, and its preemption (root)", measureBatch},
 	{"teams", "the list of apps for users who are limited to some of 1,000 groups", measureTeams},
 	{"https", "the built-in proxy beside HAProxy, and a changed route among 1,000 domains", measureHTTPS},
@@ -121,10 +122,10 @@ func newCommand() *cobra.Command {
 	flags.BoolVar(&o.json, "json", false, "print JSON instead of tables")
 	flags.BoolVar(&o.write, "write", false, "update the results in benchmarks/README.md and README.md")
 	flags.StringVar(&o.binary, "binary", "", "troupe binary to measure (default: built from this tree)")
-	flags.IntVar(&o.agents, "agents", standard.agents, "number of agents in allocation, state and reregister")
+	flags.IntVar(&o.agents, "agents", standard.agents, "number of agents in allocation, state and reregister; platform has a tenth and a half of them")
 	flags.IntVar(&o.tasks, "tasks", standard.tasks, "number of running tasks in state, reregister, marathon and teams, and of waiting jobs in batch")
 	flags.IntVar(&o.imageSize, "image_size", standard.imageSize, "size of the unpacked image in pull and push, in MB")
-	flags.BoolVar(&o.brief, "brief", false, "shorten offers, tasks, state, failover, batch and webui, for many runs with --former")
+	flags.BoolVar(&o.brief, "brief", false, "shorten offers, tasks, state, failover, platform, batch and webui, for many runs with --former")
 	flags.StringVar(&o.former, "former", "", "troupe binary to compare with, in alternating runs")
 	flags.IntVar(&o.rounds, "rounds", 0, "number of alternating runs (default: 10 with --former; in peers, 3 to 9)")
 	flags.IntVar(&o.peers.instances, "instances", standardPeers.instances, "number of instances in peers; its other sizes are proportional")

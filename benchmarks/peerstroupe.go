@@ -19,6 +19,8 @@ const (
 	defaultsFolder = "cmd/package/files/defaults"
 	// refusedByFormer is a flag whose value commit 9d8de443 refuses. It only matters after a failover.
 	refusedByFormer = "agent_reregister_timeout"
+
+	servicePrincipal, serviceSecret = "troupe", "benchmark"
 )
 
 var serviceNames = []string{"master", "agent", "marathon"}
@@ -34,12 +36,9 @@ type services struct {
 }
 
 func startServices(ctx context.Context, settings machineSettings) manager {
-	const masterAddress, secret = "127.0.0.1:5050", "benchmark"
+	const masterAddress = "127.0.0.1:5050"
 	s := &services{machineSettings: settings, network: `{"mode": "container/bridge"}`}
-	check(os.MkdirAll(s.Dir+"/etc/troupe", 0o700))
-	check(os.WriteFile(s.Dir+"/etc/troupe/credential", []byte("troupe "+secret), 0o600))
-	check(os.WriteFile(s.Dir+"/etc/troupe/reader", []byte("reader "+secret), 0o600))
-	check(os.Setenv("MESOSPHERE_HTTP_CREDENTIALS", "troupe:"+secret))
+	writeCredentials(s.Dir)
 	s.master = s.start("master")
 	s.master.address = masterAddress
 	if bytes.Contains(must(os.ReadFile(s.Dir+"/master.yaml")), []byte("network_range")) {
@@ -48,7 +47,7 @@ func startServices(ctx context.Context, settings machineSettings) manager {
 	check(s.master.awaitGauge(ctx, "master/elected", 1))
 	s.agent = s.start("agent", "--resources=cpus:128;mem:65536", "--docker_registry="+s.Images, "--cgroups_root="+s.Cgroup)
 	s.marathon = marathon{s.start("marathon", append(s.clientFlags(), "--work_dir="+s.Dir+"/marathon")...)}
-	s.marathon.address = "troupe:" + secret + "@127.0.0.1:8080"
+	s.marathon.address = servicePrincipal + ":" + serviceSecret + "@127.0.0.1:8080"
 	check(eventually(ctx, 10*time.Millisecond, "Marathon", func() error {
 		if _, err := s.marathon.request(ctx, http.MethodGet, "/v2/apps", ""); err != nil {
 			return fmt.Errorf("%w; log: %s", err, s.marathon.tail())
@@ -66,16 +65,30 @@ func (s *services) clientFlags() []string {
 	return []string{"--master=" + s.master.address, "--credential=" + s.Dir + "/etc/troupe/credential"}
 }
 
-// start runs a daemon with the defaults of its service. They are its configuration file, so that it ignores that of the host.
+// start runs a daemon with the defaults of its service.
 func (s *services) start(name string, flags ...string) *daemon {
+	return s.startProcess(name, exec.Command(s.Troupe, append([]string{name, "--config=" + writeDefaults(s.Troupe, name, s.Dir), "--hostname=127.0.0.1"}, flags...)...))
+}
+
+// writeCredentials creates the credentials of the services below root, and returns the file with the one that may change the cluster.
+func writeCredentials(root string) string {
+	check(os.MkdirAll(root+"/etc/troupe", 0o700))
+	check(os.WriteFile(root+"/etc/troupe/credential", []byte(servicePrincipal+" "+serviceSecret), 0o600))
+	check(os.WriteFile(root+"/etc/troupe/reader", []byte("reader "+serviceSecret), 0o600))
+	check(os.Setenv("MESOSPHERE_HTTP_CREDENTIALS", servicePrincipal+":"+serviceSecret))
+	return root + "/etc/troupe/credential"
+}
+
+// writeDefaults returns a file with the defaults of a service. It is for --config, so that the daemon ignores the file of the host.
+func writeDefaults(troupe, name, root string) string {
 	defaults, err := os.ReadFile(filepath.Join(defaultsFolder, name+".yaml"))
 	if err != nil {
 		check(fmt.Errorf("run this benchmark in the root of the repository: %w", err))
 	}
-	file := filepath.Join(s.Dir, name+".yaml")
-	help := must(exec.Command(s.Troupe, name, "--help").Output())
-	check(os.WriteFile(file, []byte(adaptDefaults(string(defaults), string(help), s.Dir)), 0o600))
-	return s.startProcess(name, exec.Command(s.Troupe, append([]string{name, "--config=" + file, "--hostname=127.0.0.1"}, flags...)...))
+	file := filepath.Join(root, name+".yaml")
+	help := must(exec.Command(troupe, name, "--help").Output())
+	check(os.WriteFile(file, []byte(adaptDefaults(string(defaults), string(help), root)), 0o600))
+	return file
 }
 
 // adaptDefaults moves all paths below root, and omits the flags that are not in the help of a former version.
