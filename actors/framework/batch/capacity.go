@@ -68,7 +68,7 @@ func (q *queue) expectedAgents(yield func(*pb.Capacity_Agent) bool) {
 // misfit returns why an item of a job wouldn't start even if these agents were idle; empty if it would, or if no agent is known.
 func (q *queue) misfit(j *job, agents iter.Seq[*pb.Capacity_Agent]) string {
 	spec, need := j.spec(), j.shape().size
-	for _, quota := range q.quotas {
+	for _, quota := range q.versions.GetQuotas() {
 		for i, name := range sizeNames {
 			total := need[i].Float() * float64(spec.Tasks)
 			if limit := quota.Limits[name]; quota.Role == j.role() && limit != nil && resources.FromFloat(total) > resources.FromFloat(limit.GetValue()) {
@@ -79,6 +79,10 @@ func (q *queue) misfit(j *job, agents iter.Seq[*pb.Capacity_Agent]) string {
 	switch fitting := j.fittingTasks(agents, nil); {
 	case fitting == int(spec.Tasks) || len(q.capacity.GetAgents()) == 0:
 		return ""
+	case j.missingHost(agents) != "":
+		return fmt.Sprintf("no agent has the host name %q; `troupe agents` shows their names", j.missingHost(agents))
+	case j.hosts.key != "":
+		return fmt.Sprintf("the hosts that it allows have room for %d of its %d tasks with %v", fitting, spec.Tasks, j.need().Quantities())
 	case fitting == 0:
 		return fmt.Sprintf("no agent has %v; `troupe agents` shows their sizes", j.need().Quantities())
 	default:
@@ -98,14 +102,19 @@ func (q *queue) crowding(j *job) string {
 
 // fittingTasks returns how many tasks of an item fit on the agents, without the resources that are taken on each.
 func (j *job) fittingTasks(agents iter.Seq[*pb.Capacity_Agent], taken map[string]size) (fitting int) {
+	choice := hostChoice{hostRules: j.hosts}
 	for agent := range agents {
-		free := sizeOf(agent.Cpus, agent.Mem, agent.Gpus)
-		for i, amount := range taken[agent.Id] {
-			free[i] = max(0, free[i]-amount)
-		}
-		if fitting += j.tasksOn(agent.Id, free); fitting >= int(j.spec().Tasks) {
+		if fitting += choice.take(agent.Host, j.tasksOn(agent.Id, agent.Host, spare(agent, taken))); fitting >= int(j.spec().Tasks) {
 			return int(j.spec().Tasks)
 		}
 	}
 	return fitting
+}
+
+func spare(agent *pb.Capacity_Agent, taken map[string]size) size {
+	free := sizeOf(agent.Cpus, agent.Mem, agent.Gpus)
+	for i, amount := range taken[agent.Id] {
+		free[i] = max(0, free[i]-amount)
+	}
+	return free
 }

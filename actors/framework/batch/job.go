@@ -19,6 +19,7 @@ type job struct {
 	progress   *pb.Progress
 	bytes      int // of the submission
 	array      pb.Array
+	hosts      hostRules
 	items      map[uint32]*pb.Item // by index
 	// requeued contains the indexes of the items whose state is WAITING.
 	requeued ordered.Map[uint32, bool]
@@ -39,6 +40,7 @@ func newJob(submission *pb.Submission) (*job, error) {
 	array, err := pb.ParseArray(submission.GetJob().GetArray())
 	return &job{
 		submission: submission, bytes: proto.Size(submission), progress: &pb.Progress{}, array: array, items: map[uint32]*pb.Item{}, untouched: array.Len(),
+		hosts: hostRulesOf(submission.Job),
 	}, err
 }
 
@@ -147,6 +149,7 @@ func (q *queue) reviewJobs(s *framework.Session) {
 		case !j.state().Ended():
 			j.progress.Ended = 0
 			q.ended.Delete(id)
+			q.wakeDependentsOfItems(j)
 		case j.progress.Ended == 0:
 			j.progress.Ended = now(s)
 			q.ended.Set(id, j)
@@ -159,13 +162,39 @@ func (q *queue) reviewJobs(s *framework.Session) {
 	}
 }
 
+// wakeDependentsOfItems reviews the jobs that await an ended item of an active job.
+func (q *queue) wakeDependentsOfItems(j *job) {
+	isDecided := func(d *pb.Dependency) bool { return d.Job == j.id() && d.Index != nil && j.stateFor(d).Ended() }
+	for _, id := range j.dependents {
+		if dependent := q.jobs.Get(id); dependent != nil && dependent.progress.Canceled == "" && slices.ContainsFunc(dependent.progress.Awaited, isDecided) {
+			q.changed(dependent)
+		}
+	}
+}
+
+// stateFor returns the state of the job, or of its item that a dependency names.
+func (j *job) stateFor(d *pb.Dependency) pb.State {
+	if d.Index != nil {
+		return j.item(*d.Index).State
+	}
+	return j.state()
+}
+
+// nameOf returns the ID of the job or item that a dependency awaits.
+func nameOf(d *pb.Dependency) string {
+	if d.Index != nil {
+		return fmt.Sprintf("%d_%d", d.Job, *d.Index)
+	}
+	return fmt.Sprint(d.Job)
+}
+
 // resolveDependencies removes the dependencies that are met, and cancels the job if one can't be met any more.
 func (q *queue) resolveDependencies(s *framework.Session, j *job) {
 	if j.progress.Canceled != "" {
 		return
 	}
 	j.progress.Awaited = slices.DeleteFunc(j.progress.Awaited, func(d *pb.Dependency) bool {
-		return q.obstacle(d) == "" && q.jobs.Get(d.Job).state().Ended()
+		return q.obstacle(d) == "" && q.jobs.Get(d.Job).stateFor(d).Ended()
 	})
 	for _, d := range j.progress.Awaited {
 		if obstacle := q.obstacle(d); obstacle != "" {
@@ -181,11 +210,11 @@ func (q *queue) obstacle(d *pb.Dependency) string {
 	switch parent := q.jobs.Get(d.Job); {
 	case parent == nil:
 		return fmt.Sprintf("it depends on job %d, which is no longer stored", d.Job)
-	case !parent.state().Ended():
-	case d.Condition == pb.Dependency_SUCCESS && parent.state() != pb.State_SUCCEEDED:
-		return fmt.Sprintf("it depends on job %d, which has not succeeded", d.Job)
-	case d.Condition == pb.Dependency_FAILURE && parent.state() == pb.State_SUCCEEDED:
-		return fmt.Sprintf("it depends on a failure of job %d, which has succeeded", d.Job)
+	case !parent.stateFor(d).Ended():
+	case d.Condition == pb.Dependency_SUCCESS && parent.stateFor(d) != pb.State_SUCCEEDED:
+		return fmt.Sprintf("it depends on job %s, which has not succeeded", nameOf(d))
+	case d.Condition == pb.Dependency_FAILURE && parent.stateFor(d) == pb.State_SUCCEEDED:
+		return fmt.Sprintf("it depends on a failure of job %s, which has succeeded", nameOf(d))
 	}
 	return ""
 }

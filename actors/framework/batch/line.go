@@ -57,6 +57,8 @@ type shape struct {
 	spread bool
 	// avoider is the ID of a job that avoids agents.
 	avoider uint32
+	// hosts is the key of the job's rules for hosts.
+	hosts string
 }
 
 // maxLines limits the lines that deployers create in a role, because each offer is compared with all of them.
@@ -81,7 +83,7 @@ func (j *job) role() string { return cmp.Or(topLevel(j.spec().Group)[1:], resour
 
 func (j *job) shape() shape {
 	spec := j.spec()
-	result := shape{size: sizeOf(spec.Cpus, spec.Mem, float64(spec.Gpus)), tasks: spec.Tasks, spread: spec.Spread && spec.Tasks > 1}
+	result := shape{size: sizeOf(spec.Cpus, spec.Mem, float64(spec.Gpus)), tasks: spec.Tasks, spread: spec.Spread && spec.Tasks > 1, hosts: j.hosts.key}
 	if len(j.progress.Avoided) > 0 {
 		result.avoider = j.id()
 	}
@@ -89,9 +91,9 @@ func (j *job) shape() shape {
 }
 
 // tasksOn returns how many tasks of an item fit into some resources of an agent.
-func (j *job) tasksOn(agent string, free size) int {
+func (j *job) tasksOn(agent, host string, free size) int {
 	switch need := j.shape(); {
-	case slices.Contains(j.progress.Avoided, agent):
+	case slices.Contains(j.progress.Avoided, agent), !j.hosts.allows(host):
 		return 0
 	case need.spread:
 		return free.holds(need.size, 1)

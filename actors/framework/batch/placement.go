@@ -25,7 +25,14 @@ const (
 )
 
 // weight estimates the memory for the tasks of an attempt. It allows about 10,000 small tasks within maxRunning.
-func (j *job) weight() int { return (6<<10 + j.bytes) * int(j.spec().Tasks) }
+func (j *job) weight() int { return j.taskWeight(0) + j.taskWeight(1)*int(j.spec().Tasks-1) }
+
+func (j *job) taskWeight(rank int) int {
+	if j.idles(rank) {
+		return 6<<10 + j.bytes - len(j.spec().Script)
+	}
+	return 6<<10 + j.bytes
+}
 
 // room contains the offers from one agent during a turn.
 type room struct {
@@ -36,6 +43,7 @@ type room struct {
 }
 
 func (r *room) agent() string { return r.offers[0].GetAgentId().GetValue() }
+func (r *room) host() string  { return r.offers[0].GetHostname() }
 
 // Offers implements framework.Scheduler.
 func (q *queue) Offers(s *framework.Session, offers []*mesos.Offer) {
@@ -133,11 +141,12 @@ func (q *queue) startItems(s *framework.Session, j *job, rooms []*room) (started
 		for len(rooms) > 0 && j.tasksIn(rooms[0]) == 0 {
 			rooms = rooms[1:]
 		}
+		choice := hostChoice{hostRules: j.hosts}
 		for i, missing := 0, int(j.spec().Tasks); missing > 0; i++ {
 			if i == len(rooms) {
 				return started
 			}
-			for range min(missing, j.tasksIn(rooms[i])) {
+			for range min(missing, choice.take(rooms[i].host(), j.tasksIn(rooms[i]))) {
 				chosen, missing = append(chosen, rooms[i]), missing-1
 			}
 		}
@@ -154,7 +163,7 @@ func (q *queue) startItems(s *framework.Session, j *job, rooms []*room) (started
 // that precedes such a name.
 func numberedFirst(a, b *room) int {
 	order := func(r *room) int {
-		name := r.offers[0].GetHostname()
+		name := r.host()
 		if number := strings.TrimLeftFunc(name, unicode.IsLetter); number != name && number != "" && strings.TrimFunc(number, unicode.IsDigit) == "" {
 			return 0
 		}
@@ -167,7 +176,7 @@ func (j *job) tasksIn(r *room) int {
 	if r.weight > maxLaunched {
 		return 0
 	}
-	return j.tasksOn(r.agent(), size{r.left.CPUs(), r.left.Mem(), r.left.GPUs()})
+	return j.tasksOn(r.agent(), r.host(), size{r.left.CPUs(), r.left.Mem(), r.left.GPUs()})
 }
 
 // start begins an attempt of a job's next item, with a task in each of the rooms.
@@ -176,7 +185,7 @@ func (q *queue) start(s *framework.Session, j *job, rooms []*room) {
 	item = &pb.Item{Index: item.Index, Attempts: item.Attempts + 1, Failures: item.Failures}
 	j.items[item.Index], j.progress.Started = item, cmp.Or(j.progress.Started, now(s))
 	for _, r := range rooms {
-		item.Tasks = append(item.Tasks, &pb.Task{AgentId: r.agent(), Host: strings.ToValidUTF8(r.offers[0].GetHostname(), "?")})
+		item.Tasks = append(item.Tasks, &pb.Task{AgentId: r.agent(), Host: strings.ToValidUTF8(r.host(), "?")})
 	}
 	tasks := make([]*mesos.TaskInfo, len(rooms))
 	for rank := range rooms {
@@ -190,7 +199,7 @@ func (q *queue) start(s *framework.Session, j *job, rooms []*room) {
 	}
 	for rank, r := range rooms {
 		r.left, r.tasks = r.left.Subtract(need), append(r.tasks, tasks[rank])
-		r.weight += j.weight() / len(rooms)
+		r.weight += j.taskWeight(rank)
 	}
 	q.setState(j, item, pb.State_RUNNING)
 	q.watch(s, attempt{j, item.Index})

@@ -46,12 +46,13 @@ type queue struct {
 	config              Config
 	restored, connected bool
 
-	lastID uint32
-	jobs   ordered.Map[uint32, *job] // in the order of their IDs
-	ended  ordered.Map[uint32, *job] // in the order of their ends
-	dirty  ordered.Map[uint32, *job] // changed in this turn
-	byKey  map[string]*job           // see submissionKey
-	alike  map[string]*alikeJobs     // see referencesOf
+	lastID, usedNumbers uint32
+
+	jobs  ordered.Map[uint32, *job] // in the order of their IDs
+	ended ordered.Map[uint32, *job] // in the order of their ends
+	dirty ordered.Map[uint32, *job] // changed in this turn
+	byKey map[string]*job           // see submissionKey
+	alike map[string]*alikeJobs     // see referencesOf
 	// attempts contains the running items, by pb.AttemptID.
 	attempts ordered.Map[string, attempt]
 	// stored is the size of the jobs in each group, including its subgroups.
@@ -72,9 +73,9 @@ type queue struct {
 	// rolesChanged means that the master may not know the current roles.
 	rolesChanged bool
 	capacity     *pb.Capacity
-	total        size                // of the capacity
-	sightings    map[string]sighting // by the ID of the agent
-	quotas       []*local.RoleQuota
+	total        size                   // of the capacity
+	sightings    map[string]sighting    // by the ID of the agent
+	versions     *local.ClusterVersions // with the quotas
 	// services contains what other frameworks use on each agent, and lastEnds when an attempt has recently ended there.
 	services map[string]size
 	lastEnds map[string]float64
@@ -166,7 +167,7 @@ func (q *queue) Refused(s *framework.Session, call schedulerv1.Call_Type, reason
 func (q *queue) Receive(s *framework.Session, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *local.ClusterVersions:
-		q.quotas = msg.Quotas
+		q.versions = msg
 	case *pb.Capacity:
 		q.setCapacity(s, msg)
 	case *local.DeadlineDue:

@@ -38,6 +38,7 @@ func (q *queue) request(s *framework.Session, msg actors.Message) actors.Message
 		j         *job
 		refused   *pb.Refused
 		withItems bool
+		id        uint32
 	)
 	switch msg := msg.(type) {
 	case *pb.FindMetrics: // The gateway requires a level in /.
@@ -46,11 +47,12 @@ func (q *queue) request(s *framework.Session, msg actors.Message) actors.Message
 		return q.findJobs(s, who, msg)
 	case *pb.FindJob:
 		j, refused = q.lookUp(who, rights.Viewer, msg.Id)
-		withItems = msg.WithItems
+		withItems, id = msg.WithItems, msg.Id
 	case *pb.Submit:
 		j, refused = q.submit(s, who, msg)
 	case *pb.ChangeJob:
-		if j, refused = q.lookUp(who, rights.Deployer, msg.Id); refused == nil {
+		id = msg.Id
+		if j, refused = q.lookUp(who, rights.Deployer, id); refused == nil {
 			refused = q.change(s, who, j, msg)
 		}
 	}
@@ -58,12 +60,20 @@ func (q *queue) request(s *framework.Session, msg actors.Message) actors.Message
 		return refused
 	}
 	q.reviewJobs(s)
-	return q.status(s, j, withItems)
+	index, isItem := j.indexOf(id)
+	status := q.status(s, j, withItems && !isItem)
+	if isItem {
+		j.narrow(status, index)
+	}
+	return status
 }
 
-// lookUp treats a job that the caller may not view like one that doesn't exist.
+// lookUp finds a job by its ID, or by the number of an item. It treats one that the caller may not view like one that doesn't exist.
 func (q *queue) lookUp(who rights.Set, level rights.Level, id uint32) (*job, *pb.Refused) {
 	j := q.jobs.Get(id)
+	if j == nil {
+		j = q.findNumbered(who, id)
+	}
 	if j == nil || who.Level(j.spec().Group) < rights.Viewer {
 		return nil, refuse(statusNotFound, "no batch job %d; `troupe batch list` shows the stored jobs", id)
 	}
@@ -96,11 +106,11 @@ func (q *queue) submit(s *framework.Session, who rights.Set, msg *pb.Submit) (*j
 	if r := q.roles.Get(j.role()); confined && r != nil && r.lines.Len() >= maxLines && !r.lines.Has(j.shape()) {
 		return nil, refuse(statusConflict, "jobs of %d different sizes are waiting in the group, which is the limit; use one of these sizes", maxLines)
 	}
-	for _, d := range spec.After {
-		if _, refused := q.lookUp(who, rights.Viewer, d.Job); refused != nil {
-			return nil, refused
-		}
-		j.progress.Awaited = append(j.progress.Awaited, proto.CloneOf(d))
+	if refused := q.addDependencies(who, j); refused != nil {
+		return nil, refused
+	}
+	if refused := q.requireUpgrade(j); refused != nil {
+		return nil, refused
 	}
 	if refused := q.requireMaster(j); refused != nil {
 		return nil, refused
@@ -109,12 +119,45 @@ func (q *queue) submit(s *framework.Session, who rights.Set, msg *pb.Submit) (*j
 		return nil, refused
 	}
 	q.lastID++
+	if msg.Numbered && spec.Array != "" {
+		q.assignNumbers(j)
+	}
 	q.counters["jobs.submitted"]++
 	q.add(j)
 	q.keepHeader()
 	q.Keep(jobKey(j.id()), j.submission)
 	q.changed(j)
 	return j, nil
+}
+
+// addDependencies lets a new job await others. It replaces the number of an item by its job and index.
+func (q *queue) addDependencies(who rights.Set, j *job) *pb.Refused {
+	for _, d := range j.spec().After {
+		parent, refused := q.lookUp(who, rights.Viewer, d.Job)
+		if refused != nil {
+			return refused
+		}
+		if index, isItem := parent.indexOf(d.Job); isItem {
+			d.Job, d.Index = parent.id(), &index
+		}
+		if d.Index != nil && !parent.array.Contains(*d.Index) {
+			return refuse(statusNotFound, "job %d has no item %d", d.Job, *d.Index)
+		}
+		j.progress.Awaited = append(j.progress.Awaited, proto.CloneOf(d))
+	}
+	return nil
+}
+
+// requireUpgrade refuses a job that a standby of an earlier version would run in another way.
+func (q *queue) requireUpgrade(j *job) *pb.Refused {
+	const level = 5 // of version.BatchFields
+	if j.hosts.key == "" && !j.hasScriptFile() && !slices.ContainsFunc(j.spec().After, func(d *pb.Dependency) bool { return d.Index != nil }) {
+		return nil
+	}
+	if err := framework.RequireLevel(q.versions, level, "jobs that select hosts, depend on an item, or have a script of more than 120 KB"); err != nil {
+		return refuse(statusConflict, "%v", err)
+	}
+	return nil
 }
 
 // chooseGroup completes the group of a new job, and checks the caller's level in it.
@@ -141,7 +184,13 @@ func (q *queue) change(s *framework.Session, who rights.Set, j *job, msg *pb.Cha
 	if msg.Action != pb.ChangeJob_CANCEL && !j.mayRestart(who) {
 		return refuse(statusForbidden, "Not authorized: only %s, with a grant for the user %s, and admins of / can start job %d again", j.submission.Principal, j.spec().User, j.id())
 	}
-	items, untouched, refused := j.selectItems(msg.Items)
+	indexes := msg.Items
+	if index, isItem := j.indexOf(msg.Id); isItem && indexes != "" {
+		return refuse(statusNotFound, "%d is the item %d_%d, and has no items itself", msg.Id, j.id(), index)
+	} else if isItem {
+		indexes = fmt.Sprint(index)
+	}
+	items, untouched, refused := j.selectItems(indexes)
 	if refused != nil {
 		return refused
 	}
@@ -155,13 +204,13 @@ func (q *queue) change(s *framework.Session, who rights.Set, j *job, msg *pb.Cha
 		for _, index := range untouched {
 			items = append(items, q.addItem(j, &pb.Item{Index: index}))
 		}
-		q.cancel(s, j, items, msg.Items == "", "canceled by "+cmp.Or(msg.Caller.GetPrincipal(), "a client"))
+		q.cancel(s, j, items, indexes == "", "canceled by "+cmp.Or(msg.Caller.GetPrincipal(), "a client"))
 		return nil
 	case pb.ChangeJob_RETRY:
 		if refused := q.requireMaster(j); refused != nil {
 			return refused
 		}
-		return q.retry(j, items, msg.Items == "")
+		return q.retry(j, items, indexes == "")
 	case pb.ChangeJob_REQUEUE:
 		return q.requeue(s, j, items)
 	}

@@ -95,7 +95,7 @@ func (q *queue) listDemands() (list []framework.Demand) {
 			j := l.jobs[0]
 			list = append(list, framework.Demand{
 				Name: fmt.Sprintf("job %d since %.3f", j.id(), l.since), Role: r.name,
-				Resources: j.need(), Tasks: int(l.shape.tasks), Spread: l.shape.spread, Avoid: j.progress.Avoided,
+				Resources: j.need(), Tasks: int(l.shape.tasks), Spread: l.shape.spread, Avoid: q.avoidedAgents(j),
 			})
 		}
 	}

@@ -24,7 +24,7 @@ func (q *queue) status(s *framework.Session, j *job, withItems bool) *pb.Status 
 		Id: j.id(), Job: spec, Principal: j.submission.Principal, Submitted: j.submission.Time, FrameworkId: s.FrameworkID().GetValue(),
 		State: j.state(), Reason: q.reason(j), Progress: proto.CloneOf(j.progress), Confined: j.submission.Confined,
 		Waiting: j.count(pb.State_WAITING), Running: j.count(pb.State_RUNNING), Succeeded: j.count(pb.State_SUCCEEDED),
-		Failed: j.count(pb.State_FAILED), Canceled: j.count(pb.State_CANCELED),
+		Failed: j.count(pb.State_FAILED), Canceled: j.count(pb.State_CANCELED), FirstNumber: j.submission.FirstNumber,
 	}
 	if withItems {
 		for _, item := range j.sortedItems() {
@@ -40,7 +40,7 @@ func (q *queue) reason(j *job) string {
 	case j.count(pb.State_WAITING) == 0:
 		return j.progress.Canceled
 	case len(j.progress.Awaited) > 0:
-		return fmt.Sprint("waits for job ", j.progress.Awaited[0].Job)
+		return fmt.Sprint("waits for job ", nameOf(j.progress.Awaited[0]))
 	case j.isCapped():
 		return fmt.Sprintf("runs at most %d items at a time", j.array.Cap)
 	case !q.connected:
@@ -51,7 +51,7 @@ func (q *queue) reason(j *job) string {
 		return "waits behind earlier jobs"
 	}
 	reason := "waits for free resources"
-	for _, quota := range q.quotas {
+	for _, quota := range q.versions.GetQuotas() {
 		if quota.Role == j.role() && len(quota.Limits) > 0 {
 			reason += " within the quota of role " + quota.Role
 		}

@@ -56,7 +56,7 @@ func (q *queue) restore(s *framework.Session, j *job, entry *local.Entry) (*job,
 	case key == headerKey:
 		header := &pb.Header{}
 		err := journal.Read(entry, header)
-		if q.lastID = header.LastId; err == nil && header.Format != storeFormat {
+		if q.lastID, q.usedNumbers = header.LastId, header.UsedNumbers; err == nil && header.Format != storeFormat {
 			err = fmt.Errorf("the jobs have the format %d, and this version reads only %d; upgrade this host", header.Format, storeFormat)
 		}
 		return nil, err
@@ -102,11 +102,14 @@ const (
 // after these IDs, so a new job would overwrite them, or take them for its own.
 func (q *queue) skipIDs(s *framework.Session, last *pb.Submission) {
 	age := min(max(since(s, last.Time), 0), maxSkippedAge)
-	q.lastID = max(q.lastID+minSkippedIDs+skippedIDsPerSecond*uint32(age.Seconds()), last.Id)
+	skipped := minSkippedIDs + skippedIDsPerSecond*uint32(age.Seconds())
+	q.lastID, q.usedNumbers = max(q.lastID+skipped, last.Id), (q.usedNumbers+skipped+skippedNumbers)%numberCount
 	q.keepHeader()
 }
 
-func (q *queue) keepHeader() { q.Keep(headerKey, &pb.Header{Format: storeFormat, LastId: q.lastID}) }
+func (q *queue) keepHeader() {
+	q.Keep(headerKey, &pb.Header{Format: storeFormat, LastId: q.lastID, UsedNumbers: q.usedNumbers})
+}
 
 // add adds a new or restored job.
 func (q *queue) add(j *job) {

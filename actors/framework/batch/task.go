@@ -99,7 +99,7 @@ func (j *job) peers(item *pb.Item) (names []string) {
 }
 
 func (j *job) environment(item *pb.Item, rank int, peers []string) (env map[string]string, err error) {
-	spec, values := j.spec(), pb.Placeholders(j.id(), j.spec(), item, rank)
+	spec, values := j.spec(), j.placeholders(item, rank)
 	env = map[string]string{}
 	maps.Copy(env, spec.Env)
 	maps.Copy(env, map[string]string{
@@ -108,7 +108,11 @@ func (j *job) environment(item *pb.Item, rank int, peers []string) (env map[stri
 	if !spec.FirstOnly { // Otherwise, the command starts its processes, and gives them their ranks.
 		maps.Copy(env, map[string]string{"RANK": values['t'], "WORLD_SIZE": fmt.Sprint(len(peers)), "MASTER_ADDR": peers[0], "PEERS": strings.Join(peers, ",")})
 	}
-	if spec.Script != "" && !j.idles(rank) {
+	switch {
+	case spec.Script == "" || j.idles(rank):
+	case j.hasScriptFile():
+		env[framework.ScriptVariable] = spec.Script
+	default:
 		env[scriptVariable] = spec.Script
 	}
 	for _, name := range slices.Sorted(maps.Keys(spec.PatternEnv)) {
@@ -119,6 +123,9 @@ func (j *job) environment(item *pb.Item, rank int, peers []string) (env map[stri
 	maps.DeleteFunc(env, func(name, _ string) bool { return spec.SecretEnv[name] != "" })
 	return env, nil
 }
+
+// hasScriptFile reports whether the agent must write the script, because it is too large to pass to a shell.
+func (j *job) hasScriptFile() bool { return j.spec().Image == "" && len(j.spec().Script) > maxText }
 
 // idles reports whether a task only keeps its resources for the first one.
 func (j *job) idles(rank int) bool { return j.spec().FirstOnly && rank > 0 }
@@ -147,8 +154,10 @@ func (j *job) shellLine(item *pb.Item, rank int) (string, error) {
 		program = []string{pb.Exec}
 	}
 	if spec.Script != "" {
-		const file = `"$MESOS_SANDBOX/script"`
-		steps = append(steps, fmt.Sprintf(`(umask 077; printf %%s "$%s" > %s) && command -p chmod 700 %[2]s || exit; unset %[1]s`, scriptVariable, file))
+		const file = `"$MESOS_SANDBOX/` + framework.ScriptFile + `"`
+		if !j.hasScriptFile() {
+			steps = append(steps, fmt.Sprintf(`(umask 077; printf %%s "$%s" > %s) && command -p chmod 700 %[2]s || exit; unset %[1]s`, scriptVariable, file))
+		}
 		steps = append(steps, `echo $$ > "$MESOS_SANDBOX/script.pid"`) // for scancel --batch
 		program = append(program, file)
 	}
@@ -173,7 +182,7 @@ func (j *job) redirections(item *pb.Item, rank int) (steps []string, err error) 
 		if pattern == "" {
 			continue
 		}
-		file, err := pb.Expand(pattern, pb.Placeholders(j.id(), spec, item, rank))
+		file, err := pb.Expand(pattern, j.placeholders(item, rank))
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -20,6 +21,7 @@ const (
 	maxTasks   = 1000
 	maxJobSize = 512 << 10
 	maxText    = 120 << 10
+	maxScript  = 2 << 20
 	maxName    = 200
 	maxAmount  = 1e9
 	maxGrace   = 3600
@@ -45,9 +47,13 @@ func (j *job) validate() error {
 		broken  bool
 		message string
 	}{
-		{j.bytes > maxJobSize, "the job exceeds 512 KB; put its data into files"},
+		{spec.Image != "" && len(spec.Script) > maxText, "the script of a job in an image exceeds 120 KB; run it from a folder of --upload"},
+		{len(spec.Script) > maxScript, "the script exceeds 2 MB; put its data into files"},
+		{strings.Contains(spec.Script, "\x00"), "the script contains a null byte"},
+		{j.bytes-len(spec.Script) > maxJobSize, "the job exceeds 512 KB without its script; put its data into files"},
 		{len(spec.Name) > maxName || strings.ContainsFunc(spec.Name, unicode.IsControl), "name: expected one line of at most 200 bytes"},
 		{spec.Script == "" && (len(spec.Command) == 0 || spec.Command[0] == ""), "the job needs a command or a script"},
+		{strings.HasPrefix(spec.Script, "\uFEFF"), "the script begins with a byte order mark (BOM) instead of #!; save it as UTF-8 without one"},
 		{spec.Script != "" && !strings.HasPrefix(spec.Script, "#!"), "the script must begin with #! and its interpreter, as in #!/bin/sh"},
 		{strings.HasSuffix(firstLine, "\r"), "the script has DOS line breaks (\\r\\n); convert it with dos2unix"},
 		{len(spec.Umask) > 3 || strings.Trim(spec.Umask, "01234567") != "", "umask: expected up to three octal digits"},
@@ -58,6 +64,9 @@ func (j *job) validate() error {
 		{!(spec.Cpus >= 0.01 && spec.Cpus <= maxAmount), "cpus: expected 0.01 to 1000000000"},
 		{!(spec.Mem >= 1 && spec.Mem <= maxAmount), "mem: expected 1 to 1000000000 MB"},
 		{spec.Tasks > maxTasks, "tasks: expected at most 1000; use an array for tasks that needn't run together"},
+		{len(spec.Hosts) > maxTasks, "hosts: expected at most 1000"},
+		{len(spec.Hosts) > 0 && spec.Tasks > 1 && !spec.Spread, "hosts: a gang with a list of hosts needs spread"},
+		{slices.ContainsFunc(spec.Hosts, func(host string) bool { return j.hosts.excluded[host] }), "a host is both required and excluded"},
 		{j.weight() > maxRunning, "the tasks of the gang exceed 64 MB together; use fewer variables or a shorter script"},
 		{spec.Retries > maxRetries, "retries: expected at most 100"},
 		{spec.GraceSeconds > maxGrace, "grace period: expected at most an hour"},
@@ -91,10 +100,7 @@ func validateCommand(command *mesos.CommandInfo) error {
 			return fmt.Errorf("invalid name of a variable: %.60q", name)
 		case variable.Secret != nil && variable.Secret.GetReference().GetName() == "":
 			return fmt.Errorf("variable %.60q: expected the name of a secret, such as lab/token", name)
-		case !isInvalid(variable.GetValue()):
-		case name == scriptVariable:
-			return errors.New("the script exceeds 120 KB, or contains a null byte")
-		default:
+		case name != framework.ScriptVariable && isInvalid(variable.GetValue()):
 			return fmt.Errorf("the variable %.60q exceeds 120 KB, or contains a null byte", name)
 		}
 	}

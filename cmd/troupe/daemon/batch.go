@@ -162,7 +162,7 @@ func capacityOf(agents *masterv1.Response_GetAgents, weights []*mesos.WeightInfo
 	add := func(info *mesos.AgentInfo, allocated []*mesos.Resource) {
 		total, used := resources.New(info.GetResources()...).Filter(resources.Unreserved), resources.New(allocated...).Filter(resources.Unreserved)
 		capacity.Agents = append(capacity.Agents, &pb.Capacity_Agent{
-			Id: info.GetId().GetValue(), Cpus: total.CPUs().Float(), Mem: total.Mem().Float(), Gpus: total.GPUs().Float(),
+			Id: info.GetId().GetValue(), Host: strings.ToValidUTF8(info.GetHostname(), "?"), Cpus: total.CPUs().Float(), Mem: total.Mem().Float(), Gpus: total.GPUs().Float(),
 			UsedCpus: used.CPUs().Float(), UsedMem: used.Mem().Float(), UsedGpus: used.GPUs().Float(),
 		})
 	}

@@ -65,7 +65,7 @@ func (h handlers) list(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h handlers) submit(w http.ResponseWriter, r *http.Request) {
-	call := &pb.Submit{Job: &pb.Job{}, Key: url.QueryEscape(r.URL.Query().Get("key"))}
+	call := &pb.Submit{Job: &pb.Job{}, Key: url.QueryEscape(r.URL.Query().Get("key")), Numbered: r.URL.Query().Get("numbered") == "true"}
 	if h.ReadJSON(w, r, func(body []byte) error { return protojson.Unmarshal(body, call.Job) }) {
 		if err := h.environments.seal(r, call.Job); err != nil {
 			sendError(w, err)

@@ -102,6 +102,9 @@ func (c Client) Submit(ctx context.Context, job *pb.Job) (*pb.Status, error) {
 			return nil, fmt.Errorf("the variable %q is not text in UTF-8; unset or convert it", name)
 		}
 	}
+	if strings.HasPrefix(job.Script, "\xff\xfe") || strings.HasPrefix(job.Script, "\xfe\xff") {
+		return nil, errors.New("the script begins with the byte order mark (BOM) of UTF-16; save it as UTF-8 without one")
+	}
 	number := 0
 	for line := range strings.Lines(job.Script) {
 		if number++; !utf8.ValidString(line) {
@@ -112,8 +115,9 @@ func (c Client) Submit(ctx context.Context, job *pb.Job) (*pb.Status, error) {
 	if err != nil { // Its text names internal fields.
 		return nil, errors.New("the command, the paths and the other options of a job must be text in UTF-8")
 	}
-	status := &pb.Status{}
-	if err = c.call(ctx, http.MethodPost, "?key="+rand.Text(), body, true, status); isOutage(err) && !errors.Is(err, errAbsent) {
+	// The jobs of Slurm's commands need numbers for their items. An earlier queue ignores the parameter.
+	status, query := &pb.Status{}, fmt.Sprintf("?key=%s&numbered=%t", rand.Text(), job.FirstOnly)
+	if err = c.call(ctx, http.MethodPost, query, body, true, status); isOutage(err) && !errors.Is(err, errAbsent) {
 		err = fmt.Errorf("%w; `troupe batch list` shows whether the job was stored", err)
 	}
 	return status, err
@@ -166,7 +170,7 @@ func (c Client) Wait(ctx context.Context, id uint32) (*pb.Status, error) {
 	}
 }
 
-// Selection is a job, or some of its items.
+// Selection is a job, or some of its items. For the number of an item, the queue returns a job with only that item.
 type Selection struct {
 	ID    uint32
 	text  string
@@ -188,13 +192,18 @@ func ParseSelection(word string) (Selection, error) {
 // Contains reports whether an item of the job is selected.
 func (s Selection) Contains(item *pb.Item) bool { return s.text == "" || s.items.Contains(item.Index) }
 
+// Selects reports whether an item of any job is selected.
+func (s Selection) Selects(status *pb.Status, item *pb.Item) bool {
+	return s.ID == status.Id && s.Contains(item) || s.text == "" && status.FirstNumber != 0 && s.ID == status.Number(item)
+}
+
 // Matches reports whether a job has a selected item.
 func (s Selection) Matches(status *pb.Status) bool {
-	if s.ID != status.Id {
+	if s.ID != status.Id && (status.FirstNumber == 0 || s.ID < status.FirstNumber) {
 		return false
 	}
 	for item := range status.AllItems() {
-		if s.Contains(item) {
+		if s.Selects(status, item) {
 			return true
 		}
 	}

@@ -122,11 +122,7 @@ func newLogsCommand() *cobra.Command {
 				fmt.Fprintf(command.OutOrStdout(), "==> %s (%s) <==\n", t.name(), itemState(t.item))
 			}
 			if job := t.status.Job; job.Output != "" {
-				file, _ := pb.Expand(job.Output, pb.Placeholders(t.status.Id, job, t.item, t.rank)) // The queue has validated it.
-				if !path.IsAbs(file) {
-					file = path.Join(job.Directory, file)
-				}
-				fmt.Fprintf(command.ErrOrStderr(), "%s writes its output to %s\n", t.name(), cli.Printable(file))
+				fmt.Fprintf(command.ErrOrStderr(), "%s writes its output to %s\n", t.name(), cli.Printable(t.status.File(job.Output, t.item, t.rank)))
 			}
 			copyFile := func(name string, out io.Writer) error {
 				output := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: -1, Warnings: t.warnings(command)}

@@ -200,14 +200,18 @@ func Environment() map[string]string {
 	return env
 }
 
-// AddDependencies makes a job wait for those with the IDs.
+// AddDependencies makes a job wait for the jobs or single items with the IDs.
 func AddDependencies(job *pb.Job, condition pb.Dependency_Condition, ids []string) error {
-	for _, digits := range ids {
-		id, err := parseID(digits)
-		if err != nil {
-			return err
+	for _, id := range ids {
+		selection, err := ParseSelection(id)
+		if err != nil || selection.items.Len() > 1 {
+			return fmt.Errorf("invalid job ID %q: expected a job such as 7, or one item such as 7_3", id)
 		}
-		job.After = append(job.After, &pb.Dependency{Job: id, Condition: condition})
+		dependency := &pb.Dependency{Job: selection.ID, Condition: condition}
+		if selection.text != "" {
+			dependency.Index = new(selection.items.At(0))
+		}
+		job.After = append(job.After, dependency)
 	}
 	return nil
 }
