@@ -38,6 +38,8 @@ var startScript string
 type Config struct {
 	// The nodes are host1, host2 and so on. CPUs and Megabytes apply to each, whatever the machine has.
 	Nodes, CPUs, Megabytes int
+	// GPUs is the number on each node. Their device files are those of /dev/null.
+	GPUs int
 	// Accounting adds slurmdbd and MariaDB, which sacct requires.
 	Accounting bool
 	// Settings are further lines of slurm.conf.
@@ -106,9 +108,18 @@ func (config Config) files(folder string) map[string][]string {
 	}
 	for node := 1; node <= config.Nodes; node++ {
 		settings = append(settings, fmt.Sprintf("NodeName=host%d NodeAddr=127.0.0.1 Port=%d CPUs=%d RealMemory=%d", node, 7000+node, config.CPUs, config.Megabytes))
+		if config.GPUs > 0 {
+			settings[len(settings)-1] += fmt.Sprint(" Gres=gpu:", config.GPUs)
+		}
 	}
 	settings = append(settings, "PartitionName=all Nodes=ALL Default=YES State=UP")
 	files := map[string][]string{"cgroup.conf": {"CgroupPlugin=cgroup/v1"}}
+	if config.GPUs > 0 {
+		settings = append(settings, "GresTypes=gpu")
+		for gpu := range config.GPUs {
+			files["gres.conf"] = append(files["gres.conf"], fmt.Sprint("Name=gpu File=/run/gpu", gpu))
+		}
+	}
 	if config.Accounting {
 		settings = append(settings, "AccountingStorageType=accounting_storage/slurmdbd", "AccountingStorageHost=127.0.0.1")
 		files["slurmdbd.conf"] = []string{"DbdHost=localhost", "StorageType=accounting_storage/mysql", "StorageHost=127.0.0.1", "StorageUser=root"}

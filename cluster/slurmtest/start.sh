@@ -43,6 +43,9 @@ done
 for daemon in slurmctld slurmd slurmstepd; do # They depend on their names.
 	ln -s "/usr/sbin/$daemon-wlm" "/run/$daemon"
 done
+for device in $(sed -n 's/.*File=//p' gres.conf 2> /dev/null); do
+	mknod "$device" c 1 3
+done
 hostname localhost
 ip link set lo up
 ip address add 127.0.0.2/8 dev lo # Slurm resolves no names on a host that has only 127.0.0.1.

@@ -88,7 +88,8 @@ func TestSlurmCommands(t *testing.T) {
 		"2\nstep 0 0 1(x2)\nstep 1 1 1(x2)")
 	sh(`sbatch --parsable --wrap='sleep 1000'; sbatch --parsable -d afterok:3 --wrap=true; squeue -h -j 4 -o '%.3i %t %R'
 		scancel 3; troupe batch wait 4 2> /dev/null; squeue -h; sacct -n -j 3,4 -o State`, "3\n4\n  4 PD (Dependency)\n CANCELLED \n CANCELLED ")
-	sh(`printf '#!/bin/sh\n#SBATCH --qos=high\n' | sbatch; srun -w other true`, "…line 2 of the script: the option --qos is not supported…--nodelist is not supported outside a job")
+	sh(`printf '#!/bin/sh\n#SBATCH --hold\n' | sbatch -C a; srun -w other true; srun --mpi=pmix true; printf '\357\273\277#!/bin/sh\n' | sbatch`,
+		`…line 2 of the script: the option --hold is not supported…--constraint…no agent has the host name "other"…with mpirun…byte order mark…`)
 	sh(`sbatch -Q -A lab --wrap=true; sacctmgr -n -s list user "$(id -un)" format=account%20 | xargs`, "lab")
 	sh(`srun -Q -D missing true; echo $?`, "…has no accessible directory…\n1")
 	// The job of a killed srun ends.
@@ -118,6 +119,15 @@ func TestSlurmCommands(t *testing.T) {
 	sh(`printf '%s\n' '#!/bin/bash' 'eval "$2"' 'exec > >(sleep $1; gzip > filtered)' 'echo result' > filter
 		run() { id=$(sbatch --parsable -W -t 60 --signal=B:USR1 filter "$@"); zcat filtered; rm filtered; troupe batch fetch $id stderr; grep -c 'ten seconds' stderr; }
 		run 1 'sleep 1000 > /dev/null &'; run 0 'sleep 1000 | cat > /dev/null &'`, "result\n0\nresult\n1")
+	// A script that is too large for a variable also has steps.
+	sh(`(echo '#!/bin/sh'; seq -f '# "%060g"' 31000; echo 'srun echo last') > large; sbatch -W -N2 -p gpu -x absent -o large.out large; cat large.out`,
+		"sbatch: warning: job … ignores --partition …; --exclude=absent …\nSubmitted batch job …\nlast\nlast")
+	// All commands accept the number of an item.
+	sh(`array=$(sbatch --parsable -a 1-2 --mem=10 --wrap='echo $SLURM_JOB_ID > number-$SLURM_ARRAY_TASK_ID; exec sleep 1000')
+		until test -s number-2; do sleep 0.1; done; read number < number-2; echo $number; ls slurm-${array}_2.out
+		srun --jobid=$number printenv SLURM_ARRAY_TASK_ID; scancel $number; troupe batch wait $number 2>&1 | grep -o '1 canceled'
+		sacct -nP -j $number.batch,${array}_2.0 -o JobIDRaw,State; squeue -h -p gpu -j $array -o '%A %K'; scancel $array`,
+		"1111111114\nslurm-…_2.out\n2\n1 canceled\n1111111114|CANCELLED\n1111111113 1")
 	sh(`sacct -o ALL`, "…the field ALL is not supported…")
 	sh(`troupe batch show $(sbatch --parsable -W -o missing/%j --wrap=true)`, "…can't write to missing/%j on 127.0.0.1…")
 	sh(`troupe batch retry 4 3 && scancel 3`, "job 3: …job 4: 1 waiting")

@@ -23,7 +23,12 @@ var slurmDifferences = map[string]struct{ slurm, troupe, reason string }{
 	"nodelist":     {"host[1-2]", "host1,host2", "hosts are in the order of their ranks, and are often addresses; both forms are valid lists"},
 	"account":      {"SLURM_JOB_ACCOUNT=root", "", "the queue chooses the default group after the variables are set"},
 	"restarts":     {"", "SLURM_RESTART_COUNT=0", "all attempts have the same variables"},
-	"item":         {"SLURM_JOB_ID=8", "SLURM_JOB_ID=8_6", "the queue stores no number for each item"},
+	"item":         {"SLURM_JOB_ID=8", "SLURM_JOB_ID=1111111113", "items have a range of numbers of their own"},
+	"step":         {"1.batch", "1", "the ID of a step selects its job"},
+	"partition":    {"1", "0", "scripts name the partitions of other clusters"},
+	"excluded":     {"1", "0", "scripts name the hosts of other clusters"},
+	"unbound":      {"1 CUDA=", "1 CUDA=0,1", "without the variable, CUDA uses the same GPUs"},
+	"gpu type":     {"1", "0", "agents don't report the types of their GPUs"},
 	"steps":        {"2 2.batch", "2", "steps start without the queue"},
 	"canceled":     {"CANCELLED by 0", "CANCELLED", "a principal has no user ID"},
 	"distribution": {"4,2", "3(x2)", "the tasks of a gang have the same resources"},
@@ -54,7 +59,8 @@ func TestSlurmOracle(t *testing.T) {
 		return
 	}
 	// Each script has a text that shows that it hasn't failed on both sides.
-	scripts := map[string]string{"jobs": "1 3 sub", "lists": `4_\[2,5,9%1]`, "steps": "0/4 0\n1/4 0\n2/4 1\n3/4 1", "signals": "task 1 USR2"}
+	scripts := map[string]string{"jobs": "1 3 sub", "lists": `4_\[2,5,9%1]`, "steps": "0/4 0\n1/4 0\n2/4 1\n3/4 1", "signals": "task 1 USR2",
+		"options": "(?s)host2\n.*1 CUDA=1\n.*3 numbers"}
 	if os.Getenv("TIME_LIMITS") != "" { // It takes three minutes.
 		scripts["limits"] = "TIMEOUT"
 	}
@@ -72,7 +78,8 @@ func compareWithSlurm(t *testing.T, name, expected string) {
 		t.Fatal(err)
 	}
 	script := fmt.Sprintf("MPIEXEC='%s'\n%s%s", mpiexec, common, own)
-	slurm, err := slurmtest.Start(t.TempDir(), slurmtest.Config{Nodes: 2, CPUs: 4, Megabytes: 4096, Accounting: name != "signals", Settings: []string{
+	gpus := map[string]int{"options": 2}[name]
+	slurm, err := slurmtest.Start(t.TempDir(), slurmtest.Config{Nodes: 2, CPUs: 4, Megabytes: 4096, GPUs: gpus, Accounting: name != "signals", Settings: []string{
 		"SchedulerParameters=batch_sched_delay=0,sched_interval=1,sched_min_interval=0", "DependencyParameters=kill_invalid_depend",
 		"SchedulerType=sched/builtin", // Backfilling gives a limit of one year to the jobs without a limit that it happens to start.
 		"EnforcePartLimits=ALL", "MessageTimeout=60", "BatchStartTimeout=60",
@@ -83,7 +90,7 @@ func compareWithSlurm(t *testing.T, name, expected string) {
 	defer slurm.Stop()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	commands := []*exec.Cmd{slurm.Command(ctx, t.TempDir(), "bash", "-c", script), commandOnTwoHosts(ctx, t, script)}
+	commands := []*exec.Cmd{slurm.Command(ctx, t.TempDir(), "bash", "-c", script), commandOnTwoHosts(ctx, t, gpus, script)}
 	files := []string{filepath.Join(t.TempDir(), "slurm"), filepath.Join(t.TempDir(), "troupe")}
 	var running sync.WaitGroup
 	for side, command := range commands {
@@ -111,10 +118,10 @@ func compareWithSlurm(t *testing.T, name, expected string) {
 }
 
 // commandOnTwoHosts starts a cluster with the queue, and returns a shell that has Slurm's commands for it.
-func commandOnTwoHosts(ctx context.Context, t *testing.T, script string) *exec.Cmd {
+func commandOnTwoHosts(ctx context.Context, t *testing.T, gpus int, script string) *exec.Cmd {
 	master := start(t, "master", "--work_dir="+t.TempDir(), "--allocation_interval=10ms", "--service_principals=batch")
 	for _, name := range []string{"host1", "host2"} {
-		start(t, "agent", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--hostname="+name, "--resources=cpus:4;mem:4096",
+		start(t, "agent", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--hostname="+name, fmt.Sprint("--resources=cpus:4;mem:4096;gpus:", gpus),
 			"--registration_backoff_factor=10ms")
 	}
 	master.awaitAgents(2)

@@ -35,9 +35,10 @@ try 'sacct -XP -j 1 -o JobIdRaw,ReqMem,NCPUS,Cluster; sacct -Xpb -j 8_4'
 try 'sacct -X --parsable2 --clusters all --noheader --format=JobIdRaw,State --starttime now-2days --endtime now --name named'
 try 'sacct -nX -S now-1hour -E now+1hour -s F -o jobid'
 try 'scontrol show jobid -dd 1 | grep -Eo "\b(JobState|Reason|ExitCode|TimeLimit|NumNodes|NumCPUs|Restarts|MinMemoryNode)=\S*"'
+differs step 'sacct -n -j 1.batch -o JobID'
 differs steps 'sacct -n -j 2 -o JobID'
 
-for wrong in 'sbatch --unknown job' 'sbatch missing' 'echo true | sbatch' 'sbatch -p other job' 'sbatch -c5 job' \
+for wrong in 'sbatch --unknown job' 'sbatch missing' 'echo true | sbatch' 'sbatch -c5 job' \
 	'sbatch --wrap=true job' 'squeue --unknown' 'squeue -j 999' 'sacct -o unknown' 'scontrol show job 999' scancel 'scancel 999' 'scancel 1' 'scancel -s USR1 1'; do
 	try "$wrong 2> /dev/null"
 done

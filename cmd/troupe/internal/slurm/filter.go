@@ -47,7 +47,7 @@ func (f *filter) defineNames(set *pflag.FlagSet, letter string) {
 
 func (f *filter) allowsItem(r row, selections []batchjobs.Selection) bool {
 	return !(f.onlyActive && r.item.State.Ended()) && allows(f.states, stateCodes[r.state()]) &&
-		(len(f.ids) == 0 || slices.ContainsFunc(selections, func(s batchjobs.Selection) bool { return s.Contains(r.item) })) &&
+		(len(f.ids) == 0 || slices.ContainsFunc(selections, func(s batchjobs.Selection) bool { return s.Selects(r.Status, r.item) })) &&
 		(len(f.hosts) == 0 || !r.waits() && slices.ContainsFunc(r.item.Tasks, func(t *pb.Task) bool { return allows(f.hosts, t.Host) }))
 }
 
@@ -68,7 +68,7 @@ func (f *filter) rows(ctx context.Context, c batchjobs.Client) (rows []row, err 
 		}
 		for item := range status.AllItems() {
 			switch r := (row{Status: status, item: item}); {
-			case !f.allowsItem(r, selections[status.Id]):
+			case !f.allowsItem(r, selections[status]):
 			case f.expand || item.Attempts > 0 || status.Job.GetArray() == "":
 				rows = append(rows, r)
 			case r.waits():
@@ -128,27 +128,35 @@ func (f *filter) allowsOwner(r row) bool {
 	return allows(f.users, r.owner()) || r.Job.GetUser() == "" && f.principal != "" && r.Principal == f.principal
 }
 
-func (f *filter) jobs(ctx context.Context, c batchjobs.Client) (jobs []*pb.Status, selections map[uint32][]batchjobs.Selection, err error) {
+func (f *filter) jobs(ctx context.Context, c batchjobs.Client) (jobs []*pb.Status, selections map[*pb.Status][]batchjobs.Selection, err error) {
 	if len(f.ids) == 0 {
 		jobs, err = c.Jobs(ctx, f.onlyActive, true)
 		return jobs, nil, err
 	}
-	selections = map[uint32][]batchjobs.Selection{}
+	byID, selections := map[uint32][]batchjobs.Selection{}, map[*pb.Status][]batchjobs.Selection{}
 	for _, id := range f.ids {
 		selection, err := batchjobs.ParseSelection(id)
 		if err != nil {
 			return nil, nil, err
 		}
-		selections[selection.ID] = append(selections[selection.ID], selection)
+		byID[selection.ID] = append(byID[selection.ID], selection)
 	}
-	for _, id := range slices.Sorted(maps.Keys(selections)) {
-		if status, err := c.Job(ctx, id, true); err == nil {
-			jobs = append(jobs, status)
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		// The number of an item follows the ID of its job, which may have been selected too.
+		if at := slices.IndexFunc(jobs, func(j *pb.Status) bool { return hasNumber(j, id) }); at >= 0 {
+			selections[jobs[at]] = append(selections[jobs[at]], byID[id]...)
+		} else if status, err := c.Job(ctx, id, true); err == nil {
+			jobs, selections[status] = append(jobs, status), byID[id]
 		} else if !cli.IsNotFound(err) {
 			return nil, nil, err
 		}
 	}
 	return jobs, selections, nil
+}
+
+func hasNumber(status *pb.Status, number uint32) bool {
+	count := status.Waiting + status.Running + status.Succeeded + status.Failed + status.Canceled
+	return status.FirstNumber != 0 && number >= status.FirstNumber && number-status.FirstNumber < count
 }
 
 // find returns the rows for a command that has no arguments.

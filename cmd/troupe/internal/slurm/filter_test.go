@@ -53,3 +53,13 @@ func TestRequeuedItemHasNoElapsedTime(t *testing.T) {
 		}
 	}
 }
+
+func TestFiltersAcceptAllStates(t *testing.T) {
+	// These are in the manual of squeue.
+	const states = `BF BOOT_FAIL CA CANCELLED CD COMPLETED CF CONFIGURING CG COMPLETING DL DEADLINE F FAILED NF NODE_FAIL OOM OUT_OF_MEMORY PD PENDING
+		PR PREEMPTED R RUNNING RD RESV_DEL_HOLD RF REQUEUE_FED RH REQUEUE_HOLD RQ REQUEUED RS RESIZING RV REVOKED SI SIGNALING SE SPECIAL_EXIT
+		SO STAGE_OUT ST STOPPED S SUSPENDED TO TIMEOUT`
+	if err := (&filter{states: strings.Fields(strings.ToLower(states))}).normalize(); err != nil {
+		t.Error(err)
+	}
+}

@@ -73,7 +73,7 @@ func (l *listing) define(set *pflag.FlagSet) {
 	set.StringVarP(&l.namedFormat, "Format", "O", "", "fields by name, with optional widths as in partition:.10")
 	set.BoolVarP(&l.noHeader, "noheader", "h", false, "omit the header")
 	set.BoolVarP(&l.long, "long", "l", false, "print more fields")
-	defineChoice(set, "partition", "p", "partition", partition)
+	definePartition(set, "p")
 }
 
 func (l *listing) columns(defaultFormat string) ([]column, error) {

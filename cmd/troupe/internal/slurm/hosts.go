@@ -61,6 +61,10 @@ func (h host) state() string {
 // shortHostStates contains the abbreviations of all states.
 var shortHostStates = map[string]string{"idle": "idle", "mixed": "mix", "allocated": "alloc", "drained": "drain", "down": "down"}
 
+// otherHostStates are those of Slurm that no host has, but scripts ask for.
+const otherHostStates = `cloud comp completing draining fail future futr maint npc perfctrs planned power_down powering_down powered_down powering_up
+	reboot_issued reboot_requested resv reserved unk unknown`
+
 // findHosts returns the registered agents by name.
 func findHosts(ctx context.Context, c batchjobs.Client) (hosts []host, err error) {
 	answer, err := c.Leader.MasterCall(ctx, masterv1.Call_GET_AGENTS)

@@ -27,12 +27,15 @@ const defaultMemPerCPU = 512
 
 // request contains the options with which sbatch, srun and salloc describe a job.
 type request struct {
-	job                               *pb.Job
-	nodes, tasks, perNode, cpus, gpus uint16
-	memPerCPU                         float64
-	export, wckey, awaiting           string
-	openMode                          *string
-	exclusive, allMemory, quiet       bool
+	job                         *pb.Job
+	nodes, tasks, perNode, cpus uint16
+	gpus                        gpuOptions
+	nodeList, excluded          []string
+	omissions                   []omission
+	memPerCPU                   float64
+	export, wckey, awaiting     string
+	openMode                    *string
+	exclusive, allMemory, quiet bool
 	// env is added to the caller's variables.
 	env map[string]string
 }
@@ -40,7 +43,6 @@ type request struct {
 func defineRequest(set *pflag.FlagSet) *request {
 	job := &pb.Job{Spread: true, FirstOnly: true, GraceSeconds: uint32(batchjobs.DefaultGrace.Seconds())}
 	r := &request{job: job, export: "ALL", env: map[string]string{}}
-	set.SetInterspersed(false)
 	set.StringVarP(&job.Name, "job-name", "J", "", "name of the job")
 	set.StringVarP(&job.Group, "account", "A", "", "group of the job")
 	set.StringVar(&job.Comment, "comment", "", "text for lists")
@@ -49,9 +51,10 @@ func defineRequest(set *pflag.FlagSet) *request {
 	set.FuncP("ntasks", "n", "number of tasks", flags.Into(&r.tasks, parseCount))
 	set.Func("ntasks-per-node", "number of tasks on each host", flags.Into(&r.perNode, parseCount))
 	set.FuncP("cpus-per-task", "c", "CPUs of each task", flags.Into(&r.cpus, parseCount))
-	set.Uint16VarP(&r.gpus, "gpus", "G", 0, "GPUs of the job")
-	set.Uint32Var(&job.Gpus, "gpus-per-node", 0, "GPUs on each host")
-	set.Func("gres", "GPUs on each host, as gpu:N", flags.Into(&job.Gpus, parseGres))
+	set.FuncP("nodelist", "w", "hosts to use, or the path of a file that lists them", flags.Into(&r.nodeList, readHosts))
+	set.FuncP("nodefile", "F", "file that lists the hosts to use", flags.Into(&r.nodeList, readHostFile))
+	set.FuncP("exclude", "x", "hosts to avoid, or the path of a file that lists them", flags.Into(&r.excluded, readHosts))
+	r.defineGPUs(set)
 	set.Func("mem", "memory on each host; 0: all that services leave on the smallest suitable host", func(value string) (err error) {
 		if job.Mem, r.allMemory = 0, strings.TrimRight(value, "KMGTBkmgtb") == "0"; !r.allMemory {
 			job.Mem, err = batchjobs.ParseMegabytes(value)
@@ -64,8 +67,6 @@ func defineRequest(set *pflag.FlagSet) *request {
 	set.StringVarP(&r.awaiting, "dependency", "d", "", "jobs to wait for: "+dependencyForms)
 	set.StringVar(&r.wckey, "wckey", "", "value of SLURM_WCKEY")
 	set.BoolVarP(&r.quiet, "quiet", "Q", false, "print only errors")
-	defineChoice(set, "mail-type", "", "events that cause an email", "NONE")
-	defineChoice(set, "partition", "p", "partition", partition)
 	return r
 }
 
@@ -85,11 +86,13 @@ func (r *request) submit(call invocation) (batchjobs.Client, *pb.Status, error) 
 		return c, nil, err
 	}
 	var hosts []host
-	if r.exclusive || r.allMemory || r.leavesNodesOpen() {
+	r.imply()
+	if r.exclusive || r.allMemory || r.leavesNodesOpen() || len(r.excluded) > 0 {
 		if hosts, err = hostsWithSpare(ctx, c); err != nil {
 			return c, nil, err
 		}
 	}
+	r.noteUnknown(hosts)
 	r.job.Env = exported(r.job.Env, r.export)
 	maps.Copy(r.job.Env, r.env)
 	batchjobs.PackFunctions(r.job.Env)
@@ -97,25 +100,57 @@ func (r *request) submit(call invocation) (batchjobs.Client, *pb.Status, error) 
 		return c, nil, err
 	}
 	status, err := c.Submit(ctx, r.job)
+	if err == nil {
+		r.warn(call, fmt.Sprint("job ", status.Id))
+	}
 	if strings.HasPrefix(status.GetReason(), pb.CrowdedReason) && !r.quiet {
 		fmt.Fprintf(call.ErrOrStderr(), "%s: warning: job %d %s\n", call.Name(), status.Id, status.Reason)
 	}
 	return c, status, err
 }
 
+// noteUnknown reports excluded names that no host has. One could be another name of a host, on which the job would then run.
+func (r *request) noteUnknown(hosts []host) {
+	unknown := slices.DeleteFunc(slices.Clone(r.excluded), func(name string) bool {
+		return slices.ContainsFunc(hosts, func(h host) bool { return h.name == name })
+	})
+	if len(unknown) > 3 {
+		unknown = append(unknown[:3], "…")
+	}
+	if len(unknown) > 0 {
+		r.ignore("--exclude="+strings.Join(unknown, ","), "sinfo -N lists no such host at present")
+	}
+}
+
+// imply sets the number of tasks if only the options for GPUs determine it.
+func (r *request) imply() {
+	if r.tasks == 0 && r.perNode == 0 {
+		r.tasks = uint16(min(r.gpus.impliedTasks(cmp.Or(int(r.nodes), len(r.nodeList), 1)), math.MaxUint16))
+	}
+}
+
+// eligible returns the hosts from which the queue chooses a number of nodes.
+func (r *request) eligible(hosts []host, nodes int) []host {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h host) bool {
+		return slices.Contains(r.excluded, h.name) || len(r.job.Hosts) >= nodes && !slices.Contains(r.job.Hosts, h.name)
+	})
+}
+
 func (r *request) leavesNodesOpen() bool { return r.nodes == 0 && r.perNode == 0 && r.tasks > 1 }
 
-// need returns the resources for a number of tasks on one node.
-func (r *request) need(tasks int) size {
-	cpus := float64(tasks * max(int(r.cpus), 1))
-	return size{cpus, cmp.Or(r.job.Mem, cpus*cmp.Or(r.memPerCPU, defaultMemPerCPU)), float64(r.job.Gpus)}
+// need returns the resources of each node for a number of tasks in all.
+func (r *request) need(tasks, nodes int) size {
+	tasks = divideUp(tasks, nodes)
+	gpus := float64(r.gpus.onNode(tasks, nodes))
+	cpus := max(float64(tasks*max(int(r.cpus), 1)), gpus*float64(r.gpus.cpusEach))
+	return size{cpus, cmp.Or(r.job.Mem, gpus*r.gpus.memEach, cpus*cmp.Or(r.memPerCPU, defaultMemPerCPU)), gpus}
 }
 
 // fewestNodes returns the lowest number of hosts on which the tasks fit next to the services, or else without them; 0 if there is none.
 func (r *request) fewestNodes(hosts []host) int {
 	for _, room := range []func(host) size{host.spare, func(h host) size { return h.total }} {
-		for nodes := 1; nodes <= min(len(hosts), int(r.tasks)); nodes++ {
-			if int(r.gpus)%nodes == 0 && len(suitable(hosts, room, r.need(divideUp(int(r.tasks), nodes)))) >= nodes {
+		for nodes := max(len(r.job.Hosts), 1); nodes <= min(len(hosts), int(r.tasks)); nodes++ {
+			if r.gpus.total%nodes == 0 && len(suitable(r.eligible(hosts, nodes), room, r.need(int(r.tasks), nodes))) >= nodes {
 				return nodes
 			}
 		}
@@ -135,7 +170,7 @@ func (r *request) enlarge(need size, hosts []host) size {
 	}
 	if r.exclusive {
 		need.cpus = math.Floor(least.cpus)
-		need.mem = cmp.Or(r.job.Mem, min(need.cpus*cmp.Or(r.memPerCPU, defaultMemPerCPU), math.Floor(least.mem)))
+		need.mem = cmp.Or(r.job.Mem, need.gpus*r.gpus.memEach, min(need.cpus*cmp.Or(r.memPerCPU, defaultMemPerCPU), math.Floor(least.mem)))
 	}
 	if r.allMemory {
 		need.mem = math.Floor(least.mem)
@@ -146,28 +181,37 @@ func (r *request) enlarge(need size, hosts []host) size {
 // allocate gives each node the resources for the same number of tasks.
 func (r *request) allocate(hosts []host) error {
 	job, nodes, perNode := r.job, int(r.nodes), int(r.perNode)
+	job.Hosts, job.ExcludedHosts = slices.Compact(slices.Sorted(slices.Values(r.nodeList))), r.excluded
 	if nodes == 0 && perNode > 0 {
 		nodes = divideUp(int(r.tasks), perNode)
 	} else if r.leavesNodesOpen() {
 		nodes = r.fewestNodes(hosts)
 	}
-	nodes = max(nodes, 1)
+	if r.nodes == 0 {
+		nodes = max(nodes, len(job.Hosts), 1)
+	}
 	tasks := cmp.Or(int(r.tasks), nodes*max(perNode, 1))
 	nodes = min(nodes, tasks)
 	switch {
 	case perNode > 0 && tasks > nodes*perNode:
 		return fmt.Errorf("--ntasks=%d doesn't match --nodes=%d and --ntasks-per-node", tasks, nodes)
-	case int(r.gpus)%nodes != 0:
-		return fmt.Errorf("--gpus=%d: expected a multiple of the %d nodes", r.gpus, nodes)
-	case job.Mem > 0 && r.memPerCPU > 0:
-		return errors.New("--mem and --mem-per-cpu can't be used together")
+	case job.Mem > 0 && r.memPerCPU > 0, r.gpus.memEach > 0 && job.Mem+r.memPerCPU > 0:
+		return errors.New("--mem, --mem-per-cpu and --mem-per-gpu can't be used together")
+	case r.cpus > 0 && r.gpus.cpusEach > 0:
+		return errors.New("--cpus-per-task and --cpus-per-gpu can't be used together")
 	}
-	job.Tasks, job.Gpus = uint32(nodes), max(job.Gpus, uint32(int(r.gpus)/nodes))
-	need := r.enlarge(r.need(divideUp(tasks, nodes)), hosts)
+	if err := r.gpus.check(tasks, nodes); err != nil {
+		return err
+	}
+	need := r.enlarge(r.need(tasks, nodes), r.eligible(hosts, nodes))
+	job.Tasks, job.Gpus = uint32(nodes), uint32(need.gpus)
 	cpus := int(need.cpus)
 	numbers := map[string]int{
 		"JOB_NUM_NODES": nodes, "NNODES": nodes, "CPUS_ON_NODE": cpus, "CPUS_PER_TASK": int(r.cpus), "NTASKS_PER_NODE": perNode,
 		"MEM_PER_NODE": int(job.Mem), "MEM_PER_CPU": int(r.memPerCPU), "GPUS_ON_NODE": int(job.Gpus),
+	}
+	if maps.Copy(numbers, r.gpus.variables()); r.gpus.binding != "" {
+		job.Env["SLURM_GPU_BIND"] = r.gpus.binding
 	}
 	if r.tasks > 0 || perNode > 0 {
 		numbers["NTASKS"], numbers["NPROCS"] = tasks, tasks

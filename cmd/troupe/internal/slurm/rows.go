@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -27,7 +26,8 @@ var stateCodes = map[string]string{
 	"PENDING": "PD", "RUNNING": "R", "COMPLETING": "CG", "COMPLETED": "CD", "CANCELLED": "CA", "FAILED": "F", "TIMEOUT": "TO",
 	"OUT_OF_MEMORY": "OOM", "NODE_FAIL": "NF", "PREEMPTED": "PR",
 	// No job has these states, but scripts ask for them.
-	"SUSPENDED": "S", "CONFIGURING": "CF", "REQUEUED": "RQ", "BOOT_FAIL": "BF", "DEADLINE": "DL",
+	"SUSPENDED": "S", "CONFIGURING": "CF", "REQUEUED": "RQ", "BOOT_FAIL": "BF", "DEADLINE": "DL", "RESV_DEL_HOLD": "RD", "REQUEUE_FED": "RF",
+	"REQUEUE_HOLD": "RH", "RESIZING": "RS", "REVOKED": "RV", "SIGNALING": "SI", "SPECIAL_EXIT": "SE", "STAGE_OUT": "SO", "STOPPED": "ST",
 }
 
 func (r row) id() string {
@@ -35,6 +35,17 @@ func (r row) id() string {
 		return fmt.Sprintf("%d_[%s]", r.Id, r.indexes())
 	}
 	return batchjobs.ItemName(r.Status, r.item)
+}
+
+// number returns the value of SLURM_JOB_ID. As in Slurm, a row for several items has the ID of their array.
+func (r row) number() string {
+	switch {
+	case r.FirstNumber == 0:
+		return r.id()
+	case r.spans != nil:
+		return fmt.Sprint(r.Id)
+	}
+	return fmt.Sprint(r.Number(r.item))
 }
 
 func (r row) indexes() string {
@@ -182,9 +193,13 @@ func (r row) exitCode() string {
 func (r row) dependencies() string {
 	var list []string
 	for _, d := range r.Progress.GetAwaited() {
+		id := fmt.Sprint(d.Job)
+		if d.Index != nil {
+			id += fmt.Sprint("_", *d.Index)
+		}
 		for kind, condition := range conditions {
 			if condition == d.Condition {
-				list = append(list, fmt.Sprintf("%s:%d(unfulfilled)", kind, d.Job))
+				list = append(list, fmt.Sprintf("%s:%s(unfulfilled)", kind, id))
 			}
 		}
 	}
@@ -199,13 +214,7 @@ func (r row) trackedResources() string {
 	return "cpu=" + r.cpus() + gpus + ",mem=" + r.memory() + ",node=" + r.nodes()
 }
 
-func (r row) outputFile() string { return r.file(r.Job.GetOutput()) }
-func (r row) errorFile() string  { return r.file(cmp.Or(r.Job.GetError(), r.Job.GetOutput())) }
-
-func (r row) file(pattern string) string {
-	file, _ := pb.Expand(pattern, pb.Placeholders(r.Id, r.Job, r.item, 0)) // The queue has validated it.
-	if file == "" || path.IsAbs(file) {
-		return file
-	}
-	return path.Join(r.directory(), file)
+func (r row) outputFile() string { return r.File(r.Job.GetOutput(), r.item, 0) }
+func (r row) errorFile() string {
+	return r.File(cmp.Or(r.Job.GetError(), r.Job.GetOutput()), r.item, 0)
 }

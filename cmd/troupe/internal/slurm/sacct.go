@@ -17,6 +17,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/pattern"
 )
 
 // accountField is a column of sacct. A negative width aligns to the left.
@@ -41,7 +42,7 @@ var accountFields = []accountField{
 	{"End", 19, func(r row) string { return timeText(r.item.Ended, "Unknown") }},
 	{"ExitCode", 8, row.exitCode},
 	{"JobID", -12, row.id},
-	{"JobIDRaw", -12, row.id},
+	{"JobIDRaw", -12, row.number},
 	{"JobName", 10, row.name},
 	{"NCPUS", 10, row.cpus},
 	{"NNodes", 8, row.nodes},
@@ -65,6 +66,8 @@ var accountFields = []accountField{
 	{"NTasks", 8, always[row]("")},
 }
 
+var stepSuffix = pattern.Of(`\.(batch|extern|interactive|\d+)$`)
+
 func defineSacct(set *pflag.FlagSet) func(invocation) error {
 	var f filter
 	var table accountTable
@@ -72,13 +75,13 @@ func defineSacct(set *pflag.FlagSet) func(invocation) error {
 	f.define(set, "state", "s", "N")
 	f.defineNames(set, "")
 	table.define(set)
-	set.StringSliceVarP(&f.ids, "jobs", "j", nil, "IDs of jobs")
+	set.StringSliceVarP(&f.ids, "jobs", "j", nil, "IDs of jobs; that of a step, such as 7.batch, selects its job")
 	set.BoolVar(&f.expand, "array", false, "print a line for each waiting item of an array")
 	set.FuncP("starttime", "S", "omit jobs that ended earlier (default without --jobs: today)", flags.Into(&from, parseMoment))
 	set.FuncP("endtime", "E", "omit jobs that were submitted later", flags.Into(&until, parseMoment))
 	set.BoolP("allocations", "X", true, "omit steps")
 	set.StringVar(&table.delimiter, "delimiter", "", "text to print instead of |")
-	defineChoice(set, "partition", "r", "partition", partition)
+	definePartition(set, "r")
 	allUsers := set.BoolP("allusers", "a", false, "list the jobs of all users")
 	brief := set.BoolP("brief", "b", false, "print the ID, the state and the exit code")
 	format := set.StringSliceP("format", "o", nil, "fields, with optional widths as in JobName%30")
@@ -91,6 +94,9 @@ func defineSacct(set *pflag.FlagSet) func(invocation) error {
 		}
 		if len(f.ids) == 0 && !set.Changed("starttime") && !set.Changed("endtime") {
 			from, _ = parseMoment("today")
+		}
+		for i, id := range f.ids {
+			f.ids[i] = stepSuffix().ReplaceAllString(id, "")
 		}
 		f.mine = !*allUsers && len(f.users)+len(f.ids) == 0
 		rows, err := f.find(call)

@@ -40,7 +40,7 @@ exit "$status"
 func defineSalloc(set *pflag.FlagSet) func(invocation) error {
 	r := defineRequest(set)
 	return func(call invocation) error {
-		if err := cmp.Or(parseVariables(set, "SALLOC_"), parse(set, call.line)); err != nil {
+		if err := r.apply(set, call.settings); err != nil {
 			return err
 		}
 		r.job.Name = cmp.Or(r.job.Name, "interactive")

@@ -20,7 +20,7 @@ import (
 // submission contains the options of sbatch.
 type submission struct {
 	*request
-	wrap, signal   string
+	signal         string
 	parsable, wait bool
 }
 
@@ -30,7 +30,7 @@ func defineSubmission(set *pflag.FlagSet) *submission {
 	s.defineLaunch(set, &job.Output, &job.Error)
 	set.StringVarP(&job.Array, "array", "a", "", "indexes, such as 0-99%5")
 	set.StringVar(&s.signal, "signal", "", "signal before the time limit, for steps or with B: for the script: [B:]NAME[@SECONDS]")
-	set.StringVar(&s.wrap, "wrap", "", "shell command to run instead of a script")
+	set.String("wrap", "", "shell command to run instead of a script")
 	set.BoolVar(&job.NoRequeue, "no-requeue", false, "don't run the job again after an interruption")
 	set.BoolFunc("requeue", "run the job again after an interruption", func(string) error { job.NoRequeue = false; return nil })
 	set.BoolVar(&s.parsable, "parsable", false, "print only the ID")
@@ -70,30 +70,42 @@ func defineSbatch(set *pflag.FlagSet) func(invocation) error {
 
 // read completes the job from the script and the options. The command line overrides variables, and these override directives.
 func (s *submission) read(set *pflag.FlagSet, call invocation) error {
-	job, name, file := s.job, "sbatch", "-"
-	if len(call.args) > 0 {
-		name, file, job.Command = filepath.Base(call.args[0]), call.args[0], call.args[1:]
-	}
-	if inDirectory := batchjobs.Below(job.Directory, file); job.Directory != "" && isFile(inDirectory) { // as in Slurm
-		file = inDirectory
-	}
-	if s.wrap != "" && len(call.args) > 0 {
-		return errors.New("--wrap and a script can't be used together")
-	} else if s.wrap != "" {
-		name, job.Script = "wrap", "#!/bin/sh\n"+s.wrap+"\n"
-	} else {
-		content, err := cli.ReadInput(file, call.InOrStdin())
-		if err != nil || len(content) == 0 {
-			return cmp.Or(err, errors.New("the script is empty"))
-		}
-		job.Script = string(content)
-	}
-	if err := cmp.Or(parseDirectives(set, job.Script), parseVariables(set, "SBATCH_"), parse(set, call.line)); err != nil {
+	job := s.job
+	name, scriptErr := s.readScript(call)
+	if err := cmp.Or(s.apply(set, append(scanDirectives(job.Script), call.settings...)), scriptErr); err != nil {
 		return err
 	}
-	job.Name, job.Output, job.Append = cmp.Or(job.Name, name), cmp.Or(job.Output, "slurm-%j.out"), *s.openMode == "append"
+	output := "slurm-%j.out"
+	if job.Array != "" {
+		output = "slurm-%A_%a.out"
+	}
+	job.Name, job.Output, job.Append = cmp.Or(job.Name, name), cmp.Or(job.Output, output), *s.openMode == "append"
 	job.Output, job.Error, job.Array = filePattern(job.Output), filePattern(job.Error), mergeIndexes(job.Array)
 	return s.addSignal()
+}
+
+// readScript sets the script and its arguments, and returns the default name of the job.
+func (s *submission) readScript(call invocation) (name string, err error) {
+	job, name, file := s.job, "sbatch", "-"
+	switch wrap := call.value("wrap"); {
+	case slices.ContainsFunc(call.settings, func(s setting) bool { return s.err != nil }) && len(call.args) == 0: // Don't wait for input.
+		return name, nil
+	case wrap != "" && len(call.args) > 0:
+		return name, errors.New("--wrap and a script can't be used together")
+	case wrap != "":
+		job.Script = "#!/bin/sh\n" + wrap + "\n"
+		return "wrap", nil
+	case len(call.args) > 0:
+		name, file, job.Command = filepath.Base(call.args[0]), call.args[0], call.args[1:]
+	}
+	if directory := call.value("chdir"); directory != "" && isFile(batchjobs.Below(directory, file)) { // as in Slurm
+		file = batchjobs.Below(directory, file)
+	}
+	content, err := cli.ReadInput(file, call.InOrStdin())
+	if job.Script = string(content); err == nil && len(content) == 0 {
+		err = errors.New("the script is empty")
+	}
+	return name, err
 }
 
 // filePattern translates the name of an output file for pb.Expand. In Slurm, a backslash turns off all placeholders.

@@ -40,6 +40,7 @@ func defineScancel(set *pflag.FlagSet) func(invocation) error {
 		}
 		return nil
 	})
+	// Jobs don't record the partition that they have named, so another name would cancel those for all partitions.
 	chosen := defineChoice(set, "partition", "p", "partition", partition)
 	return func(call invocation) error {
 		s.ids = splitIDs(call.args)
@@ -107,7 +108,7 @@ func (s *cancellation) send(call invocation, rows []row) (all error) {
 	running := slices.DeleteFunc(rows, row.waits)
 	for _, id := range s.ids {
 		selection, _ := batchjobs.ParseSelection(id) // The filter has parsed it.
-		if !s.quiet && !slices.ContainsFunc(running, func(r row) bool { return r.Id == selection.ID && selection.Contains(r.item) }) {
+		if !s.quiet && !slices.ContainsFunc(running, func(r row) bool { return selection.Selects(r.Status, r.item) }) {
 			all = errors.Join(all, fmt.Errorf("job %s isn't running", id))
 		}
 	}

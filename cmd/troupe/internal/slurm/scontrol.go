@@ -84,7 +84,7 @@ func jobRecords(call invocation, id string) (records []record, err error) {
 			requeue = 0
 		}
 		records = append(records, record{
-			"JobId=" + r.id() + array + " JobName=" + r.name(),
+			"JobId=" + r.number() + array + " JobName=" + r.name(),
 			"UserId=" + r.owner() + " Account=" + cmp.Or(r.account(), "(null)"),
 			"JobState=" + r.state() + " Reason=" + r.reason() + " Dependency=" + r.dependencies(),
 			fmt.Sprintf("Requeue=%d Restarts=%d ExitCode=%s", requeue, max(r.item.Attempts, 1)-1, r.exitCode()),

@@ -84,8 +84,8 @@ func defineSinfo(set *pflag.FlagSet) func(invocation) error {
 	set.FuncP("nodes", "n", "select these hosts", flags.Into(&l.names, expandHosts))
 	set.FuncP("states", "t", "select hosts in these states: idle, mix, alloc, drain, down", func(list string) error {
 		for _, state := range cli.SplitList(strings.ToLower(list)) {
-			state = cmp.Or(shortHostStates[state], state)
-			if l.states = append(l.states, state); !slices.Contains(slices.Collect(maps.Values(shortHostStates)), state) {
+			state = cmp.Or(shortHostStates[state], map[string]string{"no_respond": "down"}[state], state)
+			if l.states = append(l.states, state); !slices.Contains(slices.AppendSeq(strings.Fields(otherHostStates), maps.Values(shortHostStates)), state) {
 				return fmt.Errorf("the state %s is not supported", state)
 			}
 		}

@@ -1,7 +1,7 @@
 // Package slurm translates the commands of Slurm to requests to the batch queue.
 //
 // A job of Slurm is a gang with one task for each node. The first task runs the script, and the others keep their resources for
-// the steps that srun starts. An option that can't be translated is refused by its name.
+// the steps that srun starts. optionTable decides which options are translated, ignored or refused.
 package slurm
 
 import (
@@ -56,10 +56,22 @@ func IsCommand(name string) bool {
 	return slices.ContainsFunc(programs(), func(p program) bool { return p.name == name })
 }
 
-// invocation is a running command with all its words, and with those that aren't options.
+// invocation is a running command with the words that aren't options.
 type invocation struct {
 	*cobra.Command
-	line, args []string
+	args []string
+	// settings are those of the variables and the command line. Only sbatch, srun and salloc have them, and apply them themselves.
+	settings []setting
+}
+
+// value returns that of the last setting of an option.
+func (call invocation) value(name string) (value string) {
+	for _, s := range call.settings {
+		if s.name == name {
+			value = s.value
+		}
+	}
+	return value
 }
 
 // client connects to the cluster of the environment, the current context or this host.
@@ -97,24 +109,37 @@ func (p program) run(command *cobra.Command, line []string) error {
 	set := pflag.NewFlagSet(p.name, pflag.ContinueOnError)
 	set.Usage = func() {}
 	run, version := p.define(set), set.BoolP("version", "V", false, "print the version of Slurm that these commands follow")
-	allowAbbreviations(set)
-	err := parse(set, line)
+	call, submits := invocation{Command: command}, commandLetters[p.name] != ""
+	var err error
+	usage := set.FlagUsages
+	if submits {
+		usage = func() string { return set.FlagUsages() + ignoredUsage(p.name) }
+		call.settings, call.args = scan(optionsOf(p.name), line, fromCommandLine, "")
+		call.settings = append(scanVariables(p.name), call.settings...)
+		if *version = call.value("version") != ""; call.value("help")+call.value("usage") != "" {
+			err = pflag.ErrHelp
+		}
+	} else {
+		allowAbbreviations(set)
+		err = parse(set, line)
+		call.args = slices.Clone(set.Args())
+		if err == nil && !*version {
+			err = applyOptionVariables(set)
+		}
+	}
 	switch {
 	case errors.Is(err, pflag.ErrHelp):
-		_, err = fmt.Fprintf(command.OutOrStdout(), "%s: %s.\n\nSupported options:\n%s", p.name, p.short, set.FlagUsages())
+		_, err = fmt.Fprintf(command.OutOrStdout(), "%s: %s.\n\nSupported options:\n%s", p.name, p.short, usage())
 	case err == nil && *version:
 		_, err = fmt.Fprintf(command.OutOrStdout(), "slurm %s (Troupe)\n", slurmVersion)
 	case err == nil:
-		call := invocation{command, line, slices.Clone(set.Args())}
-		if err = applyOptionVariables(set); err == nil {
-			err = run(call)
-		}
+		err = run(call)
 	}
 	if err == nil || errors.As(err, new(cli.ExitStatus)) {
 		return err
 	}
 	fmt.Fprintf(command.ErrOrStderr(), "%s: error: %v\n", p.name, err)
-	if submits := set.Lookup("ntasks") != nil; submits && errors.Is(err, errUnknownOption) {
+	if submits && errors.Is(err, errUnsupported) {
 		return cli.ExitStatus(255)
 	}
 	return cli.ExitStatus(1)
@@ -124,7 +149,6 @@ func (p program) run(command *cobra.Command, line []string) error {
 func allowAbbreviations(set *pflag.FlagSet) {
 	var names []string
 	set.VisitAll(func(option *pflag.Flag) { names = append(names, option.Name) })
-	aliases := map[string]string{"cpu_bind": "cpu-bind", "tasks-per-node": "ntasks-per-node", "fields": "format", "users": "user"}
 	set.SetNormalizeFunc(func(_ *pflag.FlagSet, given string) pflag.NormalizedName {
 		given = cmp.Or(aliases[given], given)
 		if matches := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.HasPrefix(name, given) }); len(matches) == 1 {
@@ -133,8 +157,6 @@ func allowAbbreviations(set *pflag.FlagSet) {
 		return pflag.NormalizedName(given)
 	})
 }
-
-var errUnknownOption = errors.New("is not supported")
 
 // exitWith ends a command with the exit status of the user's program.
 func exitWith(status int) error {
@@ -151,7 +173,7 @@ func parse(set *pflag.FlagSet, words []string) error {
 		if len(name) > 2 {
 			name = "-" + name
 		}
-		return fmt.Errorf("the option %s %w; `%s --help` lists those that are", name, errUnknownOption, set.Name())
+		return fmt.Errorf("the option %s %w; `%s --help` lists those that are", name, errUnsupported, set.Name())
 	}
 	return err
 }
@@ -166,6 +188,11 @@ func defineChoice(set *pflag.FlagSet, name, letter, usage string, choices ...str
 		return nil
 	})
 	return chosen
+}
+
+// definePartition defines the filter of a list. Jobs for any partition run in the only one, so it selects all.
+func definePartition(set *pflag.FlagSet, letter string) {
+	set.StringP("partition", letter, "", "partition; any name selects the only one")
 }
 
 // packagedFolder contains the links that the package installs on every host.

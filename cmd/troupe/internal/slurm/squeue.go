@@ -16,7 +16,7 @@ import (
 
 var queueFields = []field[row]{
 	{"%i", "jobarrayid", "JOBID", row.id},
-	{"%A", "jobid", "JOBID", row.id},
+	{"%A", "jobid", "JOBID", row.number},
 	{"%F", "arrayjobid", "ARRAY_JOB_ID", func(r row) string { return fmt.Sprint(r.Id) }},
 	{"%K", "arraytaskid", "ARRAY_TASK_ID", row.indexes},
 	{"%j", "name", "NAME", row.name},

@@ -17,14 +17,12 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
 )
 
 // step contains the options of srun.
 type step struct {
 	*request
-	nodeList, excluded                                  []string
 	input, output, errorFile, jobID                     string
 	killOnBadExit, label, unbuffered, overlap, terminal bool
 	// owner is the value of ownerVariable.
@@ -36,8 +34,6 @@ type step struct {
 func defineSrun(set *pflag.FlagSet) func(invocation) error {
 	s := step{request: defineRequest(set), owner: rand.Text()}
 	s.defineLaunch(set, &s.output, &s.errorFile)
-	set.FuncP("nodelist", "w", "hosts of the job to use", flags.Into(&s.nodeList, expandHosts))
-	set.FuncP("exclude", "x", "hosts of the job to avoid", flags.Into(&s.excluded, expandHosts))
 	set.StringVar(&s.jobID, "jobid", "", "running job in which to start the step")
 	set.StringVarP(&s.input, "input", "i", "all", "tasks that get the standard input: all, none or a number; or a file for all")
 	set.BoolVarP(&s.killOnBadExit, "kill-on-bad-exit", "K", false, "stop all tasks if one fails")
@@ -46,26 +42,31 @@ func defineSrun(set *pflag.FlagSet) func(invocation) error {
 	set.BoolVar(&s.overlap, "overlap", false, "share CPUs with other steps")
 	set.BoolVar(&s.terminal, "pty", false, "connect the first task to this terminal")
 	set.Bool("exact", true, "take only the CPUs of the step's tasks")
-	defineChoice(set, "cpu-bind", "", "binding to processors", "none", "no", "quiet", "q")
-	defineChoice(set, "mpi", "", "type of MPI", "none")
+	set.Func("mpi", "type of MPI: none; start MPI programs with mpirun", func(value string) error {
+		if value != "none" {
+			return errors.New("srun has no PMI server, so it would run separate programs of rank 0; start the program with mpirun instead")
+		}
+		return nil
+	})
 	return func(call invocation) error {
+		if err := s.apply(set, call.settings); err != nil {
+			return err
+		}
 		if len(call.args) == 0 {
 			return errors.New("expected a command")
 		}
 		*s.openMode = cmp.Or(*s.openMode, os.Getenv("SLURM_OPEN_MODE"))
 		inJob := currentAttempt().job != 0 && os.Getenv("SLURM_JOB_NODELIST") != ""
 		if !inJob && s.jobID == "" {
-			if err := refuseOptions(set, "outside", "nodelist", "exclude"); err != nil {
-				return err
-			}
 			return s.hold(call, func() (int, error) {
-				s.nodes = 0 // The step uses all nodes of its job.
+				s.nodes, s.nodeList = 0, nil // The step uses all nodes of its job.
 				return s.run(call.Context(), call)
 			})
 		}
-		if err := refuseOptions(set, "inside", "dependency", "comment", "wckey"); err != nil {
-			return err
+		if names := slices.DeleteFunc([]string{"dependency", "comment", "wckey"}, func(name string) bool { return !set.Changed(name) }); len(names) > 0 {
+			return fmt.Errorf("the option --%s %w inside a job", strings.Join(names, ", --"), errUnsupported)
 		}
+		s.warn(call, "the step")
 		run := s.runInJob
 		if s.jobID != "" && (!inJob || s.jobID != os.Getenv("SLURM_JOB_ID")) {
 			run = s.runInOtherJob
@@ -73,13 +74,6 @@ func defineSrun(set *pflag.FlagSet) func(invocation) error {
 		status, err := run(call)
 		return cmp.Or(err, exitWith(status))
 	}
-}
-
-func refuseOptions(set *pflag.FlagSet, where string, names ...string) error {
-	if at := slices.IndexFunc(names, set.Changed); at >= 0 {
-		return fmt.Errorf("the option --%s %w %s a job", names[at], errUnknownOption, where)
-	}
-	return nil
 }
 
 func (s *step) runInOtherJob(call invocation) (int, error) {
@@ -95,17 +89,14 @@ func (s *step) runInOtherJob(call invocation) (int, error) {
 
 // runInJob applies the options to the step that would otherwise describe a new job.
 func (s *step) runInJob(call invocation) (int, error) {
-	ctx, gpus, nodes := call.Context(), numberIn("SLURM_GPUS_ON_NODE"), cmp.Or(int(s.nodes), numberIn("SLURM_JOB_NUM_NODES"))
 	switch mem := float64(numberIn("SLURM_MEM_PER_NODE")); {
-	case s.job.Gpus > 0 && int(s.job.Gpus) != gpus || s.gpus > 0 && int(s.gpus) != gpus*nodes:
-		return 0, fmt.Errorf("a step gets all %d GPUs that its job has on each node; --gres and --gpus can't select others", gpus)
 	case mem > 0 && s.job.Mem > mem:
 		return 0, fmt.Errorf("--mem: the job has only %s on each node", memoryText(mem))
 	case !slices.ContainsFunc(splitExport(s.export), isAll):
 		return 0, errors.New("--export without ALL is not supported inside a job")
 	}
 	s.limit = time.Duration(s.job.TimeSeconds) * time.Second
-	return s.run(ctx, call)
+	return s.run(call.Context(), call)
 }
 
 // run runs the step in the current attempt, and returns the highest exit status of its tasks, or that of the task that has aborted it.

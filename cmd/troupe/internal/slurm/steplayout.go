@@ -17,7 +17,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/batch"
 )
 
-// The steps of a job share its CPUs through a folder, which has a file for each CPU. A step locks the files of its CPUs.
+// The steps of a job share its CPUs and GPUs through a folder, which has a file for each of them. A step locks the files of its own.
 
 // stepFolderVariable names that folder outside the job's tasks. Inside, it is in the sandbox.
 const stepFolderVariable = "TROUPE_BATCH_STEPS"
@@ -31,10 +31,14 @@ type layout struct {
 	counts []int
 	// cpus is the number that each task locks.
 	cpus int
+	// Without options for GPUs, a step uses all of them, and locks none.
+	gpus gpuOptions
 
 	id    string
 	nodes []int
-	locks []*os.File
+	// devices contains the indexes of the step's GPUs on each of the nodes.
+	devices [][]string
+	locks   []*os.File
 }
 
 // plan distributes the tasks of a step, without choosing among the hosts of the job.
@@ -55,18 +59,25 @@ func (s *step) plan(hosts []string) (*layout, error) {
 	if count == 0 || count > len(l.candidates) || len(missing) > 0 {
 		return nil, fmt.Errorf("the job has only the nodes %s", strings.Join(hosts, ","))
 	}
-	total := cmp.Or(int(s.tasks), count*perNode, min(count*numberIn("SLURM_NTASKS_PER_NODE"), numberIn("SLURM_NTASKS")), numberIn("SLURM_NTASKS"), count)
+	total := cmp.Or(int(s.tasks), count*perNode, s.gpus.impliedTasks(count), min(count*numberIn("SLURM_NTASKS_PER_NODE"), numberIn("SLURM_NTASKS")), numberIn("SLURM_NTASKS"), count)
 	l.counts = distribute(max(total, 1), max(min(count, total), 1))
 	onNode := numberIn("SLURM_CPUS_ON_NODE")
 	l.cpus = cmp.Or(int(s.cpus), max(1, min(numberIn("SLURM_CPUS_PER_TASK"), onNode/l.counts[0])))
 	if l.counts[0]*l.cpus > onNode || perNode > 0 && l.counts[0] > perNode {
 		return nil, fmt.Errorf("%d tasks don't fit on %d nodes with %d CPUs each", total, count, onNode)
 	}
-	// A step within a step would wait for itself. MPI's launchers set the last variable.
-	if s.overlap || os.Getenv("SLURM_STEP_ID")+os.Getenv("SLURM_OVERLAP")+os.Getenv("SLURM_EXTERNAL_LAUNCHER") != "" {
+	// A step within a step would wait for itself. MPI's launchers set the last variable, and start several ranks from each task.
+	isNested := os.Getenv("SLURM_STEP_ID")+os.Getenv("SLURM_EXTERNAL_LAUNCHER") != ""
+	if isNested || s.overlap || os.Getenv("SLURM_OVERLAP") != "" {
 		l.cpus = 0
 	}
-	return l, nil
+	if l.gpus = s.gpus; !isNested {
+		l.gpus.inherit()
+	}
+	if need, have := l.gpus.onNode(l.counts[0], len(l.counts)), numberIn("SLURM_GPUS_ON_NODE"); need > have {
+		return nil, fmt.Errorf("the step needs %d GPUs on a node, and its job has %d", need, have)
+	}
+	return l, l.gpus.check(total, len(l.counts))
 }
 
 // acquire numbers the step, and waits for its CPUs.
@@ -88,13 +99,13 @@ func (l *layout) acquire(ctx context.Context) error {
 			break
 		}
 		if !sleep.For(ctx, min(max(time.Since(began)/10, pollInterval), time.Second)) {
-			return errors.New("interrupted while other steps had the CPUs")
+			return errors.New("interrupted while other steps had the CPUs or GPUs")
 		}
 	}
 	return cmp.Or(writeErr, err)
 }
 
-// try chooses all nodes and locks their CPUs, or none.
+// try chooses all nodes and locks their CPUs and GPUs, or none.
 func (l *layout) try(folder string) error {
 	turn, err := lockFile(folder, "turn", true)
 	if err != nil {
@@ -102,17 +113,15 @@ func (l *layout) try(folder string) error {
 	}
 	defer turn.Close()
 	for i, node := range l.candidates {
-		kept := len(l.locks)
-		wanted := kept + l.counts[len(l.nodes)]*l.cpus
-		for cpu := 0; cpu < numberIn("SLURM_CPUS_ON_NODE") && len(l.locks) < wanted; cpu++ {
-			if file, err := lockFile(folder, fmt.Sprint(node, "-", cpu), false); err != nil {
-				return err
-			} else if file != nil {
-				l.locks = append(l.locks, file)
-			}
+		kept, tasks := len(l.locks), l.counts[len(l.nodes)]
+		wantedGPUs := l.gpus.onNode(tasks, len(l.counts))
+		cpus, cpusErr := l.lockSome(folder, fmt.Sprint(node, "-"), tasks*l.cpus, numberIn("SLURM_CPUS_ON_NODE"))
+		gpus, gpusErr := l.lockSome(folder, fmt.Sprint(node, "-gpu"), wantedGPUs, numberIn("SLURM_GPUS_ON_NODE"))
+		if err := cmp.Or(cpusErr, gpusErr); err != nil {
+			return err
 		}
-		if len(l.locks) == wanted {
-			if l.nodes = append(l.nodes, node); len(l.nodes) == len(l.counts) {
+		if len(cpus) == tasks*l.cpus && len(gpus) == wantedGPUs {
+			if l.nodes, l.devices = append(l.nodes, node), append(l.devices, gpus); len(l.nodes) == len(l.counts) {
 				return nil
 			}
 		} else if l.release(kept); i < l.required {
@@ -120,11 +129,28 @@ func (l *layout) try(folder string) error {
 		}
 	}
 	l.release(0)
-	l.nodes = nil
+	l.nodes, l.devices = nil, nil
 	return nil
 }
 
-// release unlocks all CPUs but the first ones.
+// lockSome returns the indexes of up to wanted CPUs or GPUs that were free. A step that overlaps with others takes the first ones.
+func (l *layout) lockSome(folder, prefix string, wanted, total int) (indexes []string, err error) {
+	for i := 0; i < total && len(indexes) < wanted; i++ {
+		if l.cpus > 0 {
+			file, err := lockFile(folder, fmt.Sprint(prefix, i), false)
+			if err != nil {
+				return nil, err
+			} else if file == nil {
+				continue
+			}
+			l.locks = append(l.locks, file)
+		}
+		indexes = append(indexes, strconv.Itoa(i))
+	}
+	return indexes, nil
+}
+
+// release unlocks all files but the first ones.
 func (l *layout) release(kept int) {
 	for _, file := range l.locks[kept:] {
 		file.Close()
@@ -165,6 +191,10 @@ func (l *layout) tasks(hosts []string) (all []*stepTask) {
 				"STEP_TASKS_PER_NODE": counts, "STEP_NODELIST": strings.Join(names, ","),
 			} {
 				t.env["SLURM_"+name] = fmt.Sprint(value)
+			}
+			if devices := l.devices[i]; len(devices) > 0 {
+				t.env["CUDA_VISIBLE_DEVICES"] = strings.Join(l.gpus.ofTask(devices, localID), ",")
+				t.env["SLURM_STEP_GPUS"], t.env["SLURM_GPUS_ON_NODE"] = strings.Join(devices, ","), strconv.Itoa(len(devices))
 			}
 			all = append(all, t)
 		}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,43 +16,53 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// parseDirectives applies the #SBATCH lines that precede the first command of a script.
-func parseDirectives(set *pflag.FlagSet, script string) error {
-	for n, line := range strings.Split(script, "\n") {
+// scanDirectives returns the options in the #SBATCH lines that precede the first command of a script.
+func scanDirectives(script string) (all []setting) {
+	options, number := optionsOf("sbatch"), 0
+	for line := range strings.Lines(script) {
 		if trimmed := strings.TrimSpace(line); trimmed != "" && trimmed[0] != '#' {
 			break
 		}
-		options, isDirective := strings.CutPrefix(line, "#SBATCH")
+		number++
+		directive, isDirective := strings.CutPrefix(line, "#SBATCH")
 		if strings.HasPrefix(line, "#SLURM ") { // Slurm still accepts this older form.
-			options, isDirective = line[len("#SLURM"):], true
+			directive, isDirective = line[len("#SLURM"):], true
 		}
 		if !isDirective {
 			continue
 		}
-		words, err := splitWords(options)
-		if err = cmp.Or(err, parse(set, words)); err == nil && len(words) > 0 && set.NArg() > 0 {
-			err = fmt.Errorf("expected an option instead of %q", set.Arg(0))
+		place := fmt.Sprintf("line %d of the script", number)
+		words, err := splitWords(strings.TrimSuffix(directive, "\n"))
+		settings, rest := scan(options, words, fromScript, place)
+		if len(rest) > 0 && (len(settings) == 0 || settings[len(settings)-1].err == nil) { // It can be the value of an unknown option.
+			err = fmt.Errorf("expected an option instead of %q", rest[0])
 		}
-		if err != nil {
-			return fmt.Errorf("line %d of the script: %w", n+1, err)
+		if all = append(all, settings...); err != nil {
+			all = append(all, setting{place: place, err: err})
 		}
 	}
-	return nil
+	return all
 }
 
-// parseVariables applies variables such as SBATCH_ACCOUNT. Like Slurm, it skips those that stand for no option.
-func parseVariables(set *pflag.FlagSet, prefix string) error {
-	irregular := map[string]string{"TIMELIMIT": "time", "ARRAY_INX": "array", "MEM_PER_NODE": "mem"}
-	for name := range strings.FieldsSeq(`ACCOUNT ARRAY_INX CLUSTERS CONSTRAINT ERROR EXCLUSIVE EXPORT GPUS GPUS_PER_NODE GPUS_PER_TASK GRES JOB_NAME
-		MEM_PER_CPU MEM_PER_GPU MEM_PER_NODE NO_REQUEUE OPEN_MODE OUTPUT PARTITION QOS REQUEUE RESERVATION SIGNAL TIMELIMIT WAIT WCKEY`) {
-		option := cmp.Or(irregular[name], strings.ToLower(strings.ReplaceAll(name, "_", "-")))
-		if value := os.Getenv(prefix + name); value != "" {
-			if err := parse(set, []string{"--" + option + "=" + value}); err != nil {
-				return fmt.Errorf("variable %s%s: %w", prefix, name, err)
-			}
+// scanVariables returns the options of sbatch, srun or salloc in variables such as SBATCH_ACCOUNT. Slurm reads only some names.
+func scanVariables(command string) (all []setting) {
+	pairs, options := strings.Fields(optionVariables[command]), optionsOf(command)
+	if command != "srun" {
+		irregular := map[string]string{"TIMELIMIT": "time", "ARRAY_INX": "array", "MEM_PER_NODE": "mem"}
+		for name := range strings.FieldsSeq(`ACCOUNT ARRAY_INX CLUSTERS CONSTRAINT CONTAINER CPUS_PER_GPU DISTRIBUTION ERROR EXCLUSIVE EXPORT GPU_BIND GPUS
+			GPUS_PER_NODE GPUS_PER_TASK GRES INPUT JOB_NAME MEM_PER_CPU MEM_PER_GPU MEM_PER_NODE NO_REQUEUE OPEN_MODE OUTPUT PARTITION QOS REQUEUE
+			RESERVATION SIGNAL TIMELIMIT WAIT WCKEY`) {
+			pairs = append(pairs, strings.ToUpper(command)+"_"+name+"="+cmp.Or(irregular[name], strings.ToLower(strings.ReplaceAll(name, "_", "-"))))
 		}
 	}
-	return nil
+	for _, pair := range pairs {
+		variable, name, _ := strings.Cut(pair, "=")
+		at := slices.IndexFunc(options, func(o option) bool { return o.name == name })
+		if value := os.Getenv(variable); value != "" && at >= 0 {
+			all = append(all, setting{option: options[at], value: value, source: fromVariable, place: "variable " + variable})
+		}
+	}
+	return all
 }
 
 // optionVariables contains the variables that stand for options of the commands other than sbatch and salloc, as NAME=OPTION.
@@ -131,15 +142,6 @@ func parseTime(value string) (uint32, error) {
 	return uint32(divideUp(int(seconds), 60) * 60), nil
 }
 
-func parseGres(value string) (uint32, error) {
-	kind, count, _ := strings.Cut(value, ":")
-	n, err := strconv.ParseUint(cmp.Or(count, "1"), 10, 16)
-	if kind != "gpu" || err != nil {
-		return 0, errors.New("only gpu:N is supported")
-	}
-	return uint32(n), nil
-}
-
 func parseCount(value string) (uint16, error) {
 	n, err := strconv.ParseUint(value, 10, 16)
 	if err != nil || n == 0 {
@@ -186,6 +188,22 @@ func expandHosts(list string) (names []string, err error) {
 		}
 	}
 	return names, nil
+}
+
+// readHosts is like expandHosts. As in Slurm, a value with a slash names a file with the list.
+func readHosts(value string) ([]string, error) {
+	if strings.Contains(value, "/") {
+		return readHostFile(value)
+	}
+	return expandHosts(value)
+}
+
+func readHostFile(name string) ([]string, error) {
+	content, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	return expandHosts(regexp.MustCompile(`#.*`).ReplaceAllString(string(content), ""))
 }
 
 func divideUp(a, b int) int { return (a + b - 1) / b }

@@ -1,0 +1,136 @@
+package slurm
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+)
+
+// gpuOptions contains the ways to request GPUs for a job or a step, and other resources for each GPU.
+type gpuOptions struct {
+	total, perNode, perTask, perSocket int
+	sockets, cpusEach, tasksEach       uint16
+	memEach                            float64
+	binding                            string
+}
+
+func (r *request) defineGPUs(set *pflag.FlagSet) {
+	g := &r.gpus
+	count := func(into *int, isGres bool) func(string) error {
+		return func(value string) (err error) {
+			var types []string
+			if *into, types, err = parseGPUs(value, isGres); len(types) > 0 {
+				r.ignore("the GPU type "+strings.Join(types, ", "), "select hosts with --nodelist")
+			}
+			return err
+		}
+	}
+	set.FuncP("gpus", "G", "GPUs of the job", count(&g.total, false))
+	set.Func("gpus-per-node", "GPUs on each host", count(&g.perNode, false))
+	set.Func("gres", "GPUs on each host, as gpu:N", count(&g.perNode, true))
+	set.Func("gpus-per-task", "GPUs of each task", count(&g.perTask, false))
+	set.Func("gpus-per-socket", "GPUs for each of --sockets-per-node", count(&g.perSocket, false))
+	set.Func("cpus-per-gpu", "CPUs for each GPU", flags.Into(&g.cpusEach, parseCount))
+	set.Func("mem-per-gpu", "memory for each GPU", flags.Into(&g.memEach, batchjobs.ParseMegabytes))
+	set.Func("ntasks-per-gpu", "number of tasks that share each GPU", flags.Into(&g.tasksEach, parseCount))
+	// These are ignored, except for their meaning for the options above.
+	set.Func("sockets-per-node", "", flags.Into(&g.sockets, parseNodes))
+	set.StringVar(&g.binding, "gpu-bind", "", "")
+	set.Lookup("sockets-per-node").Hidden, set.Lookup("gpu-bind").Hidden = true, true
+}
+
+// parseGPUs returns the sum and the types of a list such as a100:1,v100:2. In --gres, each entry begins with gpu.
+func parseGPUs(list string, isGres bool) (sum int, types []string, err error) {
+	if isGres && strings.EqualFold(list, "none") {
+		return 0, nil, nil
+	}
+	for _, entry := range cli.SplitList(list) {
+		parts, count := strings.Split(entry, ":"), uint64(1)
+		if isGres {
+			if parts = strings.Split(strings.TrimPrefix(strings.TrimPrefix(entry, "gres:"), "gres/"), ":"); parts[0] != "gpu" {
+				return 0, nil, fmt.Errorf("the queue has no resource %s; only gpu:N is supported", parts[0])
+			}
+			parts = parts[1:]
+		}
+		if last := len(parts) - 1; last >= 0 {
+			if n, err := strconv.ParseUint(parts[last], 10, 16); err == nil {
+				parts, count = parts[:last], n
+			} else if !isGres || strings.Trim(parts[last], "0123456789.+-") == "" {
+				return 0, nil, errors.New("expected a number of GPUs from 0 to 65535")
+			}
+		}
+		if len(parts) > 1 {
+			return 0, nil, errors.New("expected an optional type and a number of GPUs")
+		}
+		sum, types = sum+int(count), append(types, parts...)
+	}
+	return sum, types, nil
+}
+
+// onNode returns the GPUs for the tasks on one of some nodes.
+func (g gpuOptions) onNode(tasks, nodes int) int {
+	count := max(divideUp(g.total, nodes), g.perNode, g.perTask*tasks, g.perSocket*int(g.sockets))
+	if g.tasksEach > 0 {
+		return max(count, divideUp(tasks, int(g.tasksEach)))
+	}
+	return count
+}
+
+// impliedTasks returns the number of tasks that follows from the GPUs; 0 if none does.
+func (g gpuOptions) impliedTasks(nodes int) int {
+	if g.perTask > 0 {
+		return g.total / g.perTask
+	}
+	return max(g.total, g.perNode*nodes) * int(g.tasksEach)
+}
+
+func (g gpuOptions) check(tasks, nodes int) error {
+	switch {
+	case g.total%nodes != 0:
+		return fmt.Errorf("--gpus=%d: expected a multiple of the %d nodes", g.total, nodes)
+	case g.perSocket > 0 && g.sockets == 0:
+		return errors.New("--gpus-per-socket needs --sockets-per-node")
+	case g.perTask > 0 && g.tasksEach > 0:
+		return errors.New("--gpus-per-task and --ntasks-per-gpu can't be used together")
+	case g.total > 0 && g.total < g.perTask*tasks:
+		return fmt.Errorf("--gpus=%d is too few for %d tasks with --gpus-per-task=%d", g.total, tasks, g.perTask)
+	}
+	return nil
+}
+
+// variables returns those that repeat the options.
+func (g gpuOptions) variables() map[string]int {
+	return map[string]int{
+		"GPUS": g.total, "GPUS_PER_TASK": g.perTask, "GPUS_PER_SOCKET": g.perSocket, "CPUS_PER_GPU": int(g.cpusEach), "MEM_PER_GPU": int(g.memEach),
+		"NTASKS_PER_GPU": int(g.tasksEach),
+	}
+}
+
+// inherit gives a step without own options for GPUs those of its job that concern tasks.
+func (g *gpuOptions) inherit() {
+	if g.onNode(1, 1) == 0 {
+		g.perTask, g.tasksEach = numberIn("SLURM_GPUS_PER_TASK"), uint16(numberIn("SLURM_NTASKS_PER_GPU"))
+	}
+	g.binding = cmp.Or(g.binding, os.Getenv("SLURM_GPU_BIND"))
+}
+
+// ofTask returns the part of a step's GPUs on a node that one of its tasks there uses.
+func (g gpuOptions) ofTask(all []string, localID int) []string {
+	switch {
+	case strings.HasSuffix(g.binding, "none"):
+	case g.perTask > 0:
+		return all[localID*g.perTask:][:g.perTask]
+	case g.tasksEach > 0:
+		return all[localID/int(g.tasksEach):][:1]
+	}
+	return all
+}
