@@ -43,7 +43,7 @@ func TestApplicationBatch(t *testing.T) {
 		{"Parsl", "python with_parsl.py", "parsl 49 all"},
 		{"IPython Parallel", "python with_ipyparallel.py", "engines 0 1"},
 	} {
-		a.step("run "+tool.name, noneFails, func() { a.runTool(tool.command, tool.want) })
+		a.step("run "+tool.name, noneFails, func() { a.hosts[1].runTool(tool.command, tool.want) })
 	}
 }
 
@@ -59,15 +59,14 @@ func (a *application) addScientist() {
 }
 
 // runTool runs a command as ada. It must print a text, and leave no job behind.
-func (a *application) runTool(command, want string) {
-	h := a.hosts[1]
+func (h *host) runTool(command, want string) {
 	h.MustRun("rm -f status; touch began; (su - ada -c 'timeout 300 " + command + "' > output 2> errors; echo $? > status) < /dev/null &")
 	status := ""
 	for status == "" { // A tool can take longer than a machine allows for one command.
 		status = strings.TrimSpace(h.MustRun("sleep 1; cat status 2> /dev/null || true"))
 	}
 	if status != "0" || !strings.Contains(h.MustRun("cat output"), want) {
-		a.t.Errorf("%s: status %s; want %q:\n%s", command, status, want, h.MustRun(`troupe batch list; su - ada -c 'scancel --me'
+		h.t.Errorf("%s: status %s; want %q:\n%s", command, status, want, h.MustRun(`troupe batch list; su - ada -c 'scancel --me'
 			tail -n 25 output errors $(find /home/ada -type f -newer began -regex '.*\(out\|err\|log\)')`))
 	}
 	h.Await(`jobs=$(su - ada -c 'squeue --noheader') && test -z "$jobs"`)

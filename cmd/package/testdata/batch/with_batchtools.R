@@ -1,0 +1,11 @@
+# Submits single jobs and an array with the package's own template, and collects their results.
+library(batchtools)
+registry <- makeRegistry("registry")
+registry$cluster.functions <- makeClusterFunctionsSlurm("slurm-simple")
+resources <- list(walltime = 600, ncpus = 1, memory = 300)
+batchMap(function(x) x^2, 1:5)
+submitJobs(1, resources)
+submitJobs(2, c(resources, partition = "short"))
+submitJobs(data.frame(job.id = 3:5, chunk = 1), c(resources, chunks.as.arrayjobs = TRUE))
+stopifnot(waitForJobs(sleep = 1), grepl("^[0-9_]+$", getJobStatus()$batch.id))
+cat("squares", unlist(reduceResultsList()), "\n")
