@@ -108,6 +108,9 @@ func (j *job) environment(item *pb.Item, rank int, peers []string) (env map[stri
 	if !spec.FirstOnly { // Otherwise, the command starts its processes, and gives them their ranks.
 		maps.Copy(env, map[string]string{"RANK": values['t'], "WORLD_SIZE": fmt.Sprint(len(peers)), "MASTER_ADDR": peers[0], "PEERS": strings.Join(peers, ",")})
 	}
+	if spec.Gpus > 0 {
+		env["CUDA_VISIBLE_DEVICES"] = gpuIndexes(spec.Gpus)
+	}
 	switch {
 	case spec.Script == "" || j.idles(rank):
 	case j.hasScriptFile():
@@ -126,6 +129,15 @@ func (j *job) environment(item *pb.Item, rank int, peers []string) (env map[stri
 
 // hasScriptFile reports whether the agent must write the script, because it is too large to pass to a shell.
 func (j *job) hasScriptFile() bool { return j.spec().Image == "" && len(j.spec().Script) > maxText }
+
+// gpuIndexes returns the numbers of a task's GPUs. They begin at 0, because CUDA counts only the devices that a process can open.
+func gpuIndexes(count uint32) string {
+	var indexes []string
+	for i := range count {
+		indexes = append(indexes, fmt.Sprint(i))
+	}
+	return strings.Join(indexes, ",")
+}
 
 // idles reports whether a task only keeps its resources for the first one.
 func (j *job) idles(rank int) bool { return j.spec().FirstOnly && rank > 0 }

@@ -244,6 +244,9 @@ func (r *request) describe() error {
 		job.Env[configVariable] = dir
 	}
 	job.Env["TMPDIR"] = cmp.Or(job.Env["TMPDIR"], "/tmp")
+	for index := range job.Gpus { // the same numbers as in CUDA_VISIBLE_DEVICES, which the queue sets
+		job.Env["SLURM_JOB_GPUS"] = strings.TrimPrefix(fmt.Sprint(job.Env["SLURM_JOB_GPUS"], ",", index), ",")
+	}
 	if job.Append {
 		job.Env["SLURM_OPEN_MODE"] = "a"
 	}
