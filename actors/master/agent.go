@@ -62,7 +62,7 @@ type agent struct {
 	// number identifies the agent in allotments. Numbers are never reused.
 	number    uint32
 	connected bool
-	// operatorChanged means that an operator changed the agent's resources, possibly during an allocation; see hasResources.
+	// operatorChanged means that an operator or a GPU driver changed the agent's resources, possibly during an allocation; see hasResources.
 	operatorChanged bool
 	// offered is the part of the agent's offers that describes the agent.
 	offered *local.OfferedAgent
@@ -122,13 +122,29 @@ func (a *agent) hasResources(total, checkpointed resources.Resources) {
 	a.machine = &machine{given: a.info.GetResources(), total: total, checkpointed: checkpointed}
 }
 
-// publishedTotal returns the total as messages. They are created on demand, because a call can change the total
-// hundreds of times.
-func (mc *machine) publishedTotal() []*mesos.Resource {
-	if mc.published == nil {
-		mc.published = mc.total.Protos()
+// withholdsGPUs reports whether the agent's GPU driver fails.
+func (a *agent) withholdsGPUs() bool {
+	return slices.ContainsFunc(a.troubles, func(t *trouble.Trouble) bool { return t.GetKind() == trouble.KindGPUDriverFailing })
+}
+
+// usableTotal returns the part of the total that can be offered.
+func (a *agent) usableTotal() resources.Resources {
+	if !a.withholdsGPUs() {
+		return a.total
 	}
-	return mc.published
+	return a.total.Filter(func(r *resources.Resource) bool { return r.Name() != "gpus" })
+}
+
+// publishedTotal returns the usable total as messages. They are created on demand, because a call can change the total
+// hundreds of times.
+func (a *agent) publishedTotal() []*mesos.Resource {
+	if a.withholdsGPUs() {
+		return a.usableTotal().Protos()
+	}
+	if a.published == nil {
+		a.published = a.total.Protos()
+	}
+	return a.published
 }
 
 // can reports whether the agent has a capability.

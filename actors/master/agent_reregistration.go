@@ -121,7 +121,7 @@ func (m *Master) resumeAgent(ctx actors.Context, a *agent, info *mesos.AgentInfo
 	for _, o := range a.operations.All() {
 		o.sentDuringReregistration = !operationEnded(o.latest.GetState())
 	}
-	a.reregisteredTime = ctx.Now()
+	a.reregisteredTime, a.troubles = ctx.Now(), bounded(msg.GetTroubles())
 	m.cancelRemoval(ctx, a.id, false)
 	m.rescindOffersOf(ctx, a)
 	ctx.Send(m.allocator, &local.UpdateAgentResources{Agent: info, Capabilities: a.capabilities, Total: a.publishedTotal()})
@@ -130,7 +130,6 @@ func (m *Master) resumeAgent(ctx actors.Context, a *agent, info *mesos.AgentInfo
 	}
 	m.reconcileAgent(ctx, a, msg)
 	m.killUnknownTasks(ctx, a, msg)
-	a.troubles = bounded(msg.GetTroubles())
 	m.storeVolumes(a, msg.GetVolumes().GetVolumes())
 	m.setImpediment(ctx, a, msg.GetImpediment())
 	if !a.connected {

@@ -27,7 +27,7 @@ func (m *Master) updateAgent(ctx actors.Context, msg *wire.UpdateAgent) {
 		return
 	}
 	m.setImpediment(ctx, a, msg.GetImpediment())
-	m.storeTroubles(a, msg.GetTroubles())
+	m.storeTroubles(ctx, a, msg.GetTroubles())
 	m.adoptOperations(ctx, a, msg.GetOperations().GetOperations())
 	total := a.total
 	if msg.UpdateOversubscribedResources == nil || msg.GetUpdateOversubscribedResources() {
@@ -43,7 +43,7 @@ func (m *Master) updateAgent(ctx actors.Context, msg *wire.UpdateAgent) {
 	a.hasResources(total, a.checkpointed)
 	// The allocator is notified first, so that it doesn't offer the rescinded resources according to the previous
 	// total.
-	ctx.Send(m.allocator, &local.UpdateAgentResources{Agent: a.info, Capabilities: a.capabilities, Total: total.Protos()})
+	ctx.Send(m.allocator, &local.UpdateAgentResources{Agent: a.info, Capabilities: a.capabilities, Total: a.publishedTotal()})
 	for _, o := range slices.Clone(a.offers) {
 		if resources.New(o.given()...).Any(resources.Revocable) {
 			m.rescind(ctx, o)

@@ -194,7 +194,7 @@ func (p *roomPlan) roomsFor(d *demand, need amounts) (kept, others []*room) {
 	for _, r := range p.rooms {
 		_, avoided := slices.BinarySearch(d.Avoid, r.agent.id)
 		switch _, isKept := slices.BinarySearch(d.agents, r.agent.id); {
-		case avoided, d.unsuitable[r.agent.id] > p.m.demands.clock, !r.eventually.covers(need), skipsGPUs && r.agent.total.GPUs() > 0:
+		case avoided, d.unsuitable[r.agent.id] > p.m.demands.clock, !r.eventually.covers(need), skipsGPUs && r.agent.usableTotal().GPUs() > 0:
 		case isKept:
 			kept = append(kept, r)
 		default:

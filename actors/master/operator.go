@@ -205,7 +205,7 @@ func missing(steps []resources.Conversion, of resources.Resources) resources.Res
 
 // unused returns the resources of the agent without those of tasks and executors. They may be offered.
 func (m *Master) unused(a *agent) resources.Resources {
-	left := a.total
+	left := a.usableTotal()
 	for _, u := range m.usedByFramework(a) {
 		left = left.Subtract(resources.New(u.GetResources()...).Unallocate())
 	}

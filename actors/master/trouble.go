@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -69,13 +70,18 @@ func shortened(text string, most int) string {
 	return text
 }
 
-// storeTroubles stores the problems that an agent reported.
-func (m *Master) storeTroubles(a *agent, reported []*trouble.Trouble) {
-	next := bounded(reported)
-	if !trouble.Same(a.troubles, next) {
-		a.troubles = next
-		m.changedAgent(a)
+// storeTroubles stores the problems that an agent reported. They decide whether its GPUs are offered.
+func (m *Master) storeTroubles(ctx actors.Context, a *agent, reported []*trouble.Trouble) {
+	next, withheld := bounded(reported), a.withholdsGPUs()
+	if trouble.Same(a.troubles, next) {
+		return
 	}
+	if a.troubles = next; a.withholdsGPUs() != withheld {
+		a.operatorChanged = true
+		ctx.Send(m.allocator, &local.UpdateAgentResources{Agent: a.info, Capabilities: a.capabilities, Total: a.publishedTotal()})
+		m.rescindOffersOf(ctx, a)
+	}
+	m.changedAgent(a)
 }
 
 // reportTroubles stores the problems that a framework reported.
