@@ -42,6 +42,9 @@ type container struct {
 	cancel context.CancelFunc
 	// gone is closed after all processes and files of the container were removed.
 	gone chan struct{}
+	// reportedEarly is closed if the container's end was reported before that; see limitWait.
+	reportedEarly chan struct{}
+	waitLimited   sync.Once
 	// pipedInput is a session without outputs; see openInput.
 	pipedInput atomic.Pointer[session]
 
@@ -67,7 +70,11 @@ type container struct {
 	resources []*mesos.Resource
 	limits    map[string]float64
 	waiter    func(*local.ContainerTerminated)
-	steps     LaunchSteps
+	// launched receives the result of the launch. It is nil afterwards.
+	launched func(pid uint32, err error)
+	// earlyEnd is the result that reportEarly has reported.
+	earlyEnd *local.ContainerTerminated
+	steps    LaunchSteps
 	// end is the result of a container that terminated without a waiter. The next call to Wait receives it.
 	end *local.ContainerTerminated
 	// startedByAPI means that a client of the agent's API started the container, not an executor.
@@ -91,7 +98,7 @@ func (c *Containerizer) newContainer(order *local.LaunchContainer) *container {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &container{
 		containerizer: c, id: order.GetContainerId(), key: Key(order.GetContainerId()), order: order,
-		directory: c.directoryOf(order.GetContainerId()), ctx: ctx, cancel: cancel, gone: make(chan struct{}),
+		directory: c.directoryOf(order.GetContainerId()), ctx: ctx, cancel: cancel, gone: make(chan struct{}), reportedEarly: make(chan struct{}),
 		resources: order.GetResources(), limits: order.GetLimits(),
 	}
 }
@@ -136,6 +143,7 @@ func (ct *container) destroy(why *Limitation) {
 		ct.unregister()
 		return
 	}
+	ct.limitWait()
 	switch {
 	case target == nil:
 	case target.adopted && !ct.order.GetCheckpoint():
@@ -263,13 +271,9 @@ func (ct *container) unregister() (waiter func(*local.ContainerTerminated)) {
 	return ct.waiter
 }
 
-// report passes the result to the waiting function. Without one, the result is kept in memory and on disk for the next
-// Wait, unless the container is abandoned.
-func (ct *container) report(status int32) {
-	c := ct.containerizer
-	end := &local.ContainerTerminated{ContainerId: ct.id, WaitStatus: status}
-	c.mu.Lock()
-	end.Destroyed = ct.destroyed
+// result describes the end of the container. The caller holds the containerizer's lock.
+func (ct *container) result(status int32) *local.ContainerTerminated {
+	end := &local.ContainerTerminated{ContainerId: ct.id, WaitStatus: status, Destroyed: ct.destroyed}
 	if ct.limitation != nil {
 		end.Message, end.Cause = ct.limitation.Message, ct.limitation.Cause
 		end.Reasons = []mesos.TaskStatus_Reason{ct.limitation.Reason}
@@ -277,6 +281,15 @@ func (ct *container) report(status int32) {
 			end.Limitation = &mesos.TaskResourceLimitation{Resources: ct.limitation.Resources}
 		}
 	}
+	return end
+}
+
+// report passes the result to the waiting function. Without one, the result is kept in memory and on disk for the next
+// Wait, unless the container is abandoned.
+func (ct *container) report(status int32) {
+	c := ct.containerizer
+	c.mu.Lock()
+	end := ct.result(status)
 	awaited := ct.waiter != nil
 	ct.outcome = end
 	if !awaited && !ct.abandoned {

@@ -100,6 +100,7 @@ type Containerizer struct {
 	former []Isolator
 	// cleanupErrors counts failed cleanups of isolators.
 	cleanupErrors atomic.Int64
+	queries       *serverQueries
 
 	mu         sync.Mutex
 	containers map[string]*container
@@ -147,7 +148,7 @@ func New(options Options) (*Containerizer, error) {
 		options.Logger = sandboxLogger{}
 	}
 	return &Containerizer{options: options, bootID: bootID, lock: lock, spare: shimPool{place: options.place},
-		containers: map[string]*container{}, leftovers: map[string]*leftover{}}, nil
+		containers: map[string]*container{}, leftovers: map[string]*leftover{}, queries: newServerQueries()}, nil
 }
 
 // Launch starts a container. It calls launched once, with the ID of the first process (0 for a pod) or with an error.
@@ -198,6 +199,8 @@ func (c *Containerizer) Wait(id *mesos.ContainerID, ended func(*local.ContainerT
 	switch {
 	case ct == nil:
 		go ended(&local.ContainerTerminated{ContainerId: id, WaitStatus: unknownStatus, Message: ErrUnknownContainer.Error()})
+	case ct.earlyEnd != nil:
+		go ended(ct.earlyEnd)
 	case ct.end != nil:
 		go func() {
 			ct.removeLater()
@@ -231,6 +234,9 @@ func (ct *container) signal(signal syscall.Signal, tree bool) error {
 		return nil
 	}
 	c.mu.Unlock()
+	if signal == syscall.SIGKILL {
+		ct.limitWait()
+	}
 	switch {
 	case target == nil:
 		c.Destroy(ct.id)
@@ -273,6 +279,7 @@ func (c *Containerizer) Shutdown(ctx context.Context) error {
 	for _, ct := range all {
 		select {
 		case <-ct.gone:
+		case <-ct.reportedEarly:
 		case <-ctx.Done():
 			return fmt.Errorf("container %s is still running: %w", ct.key, ctx.Err())
 		}

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/netip"
 	"os"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/moby/sys/mount"
@@ -138,11 +140,13 @@ func mountDetached(ctx context.Context, fileSystem namedvolume.FileSystem, direc
 		if info, err := root.Stat(); err != nil || os.SameFile(info, covered) {
 			return cmp.Or(err, errors.New("this device and these options mount nothing"))
 		}
-		part, err := inroot.Open(int(root.Fd()), fileSystem.Subpath, inroot.How{Links: inroot.Beneath})
-		if err != nil {
-			return fmt.Errorf("open the subpath '%s': %w", fileSystem.Subpath, err)
+		part := int(root.Fd())
+		if fileSystem.Subpath != "" { // With root_squash, the agent may lack the permission to open even ".".
+			if part, err = inroot.Open(part, fileSystem.Subpath, inroot.How{Links: inroot.Beneath}); err != nil {
+				return fmt.Errorf("open the subpath '%s': %w", fileSystem.Subpath, err)
+			}
+			defer unix.Close(part)
 		}
-		defer unix.Close(part)
 		clone, err := unix.OpenTree(part, "", unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_EMPTY_PATH|unix.AT_RECURSIVE)
 		if err == nil {
 			tree = os.NewFile(uintptr(clone), fileSystem.Name)
@@ -167,7 +171,7 @@ func explainMount(err error) error {
 // resolveServer replaces the server's name by its address, because the kernel doesn't resolve names. As in Docker, it is
 // in the option addr or, for CIFS, in the device.
 func resolveServer(ctx context.Context, f namedvolume.FileSystem) (_ namedvolume.FileSystem, err error) {
-	if !slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3"}, f.Type) {
+	if !slices.Contains(networkTypes, f.Type) {
 		return f, nil
 	}
 	options := strings.Split(f.Options, ",")
@@ -223,5 +227,17 @@ func fillIfEmpty(tree *os.File, spec *shim.Spec, path string, begin func() bool)
 		return err
 	}
 	defer source.Close()
-	return copyFiles(root, source)
+	// A server with root_squash refuses owners. This is tested first, because the next launch would use an incomplete copy.
+	info, err := source.Stat(".")
+	if err != nil {
+		return err
+	}
+	owner := info.Sys().(*syscall.Stat_t)
+	if err := directory.Chown(int(owner.Uid), int(owner.Gid)); !errors.Is(err, fs.ErrPermission) {
+		return copyFiles(root, source)
+	}
+	if files, err := fs.ReadDir(source.FS(), "."); err != nil || len(files) == 0 {
+		return err
+	}
+	return errors.New("the server doesn't let root set the owners of files, as with root_squash; put the files on it yourself")
 }

@@ -21,6 +21,9 @@ import (
 
 // launch performs all steps up to the state Running. Afterwards it supervises the container until it terminates.
 func (ct *container) launch(launched func(pid uint32, err error), ended func(*local.ContainerTerminated)) {
+	ct.containerizer.mu.Lock()
+	ct.launched = launched
+	ct.containerizer.mu.Unlock()
 	preparation := StepPrepare
 	if ct.order.GetContainer().GetMesos().GetImage() != nil {
 		preparation = StepPull
@@ -47,7 +50,7 @@ func (ct *container) launch(launched func(pid uint32, err error), ended func(*lo
 		if err != nil {
 			ct.releaseFileSystems()
 			ct.discard(err)
-			launched(0, err)
+			ct.takeLaunched()(0, err)
 			return
 		}
 	}
@@ -55,11 +58,11 @@ func (ct *container) launch(launched func(pid uint32, err error), ended func(*lo
 	ct.containerizer.mu.Lock()
 	pid, destroyed, signals := ct.status().GetExecutorPid(), ct.destroyed, ct.pendingSignals
 	ct.steps = took
-	if ct.waiter == nil {
+	if ct.waiter == nil && ct.earlyEnd == nil {
 		ct.waiter = ended
 	}
 	ct.containerizer.mu.Unlock()
-	launched(pid, nil)
+	ct.takeLaunched()(pid, nil)
 	go ct.containerizer.spare.renew()
 	for _, pending := range signals {
 		if err := ct.signal(pending.signal, pending.tree); err != nil {

@@ -83,6 +83,8 @@ func (ct *container) attachShim(r *running) {
 	}
 	if r.adopted && (stage == shim.FirstSignaled || stage == shim.AllSignaled) {
 		ct.killAfterGrace()
+	} else if stage == shim.Killed {
+		ct.limitWait()
 	}
 }
 
@@ -105,6 +107,7 @@ func (ct *container) killAfterGrace() {
 }
 
 func (ct *container) kill() {
+	ct.limitWait()
 	if err := ct.running.kill(); err != nil {
 		ct.containerizer.options.Log.Error().Err(err).Str("container", ct.key).Msg("failed to kill the container")
 	}

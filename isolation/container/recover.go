@@ -53,6 +53,7 @@ func (c *Containerizer) StopAll(ctx context.Context) error {
 		}
 		select {
 		case <-ct.gone:
+		case <-ct.reportedEarly:
 		case <-ctx.Done():
 			return fmt.Errorf("container %s is still running: %w", ct.key, context.Cause(ctx))
 		}
