@@ -142,9 +142,7 @@ func StartAgent(ctx context.Context, options AgentOptions) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("agent options: %w", err)
 	}
-	if err := options.findGPUs(ctx); err != nil {
-		return nil, err
-	}
+	options.findGPUs(ctx)
 	info, err := agentInfo(options)
 	if err != nil {
 		return nil, err
@@ -170,9 +168,7 @@ func StopTasks(ctx context.Context, options AgentOptions) error {
 	if err != nil {
 		return fmt.Errorf("agent options: %w", err)
 	}
-	if err := options.findGPUs(ctx); err != nil {
-		return err
-	}
+	options.findGPUs(ctx)
 	config := proto.CloneOf(options.Agent)
 	config.Info = checkpoint.PreviousAgent(config.WorkDir)
 	n, err := listen(Place{Bind: "127.0.0.1:0", IP: "127.0.0.1"}, kindAgent, agentRules, Recording{}, API{}, options.Log)

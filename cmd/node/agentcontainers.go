@@ -29,6 +29,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -85,6 +86,10 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 		store.Watch(n.runtime.Messenger(), n.runtime.PID(agentName))
 		return nil
 	}}
+	if gpus != nil {
+		registered := gpusOf(config.Info)
+		finders = append(finders, func(ctx context.Context) []*trouble.Trouble { return gpus.Troubles(ctx, registered) })
+	}
 	for _, isolator := range isolation {
 		if one, ok := isolator.(interface {
 			Gauges(add func(name string, value float64))
@@ -134,6 +139,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	metered = append(metered, mesosContainerizer.Gauges)
 	containerizer := containerizers.New(mesosContainerizer, dockerContainerizer, options.Secrets, options.OnlyDocker)
 	containerizer.HostPorts, containerizer.Images = options.Network.HostPorts, files.Images
+	finders = append(finders, containerizer.MountTroubles)
 	finders = append(finders, func(context.Context) []*trouble.Trouble { return containerizer.ImageTroubles() }, containerizer.VolumeTroubles, containerizer.DeviceTroubles)
 	volumes.Exists, volumes.Processes = containerizer.Exists, containerizer.Processes
 	if config.CheckpointPid, err = n.open("checkpoint", checkpoint.NewAdapter(store)); err != nil {
@@ -389,11 +395,15 @@ func (o AgentOptions) sandboxDirectory() string {
 }
 
 // findGPUs detects the host's GPUs, if containers can use them.
-func (o *AgentOptions) findGPUs(ctx context.Context) (err error) {
+func (o *AgentOptions) findGPUs(ctx context.Context) {
 	if isolators.Has(o.Isolation, "gpu/nvidia") {
-		o.GPU.Host, err = o.GPU.Find(ctx, o.Log)
+		o.GPU.Host, o.GPU.Failure = o.GPU.Find(ctx, o.Log)
 	}
-	return err
+}
+
+// gpusOf returns the number of GPUs in an agent's resources.
+func gpusOf(info *mesos.AgentInfo) int {
+	return int(resources.New(info.GetResources()...).GPUs().Float())
 }
 
 // poolOfGPUs returns the pool from which the agent's containers allocate GPUs; nil: they can't use any.
@@ -420,6 +430,9 @@ func fillInGPUs(given []*mesos.Resource, options AgentOptions) ([]*mesos.Resourc
 		}
 	}
 	count, err := options.GPU.Count(asked)
+	if options.GPU.Failure != nil { // With fewer resources, the agent would lose its ID and its tasks. The master doesn't offer them.
+		count = gpusOf(checkpoint.PreviousAgent(options.Agent.GetWorkDir()))
+	}
 	if err != nil || asked != nil || count == 0 {
 		return given, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/gpu"
+	"github.com/troupe-project/troupe/isolation/internal/paths"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -105,7 +106,14 @@ func (ct *dockerContainer) addGPUs(r *request) error {
 	for _, file := range pool.Files(owned) {
 		r.host.Devices = append(r.host.Devices, types.DeviceMapping{PathOnHost: file.Host, PathInContainer: file.Container, CgroupPermissions: "rw"})
 	}
-	for _, file := range gpu.Driver(ct.ctx) {
+	driver := gpu.Driver(ct.ctx)
+	inVolume := func(file gpu.File) bool { // The engine would create the mount point there.
+		return slices.ContainsFunc(ct.order.GetContainer().GetVolumes(), func(volume *mesos.Volume) bool {
+			_, covered := paths.Below(volume.GetContainerPath(), file.Container)
+			return covered
+		})
+	}
+	for _, file := range slices.Concat(driver, slices.DeleteFunc(gpu.InSystemFolders(driver), inVolume)) {
 		r.host.Mounts = append(r.host.Mounts, mount.Mount{Type: mount.TypeBind, Source: file.Host, Target: file.Container, ReadOnly: true})
 	}
 	return ct.addDriverPaths(r)

@@ -3,5 +3,6 @@
 // twice. It is not meant for use outside Troupe.
 //
 // GPUs are detected with NVML, a library of the Nvidia driver (package nvml). Without NVML, the driver's list in /proc
-// is used, in the same order. A host without a driver has no GPUs, which is not an error.
+// is used, in the same order. A host without a driver has no GPUs, which is not an error. While NVML fails, the pool
+// assigns no GPUs, and reports a problem for which the master doesn't offer them.
 package gpu

@@ -3,11 +3,13 @@ package gpu
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -31,7 +33,7 @@ const memoryDevice = "/dev/nvidia-uvm"
 // first, which takes seconds.
 const driverTimeout = 30 * time.Second
 
-// Find lists the GPUs of the host, ordered by number. It logs each GPU, and errors of NVML.
+// Find lists the GPUs of the host, ordered by number. It logs each GPU. An error means that the driver fails.
 func (o Options) Find(ctx context.Context, log zerolog.Logger) ([]Device, error) {
 	found, err := o.find(ctx, log)
 	if len(found) > 0 {
@@ -67,7 +69,8 @@ func (o Options) find(ctx context.Context, log zerolog.Logger) ([]Device, error)
 		defer cancel()
 		known, err := nvml.List(ctx, program)
 		if err != nil {
-			log.Warn().Err(err).Msg("NVML, the library of the Nvidia driver, failed to list the GPUs; using the list in /proc/driver/nvidia")
+			reason, _, _ := strings.Cut(err.Error(), "\n") // A crash prints its stack.
+			return nil, fmt.Errorf("the Nvidia driver fails: %s; after an update of the driver, reboot the host", reason)
 		}
 		var found []Device
 		for _, one := range known {
@@ -118,7 +121,10 @@ func deviceFile(minor int) Device { return Device("/dev/nvidia" + strconv.Itoa(m
 
 // driverFolder is the folder for driver files in containers with an image, where images for nvidia-docker expect them.
 // The libraries must have the driver's version, so they can't be part of an image.
-const driverFolder = "/usr/local/nvidia"
+const (
+	driverFolder  = "/usr/local/nvidia"
+	libraryFolder = driverFolder + "/lib64"
+)
 
 // programs lists the driver's programs that are useful in containers.
 var programs = []string{"nvidia-smi", "nvidia-debugdump", "nvidia-persistenced", "nvidia-cuda-mps-control", "nvidia-cuda-mps-server"}
@@ -133,16 +139,53 @@ func (i *isolator) Shape(ctx context.Context, launch *container.Launch) error {
 	if len(assigned) == 0 || launch.Spec.Root == "" {
 		return nil
 	}
-	for _, file := range i.pool.Files(assigned) {
-		launch.Spec.Mounts = append(launch.Spec.Mounts, shim.Mount{Source: file.Host, Target: file.Container, Flags: syscall.MS_BIND | syscall.MS_RDONLY})
-	}
-	for _, file := range Driver(ctx) {
-		launch.Spec.Mounts = append(launch.Spec.Mounts, shim.Mount{Source: file.Host, Target: file.Container, Flags: syscall.MS_BIND | syscall.MS_RDONLY})
-	}
+	driver := Driver(ctx)
+	launch.Spec.Mounts = slices.Concat(launch.Spec.Mounts, readOnlyMounts(i.pool.Files(assigned)), readOnlyMounts(driver))
 	for name, value := range SearchPaths(launch.Spec.Environment) {
 		launch.SetVariable(name, value)
 	}
+	return registerLibraries(launch, driver)
+}
+
+func readOnlyMounts(files []File) (mounts []shim.Mount) {
+	for _, file := range files {
+		mounts = append(mounts, shim.Mount{Source: file.Host, Target: file.Container, Flags: syscall.MS_BIND | syscall.MS_RDONLY})
+	}
+	return mounts
+}
+
+// registerLibraries lets the dynamic loader of a container find the driver without LD_LIBRARY_PATH.
+func registerLibraries(launch *container.Launch, driver []File) error {
+	const cache, extended = "/etc/ld.so.cache", "/etc/ld.so.cache.nvidia"
+	var paths []string
+	for _, file := range driver {
+		if filepath.Dir(file.Container) == libraryFolder {
+			paths = append(paths, file.Container)
+		}
+	}
+	if len(paths) == 0 {
+		return nil
+	}
+	file := File{filepath.Join(launch.Spec.Directory, "ld.so.cache"), extended}
+	content := extendCache(launch.ReadImageFile(cache), paths)
+	if err := errors.Join(os.WriteFile(file.Host, content, 0o644), os.Chmod(file.Host, 0o644)); err != nil {
+		return fmt.Errorf("add the driver to the cache of the dynamic loader: %w", err)
+	}
+	// Unlike a mount, a link lets ldconfig replace the cache. All of them come first, so that they never change a volume.
+	link := shim.Mount{Type: shim.Symlink, Source: extended, Target: cache}
+	launch.Spec.Mounts = slices.Concat(readOnlyMounts(append(InSystemFolders(driver), file)), []shim.Mount{link}, launch.Spec.Mounts)
 	return nil
+}
+
+// InSystemFolders returns the libraries of the Driver with further paths, which dynamic loaders and ldconfig search by default.
+// Debian and musl use /usr/lib, and Fedora /usr/lib64.
+func InSystemFolders(driver []File) (files []File) {
+	for _, file := range driver {
+		if name, isLibrary := strings.CutPrefix(file.Container, libraryFolder); isLibrary {
+			files = append(files, File{file.Host, "/usr/lib" + name}, File{file.Host, "/usr/lib64" + name})
+		}
+	}
+	return files
 }
 
 // Driver returns the programs and libraries of the host's driver, for containers with an image.
@@ -186,7 +229,7 @@ func SearchPaths(environment []string) iter.Seq2[string, string] {
 		}
 		return paths
 	}
-	programs, libraries := extended("PATH", driverFolder+"/bin"), extended("LD_LIBRARY_PATH", driverFolder+"/lib64")
+	programs, libraries := extended("PATH", driverFolder+"/bin"), extended("LD_LIBRARY_PATH", libraryFolder)
 	return func(yield func(string, string) bool) {
 		if yield("PATH", programs) {
 			yield("LD_LIBRARY_PATH", libraries)

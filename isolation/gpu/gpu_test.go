@@ -133,6 +133,20 @@ func TestContainerWithImageHasDriver(t *testing.T) {
 	if got, want := a.Run(order), "1\ntwo GPUs\nlibrary\n/lib:/usr/local/nvidia/lib64\nnvidia1\nnvidiactl\n"; got != want {
 		t.Errorf("the container wrote %q\nwant %q", got, want)
 	}
+
+	// The dynamic loader needs no variable, and ldconfig can replace its cache. A volume in the place of the cache is unchanged.
+	const script = "cat /usr/lib/libcuda.so.1 /usr/lib64/libcuda.so.1; grep -c /usr/local/nvidia/lib64/libcuda.so.1 /etc/ld.so.cache; rm /etc/ld.so.cache"
+	loader := gpus(a.Shell("loader", script), 1)
+	loader.Container.Mesos = order.Container.Mesos
+	if got, want := a.Run(loader), "library\nlibrary\n1\n"; got != want {
+		t.Errorf("the container wrote %q\nwant %q", got, want)
+	}
+	covered := gpus(a.Shell("covered", "ls /etc /usr/lib | grep -c [.]so; true"), 1)
+	covered.Container.Mesos = order.Container.Mesos
+	covered.Container.Volumes = []*mesos.Volume{containertest.HostPath(t.TempDir(), "/etc", mesos.Volume_RW), containertest.HostPath(t.TempDir(), "/usr/lib", mesos.Volume_RO)}
+	if got := a.Run(covered); got != "0\n" {
+		t.Errorf("the volumes have %s of these files", got)
+	}
 }
 
 func TestCount(t *testing.T) {

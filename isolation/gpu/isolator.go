@@ -90,6 +90,8 @@ type Options struct {
 	Program string
 	// Host lists the GPUs of the host, as returned by Find.
 	Host []Device
+	// Failure is the error of Find. The GPUs of the host are then unknown.
+	Failure error
 }
 
 // ParseDevices parses --nvidia_gpu_devices, a comma-separated list of numbers.
@@ -110,7 +112,7 @@ func ParseDevices(text string) ([]int, error) {
 
 // selected returns the GPUs that containers may use.
 func (o Options) selected() ([]Device, error) {
-	if o.Devices == nil {
+	if o.Devices == nil || o.Failure != nil {
 		return o.Host, nil
 	}
 	var selected []Device
@@ -129,7 +131,7 @@ func (o Options) Count(asked *float64) (int, error) {
 	if err != nil || asked == nil {
 		return len(found), err
 	}
-	if *asked != float64(int(*asked)) || *asked < 0 || int(*asked) > len(found) {
+	if *asked != float64(int(*asked)) || *asked < 0 || int(*asked) > len(found) && o.Failure == nil {
 		return 0, fmt.Errorf("--resources: gpus is %v, and containers may have %d (--nvidia_gpu_devices selects GPUs of the host)", *asked, len(found))
 	}
 	return int(*asked), nil

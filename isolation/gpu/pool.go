@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/host"
@@ -18,12 +19,16 @@ import (
 // Pool assigns the GPUs of an agent to containers. All containerizers of the agent share one pool, so that no GPU is
 // assigned twice.
 type Pool struct {
-	// root contains the host's /dev. folder contains a file for each container with the paths of its GPUs, for the next
-	// run of the agent.
-	root, folder string
-	all          []Device
+	// folder contains a file for each container with the paths of its GPUs, for the next run of the agent.
+	folder  string
+	options Options
+	// checked is the time of the last query of the driver.
+	checked time.Time
 
-	mu sync.Mutex
+	mu  sync.Mutex
+	all []Device
+	// failure is the reason why the GPUs can't be used at the moment.
+	failure error
 	// assigned lists the GPUs of each top-level container, by container.Key. Nested containers share them.
 	assigned map[string][]Device
 }
@@ -34,7 +39,7 @@ func (o Options) NewPool(folder string) (*Pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Pool{root: o.Root, folder: folder, all: all, assigned: map[string][]Device{}}, nil
+	return &Pool{folder: folder, options: o, checked: time.Now(), all: all, failure: o.Failure, assigned: map[string][]Device{}}, nil
 }
 
 // Take assigns as many GPUs to a container as its resources contain. The container keeps those it already has, up to
@@ -48,6 +53,9 @@ func (p *Pool) Take(id *mesos.ContainerID, held []*mesos.Resource) ([]Device, er
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	before := p.assigned[container.Key(id)]
+	if count > len(before) && p.failure != nil {
+		return nil, p.failure
+	}
 	assigned := slices.Clone(before)
 	for _, one := range p.all {
 		if len(assigned) < count && !p.inUse(one) {
@@ -125,7 +133,7 @@ func (p *Pool) Return(id *mesos.ContainerID) error {
 func (p *Pool) Files(assigned []Device) []File {
 	var files []File
 	for _, path := range []Device{"/dev/nvidiactl", memoryDevice, memoryDevice + "-tools"} {
-		if _, err := os.Stat(filepath.Join(p.root, string(path))); err == nil {
+		if _, err := os.Stat(filepath.Join(p.options.Root, string(path))); err == nil {
 			files = append(files, p.file(path))
 		}
 	}
@@ -135,7 +143,9 @@ func (p *Pool) Files(assigned []Device) []File {
 	return files
 }
 
-func (p *Pool) file(path Device) File { return File{filepath.Join(p.root, string(path)), string(path)} }
+func (p *Pool) file(path Device) File {
+	return File{filepath.Join(p.options.Root, string(path)), string(path)}
+}
 
 // File is a file of the host with its path in containers.
 type File struct{ Host, Container string }

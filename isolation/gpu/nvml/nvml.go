@@ -60,9 +60,15 @@ func List(ctx context.Context, program string) ([]GPU, error) {
 		gpus []GPU
 		err  error
 	}
+	select {
+	case running <- struct{}{}:
+	case <-ctx.Done():
+		return nil, errTimeout
+	}
 	answers := make(chan answer, 1)
 	go func() {
 		gpus, err := run(ctx, program)
+		<-running
 		answers <- answer{gpus, err}
 	}()
 	select {
@@ -72,6 +78,9 @@ func List(ctx context.Context, program string) ([]GPU, error) {
 		return nil, errTimeout
 	}
 }
+
+// running allows one process at a time, so that those of a hanging driver don't accumulate.
+var running = make(chan struct{}, 1)
 
 var errTimeout = errors.New("no answer within the time limit")
 
