@@ -1,6 +1,8 @@
 package snapshotter
 
 import (
+	"cmp"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
@@ -30,12 +32,42 @@ func (s *Snapshotter) refusePrune() string {
 		return "nothing is removed while the repository may be damaged; first run `troupe snapshot check`"
 	case len(s.storage.record.Missing) > 0:
 		return s.missingText()
+	}
+	return cmp.Or(s.listProblem(), s.survey.GetError()) // Volumes can have their own retention.
+}
+
+// listProblem returns why the last list may lack snapshots; empty if it is complete.
+func (s *Snapshotter) listProblem() string {
+	switch {
 	case s.failures.Has(subjectList):
 		return "the repository can't be read: " + s.failures.Get(subjectList).text
 	case s.catalog.incomplete != "":
 		return "nothing is removed while some snapshots can't be read: " + s.catalog.incomplete
 	}
-	return s.survey.GetError() // Volumes can have their own retention.
+	return ""
+}
+
+// awaitsList starts the list by which a removal decides, unless that was the last job. No other job is running.
+func (s *Snapshotter) awaitsList(ctx actors.Context, j *job, order *snapshots.Job) bool {
+	if j.listed {
+		return false
+	}
+	list := &job{kind: snapshots.Job_LIST}
+	s.enqueue(list)
+	s.start(ctx, list, &snapshots.Job{Agent: order.Agent})
+	j.listed = true
+	return true
+}
+
+// prepareDeletion is the end of prepare for a deletion. A state needs a new list: an interrupted job can have left a snapshot that names it.
+func (s *Snapshotter) prepareDeletion(ctx actors.Context, j *job, order *snapshots.Job) (_ *snapshots.Job, refusal string) {
+	if j.snapshots[0].Volume == "" {
+		if s.awaitsList(ctx, j, order) {
+			return nil, ""
+		}
+		refusal = s.listProblem()
+	}
+	return order, cmp.Or(refusal, s.refuseDeletion(j.snapshots[0]).GetError())
 }
 
 // planPrune adds a prune to the empty queue, where no other job has to wait for the running ones because of it.
@@ -54,13 +86,9 @@ func (s *Snapshotter) prune(ctx actors.Context, id uint64, msg *snapshots.PruneR
 	return &snapshots.Outcome{}
 }
 
-// preparePrune is the end of prepare for a prune, which decides by a list of its own. No other job is running.
+// preparePrune is the end of prepare for a prune.
 func (s *Snapshotter) preparePrune(ctx actors.Context, j *job, order *snapshots.Job) (_ *snapshots.Job, refusal string) {
-	if !j.listed {
-		list := &job{kind: snapshots.Job_LIST}
-		s.enqueue(list)
-		s.start(ctx, list, order)
-		j.listed = true
+	if s.awaitsList(ctx, j, order) {
 		return nil, ""
 	}
 	if refusal := s.refusePrune(); refusal != "" {

@@ -95,3 +95,14 @@ func TestRequestedPrune(t *testing.T) {
 	}
 	w.expectTroubles("snapshots_disappeared")
 }
+
+// A backup whose result was lost can have left a snapshot that the last list lacks.
+func TestStateIsDeletedAfterNewList(t *testing.T) {
+	w, _ := newConfiguredWorld(t, &snapshots.Settings{})
+	state := w.repository[0].Id
+	w.repository = append(w.repository, &snapshots.Snapshot{Id: "unknown", Key: "unknown", Volume: "/old", State: state})
+	w.send(&snapshots.DeleteSnapshot{Id: state})
+	if w.wait(5 * time.Minute); !strings.Contains(w.outcome.Error, "delete that one first") || w.counts[snapshots.Job_DELETE] != 0 {
+		t.Errorf("the outcome is %v after the jobs %v", w.outcome, w.counts)
+	}
+}

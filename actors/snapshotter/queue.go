@@ -24,7 +24,7 @@ type job struct {
 	snapshots []*snapshots.Snapshot
 	// stateRetried means that the agent of the volumes was asked to save the state, after a failure.
 	stateRetried bool
-	// listed means that the last job to start was the list for this prune.
+	// listed means that the last job to start was the list for this removal.
 	listed bool
 	// agent and persistenceID are the destination of a restore.
 	agent         *snapshots.Agent
@@ -162,10 +162,8 @@ func (s *Snapshotter) prepare(ctx actors.Context, j *job) (order *snapshots.Job,
 		if latest := s.catalog.latest(s.settings(), ctx.Now())[""]; latest != nil && j.request == 0 {
 			order.Previous = []*snapshots.Snapshot{latest}
 		}
-	case snapshots.Job_DELETE: // A backup may have finished since the request.
-		if refusal := s.refuseDeletion(j.snapshots[0]); refusal != nil {
-			return nil, refusal.Error
-		}
+	case snapshots.Job_DELETE:
+		return s.prepareDeletion(ctx, j, order)
 	case snapshots.Job_PRUNE:
 		return s.preparePrune(ctx, j, order)
 	case snapshots.Job_CHECK:

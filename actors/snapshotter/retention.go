@@ -12,7 +12,7 @@ import (
 //   - was requested,
 //   - is the last of its volume, of its generation, or of the state,
 //   - is the last before its volume shrank by half,
-//   - is the state that a remaining snapshot names, or
+//   - is the state that a snapshot names, even an expired one, because a prune can be interrupted, or
 //   - has a time in the future.
 func expired(all []*snapshots.Snapshot, keepOf func(latest *snapshots.Snapshot) *snapshots.Keep, now time.Time) []*snapshots.Snapshot {
 	var names []string
@@ -31,9 +31,7 @@ func expired(all []*snapshots.Snapshot, keepOf func(latest *snapshots.Snapshot) 
 		keepSeries(series[name], keepOf(series[name][0]), now.Location(), kept)
 	}
 	for _, one := range all {
-		if kept[one.Id] {
-			kept[one.State] = true
-		}
+		kept[one.State] = true
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(one *snapshots.Snapshot) bool { return kept[one.Id] })
 }

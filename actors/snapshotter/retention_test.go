@@ -46,3 +46,15 @@ func TestRetention(t *testing.T) {
 		t.Errorf("kept %v\nwith the states %v\nwant %v", volumes, states, want)
 	}
 }
+
+// An interrupted prune must not leave a snapshot without its state.
+func TestStateExpiresAfterItsSnapshots(t *testing.T) {
+	all := []*snapshots.Snapshot{{Id: "state", Time: 1}, {Id: "old", Volume: "/data", Time: 2, State: "state"}, {Id: "last state", Time: 3}, {Id: "last", Volume: "/data", Time: 4}}
+	for _, want := range []string{"old", "state"} {
+		gone := expired(all, func(*snapshots.Snapshot) *snapshots.Keep { return nil }, time.Unix(5, 0))
+		if len(gone) != 1 || gone[0].Id != want {
+			t.Fatalf("a prune removes %v, want %s", gone, want)
+		}
+		all = slices.DeleteFunc(all, func(one *snapshots.Snapshot) bool { return one == gone[0] })
+	}
+}

@@ -10,8 +10,9 @@
 //   - An agent runs one backup at a time, and so does a group.
 //   - New snapshots are read back while the repository may be damaged: after damage was found or a used repository was adopted,
 //     until a check has read all data.
-//   - Nothing is removed if the list of snapshots is old or incomplete, the repository may be damaged or has lost snapshots, or
-//     another cluster has taken it over (prune.go). retention.go lists what is never removed automatically.
+//   - Nothing is removed after another cluster has taken over the repository. No prune starts if the list of snapshots is old or
+//     incomplete, or the repository may be damaged or has lost snapshots (prune.go). retention.go lists what a prune never removes.
+//   - A state is removed only when no snapshot names it.
 package snapshotter
 
 import (
