@@ -53,6 +53,9 @@ func (c *Cluster) addAgent(i int) *agentHost {
 	if c.alerts != nil {
 		c.alerts.addDefects(h, kinds)
 	}
+	if c.snapshotter != nil {
+		c.snapshotter.addWorker(kinds)
+	}
 	maps.Copy(kinds, coordination.ObeyingKinds(func(epoch uint64) { h.Obey(epoch) }))
 	executor.Register(func(kind actors.Kind, spec actors.Spec) { kinds[kind] = spec })
 	kinds[agentKind] = actors.SpecOf(actors.EndProcess, agent.New)
@@ -77,6 +80,9 @@ func (c *Cluster) addAgent(i int) *agentHost {
 		if h.router != nil {
 			spawnRouter(n)
 			n.Spawn("guard", guardKind, nil)
+		}
+		if c.snapshotter != nil {
+			n.Spawn(string(snapshotWorkerKind), snapshotWorkerKind, nil)
 		}
 		n.Spawn("detector", coordination.DetectorKind, c.detectorConfig(self))
 	})

@@ -34,6 +34,7 @@ type Cluster struct {
 	volumes      *volumeWorkload    // nil without Options.Volumes
 	alerts       *alertWorkload     // nil without Options.Alerts
 	operations   *operationWorkload // nil without Options.Operations
+	snapshotter  *snapshotWorkload  // nil without Options.Snapshotter
 }
 
 // New returns a cluster in which nothing has happened yet. It returns the same errors as Options.Validate, except for
@@ -75,6 +76,9 @@ func New(options Options) (*Cluster, error) {
 	if options.Alerts != nil {
 		c.alerts = newAlertWorkload(c)
 	}
+	if options.Snapshotter {
+		c.snapshotter = newSnapshotWorkload(c)
+	}
 	c.service = c.World.AddNode("10.0.0.1:2181", c.coordination.Kinds())
 	c.service.Boot(func(n *simulation.Node) { n.Spawn(coordination.Name, coordination.Kind, nil) })
 	for i := range options.Masters {
@@ -107,6 +111,9 @@ func New(options Options) (*Cluster, error) {
 	}
 	if c.operations != nil {
 		c.operations.start()
+	}
+	if c.snapshotter != nil {
+		c.snapshotter.start()
 	}
 	if options.Faults.Has(Operators) {
 		c.operators = c.addOperators()

@@ -24,5 +24,6 @@
 //	operators.go  calls of operators
 //	alert*.go     incidents, the alerter and its checks
 //	operation*.go operations of Marathon, and their checks
+//	snapshot*.go  the snapshotter, its repository and its checks
 //	run.go        the phases of a run
 package cluster

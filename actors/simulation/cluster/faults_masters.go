@@ -114,6 +114,9 @@ func (s *storm) restoreBackup() {
 		return
 	}
 	s.backups++
+	if w := s.cluster.snapshotter; w != nil {
+		entries = w.withEarlierRecord(entries)
+	}
 	without := s.dice.Intn(2 * len(s.cluster.members))
 	for i, member := range s.cluster.members {
 		if i != without {

@@ -31,6 +31,9 @@ func (c *Cluster) addMaster(i int) *simulation.Node {
 	if c.alerts != nil {
 		c.alerts.addAlerter(kinds, func() *simulation.Node { return n })
 	}
+	if c.snapshotter != nil {
+		c.snapshotter.addSnapshotter(kinds)
+	}
 	var member *quorumMember
 	if c.Options.Quorum {
 		member = c.addMember(kinds)
@@ -62,6 +65,7 @@ func (c *Cluster) contenderConfig(n *simulation.Node) *pb.ContenderConfig {
 		CoordinationPid:     c.servicePID(n),
 		SessionTimeoutNanos: int64(coordination.DefaultSessionTimeout),
 		Alerts:              c.alerts != nil,
+		Snapshotter:         c.snapshotter != nil,
 		Registrar: &local.RegistrarConfig{
 			FetchTimeoutNanos: int64(fetchPatience), StoreTimeoutNanos: int64(storePatience),
 		},

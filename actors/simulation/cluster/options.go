@@ -40,6 +40,9 @@ type Options struct {
 	// Sets adds two frameworks that keep updating the members of a set, and more drains and failovers of the master. They are not
 	// included in Frameworks. The limits of all sets are checked also without this option.
 	Sets bool
+	// Snapshotter adds the snapshotter, with a repository that fails, and an operator that takes, restores, deletes and prunes
+	// snapshots. The masters are also restored from older backups. The cluster has its own checks, and no frameworks.
+	Snapshotter bool
 	// Secrets contains the names of the secrets that exist, such as lab/token. A task fails if it uses another one.
 	Secrets []string
 	// Storm is the duration of the phase with faults. Calm is the time to converge afterwards.
@@ -106,6 +109,8 @@ func (o Options) validateSizes() error {
 		return errors.New("the checks of operations require at least one agent, and no other frameworks")
 	case o.Sets && (o.Agents == 0 || o.Volumes || o.Alerts != nil || o.Operations):
 		return errors.New("sets require at least one agent, and can't be combined with the checks of volumes, alerts or operations")
+	case o.Snapshotter && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Operations || o.Sets || o.Frameworks > 0):
+		return errors.New("the checks of the snapshotter require at least one agent, and no frameworks")
 	case o.Snapshots && !o.Volumes:
 		return errors.New("snapshots require the operator of volumes")
 	case o.Frameworks > 0 && o.Agents == 0:

@@ -81,6 +81,9 @@ func (c *Cluster) Run(ctx context.Context, tell func(Progress)) error {
 	if c.alerts != nil {
 		return c.alerts.finish(ctx)
 	}
+	if c.snapshotter != nil {
+		return c.snapshotter.finish()
+	}
 	return c.satisfied()
 }
 

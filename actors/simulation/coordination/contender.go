@@ -8,9 +8,11 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/alerter"
+	"github.com/troupe-project/troupe/actors/snapshotter"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/simulation"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 // ContenderKind is the first actor on a master's node. Its config is a ContenderConfig. It exists as long as the node.
@@ -24,6 +26,8 @@ const (
 	MasterKind    actors.Kind = "master"
 	// SenderKind is only needed with ContenderConfig.alerts, like the alerter. It is the master's view and the alerter's adapter.
 	SenderKind actors.Kind = "alert-sender"
+	// RunnerKind is the same for ContenderConfig.snapshotter.
+	RunnerKind actors.Kind = "snapshot-runner"
 
 	MasterName = "master"
 )
@@ -142,6 +146,10 @@ func (c *contender) lead(ctx actors.Context) {
 	if c.config.GetAlerts() {
 		masterConfig.ViewPid = c.spawn(ctx, string(SenderKind), SenderKind, nil).Text()
 		c.spawn(ctx, alerter.Kind, alerter.Kind, &alerts.AlerterConfig{RegistrarPid: registrar.Text(), SenderPid: masterConfig.ViewPid})
+	}
+	if c.config.GetSnapshotter() {
+		masterConfig.ViewPid = c.spawn(ctx, string(RunnerKind), RunnerKind, nil).Text()
+		c.spawn(ctx, snapshotter.Kind, snapshotter.Kind, &snapshots.SnapshotterConfig{RegistrarPid: registrar.Text(), RunnerPid: masterConfig.ViewPid})
 	}
 	c.spawn(ctx, MasterName, MasterKind, masterConfig)
 }

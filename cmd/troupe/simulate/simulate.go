@@ -33,6 +33,7 @@ type simulateFlags struct {
 	quorum, marathon, chronos   *bool
 	network, volumes, snapshots *bool
 	alerts, operations, sets    *bool
+	snapshotter                 *bool
 }
 
 func NewCommand() *cobra.Command {
@@ -48,29 +49,30 @@ status 1, the reason, and a recording of the run (see "troupe trace").`,
 	}
 	set := flags.On(command.Flags())
 	f := &simulateFlags{
-		set:        set,
-		masters:    set.Uint("masters", 3, "number of masters"),
-		agents:     set.Uint("agents", 20, "number of agents"),
-		frameworks: set.Uint("frameworks", 5, "number of frameworks"),
-		quorum:     set.Bool("quorum", false, "use masters with a built-in quorum (--masters) instead of a service such as ZooKeeper"),
-		marathon:   set.Bool("marathon", false, "include Marathon, and clients that change apps"),
-		chronos:    set.Bool("chronos", false, "include Chronos, and clients that change jobs"),
-		network:    set.Bool("network", false, "put the apps of --marathon on the network troupe, and check the routers"),
-		volumes:    set.Bool("volumes", false, "check named volumes with a random operator and faults of disks; requires --frameworks=0"),
-		snapshots:  set.Bool("snapshots", false, "let the operator of --volumes also restore snapshots while the apps run"),
-		alerts:     set.Bool("alerts", false, "check notifications about problems that begin and end at random; requires --frameworks=0"),
-		operations: set.Bool("operations", false, "check renames, rollbacks, and stops and starts of groups; requires --frameworks=0"),
-		sets:       set.Bool("sets", false, "include frameworks that update the members of sets, with more drains and failovers"),
-		hours:      set.Float64("hours", 0.5, "duration of fault injection, in hours of virtual time"),
-		calm:       set.Duration("calm", cluster.DefaultCalm, "time after the last fault within which the cluster must recover"),
-		pause:      set.Duration("pause", cluster.DefaultPause, "average time between faults"),
-		seed:       set.Uint64("seed", 0, "seed of the random numbers; 0: choose one"),
-		seeds:      set.Uint("seeds", 1, "number of seeds to run, beginning with --seed"),
-		workers:    set.Uint("workers", uint(runtime.GOMAXPROCS(0)), "number of seeds to run in parallel"),
-		faults:     set.Text("faults", "all", "faults to inject: all, none or a comma-separated list"),
-		trace:      set.Text("trace", "", "directory for recordings of all runs (default: only failed runs, in the temporary directory)"),
-		twice:      set.Bool("twice", false, "run each seed twice, and fail if the runs differ"),
-		encode:     set.Bool("encode", false, "encode messages between nodes, to detect changes after they were sent"),
+		set:         set,
+		masters:     set.Uint("masters", 3, "number of masters"),
+		agents:      set.Uint("agents", 20, "number of agents"),
+		frameworks:  set.Uint("frameworks", 5, "number of frameworks"),
+		quorum:      set.Bool("quorum", false, "use masters with a built-in quorum (--masters) instead of a service such as ZooKeeper"),
+		marathon:    set.Bool("marathon", false, "include Marathon, and clients that change apps"),
+		chronos:     set.Bool("chronos", false, "include Chronos, and clients that change jobs"),
+		network:     set.Bool("network", false, "put the apps of --marathon on the network troupe, and check the routers"),
+		volumes:     set.Bool("volumes", false, "check named volumes with a random operator and faults of disks; requires --frameworks=0"),
+		snapshots:   set.Bool("snapshots", false, "let the operator of --volumes also restore snapshots while the apps run"),
+		alerts:      set.Bool("alerts", false, "check notifications about problems that begin and end at random; requires --frameworks=0"),
+		operations:  set.Bool("operations", false, "check renames, rollbacks, and stops and starts of groups; requires --frameworks=0"),
+		sets:        set.Bool("sets", false, "include frameworks that update the members of sets, with more drains and failovers"),
+		snapshotter: set.Bool("snapshotter", false, "check which snapshots are removed from a failing repository; requires --frameworks=0"),
+		hours:       set.Float64("hours", 0.5, "duration of fault injection, in hours of virtual time"),
+		calm:        set.Duration("calm", cluster.DefaultCalm, "time after the last fault within which the cluster must recover"),
+		pause:       set.Duration("pause", cluster.DefaultPause, "average time between faults"),
+		seed:        set.Uint64("seed", 0, "seed of the random numbers; 0: choose one"),
+		seeds:       set.Uint("seeds", 1, "number of seeds to run, beginning with --seed"),
+		workers:     set.Uint("workers", uint(runtime.GOMAXPROCS(0)), "number of seeds to run in parallel"),
+		faults:      set.Text("faults", "all", "faults to inject: all, none or a comma-separated list"),
+		trace:       set.Text("trace", "", "directory for recordings of all runs (default: only failed runs, in the temporary directory)"),
+		twice:       set.Bool("twice", false, "run each seed twice, and fail if the runs differ"),
+		encode:      set.Bool("encode", false, "encode messages between nodes, to detect changes after they were sent"),
 	}
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		options, err := f.options()
@@ -88,7 +90,7 @@ func (f *simulateFlags) options() (cluster.Options, error) {
 		Masters: int(*f.masters), Agents: int(*f.agents), Frameworks: int(*f.frameworks),
 		Storm: time.Duration(*f.hours * float64(time.Hour)), Calm: *f.calm, Pause: *f.pause, Encode: *f.encode,
 		Quorum: *f.quorum, Marathon: *f.marathon, Chronos: *f.chronos, Network: *f.network, Volumes: *f.volumes, Snapshots: *f.snapshots,
-		Operations: *f.operations, Sets: *f.sets,
+		Operations: *f.operations, Sets: *f.sets, Snapshotter: *f.snapshotter,
 	}
 	if *f.alerts {
 		options.Alerts = newProblemLister
