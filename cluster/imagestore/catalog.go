@@ -3,6 +3,7 @@ package imagestore
 import (
 	"errors"
 	"io/fs"
+	"iter"
 	"maps"
 	"os"
 	"path/filepath"
@@ -268,6 +269,17 @@ func filesOf(records ...*record) map[string]int64 {
 		maps.Copy(files, r.Files)
 	}
 	return files
+}
+
+// inOrder iterates over files in a fixed order, so that a seed of the model test repeats its transfers.
+func inOrder(files map[string]int64) iter.Seq2[string, int64] {
+	return func(yield func(string, int64) bool) {
+		for _, digest := range slices.Sorted(maps.Keys(files)) {
+			if !yield(digest, files[digest]) {
+				return
+			}
+		}
+	}
 }
 
 func totalSize(files map[string]int64) (sum int64) {

@@ -200,13 +200,19 @@ func (c *call) putManifest() error {
 	if err := c.checkTag(image); err != nil {
 		return err
 	}
-	if err := c.addImage(image, content); err != nil {
+	defer c.catalog.hold(image.Files)()
+	added, err := c.addImage(image, content)
+	if err != nil {
 		return err
 	}
-	// The tag follows its image, so that it never names one that a majority lacks.
+	// The tag follows its image, so that it never names one that a majority lacks. The image gets a new version with it, which wins
+	// against a removal that has seen the image without the tag.
 	var rest []*record
 	if c.name != image.Name {
 		rest = append(rest, c.pushed(record{key: key{Kind: tagKind, Name: c.name}, Target: image.Name}))
+		for _, r := range added {
+			rest = append(rest, c.pushed(*r))
+		}
 	}
 	for digest := range image.Files {
 		if blob := c.catalog.get(blobKind, c.repository, digest); blob != nil { // It would keep the file after a deletion of the image.
@@ -231,27 +237,26 @@ func (c *call) checkTag(image *record) error {
 	return nil
 }
 
-// addImage stores an image on a majority of the masters.
-func (c *call) addImage(image *record, manifest []byte) error {
+// addImage stores an image on a majority of the masters, and returns its records. The caller holds its files.
+func (c *call) addImage(image *record, manifest []byte) ([]*record, error) {
 	if err := c.checkShares(c.Levels, c.repository, c.growth(image)); err != nil {
-		return err
+		return nil, err
 	}
-	defer c.catalog.hold(image.Files)()
 	if err := c.save(image.Name, bytes.NewReader(manifest)); err != nil {
-		return err
+		return nil, err
 	}
 	if err := c.ensureAll(c.r.Context(), image.Files, ""); err != nil {
-		return err
+		return nil, err
 	}
 	records := []*record{image}
 	for _, digest := range image.Parts { // They must also win against a concurrent deletion.
 		part := c.catalog.get(imageKind, c.repository, digest)
 		if part == nil {
-			return unknownPart(digest)
+			return nil, unknownPart(digest)
 		}
 		records = append(records, c.pushed(record{key: part.key, Files: part.Files, MediaType: part.MediaType, Parts: part.Parts}))
 	}
-	return c.commit(c.r.Context(), records...)
+	return records, c.commit(c.r.Context(), records...)
 }
 
 func unknownPart(digest string) error {

@@ -73,7 +73,7 @@ func (s *Store) repair(ctx context.Context) (complete bool) {
 	defer s.repairBegan.Store(nil)
 	failed := map[string]bool{}
 	before := s.missingFiles()
-	for digest, size := range filesOf(s.catalog.all()...) {
+	for digest, size := range inOrder(filesOf(s.catalog.all()...)) {
 		if info, err := os.Stat(s.files.path(digest)); err == nil && info.Size() == size && before[digest] == nil {
 			continue
 		}
@@ -105,7 +105,7 @@ func (s *Store) tidy(ctx context.Context) {
 			s.catalog.hold(map[string]int64{digestPrefix + entry.Name(): 0})()
 		}
 	}
-	for digest, size := range filesOf(s.catalog.all()...) {
+	for digest, size := range inOrder(filesOf(s.catalog.all()...)) {
 		began := time.Now()
 		_ = s.ensure(ctx, digest, size, scrubInterval, "") // Troubles reports a failure.
 		if !sleep.For(ctx, time.Since(began)) {            // The disk is idle for half of the time.

@@ -244,7 +244,7 @@ func (s *Store) accept(ctx context.Context, records []*record, sender string) er
 }
 
 func (s *Store) ensureAll(ctx context.Context, files map[string]int64, preferred string) error {
-	for digest, size := range files {
+	for digest, size := range inOrder(files) {
 		if err := s.ensure(ctx, digest, size, beforePush, preferred); err != nil {
 			return err
 		}

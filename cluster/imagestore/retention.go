@@ -33,18 +33,22 @@ func (s *Store) survey(ctx context.Context, users Users) (inventory, error) {
 }
 
 // plan returns the result of removing the chosen images with their tags, and the records to commit for it. Parts go with
-// their last index.
-func (s *Store) plan(all, chosen inventory) (removal images.Removal, deletions []*record) {
-	removed := map[*item]bool{}
+// their last index. The records begin with the remaining tags of these repositories: a failed push can have moved one away from
+// a removed image on a minority of the masters, and it must not return with their loss.
+func (s *Store) plan(all, chosen inventory) (removal images.Removal, records []*record) {
+	removed, affected := map[*item]bool{}, map[string]bool{}
 	for _, image := range chosen {
-		removed[image] = true
+		removed[image], affected[image.Repository] = true, true
 	}
+	var deletions []*record
 	stays := func(index *item) bool { return !removed[index] && !index.isPart() }
 	removal.Images = []images.Image{}
 	freed, kept := map[string]int64{}, map[string]int64{}
 	for _, image := range all {
 		if stays(image) || slices.ContainsFunc(image.indexes, stays) {
-			maps.Copy(kept, image.Files)
+			if maps.Copy(kept, image.Files); affected[image.Repository] {
+				records = append(records, image.tags...)
+			}
 			continue
 		}
 		maps.Copy(freed, image.Files)
@@ -57,7 +61,7 @@ func (s *Store) plan(all, chosen inventory) (removal images.Removal, deletions [
 	}
 	maps.DeleteFunc(freed, func(digest string, _ int64) bool { _, isKept := kept[digest]; return isKept })
 	removal.Bytes = totalSize(freed)
-	return removal, deletions
+	return removal, append(records, deletions...)
 }
 
 // Delete removes an image with its tags, given its digest. Given a tag, it removes the tag, and the image unless something
@@ -85,8 +89,8 @@ func (s *Store) Delete(ctx context.Context, repository, reference string, levels
 	if tag := slices.IndexFunc(image.tags, func(r *record) bool { return r.Name == reference }); tag >= 0 && len(image.tags)+len(image.uses)+len(image.indexes) > 1 {
 		return images.Removal{Images: []images.Image{}, Untagged: shortName(repository, reference)}, s.commit(ctx, image.tags[tag].deletion(s.config.now()))
 	}
-	removal, deletions := s.plan(all, inventory{image})
-	return removal, s.commit(ctx, deletions...)
+	removal, records := s.plan(all, inventory{image})
+	return removal, s.commit(ctx, records...)
 }
 
 // checkDeletion returns an error if something needs the image by this tag or digest.
@@ -152,16 +156,16 @@ func (s *Store) Prune(ctx context.Context, request images.Prune, levels rights.S
 			return removal, err
 		}
 	}
-	removal, deletions := s.plan(all, chosen)
+	removal, records := s.plan(all, chosen)
 	for _, r := range s.catalog.all() {
 		if r.Kind == blobKind && selects(r) && s.config.now().Sub(r.Time) > abandonedAfter {
-			deletions = append(deletions, r.deletion(s.config.now()))
+			records = append(records, r.deletion(s.config.now()))
 		}
 	}
 	if request.DryRun {
 		return removal, nil
 	}
-	return removal, s.commit(ctx, deletions...)
+	return removal, s.commit(ctx, records...)
 }
 
 // abandonedAfter is the age from which Prune removes the layers of an unfinished push.
@@ -248,6 +252,6 @@ func (s *Store) Expire(ctx context.Context, users Users, restored time.Time) err
 		}
 	}
 	// The other masters read the updates soon. A commit would fail for an image with lost files.
-	_, deletions := s.plan(all, expired)
-	return errors.Join(s.merge(updates), s.commit(ctx, deletions...))
+	_, records := s.plan(all, expired)
+	return errors.Join(s.merge(updates), s.commit(ctx, records...))
 }
