@@ -1,6 +1,7 @@
 package invitation
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -345,5 +346,26 @@ func TestFormerMasterKeepsItsKind(t *testing.T) {
 func TestClientIsNotNamedLikeAnAddress(t *testing.T) {
 	if name, err := (list{}).nameClient("10.0.0.2"); err == nil {
 		t.Errorf("got the name %s", name)
+	}
+}
+
+// revokingCluster receives a revocation during each write of the registry.
+type revokingCluster struct {
+	alone
+	server *Server
+}
+
+func (c revokingCluster) Store(context.Context, []*local.JoinedHost, bool) (bool, error) {
+	_, err := c.server.merge(&local.JoinedHost{Name: "host2", Revoked: 1, Authority: c.server.authorityID()})
+	return true, err
+}
+
+// The standby that admits the host may receive the revocation only with this response.
+func TestClaimReturnsConcurrentRevocation(t *testing.T) {
+	s := newSite(t, t.TempDir())
+	server := &Server{Directory: s.directory, Hosts: s.Hosts}
+	server.Cluster = revokingCluster{server: server}
+	if host, err := server.grantClaim(t.Context(), claim{Host: &local.JoinedHost{Hostname: "host2"}}); host.GetRevoked() != 1 {
+		t.Errorf("got %v, %v", host, err)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/local"
@@ -347,6 +349,8 @@ func (s *Server) addHost(ctx context.Context, request claim) (*local.JoinedHost,
 		return nil, err
 	}
 	_, err = s.apply(ctx, all, false)
+	host = proto.CloneOf(host)
+	host.Revoked = all[host.Name].Revoked // A concurrent revocation must end the invitations of the master that admits the host.
 	return host, err
 }
 

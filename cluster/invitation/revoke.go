@@ -132,9 +132,30 @@ type delivery struct {
 	err      error
 }
 
-// spread applies revocations at this master and at all others. A master that can't be reached is an error, unless the
-// registry has them: it then reads them before it leads, and receives them from the leader before that.
+// spread applies revocations at all masters. Until the first delivery has ended the invitations, a host can renew its certificate, so
+// it revokes such hosts again, and updates them in hosts.
 func (s *Server) spread(ctx context.Context, masters []string, hosts []*local.JoinedHost) (warnings []string, err error) {
+	for renewed := true; renewed; {
+		if warnings, err = s.deliverToAll(ctx, masters, hosts); err != nil {
+			return warnings, err
+		}
+		all, err := s.current()
+		if err != nil {
+			return warnings, err
+		}
+		renewed = false
+		for i, host := range hosts {
+			if known := all[host.Name]; !hasAccess(host) && known.GetJoined() > host.Revoked {
+				hosts[i], renewed = revoked(known, time.Now()), true
+			}
+		}
+	}
+	return warnings, nil
+}
+
+// deliverToAll exchanges revocations for the lists of all masters. A master that can't be reached is an error, unless the
+// registry has them: it then reads them before it leads, and receives them from the leader before that.
+func (s *Server) deliverToAll(ctx context.Context, masters []string, hosts []*local.JoinedHost) (warnings []string, err error) {
 	own, err := s.mergeCopy(ctx, exchange{Hosts: hosts, Stored: true})
 	if err != nil {
 		return nil, fmt.Errorf("the revocation is incomplete; run this command again: %w", err)
@@ -145,7 +166,7 @@ func (s *Server) spread(ctx context.Context, masters []string, hosts []*local.Jo
 	deliveries := make([]delivery, len(masters))
 	var sending sync.WaitGroup
 	for i, address := range masters {
-		sending.Go(func() { deliveries[i] = s.deliver(ctx, address, address == leader, hosts) })
+		sending.Go(func() { deliveries[i] = s.deliver(ctx, address, address == leader, own.Digest, hosts) })
 	}
 	sending.Wait()
 	stored, closed := own.Stored, own.Leads
@@ -169,10 +190,12 @@ func (s *Server) spread(ctx context.Context, masters []string, hosts []*local.Jo
 	return warnings, errors.Join(errs...)
 }
 
-func (s *Server) deliver(ctx context.Context, address string, leads bool, hosts []*local.JoinedHost) (result delivery) {
+func (s *Server) deliver(ctx context.Context, address string, leads bool, digest string, hosts []*local.JoinedHost) (result delivery) {
 	master := s.master(address)
-	if result.err = master.post(ctx, mergePath, exchange{Hosts: hosts, Stored: true}, &result.exchange); isOutdated(result.err) {
+	if result.err = master.post(ctx, mergePath, exchange{Digest: digest, Hosts: hosts, Stored: true}, &result.exchange); isOutdated(result.err) {
 		result.outdated, result.Leads, result.err = true, leads, s.deliverToOutdated(ctx, master, leads, hosts)
+	} else if result.err == nil && len(result.Hosts) > 0 {
+		_, result.err = s.merge(result.Hosts...)
 	}
 	return result
 }
