@@ -114,6 +114,7 @@ tasks:
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --alerts --hours=1 --pause=1mins --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --operations --hours=0.08 --pause=1mins --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=4 --frameworks=0 --sets --hours=0.4 --pause=1mins --calm=25mins {{.CLI_ARGS}}
+      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --snapshotter --hours=2 --pause=1mins --calm=30mins {{.CLI_ARGS}}
 
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)
@@ -159,9 +160,10 @@ tasks:
     internal: true
     cmds:
       - task: simulate
-        vars: {SEEDS: 250} # for each of seven kinds of cluster, so 1,750 new seeds in all
+        vars: {SEEDS: 250} # for each of nine kinds of cluster, so 2,250 new seeds in all
       - go run ./cmd/troupe simulate --seeds=250 --agents=5 --frameworks=0 --volumes --snapshots --pause=1mins --calm=20mins
       - '{{.LONG_TEST}} ./actors/framework/batch -run TestPromises -seeds 1000 -first_seed $(date +%s)'
+      - '{{.LONG_TEST}} ./cluster/imagestore ./cluster/invitation -run TestModel -seeds 1000 -first_seed $(date +%s)'
       - '{{.LONG_TEST}} ./cmd/package -run TestRelease -release'
 
   promise:
