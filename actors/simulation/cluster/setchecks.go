@@ -22,7 +22,7 @@ import (
 // confirms it to a framework, sends a drain, or kills a task whose kill no framework or operator has requested. It violates the limit if
 // its member was available, and too many others were not, when the stop was decided. That is when a master tried to store it, or
 // otherwise when it took effect. A master can't know of a failure at once, so only states that have lasted for noticeTime count. Earlier
-// stops, and members that have never been available, count at once.
+// stops, and members whose first success is less than ten seconds ago, count at once.
 type setChecker struct {
 	cluster *Cluster
 	err     error
@@ -50,9 +50,10 @@ type checkedMember struct {
 	agent  string
 	host   actors.PID // the life of the agent that has reported it last
 
-	// passingSince is zero unless its check passes. availableUntil is the end of its last period of availability.
-	passingSince, availableUntil time.Time
-	ended                        bool
+	// passingSince is zero unless its check passes. passes are its earlier periods of passing.
+	passingSince time.Time
+	passes       []period
+	ended        bool
 	// killed means that a kill of the master is no voluntary stop: it was requested, or the task counts as lost.
 	killed    bool
 	decisions []*stopDecision
@@ -60,10 +61,12 @@ type checkedMember struct {
 	stop int
 }
 
+type period struct{ from, to time.Time }
+
 // stopDecision is the state of the sets when a master decided on a stop.
 type stopDecision struct {
 	number int
-	// available contains the members that have been available for noticeTime, and possible those that were at any time in it.
+	// available contains the members that have been available for noticeTime, and possible those that may seem so.
 	available, possible []*checkedMember
 	limits              map[setName]*references.Set
 	ignoresLimits       bool
@@ -129,14 +132,17 @@ func (t agentSetTape) Ended() {
 
 func (m *checkedMember) setPassing(now time.Time, passing bool) {
 	switch {
-	case !passing:
-		if m.hasPassedFor(sets.StableTime, now) {
-			m.availableUntil = now
-		}
-		m.passingSince = time.Time{}
-	case m.passingSince.IsZero():
+	case passing && m.passingSince.IsZero():
 		m.passingSince = now
+	case !passing && !m.passingSince.IsZero():
+		m.passes, m.passingSince = append(m.passes, period{m.passingSince, now}), time.Time{}
 	}
+}
+
+// maySeemAvailable reports whether a member is available, or would be without a failure that a master may not have noticed yet.
+func (m *checkedMember) maySeemAvailable(now time.Time) bool {
+	m.passes = slices.DeleteFunc(m.passes, func(p period) bool { return now.Sub(p.to) > noticeTime })
+	return m.hasPassedFor(sets.StableTime, now) || len(m.passes) > 0 && now.Sub(m.passes[0].from) >= sets.StableTime
 }
 
 func (m *checkedMember) hasPassedFor(d time.Duration, now time.Time) bool {
@@ -249,12 +255,12 @@ func (t *masterSetTape) decide() *stopDecision {
 	k.decisions++
 	call, _ := t.turn.(*local.HandleOperatorCall)
 	d := &stopDecision{number: k.decisions, limits: map[setName]*references.Set{}, ignoresLimits: call.GetIgnoreDisruptionLimit()}
-	k.members = slices.DeleteFunc(k.members, func(m *checkedMember) bool { return m.ended && now.Sub(m.availableUntil) > noticeTime })
+	k.members = slices.DeleteFunc(k.members, func(m *checkedMember) bool { return m.ended && len(m.passes) == 0 })
 	for _, m := range k.members {
 		if m.hasPassedFor(sets.StableTime+noticeTime, now) {
 			d.available = append(d.available, m)
 		}
-		if m.hasPassedFor(sets.StableTime, now) || now.Sub(m.availableUntil) <= noticeTime {
+		if m.maySeemAvailable(now) {
 			d.possible = append(d.possible, m)
 		}
 	}
