@@ -27,7 +27,7 @@ vars:
     BuildAndDeploy|PushNamesPinnedApps|FilesInDocker|VolumeIsFilledFromImage|PostgreSQLKeepsRows|DeletionOfVolumesIsConfirmed|\
     RestoreFromKit|VolumesOfAnAppAreRestoredTogether|ComposeKeepsAnonymousVolumes|ComposeUpgradeWhileStopped|AppsOfGuides|BlueGreenDeployment|Scaling|\
     ZooKeeperDataLoss|RestoreToZooKeeper|TakeOver(Marathon|Chronos)|WordCount|KilledRollback|Trouble(Frameworks|Masters)|Faults|SecondHost|\
-    Packages|PackagesForEachProcessor|ShutdownAndPurge|Laptop|LostFirstMaster|RestoreOnNewHosts|KitOnOneHost|StacksUnder.*)$"
+    Packages|PackagesForEachProcessor|ShutdownAndPurge|Laptop|LostFirstMaster|Members|RestoreOnNewHosts|KitOnOneHost|StacksUnder.*)$"
   LONG_TEST: go test -vet=off -count=1 -timeout 90m
   OPERATOR: go test -vet=off -count=1 -timeout 0 -v ./cmd/package -run TestRandomOperator -args --duration=30m
   # The race detector would find nothing in these packages and take minutes. Actors and messages have no goroutines,
@@ -115,6 +115,7 @@ tasks:
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --operations --hours=0.08 --pause=1mins --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=4 --frameworks=0 --sets --hours=0.4 --pause=1mins --calm=25mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --snapshotter --hours=2 --pause=1mins --calm=30mins {{.CLI_ARGS}}
+      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --members --hours=0.25 --pause=1mins --calm=20mins {{.CLI_ARGS}}
 
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)

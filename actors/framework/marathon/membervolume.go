@@ -127,16 +127,16 @@ func memberConstraints(set *pb.App) []constraint {
 	return append(constraintsOf(set), constraint{field: "@hostname", operator: "UNIQUE"})
 }
 
-// placeOfMember returns a volume that determines the next host of a member; nil if it has none yet.
-func (m *Marathon) placeOfMember(set *pb.App, number int32) *pb.VolumeRecord {
+// placesOfMember returns a volume on each host that a member has, or gets if its restore is completed. The current one comes first.
+func (m *Marathon) placesOfMember(set *pb.App, number int32) (places []*pb.VolumeRecord) {
 	for _, name := range memberVolumes(set, number) {
-		for _, g := range []*pb.VolumeRecord{m.volumes.Restoring(name), m.volumes.Current(name)} {
-			if g.GetAgentId() != "" && !g.Lost {
-				return g
+		for _, g := range []*pb.VolumeRecord{m.volumes.Current(name), m.volumes.Restoring(name)} {
+			if g.GetAgentId() != "" && !g.Lost && !slices.ContainsFunc(places, func(other *pb.VolumeRecord) bool { return other.Host == g.Host }) {
+				places = append(places, g)
 			}
 		}
 	}
-	return nil
+	return places
 }
 
 // locationOf returns the location of a volume. If its agent is unknown, the result has only the host.
@@ -159,9 +159,10 @@ func (m *Marathon) locationOf(g *pb.VolumeRecord) (at location, known bool) {
 func (m *Marathon) otherMembers(set *pb.App, number int32) (others []location, complete bool) {
 	complete = true
 	for n := range memberCount(set) {
-		if g := m.placeOfMember(set, n); g != nil && n != number {
-			at, known := m.locationOf(g)
-			others, complete = append(others, at), complete && known
+		for _, g := range m.placesOfMember(set, n) {
+			if at, known := m.locationOf(g); n != number {
+				others, complete = append(others, at), complete && known
+			}
 		}
 	}
 	return others, complete
@@ -186,8 +187,10 @@ const sharingAdvice = "or allow shared hosts with memberPolicy: {shareHosts: tru
 func (m *Marathon) refuseMemberHost(name, host string) *pb.Refused {
 	set, number := memberOn(name, m.usersByVolume()[name])
 	for n := range memberCount(set) {
-		if g := m.placeOfMember(set, n); g != nil && n != number && (host == g.Host || host == g.AgentId) && !set.GetMemberPolicy().GetShareHosts() {
-			return refuse(conflict, "Volume %s can't be on %s, which has the member %s; choose another host, %s", name, g.Host, memberName(set.GetId(), n), sharingAdvice)
+		for _, g := range m.placesOfMember(set, n) {
+			if n != number && (host == g.Host || host == g.AgentId) && !set.GetMemberPolicy().GetShareHosts() {
+				return refuse(conflict, "Volume %s can't be on %s, which has the member %s; choose another host, %s", name, g.Host, memberName(set.GetId(), n), sharingAdvice)
+			}
 		}
 	}
 	return nil
@@ -204,23 +207,24 @@ func (m *Marathon) checkMemberHosts(p *problems, c change) {
 	var taken []location
 	var unplaced []string
 	for n, name := range memberNames(set) {
-		g := m.placeOfMember(set, int32(n))
-		if g == nil {
+		places := m.placesOfMember(set, int32(n))
+		if len(places) == 0 {
 			unplaced = append(unplaced, name)
-			continue
 		}
-		if !set.GetMemberPolicy().GetShareHosts() && m.sees(g.Name) && slices.ContainsFunc(taken, func(other location) bool { return other.host == g.Host }) {
-			p.add("/members", "the volume %s is on %s, like that of another member; move it with `troupe volume backup` and `troupe volume restore`, %s",
-				g.Name, g.Host, sharingAdvice)
+		for _, g := range places {
+			if !set.GetMemberPolicy().GetShareHosts() && m.sees(g.Name) && slices.ContainsFunc(taken, func(other location) bool { return other.host == g.Host }) {
+				p.add("/members", "the volume %s is on %s, like that of another member; move it with `troupe volume backup` and `troupe volume restore`, %s",
+					g.Name, g.Host, sharingAdvice)
+			}
+			at, _ := m.locationOf(g)
+			taken = append(taken, at)
 		}
-		at, _ := m.locationOf(g)
-		taken = append(taken, at)
 	}
 	if len(m.volumes.Hosts()) == 0 || len(m.volumes.Returning()) > 0 {
 		return
 	}
 	constraints := memberConstraints(set)
-	for _, name := range unplaced {
+	for n, name := range unplaced {
 		before := len(taken)
 		for _, host := range m.volumes.Hosts() {
 			if at := (location{host.Host, host.Attributes, host.Domain}); len(taken) == before && allowedBy(constraints, at, taken, int(set.GetMembers())) {
@@ -229,7 +233,8 @@ func (m *Marathon) checkMemberHosts(p *problems, c change) {
 		}
 		if len(taken) == before {
 			advice := cmp.Or(ifText(len(set.Constraints) > 0, "or change the constraints"), sharingAdvice)
-			p.add("/members", "the cluster has hosts for only %d of %d members, and none for %s; add a host, %s", len(taken), set.GetMembers(), name, advice)
+			p.add("/members", "the cluster has hosts for only %d of %d members, and none for %s; add a host, %s",
+				int(set.GetMembers())-len(unplaced)+n, set.GetMembers(), name, advice)
 			return
 		}
 	}

@@ -28,6 +28,7 @@ type Cluster struct {
 	frameworks   []*frameworkHost
 	operators    *operators
 	storm        *storm
+	memberApp    *memberWorkload // nil without Options.Members
 	sets         *setChecker
 	apps         *apps.Client       // nil without Marathon
 	jobs         *jobs.Client       // nil without Chronos
@@ -59,6 +60,10 @@ func New(options Options) (*Cluster, error) {
 	if options.Operations {
 		c.operations = newOperationWorkload(c)
 		options.Recorders = append(options.Recorders, c.operations)
+	}
+	if options.Members {
+		c.memberApp = newMemberWorkload(c)
+		options.Recorders = append(options.Recorders, c.memberApp)
 	}
 	network := &networkChecker{cluster: c, removed: map[string]bool{}}
 	ports := &portChecker{cluster: c, terms: map[actors.PID]*portTerm{}}
@@ -114,6 +119,9 @@ func New(options Options) (*Cluster, error) {
 	}
 	if c.snapshotter != nil {
 		c.snapshotter.start()
+	}
+	if c.memberApp != nil {
+		c.memberApp.start()
 	}
 	if options.Faults.Has(Operators) {
 		c.operators = c.addOperators()

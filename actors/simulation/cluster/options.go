@@ -43,6 +43,9 @@ type Options struct {
 	// Snapshotter adds the snapshotter, with a repository that fails, and an operator that takes, restores, deletes and prunes
 	// snapshots. The masters are also restored from older backups. The cluster has its own checks, and no frameworks.
 	Snapshotter bool
+	// Members adds Marathon with an operator of an app with members, and Chronos with a job that tries to write to one of their
+	// volumes. The cluster has no other frameworks.
+	Members bool
 	// Secrets contains the names of the secrets that exist, such as lab/token. A task fails if it uses another one.
 	Secrets []string
 	// Storm is the duration of the phase with faults. Calm is the time to converge afterwards.
@@ -111,6 +114,9 @@ func (o Options) validateSizes() error {
 		return errors.New("sets require at least one agent, and can't be combined with the checks of volumes, alerts or operations")
 	case o.Snapshotter && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Operations || o.Sets || o.Frameworks > 0):
 		return errors.New("the checks of the snapshotter require at least one agent, and no frameworks")
+	case o.Members && (o.Agents < 4 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Operations || o.Sets || o.Snapshotter ||
+		o.Frameworks > 0):
+		return errors.New("the checks of members require at least four agents, and no other frameworks")
 	case o.Snapshots && !o.Volumes:
 		return errors.New("snapshots require the operator of volumes")
 	case o.Frameworks > 0 && o.Agents == 0:

@@ -78,6 +78,9 @@ func (c *Cluster) Run(ctx context.Context, tell func(Progress)) error {
 	if c.volumes != nil {
 		return c.volumes.finish()
 	}
+	if c.memberApp != nil {
+		return c.memberApp.finish()
+	}
 	if c.alerts != nil {
 		return c.alerts.finish(ctx)
 	}

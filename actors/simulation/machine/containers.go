@@ -157,6 +157,10 @@ func (c *containers) containerDue(ctx actors.Context, msg *simulation.ContainerD
 }
 
 func (c *containers) launched(ctx actors.Context, ct *container) {
+	if !ct.destroyed && c.machine.awaitsWriter(ct) {
+		c.after(ctx, ct, time.Second)
+		return
+	}
 	program, err := c.start(ct)
 	if err != nil {
 		c.failLaunch(ctx, ct, err)

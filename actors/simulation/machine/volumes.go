@@ -69,6 +69,28 @@ func (d *disk) attach(mount namedvolume.Mount) error {
 	return nil
 }
 
+// awaitsWriter is the counterpart of the wait in volume.Mounts.Attach for the previous single writer of a volume.
+func (m *Machine) awaitsWriter(ct *container) bool {
+	for _, id := range singleWriterOf(ct) {
+		for _, other := range m.containers { // any order: only whether there is one
+			if other.pid != 0 && !other.exited && slices.Contains(singleWriterOf(other), id) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// singleWriterOf returns the persistence IDs of the volumes to which only this container may write.
+func singleWriterOf(ct *container) (ids []string) {
+	for _, volume := range ct.order.GetContainer().GetVolumes() {
+		if mount, _ := namedvolume.MountOf(volume); mount.SingleWriter && volume.GetMode() != mesos.Volume_RO {
+			ids = append(ids, mount.ID)
+		}
+	}
+	return ids
+}
+
 // Disk gives faults and checks access to the volumes. It is not meant for use outside Troupe.
 func (m *Machine) Disk() volumedisk.Disk { return volumeDisk{m} }
 

@@ -182,6 +182,9 @@ func (f *simulateFlags) command(o cluster.Options) string {
 	if o.Operations {
 		line += " --operations"
 	}
+	if o.Members {
+		line += " --members"
+	}
 	if o.Sets {
 		line += " --sets"
 	}

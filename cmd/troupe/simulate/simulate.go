@@ -33,7 +33,7 @@ type simulateFlags struct {
 	quorum, marathon, chronos   *bool
 	network, volumes, snapshots *bool
 	alerts, operations, sets    *bool
-	snapshotter                 *bool
+	snapshotter, members        *bool
 }
 
 func NewCommand() *cobra.Command {
@@ -63,6 +63,7 @@ status 1, the reason, and a recording of the run (see "troupe trace").`,
 		operations:  set.Bool("operations", false, "check renames, rollbacks, and stops and starts of groups; requires --frameworks=0"),
 		sets:        set.Bool("sets", false, "include frameworks that update the members of sets, with more drains and failovers"),
 		snapshotter: set.Bool("snapshotter", false, "check which snapshots are removed from a failing repository; requires --frameworks=0"),
+		members:     set.Bool("members", false, "check an app with members under a random operator; requires --frameworks=0"),
 		hours:       set.Float64("hours", 0.5, "duration of fault injection, in hours of virtual time"),
 		calm:        set.Duration("calm", cluster.DefaultCalm, "time after the last fault within which the cluster must recover"),
 		pause:       set.Duration("pause", cluster.DefaultPause, "average time between faults"),
@@ -90,7 +91,7 @@ func (f *simulateFlags) options() (cluster.Options, error) {
 		Masters: int(*f.masters), Agents: int(*f.agents), Frameworks: int(*f.frameworks),
 		Storm: time.Duration(*f.hours * float64(time.Hour)), Calm: *f.calm, Pause: *f.pause, Encode: *f.encode,
 		Quorum: *f.quorum, Marathon: *f.marathon, Chronos: *f.chronos, Network: *f.network, Volumes: *f.volumes, Snapshots: *f.snapshots,
-		Operations: *f.operations, Sets: *f.sets, Snapshotter: *f.snapshotter,
+		Operations: *f.operations, Sets: *f.sets, Snapshotter: *f.snapshotter, Members: *f.members,
 	}
 	if *f.alerts {
 		options.Alerts = newProblemLister

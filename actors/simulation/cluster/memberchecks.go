@@ -1,0 +1,201 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework/marathon"
+	"github.com/troupe-project/troupe/actors/simulation/checks"
+	"github.com/troupe-project/troupe/actors/simulation/internal/volumedisk"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// The checks of Options.Members, in addition to that of setChecker:
+//
+//	writer    the volume of a member has at most one writer
+//	data      a member gets only its own rows, and another volume only on request
+//	founding  a volume that was added after a member had been healthy never gets the state new
+//	hosts     Marathon never lists two members with their volumes on one host
+//	stops     Marathon kills a member only with a grant of the master, on request, or after it was lost
+//	recovery  after the faults, all members are healthy, and have the latest definition
+
+type memberChecks struct {
+	tasks map[string]*memberTaskState // by ID
+	// lastVolume contains the persistence ID on which each member has last started, and replaced the members that may get another.
+	lastVolume map[int32]string
+	replaced   map[int32]bool
+	// founded means that Marathon has listed a healthy member. isLate tells for each listed generation whether it was added later.
+	founded bool
+	isLate  map[string]bool
+	// disrupting means that a request that may kill members has no response yet.
+	disrupting bool
+}
+
+// memberTaskState describes a task that Marathon has launched.
+type memberTaskState struct {
+	number        int32
+	state, update string // its variables
+	started       bool
+	mayBeKilled   bool
+}
+
+func newMemberWorkload(c *Cluster) *memberWorkload {
+	return &memberWorkload{cluster: c, memberChecks: memberChecks{
+		tasks: map[string]*memberTaskState{}, lastVolume: map[int32]string{}, replaced: map[int32]bool{}, isLate: map[string]bool{},
+	}}
+}
+
+func (w *memberWorkload) violation(checker, format string, args ...any) error {
+	return &checks.Violation{Checker: checker, Time: w.cluster.World.Now(), What: fmt.Sprintf(format, args...)}
+}
+
+func (w *memberWorkload) fail(checker, format string, args ...any) {
+	w.cluster.World.Fail(w.violation(checker, format, args...))
+}
+
+// disrupt allows Marathon to kill the present members for a request, which it returns.
+func (w *memberWorkload) disrupt(request actors.Message) actors.Message {
+	w.disrupting = true
+	for _, task := range w.tasks { // any order: each is independent
+		task.mayBeKilled = true
+	}
+	return request
+}
+
+// look checks Marathon's lists.
+func (w *memberWorkload) look() {
+	w.disrupting = false
+	hosts, ready := map[string]string{}, map[int32]string{}
+	for _, v := range w.volumes {
+		if generation := fmt.Sprint(v.Name, "#", v.Generation); !w.founded {
+			w.isLate[generation] = false
+		} else if _, isKnown := w.isLate[generation]; !isKnown {
+			w.isLate[generation] = true
+		}
+		if v.Member == nil || v.State != "ready" {
+			continue
+		}
+		if other := hosts[v.Host]; other != "" {
+			w.fail("hosts", "%s and %s are both on %s", other, v.Name, v.Host)
+		}
+		hosts[v.Host], ready[v.GetMember()] = v.Name, v.AgentId
+	}
+	w.founded = w.founded || slices.ContainsFunc(w.app.GetTasks(), func(task *pb.Task) bool {
+		return isHealthy(task) && ready[task.GetMember()] == task.GetSlaveId() && !w.replaced[task.GetMember()]
+	})
+}
+
+func isHealthy(task *pb.Task) bool {
+	return task.GetState() == "TASK_RUNNING" && len(task.HealthCheckResults) > 0 && task.HealthCheckResults[0].GetAlive()
+}
+
+// watch checks the writers once a second. Each new member appends its number to its volume.
+func (w *memberWorkload) watch() {
+	for _, h := range w.cluster.agents {
+		disk, writers := h.machine.Disk(), map[string]string{}
+		for _, user := range disk.Users() {
+			if other := writers[user.Volume]; other != "" {
+				w.fail("writer", "%s and %s both write to %s on %s", other, user.Task, user.Volume, h.hostname)
+			}
+			writers[user.Volume] = user.Task
+			if task, v := w.tasks[user.Task], disk.Volumes()[user.Volume]; task != nil && !task.started {
+				w.checkStart(task, user, v.Rows)
+				task.started, v.Rows = true, append(v.Rows, int(task.number))
+				disk.Volumes()[user.Volume] = v
+			}
+		}
+	}
+	w.cluster.World.After(time.Second, w.watch)
+}
+
+func (w *memberWorkload) checkStart(task *memberTaskState, user volumedisk.User, rows []int) {
+	generation, _, _ := strings.Cut(user.Volume[strings.IndexByte(user.Volume, '#')+1:], "#")
+	switch last := w.lastVolume[task.number]; {
+	case slices.ContainsFunc(rows, func(writer int) bool { return writer != int(task.number) }):
+		w.fail("data", "member %d starts on %s, which has the rows of another member", task.number, user.Volume)
+	case last != "" && last != user.Volume && !w.replaced[task.number]:
+		w.fail("data", "member %d starts on %s instead of %s", task.number, user.Volume, last)
+	case task.state == "new" && w.isLate[nameOf(user.Volume)+"#"+generation]:
+		w.fail("founding", "member %d may found a second database on %s", task.number, user.Volume)
+	}
+	w.lastVolume[task.number] = user.Volume
+}
+
+// finish checks that the members have recovered.
+func (w *memberWorkload) finish() error {
+	app, running := w.app.GetApp(), slices.Collect(w.cluster.tasks)
+	numbers := map[int32]bool{}
+	for _, task := range w.app.GetTasks() {
+		if isHealthy(task) && slices.Contains(running, task.GetId()) && w.tasks[task.GetId()].update == app.Env[updateVariable].GetStringValue() {
+			numbers[task.GetMember()] = true
+		}
+	}
+	running = slices.DeleteFunc(running, func(id string) bool { return w.tasks[id] == nil })
+	if app == nil || len(numbers) != int(app.GetMembers()) || len(running) != len(numbers) || len(w.app.Deployments) > 0 {
+		return w.violation("recovery", "%d of %d members are healthy and updated after the faults, and %d run; the tasks are %v, and the volumes %v",
+			len(numbers), app.GetMembers(), len(running), w.app.GetTasks(), w.volumes)
+	}
+	return nil
+}
+
+// Record implements actors.Recorder.
+func (w *memberWorkload) Record(life actors.Life) actors.Tape {
+	if life.Kind != marathon.Kind {
+		return nil
+	}
+	return launchTape{memberWorkload: w}
+}
+
+// launchTape follows Marathon's launches and kills.
+type launchTape struct {
+	actors.Silence
+	*memberWorkload
+}
+
+// Received implements actors.Tape.
+func (t launchTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg actors.Message) {
+	allow := func(id string) {
+		if task := t.tasks[id]; task != nil {
+			task.mayBeKilled = true
+		}
+	}
+	switch msg := msg.(type) {
+	case *wire.StopsDecided:
+		for _, decision := range msg.Decisions {
+			if decision.Granted {
+				allow(decision.TaskId)
+			}
+		}
+	case *schedulerv1.Event:
+		if status := msg.GetUpdate().GetStatus(); status.GetState().IsTerminal() || status.GetState() == mesos.TaskState_TASK_UNKNOWN {
+			allow(status.GetTaskId().GetValue())
+		}
+	}
+}
+
+// Sent implements actors.Tape.
+func (t launchTape) Sent(_ actors.PID, msg actors.Message) {
+	call, _ := msg.(*schedulerv1.Call)
+	if id := call.GetKill().GetTaskId().GetValue(); t.tasks[id] != nil && !t.tasks[id].mayBeKilled {
+		t.fail("stops", "Marathon kills member %d, the task %s, without a grant", t.tasks[id].number, id)
+	}
+	for _, operation := range call.GetAccept().GetOperations() {
+		for _, info := range operation.GetLaunch().GetTaskInfos() {
+			values := map[string]string{}
+			for _, variable := range info.GetCommand().GetEnvironment().GetVariables() {
+				values[variable.GetName()] = variable.GetValue()
+			}
+			number, _ := strconv.Atoi(values["TROUPE_MEMBER"])
+			t.tasks[info.TaskId.GetValue()] = &memberTaskState{
+				number: int32(number), state: values["TROUPE_MEMBER_STATE"], update: values[updateVariable], mayBeKilled: t.disrupting,
+			}
+		}
+	}
+}
