@@ -144,7 +144,7 @@ func (w *world) seeMembers(msg actors.Message) bool {
 				fmt.Fprintf(&w.out, "%s: %s\n", problem.Path, text)
 			}
 		}
-	case *wire.ReportTroubles:
+	case *wire.ReportTroubles, *pb.AppsChanged: // IDs after a restart differ between the two kinds of runs.
 	default:
 		return false
 	}
