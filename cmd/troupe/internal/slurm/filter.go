@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os/user"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -90,7 +91,7 @@ func (f *filter) unknown() []string {
 	})
 }
 
-// normalize converts the states to their codes, and adds the calling user.
+// normalize converts the states to their codes and the IDs of users to their names, and adds the calling user.
 func (f *filter) normalize() error {
 	for i, state := range f.states {
 		state = strings.ToUpper(state)
@@ -100,6 +101,16 @@ func (f *filter) normalize() error {
 	}
 	if slices.Contains(f.states, "ALL") {
 		f.states = nil
+	}
+	for i, id := range f.users {
+		if _, err := strconv.ParseUint(id, 10, 32); err != nil {
+			continue
+		}
+		if account, err := user.LookupId(id); err == nil {
+			f.users[i] = account.Username
+		} else if _, err := user.Lookup(id); err != nil {
+			return fmt.Errorf("no user on this host has the ID %s; use the user's name", id)
+		}
 	}
 	if !f.mine {
 		return nil

@@ -37,6 +37,7 @@ func TestOwnJobsIncludeThoseInImages(t *testing.T) {
 	}{
 		{filter{mine: true}, "1 3"},
 		{filter{users: []string{caller.Username}}, "1 3"},
+		{filter{users: []string{caller.Uid}}, "1 3"},
 		{filter{users: []string{"somebody"}}, "2"},
 	} {
 		rows, err := test.filter.rows(t.Context(), c)

@@ -29,7 +29,7 @@ var optionTable = []struct {
 		mem-per-gpu= ntasks-per-gpu=`},
 	{honored, "files and variables", `o/output=@br e/error=@br open-mode=@br export=@br i/input=@r`},
 	{honored, "steps", `exact@r jobid=@r K/kill-on-bad-exit[=]@r l/label@r mpi=@r overlap@r pty@r u/unbuffered@r`},
-	{honored, "the command itself", `h/help usage V/version Q/quiet parsable@b W/wait@b`},
+	{honored, "the command itself", `h/help usage V/version Q/quiet ignore-pbs@b parsable@b W/wait@b`},
 
 	{ignored, "all hosts are in one partition", `p/partition=:all`},
 	{ignored, "jobs start by fair share and age", `q/qos= nice[=] priority= s/oversubscribe time-min= use-min-nodes`},
@@ -39,12 +39,11 @@ var optionTable = []struct {
 	{ignored, "the job's variables come from --export", `get-user-env[=]@ba`},
 	{ignored, "any host with enough resources is used", `contiguous delay-boot= prefer= switches=`},
 	{ignored, "hosts keep their power settings", `cpu-freq= gpu-freq= power=`},
-	{ignored, "Troupe has no such setting", `acctg-freq= bell@a X/disable-status@r ignore-pbs@b msg-timeout=@r no-bell@a profile= slurmd-debug=@r
+	{ignored, "Troupe has no such setting", `acctg-freq= bell@a X/disable-status@r msg-timeout=@r no-bell@a profile= slurmd-debug=@r
 		T/threads=@r v/verbose wait-all-nodes=@ba`},
 
 	{refused, "hosts have no features; select them with --nodelist or --exclude", `C/constraint= batch=@b cluster-constraint=`},
-	{refused, "jobs start as soon as they can; use --dependency to delay one", `b/begin=@br begin=@a deadline= H/hold I/immediate[=]@ra reservation=
-		test-only@br`},
+	{refused, "jobs start as soon as they can; use --dependency to delay one", `b/begin=@br begin=@a deadline= H/hold I/immediate[=]@ra reservation=`},
 	{refused, "tasks are placed in blocks; use --nodes, --ntasks-per-node and --cpus-per-task", `m/distribution= S/core-spec= het-group=@r mincpus=
 		ntasks-per-socket= O/overcommit r/relative=@r spread-job thread-spec=`},
 	{refused, "the queue manages only CPUs, memory and GPUs", `bb= bbf= L/licenses= network= resv-ports[=]@r tmp=`},
@@ -53,7 +52,7 @@ var optionTable = []struct {
 	{refused, "do this in the script or the task", `bcast[=]@r bcast-exclude=@r compress[=]@r epilog=@r export-file=@b i/input=@b multi-prog@r
 		E/preserve-env@r prolog=@r propagate[=]@br send-libs[=]@r task-epilog=@r task-prolog=@r`},
 	{refused, "Troupe has no equivalent", `K/kill-command[=]@a Z/no-allocate@r k/no-kill[=] no-shell@a quit-on-interrupt@r reboot signal=@ra W/wait=@r
-		x11[=]@ra`},
+		test-only@br x11[=]@ra`},
 }
 
 // aliases contains names that Slurm accepts in addition to those in its manual.

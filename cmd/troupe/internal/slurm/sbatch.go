@@ -20,8 +20,8 @@ import (
 // submission contains the options of sbatch.
 type submission struct {
 	*request
-	signal         string
-	parsable, wait bool
+	signal                    string
+	parsable, wait, ignorePBS bool
 }
 
 func defineSubmission(set *pflag.FlagSet) *submission {
@@ -35,6 +35,7 @@ func defineSubmission(set *pflag.FlagSet) *submission {
 	set.BoolFunc("requeue", "run the job again after an interruption", func(string) error { job.NoRequeue = false; return nil })
 	set.BoolVar(&s.parsable, "parsable", false, "print only the ID")
 	set.BoolVarP(&s.wait, "wait", "W", false, "wait for the job, and exit with its status")
+	set.BoolVar(&s.ignorePBS, "ignore-pbs", false, "treat #PBS and #BSUB lines as comments")
 	defineChoice(set, "kill-on-invalid-dep", "", "cancel the job if its dependency can't be met", "yes")
 	return s
 }
@@ -75,6 +76,9 @@ func (s *submission) read(set *pflag.FlagSet, call invocation) error {
 	if err := cmp.Or(s.apply(set, append(scanDirectives(job.Script), call.settings...)), scriptErr); err != nil {
 		return err
 	}
+	if err := checkLines(job.Script, s.ignorePBS); err != nil {
+		return err
+	}
 	output := "slurm-%j.out"
 	if job.Array != "" {
 		output = "slurm-%A_%a.out"
@@ -82,6 +86,24 @@ func (s *submission) read(set *pflag.FlagSet, call invocation) error {
 	job.Name, job.Output, job.Append = cmp.Or(job.Name, name), cmp.Or(job.Output, output), *s.openMode == "append"
 	job.Output, job.Error, job.Array = filePattern(job.Output), filePattern(job.Error), mergeIndexes(job.Array)
 	return s.addSignal()
+}
+
+// checkLines refuses a script that would run otherwise than under Slurm, which refuses DOS line breaks, and reads the directives
+// of PBS and LSF.
+func checkLines(script string, ignorePBS bool) error {
+	number, isHeader := 0, true
+	for line := range strings.Lines(script) {
+		number++
+		trimmed := strings.TrimSpace(line)
+		isHeader = isHeader && (trimmed == "" || trimmed[0] == '#')
+		switch word, _, _ := strings.Cut(strings.ReplaceAll(line, "\t", " "), " "); {
+		case strings.HasSuffix(line, "\r\n"):
+			return fmt.Errorf(`line %d: the script has DOS line breaks (\r\n); convert it with dos2unix`, number)
+		case isHeader && !ignorePBS && (word == "#PBS" || word == "#BSUB"):
+			return fmt.Errorf("line %d of the script: %s lines are not supported; write #SBATCH lines, or add --ignore-pbs", number, word)
+		}
+	}
+	return nil
 }
 
 // readScript sets the script and its arguments, and returns the default name of the job.
