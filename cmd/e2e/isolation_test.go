@@ -123,4 +123,9 @@ func TestGPUs(t *testing.T) {
 	}
 	m.MustRun("setsid " + execute + "plain --command=true > /dev/null 2>&1 &")
 	m.Await("troupe why --master=127.0.0.1:5050 gpus | grep GPU_RESOURCES")
+
+	// With a failing driver, the agent keeps its ID, but not its offer of GPUs.
+	m.MustRun(`NVML_TROUBLE=mismatch serve troupe agent --master=127.0.0.1:5050 --work_dir=/srv/agent --hostname=gpus --isolation=cgroups/devices,gpu/nvidia`)
+	m.Await("troupe trouble --master=127.0.0.1:5050 | grep 'offers no GPUs.*version mismatch'")
+	m.MustRun(`curl -sf 127.0.0.1:5050/slaves | jq -e '.slaves | length == 1 and .[0].resources.gpus == 0 and (.[0].id | endswith("S0"))'`)
 }
