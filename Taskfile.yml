@@ -131,8 +131,9 @@ tasks:
       - ./.ci/setup --release
       - '{{.LONG_TEST}} ./cmd/package -run "TestUpgradeFromRelease|TestRecoveryProcedures|TestBatch|TestStack|TestApplication(Alerts|Ingress|Snapshots)" -release'
       - '{{.LONG_TEST}} ./cmd/package -run TestApplicationBatch -release'
-      # This runs alone. The guest's clock keeps running while other tests use the processors, so its timeouts would expire.
+      # These run alone. The guest's clock keeps running while other tests use the processors, so its timeouts would expire.
       - '{{.LONG_TEST}} ./cmd/package -run TestRealHost -release'
+      - '{{.LONG_TEST}} ./cmd/package -run TestNFS -release'
 
   release-processes:
     desc: Run the part of release-check that starts daemons and other programs on this machine (root)

@@ -19,10 +19,11 @@ import (
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
-// The folders in which .ci/setup stores the guest's system and its kernel.
+// The folders in which .ci/setup stores the guest's system, its kernel and its NFS server.
 const (
 	guestSystem = "/usr/local/lib/troupe-debian"
 	guestKernel = "/usr/local/lib/troupe-guest"
+	nfsPrograms = "/usr/local/lib/troupe-nfs/usr/sbin"
 )
 
 // guestScripts is an absolute path, because tests that build packages change the directory.
@@ -38,29 +39,7 @@ busybox sleep 10000 & wait`
 // The package works in a virtual machine with Debian's kernel, systemd and cgroup v2. The other tests of the package share
 // the kernel of their host, which can lack controllers and swap. The steps are in testdata/guest/check.
 func TestRealHost(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
-	kernels, _ := filepath.Glob(guestKernel + "/boot/vmlinuz-*")
-	_, errQEMU := exec.LookPath("qemu-system-x86_64")
-	if _, err := os.Stat(guestSystem); err != nil || errQEMU != nil || len(kernels) == 0 || runtime.GOARCH != "amd64" {
-		hosttest.Need(t, "QEMU, a kernel and a Debian for amd64 (.ci/setup)")
-	}
-	folder := filepath.Dir(parallelWithPackage(t))
-	image := imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{"sh", "-c", guestServer}, StopSignal: "SIGUSR1"}, imagetest.Busybox(t))
-	if err := tarball.WriteToFile(filepath.Join(folder, "web.tar"), name.MustParseReference("web"), image); err != nil {
-		t.Fatal(err)
-	}
-	disk := exec.Command("unshare", "--mount", "sh", guestScripts+"/disk", guestSystem, guestKernel, guestScripts+"/check")
-	disk.Dir = folder
-	if output, err := disk.CombinedOutput(); err != nil {
-		t.Fatalf("create the guest's disk: %v: %s", err, output)
-	}
-
-	var got string
-	for attempt := 0; attempt < 3 && got == ""; attempt++ { // On a busy host, booting the kernel can fail.
-		got = runGuest(t, folder, kernels[len(kernels)-1])
-	}
+	got := checkInGuest(t, "check")
 	const want = `cgroups: cgroup2fs
 swap: /swap
 limit of processes: 300
@@ -78,6 +57,64 @@ task before the network stops: up saved
 	if got != want {
 		t.Errorf("the guest reports\n%s\nwant\n%s", got, want)
 	}
+}
+
+// Jobs and apps work on NFS with root_squash, and the agent outlasts a server that stops responding. The steps are in
+// testdata/guest/nfs.
+func TestNFS(t *testing.T) {
+	if _, err := os.Stat(nfsPrograms); err != nil && *releaseCheck {
+		hosttest.Need(t, "the programs of an NFS server (.ci/setup --release)")
+	}
+	got := checkInGuest(t, "nfs", nfsPrograms+"/exportfs", nfsPrograms+"/rpc.mountd", nfsPrograms+"/rpc.nfsd")
+	const want = `root in a home directory: ls: cannot open directory '/home/ann': Permission denied
+files of a job: ann
+/home/ann/run ann failed
+files of an array: 1 2
+files that the canary sees: 3
+files after the update: new new old old of ann
+files of the image: as with root_squash, 0 copied
+problem: agent guest: tasks hang when they use /home, the volume empty, the volume uploads: the file server 10.0.0.9 doesn't respond
+new task: 6007
+restart of the agent: 0
+starts of another app: 1
+drain: drained
+processes that wait for the server: some
+problem after the drain: /home
+after the return of the server: 2 instances
+`
+	if got != want {
+		t.Errorf("the guest reports\n%s\nwant\n%s", got, want)
+	}
+}
+
+// checkInGuest runs a script of guestScripts in a guest with the package and further programs, and returns its reports.
+func checkInGuest(t *testing.T, script string, programs ...string) string {
+	if !*releaseCheck {
+		t.Skip("runs only with -release")
+	}
+	kernels, _ := filepath.Glob(guestKernel + "/boot/vmlinuz-*")
+	_, errQEMU := exec.LookPath("qemu-system-x86_64")
+	if _, err := os.Stat(guestSystem); err != nil || errQEMU != nil || len(kernels) == 0 || runtime.GOARCH != "amd64" {
+		hosttest.Need(t, "QEMU, a kernel and a Debian for amd64 (.ci/setup)")
+	}
+	folder := filepath.Dir(parallelWithPackage(t))
+	image := imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{"sh", "-c", guestServer}, StopSignal: "SIGUSR1"}, imagetest.Busybox(t),
+		imagetest.Layer(t, imagetest.Folder("empty"), imagetest.File("seeded/file", "")))
+	if err := tarball.WriteToFile(filepath.Join(folder, "web.tar"), name.MustParseReference("web"), image); err != nil {
+		t.Fatal(err)
+	}
+	disk := exec.Command("unshare", "--mount", "sh", guestScripts+"/disk", guestSystem, guestKernel, guestScripts+"/"+script)
+	disk.Args = append(disk.Args, programs...)
+	disk.Dir = folder
+	if output, err := disk.CombinedOutput(); err != nil {
+		t.Fatalf("create the guest's disk: %v: %s", err, output)
+	}
+
+	var got string
+	for attempt := 0; attempt < 3 && got == ""; attempt++ { // On a busy host, booting the kernel can fail.
+		got = runGuest(t, folder, kernels[len(kernels)-1])
+	}
+	return got
 }
 
 // runGuest boots disk.img in a folder, without a network. It logs the console, and returns the output of the second serial
