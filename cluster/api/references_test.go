@@ -72,6 +72,24 @@ func TestMissingReferencesBlockChanges(t *testing.T) {
 		}) {
 			t.Errorf("%v: the problems are %v", nightly.References, listed.Troubles)
 		}
+		if isMissing {
+			expectDeletion(t, m, "", http.StatusConflict)
+		}
+	}
+
+	// A disconnected framework keeps the secrets that it has published.
+	m.View().Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{{Fact: &local.MasterFact_References{References: &local.ReferencesChanged{
+		FrameworkId: frameworkID(0).GetValue(),
+		Group:       &references.Group{Name: "/shop", Definitions: []*references.Definition{{Kind: "job", Id: "dump", Secrets: []string{"shop/password"}}}},
+	}}}}})
+	expectDeletion(t, m, "", http.StatusConflict)
+	expectDeletion(t, m, "?force=true", http.StatusOK)
+}
+
+func expectDeletion(t *testing.T, m *Master, query string, want int) {
+	t.Helper()
+	if response := request(m, http.MethodDelete, "/secrets/shop/password"+query, "", "Authorization", as("ops")); response.StatusCode != want {
+		t.Errorf("the deletion of a secret with the query %q: got %d %s, want %d", query, response.StatusCode, bodyOf(t, response), want)
 	}
 }
 

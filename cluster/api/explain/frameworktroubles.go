@@ -78,7 +78,7 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 			work := map[string]string{
 				service.Marathon: "no apps are started", service.Chronos: "no jobs run", service.Batch: "no batch jobs start",
 			}[service.ClaimedKind(f.Fact.Framework)]
-			gone.Severity, gone.Text = trouble.Severity_WARNING, gone.Text+", so "+work+" (if it is no longer needed: "+command("teardown", f.ID())+")"
+			gone.Severity, gone.Text = trouble.Severity_WARNING, gone.Text+", so "+work+" (if it will never run again: "+command("teardown", f.ID())+")"
 		}
 		found = append(append(found, gone), unattended...)
 	}

@@ -356,7 +356,7 @@ func TestMissingChronos(t *testing.T) {
 	after := func(d time.Duration) string {
 		return lines((&Handler{View: w.view}).snapshot(nil).troubles(time.Now().Add(d)))
 	}
-	const want = "WARNING framework_gone: framework chronos is disconnected, so no jobs run (if it is no longer needed: troupe teardown F) [] troupe why chronos\n"
+	const want = "WARNING framework_gone: framework chronos is disconnected, so no jobs run (if it will never run again: troupe teardown F) [] troupe why chronos\n"
 	if early, late := after(0), after(returnTime); early != "" || late != want {
 		t.Errorf("got %q at once, and %q later", early, late)
 	}

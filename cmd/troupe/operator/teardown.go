@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+	"github.com/troupe-project/troupe/messages/service"
 )
 
 func newTeardownCommand() *cobra.Command {
@@ -42,6 +43,12 @@ On a terminal, the command asks for confirmation.`,
 			}
 			if !slices.Contains(chosen, f) {
 				chosen = append(chosen, f)
+			}
+		}
+		for _, f := range chosen {
+			if service.ClaimedKind(f.GetFrameworkInfo()) != "" {
+				fmt.Fprintf(command.ErrOrStderr(), "warning: this doesn't delete the definitions that %s has stored, but ends the protection of their images, "+
+					"secrets and volumes; before it runs them again, check that no deployer has changed these\n", cli.Printable(f.GetFrameworkInfo().GetName()))
 			}
 		}
 		if !*yes && !confirm(chosen) {

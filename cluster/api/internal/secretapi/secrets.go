@@ -54,9 +54,10 @@ type Agents interface {
 	CheckToken(agent, token string) *web.Refusal
 }
 
-// Inputs protects the secrets of workloads with access to their hosts; see workloads.Index.
+// Inputs protects the secrets that workloads use; see workloads.Index.
 type Inputs interface {
 	MayChange(r *http.Request, kind, name string) error
+	CheckUnusedSecret(ctx context.Context, name string) error
 }
 
 // ServeSecrets handles secretstore.Path.
@@ -167,17 +168,34 @@ func (s *Server) delete(w http.ResponseWriter, r *http.Request, name string) err
 	if err := s.Inputs.MayChange(r, exposure.Secret, name); err != nil {
 		return err
 	}
-	info := &local.SecretInfo{Name: name}
-	s.View.AddSecretUsers([]*local.SecretInfo{info}, s.ServicePrincipals)
-	if len(info.Users) > 0 && web.Query(r).Get("force") != "true" {
-		users := web.Convert(info.Users, (*local.SecretUser).GetId)
-		return web.Refuse(http.StatusConflict, fmt.Sprintf("the secret %s is used by tasks of %s", name, strings.Join(users, ", ")))
+	if web.Query(r).Get("force") != "true" {
+		if err := s.checkUnused(r.Context(), name); err != nil {
+			return err
+		}
 	}
 	if err := s.Store.Delete(r.Context(), name); err != nil {
 		return err
 	}
 	web.Empty(w, http.StatusOK)
 	return nil
+}
+
+// checkUnused refuses a secret that a task or a stored definition needs. Services keep track of their internal ones.
+func (s *Server) checkUnused(ctx context.Context, name string) error {
+	info := &local.SecretInfo{Name: name}
+	s.View.AddSecretUsers([]*local.SecretInfo{info}, s.ServicePrincipals)
+	switch {
+	case len(info.Users) > 0:
+		users := web.Convert(info.Users, (*local.SecretUser).GetId)
+		return web.Refuse(http.StatusConflict, fmt.Sprintf("the secret %s is used by tasks of %s", name, strings.Join(users, ", ")))
+	case secrets.IsInternal(name):
+		return nil
+	}
+	all, err := s.Current(ctx)
+	if err != nil || !slices.ContainsFunc(all, func(stored *local.SecretInfo) bool { return stored.Name == name }) {
+		return err // The deletion reports an unknown secret.
+	}
+	return s.Inputs.CheckUnusedSecret(ctx, name)
 }
 
 // ServeKey handles secretstore.KeyPath.
