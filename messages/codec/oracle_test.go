@@ -2,6 +2,7 @@ package codec
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -180,7 +181,8 @@ func TestEveryMessageHasAPlan(t *testing.T) {
 		if !strings.HasPrefix(name, "mesos.") && !strings.HasPrefix(name, "troupe.wire.") {
 			return true
 		}
-		if file := message.Descriptor().ParentFile().Path(); file == "wire/network.proto" || file == "wire/volumes.proto" { // They are only sent in the binary format.
+		onlyBinary := []string{"wire/network.proto", "wire/ports.proto", "wire/sets.proto", "wire/volumes.proto"}
+		if slices.Contains(onlyBinary, message.Descriptor().ParentFile().Path()) {
 			return true
 		}
 		count++
