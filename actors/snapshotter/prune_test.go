@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
@@ -104,5 +106,17 @@ func TestStateIsDeletedAfterNewList(t *testing.T) {
 	w.send(&snapshots.DeleteSnapshot{Id: state})
 	if w.wait(5 * time.Minute); !strings.Contains(w.outcome.Error, "delete that one first") || w.counts[snapshots.Job_DELETE] != 0 {
 		t.Errorf("the outcome is %v after the jobs %v", w.outcome, w.counts)
+	}
+}
+
+// A repository without snapshots can still have damaged data, which new ones would reuse.
+func TestRestoredClusterDistrustsEmptyRepository(t *testing.T) {
+	w, survey := newConfiguredWorld(t, &snapshots.Settings{})
+	w.record[0].Value, _ = proto.Marshal(&snapshots.Record{Settings: w.report.Settings, Checked: w.runtime.Now().Unix(), Unverified: true})
+	w.repository = nil
+	w.failOver()
+	w.wait(5 * time.Minute)
+	if w.send(&snapshots.PruneRepository{Survey: survey}); !strings.Contains(w.outcome.Error, "may be damaged") {
+		t.Errorf("the outcome is %v", w.outcome)
 	}
 }

@@ -103,10 +103,11 @@ func (s *Snapshotter) apply(ctx actors.Context, j *job, result *snapshots.JobFin
 			s.catalog = catalog{snapshots: result.Snapshots, listed: now, listedAt: s.uptime, incomplete: result.Incomplete}
 			s.catalog.add(former.recent...)
 			s.noteMissing(ctx, former)
-			if record.Unverified && former.listed == 0 && len(s.catalog.snapshots) == 0 && result.Incomplete == "" { // The repository is new.
+			if s.adopted && len(s.catalog.snapshots) == 0 && result.Incomplete == "" { // The repository is new.
 				record.Unverified = false
 				s.store(ctx)
 			}
+			s.adopted = false
 		}
 	case snapshots.Job_SAVE_STATE, snapshots.Job_SAVE_VOLUMES:
 		if j.kind == snapshots.Job_SAVE_STATE {

@@ -47,6 +47,8 @@ type Snapshotter struct {
 	surveyFailed int64
 
 	catalog catalog
+	// adopted means that a setup in this term has chosen the repository, which hasn't been read since.
+	adopted bool
 	// stateAttempted is the end of the last attempt to save the state, and stateSerial the serial number at its start.
 	stateAttempted time.Duration
 	stateSerial    uint64
