@@ -145,8 +145,8 @@ func (m *Marathon) placeVolume(s *framework.Session, g *pb.VolumeRecord, users m
 	}
 	var best *openOffer
 	for _, one := range list {
-		if one.to == m.roles.Get(g.Role) && diskOn(g, one) != nil && m.suitsHost(s, g, definitions, one) && m.spreadsMembers(g, apps, placeOf(one.offer)) &&
-			(best == nil || cmp.Or(cmp.Compare(away(one), away(best)), cmp.Compare(crowding(one), crowding(best)), cmp.Compare(best.room.Disk(), one.room.Disk())) < 0) {
+		isBetter := best == nil || cmp.Or(cmp.Compare(away(one), away(best)), cmp.Compare(crowding(one), crowding(best)), cmp.Compare(best.room.Disk(), one.room.Disk())) < 0
+		if isBetter && one.to == m.roles.Get(g.Role) && diskOn(g, one) != nil && m.suitsHost(s, g, definitions, one) && m.spreadsMembers(g, apps, placeOf(one.offer)) {
 			best = one
 		}
 	}

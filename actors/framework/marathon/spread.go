@@ -130,7 +130,7 @@ func (sp *spread) costOf(one *openOffer, emptiest int) placementCost {
 	return placementCost{sp.agents[agent], away, sp.zones[one.zone] - emptiest, sp.former[agent], sp.demand.coldCost(agent)}
 }
 
-// judgedOffers is the number of unsuitable offers in a turn after which an app skips those that are too small, without
+// judgedOffers is the number of unsuitable offers in a turn after which an app skips those that are too small or lack its named volumes, without
 // recording a reason. In a full cluster of 1,000 agents with 100 waiting apps, this makes a turn ten times as fast. Apps
 // with volumes need the reason for one certain agent.
 const judgedOffers = 20
@@ -146,8 +146,10 @@ func (m *Marathon) choose(s *framework.Session, sp *spread, from *openOffers) (b
 	var least placementCost
 	need, pinned := m.needsOf(sp.demand.definition()), stateful(sp.demand.definition())
 	cpus, mem := need.CPUs(), need.Mem()
+	volumeAgent, hasVolumes := m.volumeAgent(sp.demand.definition())
 	for _, one := range from.list {
-		if one.unfit == sp.demand || sp.declined >= judgedOffers && !pinned && (one.cpus < cpus || one.mem < mem) {
+		isHopeless := !pinned && (one.cpus < cpus || one.mem < mem) || hasVolumes && one.offer.GetAgentId().GetValue() != volumeAgent
+		if one.unfit == sp.demand || sp.declined >= judgedOffers && isHopeless {
 			continue
 		}
 		crowded := sp.costOf(one, emptiest)
