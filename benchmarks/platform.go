@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,6 +22,7 @@ const (
 	// platformGrowth is the goal for the ratio of the costs per agent in the large and the small platform.
 	platformGrowth = 1.5
 	platformGroups = 100
+	appsPerBatch   = 50
 	// A platform has a web app with instancesPerApp for every agentsPerWeb agents, and a database for every agentsPerDatabase.
 	agentsPerWeb, agentsPerDatabase = 5, 10
 	// updateInterval is the time between the updates of two web apps in a rollout.
@@ -86,7 +88,7 @@ func (e *environment) runPlatform(ctx context.Context, agents int) [2]cost {
 	}
 }
 
-// deploy starts all apps.
+// deploy starts all apps in batches. Each agent receives all hosts with its first task, and one machine can't simulate that for all at once.
 func (p *platform) deploy(ctx context.Context) {
 	var apps []string
 	for i := range p.agents / agentsPerWeb {
@@ -95,8 +97,11 @@ func (p *platform) deploy(ctx context.Context) {
 	for i := range p.agents / agentsPerDatabase {
 		apps = append(apps, platformApp("db", i, 1, 1, fmt.Sprintf(`{"containerPath": "/data", "persistent": {"name": "data-%d", "size": 1024}}`, i)))
 	}
-	must(p.marathon.request(ctx, http.MethodPut, "/v2/apps", "["+strings.Join(apps, ",")+"]"))
-	p.awaitDeployments(ctx)
+	for batch := range slices.Chunk(apps, appsPerBatch) {
+		must(p.marathon.request(ctx, http.MethodPut, "/v2/apps", "["+strings.Join(batch, ",")+"]"))
+		p.awaitDeployments(ctx)
+	}
+	p.awaitInstances(ctx)
 }
 
 // platformApp returns the definition of the i-th app of a kind. Three instances fit on an agent, so they spread over the cluster.
@@ -117,6 +122,7 @@ func (p *platform) rollOut(ctx context.Context, during time.Duration) {
 		check(pause(ctx, time.Until(began.Add(time.Duration(i+1)*updateInterval))))
 	}
 	p.awaitDeployments(ctx)
+	p.awaitInstances(ctx)
 }
 
 func (p *platform) awaitDeployments(ctx context.Context) {
@@ -127,6 +133,9 @@ func (p *platform) awaitDeployments(ctx context.Context) {
 		}
 		return err
 	}))
+}
+
+func (p *platform) awaitInstances(ctx context.Context) {
 	p.marathon.awaitInstances(ctx, p.agents/agentsPerWeb*instancesPerApp+p.agents/agentsPerDatabase)
 }
 
