@@ -73,7 +73,7 @@ files of an array: 1 2
 files that the canary sees: 3
 files after the update: new new old old of ann
 files of the image: as with root_squash, 0 copied
-problem: agent guest: tasks hang when they use /home, the volume empty, the volume uploads: the file server 10.0.0.9 doesn't respond
+problem: agent localhost: tasks hang when they use /home, the volume empty, the volume uploads: the file server 10.0.0.9 doesn't respond
 new task: 6007
 restart of the agent: 0
 starts of another app: 1
