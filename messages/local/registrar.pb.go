@@ -207,11 +207,12 @@ type Registry struct {
 	Weights     []*v1.WeightInfo        `protobuf:"bytes,8,rep,name=weights" json:"weights,omitempty"`
 	Frameworks  []*RegisteredFramework  `protobuf:"bytes,9,rep,name=frameworks" json:"frameworks,omitempty"`
 	// Unset until the network "troupe" is first used.
-	Network       *routing.Allocation  `protobuf:"bytes,56,opt,name=network" json:"network,omitempty"`
-	References    []*references.Stored `protobuf:"bytes,57,rep,name=references" json:"references,omitempty"`
-	StopGrants    []*sets.Grant        `protobuf:"bytes,58,rep,name=stop_grants,json=stopGrants" json:"stop_grants,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Network         *routing.Allocation  `protobuf:"bytes,56,opt,name=network" json:"network,omitempty"`
+	References      []*references.Stored `protobuf:"bytes,57,rep,name=references" json:"references,omitempty"`
+	StopGrants      []*sets.Grant        `protobuf:"bytes,58,rep,name=stop_grants,json=stopGrants" json:"stop_grants,omitempty"`
+	HostMaintenance *HostMaintenance     `protobuf:"bytes,60,opt,name=host_maintenance,json=hostMaintenance" json:"host_maintenance,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Registry) Reset() {
@@ -324,6 +325,13 @@ func (x *Registry) GetReferences() []*references.Stored {
 func (x *Registry) GetStopGrants() []*sets.Grant {
 	if x != nil {
 		return x.StopGrants
+	}
+	return nil
+}
+
+func (x *Registry) GetHostMaintenance() *HostMaintenance {
+	if x != nil {
+		return x.HostMaintenance
 	}
 	return nil
 }
@@ -658,6 +666,7 @@ type ApplyRegistryOperation struct {
 	//	*ApplyRegistryOperation_SetSnapshotRecord
 	//	*ApplyRegistryOperation_ChangeReferences
 	//	*ApplyRegistryOperation_ChangeStopGrants
+	//	*ApplyRegistryOperation_SetHostMaintenance
 	//	*ApplyRegistryOperation_AllocateNetwork
 	Operation     isApplyRegistryOperation_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
@@ -897,6 +906,15 @@ func (x *ApplyRegistryOperation) GetChangeStopGrants() *ChangeStopGrants {
 	return nil
 }
 
+func (x *ApplyRegistryOperation) GetSetHostMaintenance() *SetHostMaintenance {
+	if x != nil {
+		if x, ok := x.Operation.(*ApplyRegistryOperation_SetHostMaintenance); ok {
+			return x.SetHostMaintenance
+		}
+	}
+	return nil
+}
+
 func (x *ApplyRegistryOperation) GetAllocateNetwork() *routing.Allocation {
 	if x != nil {
 		if x, ok := x.Operation.(*ApplyRegistryOperation_AllocateNetwork); ok {
@@ -994,6 +1012,10 @@ type ApplyRegistryOperation_ChangeStopGrants struct {
 	ChangeStopGrants *ChangeStopGrants `protobuf:"bytes,35,opt,name=change_stop_grants,json=changeStopGrants,oneof"`
 }
 
+type ApplyRegistryOperation_SetHostMaintenance struct {
+	SetHostMaintenance *SetHostMaintenance `protobuf:"bytes,37,opt,name=set_host_maintenance,json=setHostMaintenance,oneof"`
+}
+
 type ApplyRegistryOperation_AllocateNetwork struct {
 	AllocateNetwork *routing.Allocation `protobuf:"bytes,56,opt,name=allocate_network,json=allocateNetwork,oneof"`
 }
@@ -1039,6 +1061,8 @@ func (*ApplyRegistryOperation_SetSnapshotRecord) isApplyRegistryOperation_Operat
 func (*ApplyRegistryOperation_ChangeReferences) isApplyRegistryOperation_Operation() {}
 
 func (*ApplyRegistryOperation_ChangeStopGrants) isApplyRegistryOperation_Operation() {}
+
+func (*ApplyRegistryOperation_SetHostMaintenance) isApplyRegistryOperation_Operation() {}
 
 func (*ApplyRegistryOperation_AllocateNetwork) isApplyRegistryOperation_Operation() {}
 
@@ -2717,7 +2741,7 @@ var File_local_registrar_proto protoreflect.FileDescriptor
 
 const file_local_registrar_proto_rawDesc = "" +
 	"\n" +
-	"\x15local/registrar.proto\x12\ftroupe.local\x1a\x17local/joinedhosts.proto\x1a\x12local/rights.proto\x1a\x13local/secrets.proto\x1a\x14mesos/v1/mesos.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\x1breferences/references.proto\x1a\x15routing/routing.proto\x1a\x0fsets/sets.proto\"\x8e\x01\n" +
+	"\x15local/registrar.proto\x12\ftroupe.local\x1a\x1blocal/hostmaintenance.proto\x1a\x17local/joinedhosts.proto\x1a\x12local/rights.proto\x1a\x13local/secrets.proto\x1a\x14mesos/v1/mesos.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\x1breferences/references.proto\x1a\x15routing/routing.proto\x1a\x0fsets/sets.proto\"\x8e\x01\n" +
 	"\x0fRegistrarConfig\x12\x1b\n" +
 	"\tstore_pid\x18\x01 \x01(\tR\bstorePid\x12.\n" +
 	"\x13fetch_timeout_nanos\x18\x02 \x01(\x03R\x11fetchTimeoutNanos\x12.\n" +
@@ -2729,7 +2753,7 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\bregistry\x18\x01 \x01(\v2\x16.troupe.local.RegistryR\bregistry\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x03 \x01(\tR\tclusterId\"\xa6\x05\n" +
+	"cluster_id\x18\x03 \x01(\tR\tclusterId\"\xf0\x05\n" +
 	"\bRegistry\x125\n" +
 	"\vlast_master\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\n" +
 	"lastMaster\x125\n" +
@@ -2748,7 +2772,8 @@ const file_local_registrar_proto_rawDesc = "" +
 	"references\x189 \x03(\v2\x19.troupe.references.StoredR\n" +
 	"references\x123\n" +
 	"\vstop_grants\x18: \x03(\v2\x12.troupe.sets.GrantR\n" +
-	"stopGrants\"\xe7\x01\n" +
+	"stopGrants\x12H\n" +
+	"\x10host_maintenance\x18< \x01(\v2\x1d.troupe.local.HostMaintenanceR\x0fhostMaintenance\"\xe7\x01\n" +
 	"\x0fRegisteredAgent\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x122\n" +
 	"\n" +
@@ -2783,7 +2808,7 @@ const file_local_registrar_proto_rawDesc = "" +
 	"references\"`\n" +
 	"\tGoneAgent\x12!\n" +
 	"\x02id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\x02id\x120\n" +
-	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xcd\f\n" +
+	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xa3\r\n" +
 	"\x16ApplyRegistryOperation\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12>\n" +
 	"\fset_grantees\x18\x1e \x01(\v2\x19.troupe.local.SetGranteesH\x00R\vsetGrantees\x12;\n" +
@@ -2810,7 +2835,8 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\x11set_alert_entries\x18  \x01(\v2\x1d.troupe.local.SetAlertEntriesH\x00R\x0fsetAlertEntries\x12Q\n" +
 	"\x13set_snapshot_record\x18! \x01(\v2\x1f.troupe.local.SetSnapshotRecordH\x00R\x11setSnapshotRecord\x12M\n" +
 	"\x11change_references\x18\" \x01(\v2\x1e.troupe.local.ChangeReferencesH\x00R\x10changeReferences\x12N\n" +
-	"\x12change_stop_grants\x18# \x01(\v2\x1e.troupe.local.ChangeStopGrantsH\x00R\x10changeStopGrants\x12G\n" +
+	"\x12change_stop_grants\x18# \x01(\v2\x1e.troupe.local.ChangeStopGrantsH\x00R\x10changeStopGrants\x12T\n" +
+	"\x14set_host_maintenance\x18% \x01(\v2 .troupe.local.SetHostMaintenanceH\x00R\x12setHostMaintenance\x12G\n" +
 	"\x10allocate_network\x188 \x01(\v2\x1a.troupe.routing.AllocationH\x00R\x0fallocateNetworkB\v\n" +
 	"\toperation\"W\n" +
 	"\n" +
@@ -2982,17 +3008,19 @@ var file_local_registrar_proto_goTypes = []any{
 	(*routing.Allocation)(nil),       // 47: troupe.routing.Allocation
 	(*references.Stored)(nil),        // 48: troupe.references.Stored
 	(*sets.Grant)(nil),               // 49: troupe.sets.Grant
-	(*v1.AgentInfo)(nil),             // 50: mesos.v1.AgentInfo
-	(*v1.DrainInfo)(nil),             // 51: mesos.v1.DrainInfo
-	(*sets.HeldDrain)(nil),           // 52: troupe.sets.HeldDrain
-	(*v1.AgentID)(nil),               // 53: mesos.v1.AgentID
-	(*v1.TimeInfo)(nil),              // 54: mesos.v1.TimeInfo
-	(*v1.FrameworkInfo)(nil),         // 55: mesos.v1.FrameworkInfo
-	(references.State)(0),            // 56: troupe.references.State
-	(*SetGrantees)(nil),              // 57: troupe.local.SetGrantees
-	(*ChangeSecrets)(nil),            // 58: troupe.local.ChangeSecrets
-	(*SetJoinedHosts)(nil),           // 59: troupe.local.SetJoinedHosts
-	(*v1.FrameworkID)(nil),           // 60: mesos.v1.FrameworkID
+	(*HostMaintenance)(nil),          // 50: troupe.local.HostMaintenance
+	(*v1.AgentInfo)(nil),             // 51: mesos.v1.AgentInfo
+	(*v1.DrainInfo)(nil),             // 52: mesos.v1.DrainInfo
+	(*sets.HeldDrain)(nil),           // 53: troupe.sets.HeldDrain
+	(*v1.AgentID)(nil),               // 54: mesos.v1.AgentID
+	(*v1.TimeInfo)(nil),              // 55: mesos.v1.TimeInfo
+	(*v1.FrameworkInfo)(nil),         // 56: mesos.v1.FrameworkInfo
+	(references.State)(0),            // 57: troupe.references.State
+	(*SetGrantees)(nil),              // 58: troupe.local.SetGrantees
+	(*ChangeSecrets)(nil),            // 59: troupe.local.ChangeSecrets
+	(*SetJoinedHosts)(nil),           // 60: troupe.local.SetJoinedHosts
+	(*SetHostMaintenance)(nil),       // 61: troupe.local.SetHostMaintenance
+	(*v1.FrameworkID)(nil),           // 62: mesos.v1.FrameworkID
 }
 var file_local_registrar_proto_depIdxs = []int32{
 	42, // 0: troupe.local.RecoverRegistry.master_info:type_name -> mesos.v1.MasterInfo
@@ -3009,74 +3037,76 @@ var file_local_registrar_proto_depIdxs = []int32{
 	47, // 11: troupe.local.Registry.network:type_name -> troupe.routing.Allocation
 	48, // 12: troupe.local.Registry.references:type_name -> troupe.references.Stored
 	49, // 13: troupe.local.Registry.stop_grants:type_name -> troupe.sets.Grant
-	50, // 14: troupe.local.RegisteredAgent.info:type_name -> mesos.v1.AgentInfo
-	51, // 15: troupe.local.RegisteredAgent.drain_info:type_name -> mesos.v1.DrainInfo
-	52, // 16: troupe.local.RegisteredAgent.held_drain:type_name -> troupe.sets.HeldDrain
-	53, // 17: troupe.local.UnreachableAgent.id:type_name -> mesos.v1.AgentID
-	54, // 18: troupe.local.UnreachableAgent.timestamp:type_name -> mesos.v1.TimeInfo
-	51, // 19: troupe.local.UnreachableAgent.drain_info:type_name -> mesos.v1.DrainInfo
-	52, // 20: troupe.local.UnreachableAgent.held_drain:type_name -> troupe.sets.HeldDrain
-	55, // 21: troupe.local.RegisteredFramework.info:type_name -> mesos.v1.FrameworkInfo
-	54, // 22: troupe.local.RegisteredFramework.registered_time:type_name -> mesos.v1.TimeInfo
-	54, // 23: troupe.local.RegisteredFramework.unregistered_time:type_name -> mesos.v1.TimeInfo
-	56, // 24: troupe.local.RegisteredFramework.references:type_name -> troupe.references.State
-	53, // 25: troupe.local.GoneAgent.id:type_name -> mesos.v1.AgentID
-	54, // 26: troupe.local.GoneAgent.timestamp:type_name -> mesos.v1.TimeInfo
-	57, // 27: troupe.local.ApplyRegistryOperation.set_grantees:type_name -> troupe.local.SetGrantees
-	9,  // 28: troupe.local.ApplyRegistryOperation.admit_agent:type_name -> troupe.local.AdmitAgent
-	10, // 29: troupe.local.ApplyRegistryOperation.update_agent:type_name -> troupe.local.UpdateAgentInfo
-	11, // 30: troupe.local.ApplyRegistryOperation.mark_unreachable:type_name -> troupe.local.MarkAgentUnreachable
-	12, // 31: troupe.local.ApplyRegistryOperation.mark_reachable:type_name -> troupe.local.MarkAgentReachable
-	13, // 32: troupe.local.ApplyRegistryOperation.mark_gone:type_name -> troupe.local.MarkAgentGone
-	14, // 33: troupe.local.ApplyRegistryOperation.forget_agent:type_name -> troupe.local.ForgetAgent
-	15, // 34: troupe.local.ApplyRegistryOperation.prune:type_name -> troupe.local.PruneAgents
-	16, // 35: troupe.local.ApplyRegistryOperation.set_drain:type_name -> troupe.local.SetAgentDrain
-	17, // 36: troupe.local.ApplyRegistryOperation.set_weights:type_name -> troupe.local.SetWeights
-	18, // 37: troupe.local.ApplyRegistryOperation.set_quotas:type_name -> troupe.local.SetQuotas
-	19, // 38: troupe.local.ApplyRegistryOperation.set_maintenance:type_name -> troupe.local.SetMaintenance
-	20, // 39: troupe.local.ApplyRegistryOperation.remember_framework:type_name -> troupe.local.RememberFramework
-	23, // 40: troupe.local.ApplyRegistryOperation.complete_framework:type_name -> troupe.local.CompleteFramework
-	58, // 41: troupe.local.ApplyRegistryOperation.change_secrets:type_name -> troupe.local.ChangeSecrets
-	24, // 42: troupe.local.ApplyRegistryOperation.set_services:type_name -> troupe.local.KnownServices
-	59, // 43: troupe.local.ApplyRegistryOperation.set_joined_hosts:type_name -> troupe.local.SetJoinedHosts
-	27, // 44: troupe.local.ApplyRegistryOperation.set_alert_entries:type_name -> troupe.local.SetAlertEntries
-	29, // 45: troupe.local.ApplyRegistryOperation.set_snapshot_record:type_name -> troupe.local.SetSnapshotRecord
-	21, // 46: troupe.local.ApplyRegistryOperation.change_references:type_name -> troupe.local.ChangeReferences
-	22, // 47: troupe.local.ApplyRegistryOperation.change_stop_grants:type_name -> troupe.local.ChangeStopGrants
-	47, // 48: troupe.local.ApplyRegistryOperation.allocate_network:type_name -> troupe.routing.Allocation
-	50, // 49: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
-	50, // 50: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
-	53, // 51: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
-	54, // 52: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
-	50, // 53: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
-	53, // 54: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
-	54, // 55: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
-	53, // 56: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
-	53, // 57: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
-	53, // 58: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
-	53, // 59: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
-	51, // 60: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
-	52, // 61: troupe.local.SetAgentDrain.held_drain:type_name -> troupe.sets.HeldDrain
-	46, // 62: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
-	45, // 63: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	43, // 64: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
-	44, // 65: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
-	6,  // 66: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
-	48, // 67: troupe.local.ChangeReferences.put:type_name -> troupe.references.Stored
-	49, // 68: troupe.local.ChangeStopGrants.put:type_name -> troupe.sets.Grant
-	6,  // 69: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
-	60, // 70: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
-	25, // 71: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
-	34, // 72: troupe.local.SetAlertEntries.put:type_name -> troupe.local.Entry
-	34, // 73: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
-	34, // 74: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
-	34, // 75: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
-	3,  // 76: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
-	77, // [77:77] is the sub-list for method output_type
-	77, // [77:77] is the sub-list for method input_type
-	77, // [77:77] is the sub-list for extension type_name
-	77, // [77:77] is the sub-list for extension extendee
-	0,  // [0:77] is the sub-list for field type_name
+	50, // 14: troupe.local.Registry.host_maintenance:type_name -> troupe.local.HostMaintenance
+	51, // 15: troupe.local.RegisteredAgent.info:type_name -> mesos.v1.AgentInfo
+	52, // 16: troupe.local.RegisteredAgent.drain_info:type_name -> mesos.v1.DrainInfo
+	53, // 17: troupe.local.RegisteredAgent.held_drain:type_name -> troupe.sets.HeldDrain
+	54, // 18: troupe.local.UnreachableAgent.id:type_name -> mesos.v1.AgentID
+	55, // 19: troupe.local.UnreachableAgent.timestamp:type_name -> mesos.v1.TimeInfo
+	52, // 20: troupe.local.UnreachableAgent.drain_info:type_name -> mesos.v1.DrainInfo
+	53, // 21: troupe.local.UnreachableAgent.held_drain:type_name -> troupe.sets.HeldDrain
+	56, // 22: troupe.local.RegisteredFramework.info:type_name -> mesos.v1.FrameworkInfo
+	55, // 23: troupe.local.RegisteredFramework.registered_time:type_name -> mesos.v1.TimeInfo
+	55, // 24: troupe.local.RegisteredFramework.unregistered_time:type_name -> mesos.v1.TimeInfo
+	57, // 25: troupe.local.RegisteredFramework.references:type_name -> troupe.references.State
+	54, // 26: troupe.local.GoneAgent.id:type_name -> mesos.v1.AgentID
+	55, // 27: troupe.local.GoneAgent.timestamp:type_name -> mesos.v1.TimeInfo
+	58, // 28: troupe.local.ApplyRegistryOperation.set_grantees:type_name -> troupe.local.SetGrantees
+	9,  // 29: troupe.local.ApplyRegistryOperation.admit_agent:type_name -> troupe.local.AdmitAgent
+	10, // 30: troupe.local.ApplyRegistryOperation.update_agent:type_name -> troupe.local.UpdateAgentInfo
+	11, // 31: troupe.local.ApplyRegistryOperation.mark_unreachable:type_name -> troupe.local.MarkAgentUnreachable
+	12, // 32: troupe.local.ApplyRegistryOperation.mark_reachable:type_name -> troupe.local.MarkAgentReachable
+	13, // 33: troupe.local.ApplyRegistryOperation.mark_gone:type_name -> troupe.local.MarkAgentGone
+	14, // 34: troupe.local.ApplyRegistryOperation.forget_agent:type_name -> troupe.local.ForgetAgent
+	15, // 35: troupe.local.ApplyRegistryOperation.prune:type_name -> troupe.local.PruneAgents
+	16, // 36: troupe.local.ApplyRegistryOperation.set_drain:type_name -> troupe.local.SetAgentDrain
+	17, // 37: troupe.local.ApplyRegistryOperation.set_weights:type_name -> troupe.local.SetWeights
+	18, // 38: troupe.local.ApplyRegistryOperation.set_quotas:type_name -> troupe.local.SetQuotas
+	19, // 39: troupe.local.ApplyRegistryOperation.set_maintenance:type_name -> troupe.local.SetMaintenance
+	20, // 40: troupe.local.ApplyRegistryOperation.remember_framework:type_name -> troupe.local.RememberFramework
+	23, // 41: troupe.local.ApplyRegistryOperation.complete_framework:type_name -> troupe.local.CompleteFramework
+	59, // 42: troupe.local.ApplyRegistryOperation.change_secrets:type_name -> troupe.local.ChangeSecrets
+	24, // 43: troupe.local.ApplyRegistryOperation.set_services:type_name -> troupe.local.KnownServices
+	60, // 44: troupe.local.ApplyRegistryOperation.set_joined_hosts:type_name -> troupe.local.SetJoinedHosts
+	27, // 45: troupe.local.ApplyRegistryOperation.set_alert_entries:type_name -> troupe.local.SetAlertEntries
+	29, // 46: troupe.local.ApplyRegistryOperation.set_snapshot_record:type_name -> troupe.local.SetSnapshotRecord
+	21, // 47: troupe.local.ApplyRegistryOperation.change_references:type_name -> troupe.local.ChangeReferences
+	22, // 48: troupe.local.ApplyRegistryOperation.change_stop_grants:type_name -> troupe.local.ChangeStopGrants
+	61, // 49: troupe.local.ApplyRegistryOperation.set_host_maintenance:type_name -> troupe.local.SetHostMaintenance
+	47, // 50: troupe.local.ApplyRegistryOperation.allocate_network:type_name -> troupe.routing.Allocation
+	51, // 51: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
+	51, // 52: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
+	54, // 53: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
+	55, // 54: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
+	51, // 55: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
+	54, // 56: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
+	55, // 57: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
+	54, // 58: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
+	54, // 59: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
+	54, // 60: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
+	54, // 61: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
+	52, // 62: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
+	53, // 63: troupe.local.SetAgentDrain.held_drain:type_name -> troupe.sets.HeldDrain
+	46, // 64: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
+	45, // 65: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	43, // 66: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
+	44, // 67: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
+	6,  // 68: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
+	48, // 69: troupe.local.ChangeReferences.put:type_name -> troupe.references.Stored
+	49, // 70: troupe.local.ChangeStopGrants.put:type_name -> troupe.sets.Grant
+	6,  // 71: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
+	62, // 72: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
+	25, // 73: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
+	34, // 74: troupe.local.SetAlertEntries.put:type_name -> troupe.local.Entry
+	34, // 75: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
+	34, // 76: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
+	34, // 77: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
+	3,  // 78: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
+	79, // [79:79] is the sub-list for method output_type
+	79, // [79:79] is the sub-list for method input_type
+	79, // [79:79] is the sub-list for extension type_name
+	79, // [79:79] is the sub-list for extension extendee
+	0,  // [0:79] is the sub-list for field type_name
 }
 
 func init() { file_local_registrar_proto_init() }
@@ -3084,6 +3114,7 @@ func file_local_registrar_proto_init() {
 	if File_local_registrar_proto != nil {
 		return
 	}
+	file_local_hostmaintenance_proto_init()
 	file_local_joinedhosts_proto_init()
 	file_local_rights_proto_init()
 	file_local_secrets_proto_init()
@@ -3109,6 +3140,7 @@ func file_local_registrar_proto_init() {
 		(*ApplyRegistryOperation_SetSnapshotRecord)(nil),
 		(*ApplyRegistryOperation_ChangeReferences)(nil),
 		(*ApplyRegistryOperation_ChangeStopGrants)(nil),
+		(*ApplyRegistryOperation_SetHostMaintenance)(nil),
 		(*ApplyRegistryOperation_AllocateNetwork)(nil),
 	}
 	type x struct{}

@@ -254,6 +254,7 @@ type MasterFact struct {
 	//	*MasterFact_Operation
 	//	*MasterFact_OperationForgotten
 	//	*MasterFact_References
+	//	*MasterFact_HostMaintenance
 	Fact          isMasterFact_Fact `protobuf_oneof:"fact"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -458,6 +459,15 @@ func (x *MasterFact) GetReferences() *ReferencesChanged {
 	return nil
 }
 
+func (x *MasterFact) GetHostMaintenance() *SetHostMaintenance {
+	if x != nil {
+		if x, ok := x.Fact.(*MasterFact_HostMaintenance); ok {
+			return x.HostMaintenance
+		}
+	}
+	return nil
+}
+
 type isMasterFact_Fact interface {
 	isMasterFact_Fact()
 }
@@ -534,6 +544,10 @@ type MasterFact_References struct {
 	References *ReferencesChanged `protobuf:"bytes,22,opt,name=references,oneof"`
 }
 
+type MasterFact_HostMaintenance struct {
+	HostMaintenance *SetHostMaintenance `protobuf:"bytes,24,opt,name=host_maintenance,json=hostMaintenance,oneof"`
+}
+
 func (*MasterFact_Master) isMasterFact_Fact() {}
 
 func (*MasterFact_Agent) isMasterFact_Fact() {}
@@ -569,6 +583,8 @@ func (*MasterFact_Operation) isMasterFact_Fact() {}
 func (*MasterFact_OperationForgotten) isMasterFact_Fact() {}
 
 func (*MasterFact_References) isMasterFact_Fact() {}
+
+func (*MasterFact_HostMaintenance) isMasterFact_Fact() {}
 
 type MasterChanged struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -2717,9 +2733,10 @@ var File_local_view_proto protoreflect.FileDescriptor
 
 const file_local_view_proto_rawDesc = "" +
 	"\n" +
-	"\x10local/view.proto\x12\ftroupe.local\x1a\"mesos/v1/allocator/allocator.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x11local/offer.proto\x1a\x1breferences/references.proto\x1a\x13routing/ports.proto\x1a\x0fsets/sets.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"C\n" +
+	"\x10local/view.proto\x12\ftroupe.local\x1a\"mesos/v1/allocator/allocator.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x1blocal/hostmaintenance.proto\x1a\x11local/offer.proto\x1a\x1breferences/references.proto\x1a\x13routing/ports.proto\x1a\x0fsets/sets.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"C\n" +
 	"\x11MasterViewChanged\x12.\n" +
-	"\x05facts\x18\x01 \x03(\v2\x18.troupe.local.MasterFactR\x05facts\"\xdb\t\n" +
+	"\x05facts\x18\x01 \x03(\v2\x18.troupe.local.MasterFactR\x05facts\"\xaa\n" +
+	"\n" +
 	"\n" +
 	"MasterFact\x125\n" +
 	"\x06master\x18\x01 \x01(\v2\x1b.troupe.local.MasterChangedH\x00R\x06master\x122\n" +
@@ -2743,7 +2760,8 @@ const file_local_view_proto_rawDesc = "" +
 	"\x13operation_forgotten\x18\x12 \x01(\v2 .troupe.local.OperationForgottenH\x00R\x12operationForgotten\x12A\n" +
 	"\n" +
 	"references\x18\x16 \x01(\v2\x1f.troupe.local.ReferencesChangedH\x00R\n" +
-	"referencesB\x06\n" +
+	"references\x12M\n" +
+	"\x10host_maintenance\x18\x18 \x01(\v2 .troupe.local.SetHostMaintenanceH\x00R\x0fhostMaintenanceB\x06\n" +
 	"\x04factJ\x04\b\n" +
 	"\x10\vJ\x04\b\v\x10\fJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11\"\x89\x02\n" +
 	"\rMasterChanged\x12,\n" +
@@ -3001,37 +3019,38 @@ var file_local_view_proto_goTypes = []any{
 	(*LocalExecutorForgotten)(nil),       // 30: troupe.local.LocalExecutorForgotten
 	(*LocalTaskForgotten)(nil),           // 31: troupe.local.LocalTaskForgotten
 	(*OfferBatch)(nil),                   // 32: troupe.local.OfferBatch
-	(*v1.MasterInfo)(nil),                // 33: mesos.v1.MasterInfo
-	(*v1.AgentInfo)(nil),                 // 34: mesos.v1.AgentInfo
-	(*v1.AgentInfo_Capability)(nil),      // 35: mesos.v1.AgentInfo.Capability
-	(*v1.Resource)(nil),                  // 36: mesos.v1.Resource
-	(*v1.DrainInfo)(nil),                 // 37: mesos.v1.DrainInfo
-	(*OfferedAgent)(nil),                 // 38: troupe.local.OfferedAgent
-	(*allocator.InverseOfferStatus)(nil), // 39: mesos.v1.allocator.InverseOfferStatus
-	(*trouble.Trouble)(nil),              // 40: troupe.trouble.Trouble
-	(*wire.SecretAccess)(nil),            // 41: troupe.wire.SecretAccess
-	(*routing.HostReport)(nil),           // 42: troupe.routing.HostReport
-	(*sets.HeldDrain)(nil),               // 43: troupe.sets.HeldDrain
-	(*v1.AgentID)(nil),                   // 44: mesos.v1.AgentID
-	(*v1.FrameworkInfo)(nil),             // 45: mesos.v1.FrameworkInfo
-	(*scheduler.OfferConstraints)(nil),   // 46: mesos.v1.scheduler.OfferConstraints
-	(references.State)(0),                // 47: troupe.references.State
-	(*sets.Decision)(nil),                // 48: troupe.sets.Decision
-	(*references.Group)(nil),             // 49: troupe.references.Group
-	(*v1.FrameworkID)(nil),               // 50: mesos.v1.FrameworkID
-	(*v1.Task)(nil),                      // 51: mesos.v1.Task
-	(*v1.TaskStatus)(nil),                // 52: mesos.v1.TaskStatus
-	(*v1.TaskID)(nil),                    // 53: mesos.v1.TaskID
-	(*v1.ExecutorInfo)(nil),              // 54: mesos.v1.ExecutorInfo
-	(*v1.ExecutorID)(nil),                // 55: mesos.v1.ExecutorID
-	(*v1.Operation)(nil),                 // 56: mesos.v1.Operation
-	(*v1.UUID)(nil),                      // 57: mesos.v1.UUID
-	(*v1.WeightInfo)(nil),                // 58: mesos.v1.WeightInfo
-	(*quota.QuotaConfig)(nil),            // 59: mesos.v1.quota.QuotaConfig
-	(*maintenance.Schedule)(nil),         // 60: mesos.v1.maintenance.Schedule
-	(*v1.MachineInfo)(nil),               // 61: mesos.v1.MachineInfo
-	(*v1.DrainConfig)(nil),               // 62: mesos.v1.DrainConfig
-	(*v1.ContainerID)(nil),               // 63: mesos.v1.ContainerID
+	(*SetHostMaintenance)(nil),           // 33: troupe.local.SetHostMaintenance
+	(*v1.MasterInfo)(nil),                // 34: mesos.v1.MasterInfo
+	(*v1.AgentInfo)(nil),                 // 35: mesos.v1.AgentInfo
+	(*v1.AgentInfo_Capability)(nil),      // 36: mesos.v1.AgentInfo.Capability
+	(*v1.Resource)(nil),                  // 37: mesos.v1.Resource
+	(*v1.DrainInfo)(nil),                 // 38: mesos.v1.DrainInfo
+	(*OfferedAgent)(nil),                 // 39: troupe.local.OfferedAgent
+	(*allocator.InverseOfferStatus)(nil), // 40: mesos.v1.allocator.InverseOfferStatus
+	(*trouble.Trouble)(nil),              // 41: troupe.trouble.Trouble
+	(*wire.SecretAccess)(nil),            // 42: troupe.wire.SecretAccess
+	(*routing.HostReport)(nil),           // 43: troupe.routing.HostReport
+	(*sets.HeldDrain)(nil),               // 44: troupe.sets.HeldDrain
+	(*v1.AgentID)(nil),                   // 45: mesos.v1.AgentID
+	(*v1.FrameworkInfo)(nil),             // 46: mesos.v1.FrameworkInfo
+	(*scheduler.OfferConstraints)(nil),   // 47: mesos.v1.scheduler.OfferConstraints
+	(references.State)(0),                // 48: troupe.references.State
+	(*sets.Decision)(nil),                // 49: troupe.sets.Decision
+	(*references.Group)(nil),             // 50: troupe.references.Group
+	(*v1.FrameworkID)(nil),               // 51: mesos.v1.FrameworkID
+	(*v1.Task)(nil),                      // 52: mesos.v1.Task
+	(*v1.TaskStatus)(nil),                // 53: mesos.v1.TaskStatus
+	(*v1.TaskID)(nil),                    // 54: mesos.v1.TaskID
+	(*v1.ExecutorInfo)(nil),              // 55: mesos.v1.ExecutorInfo
+	(*v1.ExecutorID)(nil),                // 56: mesos.v1.ExecutorID
+	(*v1.Operation)(nil),                 // 57: mesos.v1.Operation
+	(*v1.UUID)(nil),                      // 58: mesos.v1.UUID
+	(*v1.WeightInfo)(nil),                // 59: mesos.v1.WeightInfo
+	(*quota.QuotaConfig)(nil),            // 60: mesos.v1.quota.QuotaConfig
+	(*maintenance.Schedule)(nil),         // 61: mesos.v1.maintenance.Schedule
+	(*v1.MachineInfo)(nil),               // 62: mesos.v1.MachineInfo
+	(*v1.DrainConfig)(nil),               // 63: mesos.v1.DrainConfig
+	(*v1.ContainerID)(nil),               // 64: mesos.v1.ContainerID
 }
 var file_local_view_proto_depIdxs = []int32{
 	4,  // 0: troupe.local.MasterViewChanged.facts:type_name -> troupe.local.MasterFact
@@ -3053,82 +3072,83 @@ var file_local_view_proto_depIdxs = []int32{
 	19, // 16: troupe.local.MasterFact.operation:type_name -> troupe.local.OperationChanged
 	20, // 17: troupe.local.MasterFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
 	10, // 18: troupe.local.MasterFact.references:type_name -> troupe.local.ReferencesChanged
-	33, // 19: troupe.local.MasterChanged.master:type_name -> mesos.v1.MasterInfo
-	33, // 20: troupe.local.MasterChanged.leader:type_name -> mesos.v1.MasterInfo
-	34, // 21: troupe.local.AgentChanged.agent:type_name -> mesos.v1.AgentInfo
-	35, // 22: troupe.local.AgentChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	36, // 23: troupe.local.AgentChanged.total:type_name -> mesos.v1.Resource
-	37, // 24: troupe.local.AgentChanged.drain_info:type_name -> mesos.v1.DrainInfo
-	38, // 25: troupe.local.AgentChanged.offered:type_name -> troupe.local.OfferedAgent
-	39, // 26: troupe.local.AgentChanged.inverse_offers:type_name -> mesos.v1.allocator.InverseOfferStatus
-	40, // 27: troupe.local.AgentChanged.troubles:type_name -> troupe.trouble.Trouble
-	41, // 28: troupe.local.AgentChanged.secret_access:type_name -> troupe.wire.SecretAccess
-	42, // 29: troupe.local.AgentChanged.host:type_name -> troupe.routing.HostReport
-	43, // 30: troupe.local.AgentChanged.held_drain:type_name -> troupe.sets.HeldDrain
-	34, // 31: troupe.local.AgentRecovering.agent:type_name -> mesos.v1.AgentInfo
-	37, // 32: troupe.local.AgentRecovering.drain_info:type_name -> mesos.v1.DrainInfo
-	43, // 33: troupe.local.AgentRecovering.held_drain:type_name -> troupe.sets.HeldDrain
-	44, // 34: troupe.local.AgentForgotten.agent_id:type_name -> mesos.v1.AgentID
-	0,  // 35: troupe.local.AgentForgotten.reason:type_name -> troupe.local.AgentForgotten.Reason
-	45, // 36: troupe.local.FrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
-	46, // 37: troupe.local.FrameworkChanged.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	40, // 38: troupe.local.FrameworkChanged.troubles:type_name -> troupe.trouble.Trouble
-	11, // 39: troupe.local.FrameworkChanged.awaited_volumes:type_name -> troupe.local.AwaitedVolume
-	47, // 40: troupe.local.FrameworkChanged.references:type_name -> troupe.references.State
-	48, // 41: troupe.local.FrameworkChanged.waiting_stops:type_name -> troupe.sets.Decision
-	49, // 42: troupe.local.ReferencesChanged.group:type_name -> troupe.references.Group
-	50, // 43: troupe.local.FrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	51, // 44: troupe.local.TaskChanged.task:type_name -> mesos.v1.Task
-	1,  // 45: troupe.local.TaskChanged.shelf:type_name -> troupe.local.TaskChanged.Shelf
-	52, // 46: troupe.local.TaskChanged.status:type_name -> mesos.v1.TaskStatus
-	50, // 47: troupe.local.TaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	53, // 48: troupe.local.TaskForgotten.task_id:type_name -> mesos.v1.TaskID
-	44, // 49: troupe.local.TaskForgotten.agent_id:type_name -> mesos.v1.AgentID
-	1,  // 50: troupe.local.TaskForgotten.shelf:type_name -> troupe.local.TaskChanged.Shelf
-	44, // 51: troupe.local.ExecutorAdded.agent_id:type_name -> mesos.v1.AgentID
-	54, // 52: troupe.local.ExecutorAdded.executor:type_name -> mesos.v1.ExecutorInfo
-	44, // 53: troupe.local.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
-	50, // 54: troupe.local.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	55, // 55: troupe.local.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
-	56, // 56: troupe.local.OperationChanged.operation:type_name -> mesos.v1.Operation
-	57, // 57: troupe.local.OperationForgotten.uuid:type_name -> mesos.v1.UUID
-	58, // 58: troupe.local.RolesChanged.weights:type_name -> mesos.v1.WeightInfo
-	59, // 59: troupe.local.RolesChanged.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	60, // 60: troupe.local.MaintenanceChanged.schedules:type_name -> mesos.v1.maintenance.Schedule
-	61, // 61: troupe.local.MaintenanceChanged.machines:type_name -> mesos.v1.MachineInfo
-	24, // 62: troupe.local.AgentViewChanged.facts:type_name -> troupe.local.AgentFact
-	25, // 63: troupe.local.AgentFact.agent:type_name -> troupe.local.AgentSelfChanged
-	26, // 64: troupe.local.AgentFact.framework:type_name -> troupe.local.LocalFrameworkChanged
-	27, // 65: troupe.local.AgentFact.executor:type_name -> troupe.local.LocalExecutorChanged
-	28, // 66: troupe.local.AgentFact.task:type_name -> troupe.local.LocalTaskChanged
-	29, // 67: troupe.local.AgentFact.framework_forgotten:type_name -> troupe.local.LocalFrameworkForgotten
-	30, // 68: troupe.local.AgentFact.executor_forgotten:type_name -> troupe.local.LocalExecutorForgotten
-	31, // 69: troupe.local.AgentFact.task_forgotten:type_name -> troupe.local.LocalTaskForgotten
-	19, // 70: troupe.local.AgentFact.operation:type_name -> troupe.local.OperationChanged
-	20, // 71: troupe.local.AgentFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
-	34, // 72: troupe.local.AgentSelfChanged.agent:type_name -> mesos.v1.AgentInfo
-	36, // 73: troupe.local.AgentSelfChanged.total:type_name -> mesos.v1.Resource
-	62, // 74: troupe.local.AgentSelfChanged.drain_config:type_name -> mesos.v1.DrainConfig
-	35, // 75: troupe.local.AgentSelfChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	45, // 76: troupe.local.LocalFrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
-	54, // 77: troupe.local.LocalExecutorChanged.executor:type_name -> mesos.v1.ExecutorInfo
-	63, // 78: troupe.local.LocalExecutorChanged.container_id:type_name -> mesos.v1.ContainerID
-	36, // 79: troupe.local.LocalExecutorChanged.resources:type_name -> mesos.v1.Resource
-	51, // 80: troupe.local.LocalTaskChanged.task:type_name -> mesos.v1.Task
-	2,  // 81: troupe.local.LocalTaskChanged.shelf:type_name -> troupe.local.LocalTaskChanged.Shelf
-	63, // 82: troupe.local.LocalTaskChanged.container_id:type_name -> mesos.v1.ContainerID
-	50, // 83: troupe.local.LocalFrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	50, // 84: troupe.local.LocalExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	55, // 85: troupe.local.LocalExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	63, // 86: troupe.local.LocalExecutorForgotten.container_id:type_name -> mesos.v1.ContainerID
-	50, // 87: troupe.local.LocalTaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	55, // 88: troupe.local.LocalTaskForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	53, // 89: troupe.local.LocalTaskForgotten.task_id:type_name -> mesos.v1.TaskID
-	90, // [90:90] is the sub-list for method output_type
-	90, // [90:90] is the sub-list for method input_type
-	90, // [90:90] is the sub-list for extension type_name
-	90, // [90:90] is the sub-list for extension extendee
-	0,  // [0:90] is the sub-list for field type_name
+	33, // 19: troupe.local.MasterFact.host_maintenance:type_name -> troupe.local.SetHostMaintenance
+	34, // 20: troupe.local.MasterChanged.master:type_name -> mesos.v1.MasterInfo
+	34, // 21: troupe.local.MasterChanged.leader:type_name -> mesos.v1.MasterInfo
+	35, // 22: troupe.local.AgentChanged.agent:type_name -> mesos.v1.AgentInfo
+	36, // 23: troupe.local.AgentChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	37, // 24: troupe.local.AgentChanged.total:type_name -> mesos.v1.Resource
+	38, // 25: troupe.local.AgentChanged.drain_info:type_name -> mesos.v1.DrainInfo
+	39, // 26: troupe.local.AgentChanged.offered:type_name -> troupe.local.OfferedAgent
+	40, // 27: troupe.local.AgentChanged.inverse_offers:type_name -> mesos.v1.allocator.InverseOfferStatus
+	41, // 28: troupe.local.AgentChanged.troubles:type_name -> troupe.trouble.Trouble
+	42, // 29: troupe.local.AgentChanged.secret_access:type_name -> troupe.wire.SecretAccess
+	43, // 30: troupe.local.AgentChanged.host:type_name -> troupe.routing.HostReport
+	44, // 31: troupe.local.AgentChanged.held_drain:type_name -> troupe.sets.HeldDrain
+	35, // 32: troupe.local.AgentRecovering.agent:type_name -> mesos.v1.AgentInfo
+	38, // 33: troupe.local.AgentRecovering.drain_info:type_name -> mesos.v1.DrainInfo
+	44, // 34: troupe.local.AgentRecovering.held_drain:type_name -> troupe.sets.HeldDrain
+	45, // 35: troupe.local.AgentForgotten.agent_id:type_name -> mesos.v1.AgentID
+	0,  // 36: troupe.local.AgentForgotten.reason:type_name -> troupe.local.AgentForgotten.Reason
+	46, // 37: troupe.local.FrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
+	47, // 38: troupe.local.FrameworkChanged.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	41, // 39: troupe.local.FrameworkChanged.troubles:type_name -> troupe.trouble.Trouble
+	11, // 40: troupe.local.FrameworkChanged.awaited_volumes:type_name -> troupe.local.AwaitedVolume
+	48, // 41: troupe.local.FrameworkChanged.references:type_name -> troupe.references.State
+	49, // 42: troupe.local.FrameworkChanged.waiting_stops:type_name -> troupe.sets.Decision
+	50, // 43: troupe.local.ReferencesChanged.group:type_name -> troupe.references.Group
+	51, // 44: troupe.local.FrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	52, // 45: troupe.local.TaskChanged.task:type_name -> mesos.v1.Task
+	1,  // 46: troupe.local.TaskChanged.shelf:type_name -> troupe.local.TaskChanged.Shelf
+	53, // 47: troupe.local.TaskChanged.status:type_name -> mesos.v1.TaskStatus
+	51, // 48: troupe.local.TaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	54, // 49: troupe.local.TaskForgotten.task_id:type_name -> mesos.v1.TaskID
+	45, // 50: troupe.local.TaskForgotten.agent_id:type_name -> mesos.v1.AgentID
+	1,  // 51: troupe.local.TaskForgotten.shelf:type_name -> troupe.local.TaskChanged.Shelf
+	45, // 52: troupe.local.ExecutorAdded.agent_id:type_name -> mesos.v1.AgentID
+	55, // 53: troupe.local.ExecutorAdded.executor:type_name -> mesos.v1.ExecutorInfo
+	45, // 54: troupe.local.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
+	51, // 55: troupe.local.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	56, // 56: troupe.local.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
+	57, // 57: troupe.local.OperationChanged.operation:type_name -> mesos.v1.Operation
+	58, // 58: troupe.local.OperationForgotten.uuid:type_name -> mesos.v1.UUID
+	59, // 59: troupe.local.RolesChanged.weights:type_name -> mesos.v1.WeightInfo
+	60, // 60: troupe.local.RolesChanged.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	61, // 61: troupe.local.MaintenanceChanged.schedules:type_name -> mesos.v1.maintenance.Schedule
+	62, // 62: troupe.local.MaintenanceChanged.machines:type_name -> mesos.v1.MachineInfo
+	24, // 63: troupe.local.AgentViewChanged.facts:type_name -> troupe.local.AgentFact
+	25, // 64: troupe.local.AgentFact.agent:type_name -> troupe.local.AgentSelfChanged
+	26, // 65: troupe.local.AgentFact.framework:type_name -> troupe.local.LocalFrameworkChanged
+	27, // 66: troupe.local.AgentFact.executor:type_name -> troupe.local.LocalExecutorChanged
+	28, // 67: troupe.local.AgentFact.task:type_name -> troupe.local.LocalTaskChanged
+	29, // 68: troupe.local.AgentFact.framework_forgotten:type_name -> troupe.local.LocalFrameworkForgotten
+	30, // 69: troupe.local.AgentFact.executor_forgotten:type_name -> troupe.local.LocalExecutorForgotten
+	31, // 70: troupe.local.AgentFact.task_forgotten:type_name -> troupe.local.LocalTaskForgotten
+	19, // 71: troupe.local.AgentFact.operation:type_name -> troupe.local.OperationChanged
+	20, // 72: troupe.local.AgentFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
+	35, // 73: troupe.local.AgentSelfChanged.agent:type_name -> mesos.v1.AgentInfo
+	37, // 74: troupe.local.AgentSelfChanged.total:type_name -> mesos.v1.Resource
+	63, // 75: troupe.local.AgentSelfChanged.drain_config:type_name -> mesos.v1.DrainConfig
+	36, // 76: troupe.local.AgentSelfChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	46, // 77: troupe.local.LocalFrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
+	55, // 78: troupe.local.LocalExecutorChanged.executor:type_name -> mesos.v1.ExecutorInfo
+	64, // 79: troupe.local.LocalExecutorChanged.container_id:type_name -> mesos.v1.ContainerID
+	37, // 80: troupe.local.LocalExecutorChanged.resources:type_name -> mesos.v1.Resource
+	52, // 81: troupe.local.LocalTaskChanged.task:type_name -> mesos.v1.Task
+	2,  // 82: troupe.local.LocalTaskChanged.shelf:type_name -> troupe.local.LocalTaskChanged.Shelf
+	64, // 83: troupe.local.LocalTaskChanged.container_id:type_name -> mesos.v1.ContainerID
+	51, // 84: troupe.local.LocalFrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	51, // 85: troupe.local.LocalExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	56, // 86: troupe.local.LocalExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	64, // 87: troupe.local.LocalExecutorForgotten.container_id:type_name -> mesos.v1.ContainerID
+	51, // 88: troupe.local.LocalTaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	56, // 89: troupe.local.LocalTaskForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	54, // 90: troupe.local.LocalTaskForgotten.task_id:type_name -> mesos.v1.TaskID
+	91, // [91:91] is the sub-list for method output_type
+	91, // [91:91] is the sub-list for method input_type
+	91, // [91:91] is the sub-list for extension type_name
+	91, // [91:91] is the sub-list for extension extendee
+	0,  // [0:91] is the sub-list for field type_name
 }
 
 func init() { file_local_view_proto_init() }
@@ -3136,6 +3156,7 @@ func file_local_view_proto_init() {
 	if File_local_view_proto != nil {
 		return
 	}
+	file_local_hostmaintenance_proto_init()
 	file_local_offer_proto_init()
 	file_local_view_proto_msgTypes[1].OneofWrappers = []any{
 		(*MasterFact_Master)(nil),
@@ -3156,6 +3177,7 @@ func file_local_view_proto_init() {
 		(*MasterFact_Operation)(nil),
 		(*MasterFact_OperationForgotten)(nil),
 		(*MasterFact_References)(nil),
+		(*MasterFact_HostMaintenance)(nil),
 	}
 	file_local_view_proto_msgTypes[21].OneofWrappers = []any{
 		(*AgentFact_Agent)(nil),

@@ -11,7 +11,7 @@ import (
 
 // ReportOf returns the messages for the report of a guard. The subscription is nil if the guard needs no table.
 func ReportOf(report routing.PortReport) (*routing.HostReport, *routing.PortSubscription) {
-	host := &routing.HostReport{Addresses: IPv4(report.Addresses), HasFirewall: report.HasFirewall, Machine: report.Machine}
+	host := &routing.HostReport{Addresses: IPv4(report.Addresses), HasFirewall: report.HasFirewall, Machine: report.Machine, ClosesPrivatePorts: report.ClosesPrivatePorts}
 	for _, port := range report.ClosedWebPorts {
 		host.ClosedWebPorts = append(host.ClosedWebPorts, uint32(port))
 	}

@@ -97,6 +97,8 @@ type PortReport struct {
 	Addresses []netip.Addr `json:"addresses"`
 	// HasFirewall means that the host rejects incoming connections by default.
 	HasFirewall bool `json:"has_firewall"`
+	// ClosesPrivatePorts means that private ports admit only the cluster, also without a firewall.
+	ClosesPrivatePorts bool `json:"closes_private_ports,omitempty"`
 	// Machine is the name that load balancers on this host report. It is empty unless the agent has read the firewall.
 	Machine string `json:"machine,omitempty"`
 	// ClosedWebPorts are those of the ports 80 and 443 that the firewall closes.

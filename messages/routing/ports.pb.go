@@ -32,8 +32,10 @@ type HostReport struct {
 	Machine string `protobuf:"bytes,3,opt,name=machine" json:"machine,omitempty"`
 	// Those of the ports 80 and 443 that the firewall closes.
 	ClosedWebPorts []uint32 `protobuf:"varint,4,rep,packed,name=closed_web_ports,json=closedWebPorts" json:"closed_web_ports,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Private ports admit only the cluster, also without a firewall.
+	ClosesPrivatePorts bool `protobuf:"varint,5,opt,name=closes_private_ports,json=closesPrivatePorts" json:"closes_private_ports,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *HostReport) Reset() {
@@ -92,6 +94,13 @@ func (x *HostReport) GetClosedWebPorts() []uint32 {
 		return x.ClosedWebPorts
 	}
 	return nil
+}
+
+func (x *HostReport) GetClosesPrivatePorts() bool {
+	if x != nil {
+		return x.ClosesPrivatePorts
+	}
+	return false
 }
 
 // The part of the table that an agent receives: all hosts and servers, and the ports of these groups.
@@ -440,13 +449,14 @@ var File_routing_ports_proto protoreflect.FileDescriptor
 
 const file_routing_ports_proto_rawDesc = "" +
 	"\n" +
-	"\x13routing/ports.proto\x12\x0etroupe.routing\"\x91\x01\n" +
+	"\x13routing/ports.proto\x12\x0etroupe.routing\"\xc3\x01\n" +
 	"\n" +
 	"HostReport\x12\x1c\n" +
 	"\taddresses\x18\x01 \x03(\tR\taddresses\x12!\n" +
 	"\fhas_firewall\x18\x02 \x01(\bR\vhasFirewall\x12\x18\n" +
 	"\amachine\x18\x03 \x01(\tR\amachine\x12(\n" +
-	"\x10closed_web_ports\x18\x04 \x03(\rR\x0eclosedWebPorts\"*\n" +
+	"\x10closed_web_ports\x18\x04 \x03(\rR\x0eclosedWebPorts\x120\n" +
+	"\x14closes_private_ports\x18\x05 \x01(\bR\x12closesPrivatePorts\"*\n" +
 	"\x10PortSubscription\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\tR\x06groups\"\xab\x01\n" +
 	"\bPortHost\x12\x19\n" +

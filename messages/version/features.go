@@ -54,7 +54,11 @@ var Features = []Feature{
 	{5, "volumes with a single writer", "container.volumes.persistent.singleWriter=true", Servers | Agents},
 	BatchFields,
 	ScriptFiles,
+	HostMaintenance,
 }
+
+// HostMaintenance is the entry of `troupe host upgrade`, `reboot` and `remove` in the registry.
+var HostMaintenance = Feature{5, "stored maintenances of hosts", "", Servers}
 
 // BatchFields are the parts of stored batch jobs that earlier queues ignore or can't launch.
 var BatchFields = Feature{5, "batch jobs that select hosts, depend on an item, or have a script of more than 120 KB", "", Servers}

@@ -30,6 +30,7 @@ var table = []Kind{
 	{"agent_cut_off", critical, critical, Hosts, Separate, usual, "An agent of Mesos can't follow a failover of the built-in quorum."},
 	{"agent_draining", notice, warning, Hosts, Planned, usual, "An agent is drained, or its tasks are being stopped."},
 	{"drain_failed", warning, warning, Hosts, Separate, usual, "A drain has waited for a member of a set for ten minutes. The agent gets no new tasks, and its tasks keep running."},
+	{"host_maintenance", notice, warning, Hosts, Separate, usual, "An upgrade, reboot or removal by `troupe host` is in progress. It is a warning after 30 minutes without a step."},
 	{"agent_deactivated", notice, notice, Hosts, Separate, usual, "An agent gets no new tasks."},
 	{"agent_down", notice, warning, Hosts, Planned, usual, "A host is down for maintenance."},
 	{"agent_restarts", warning, warning, Hosts, Separate, usual, "An agent has started five times within ten minutes."},
