@@ -237,8 +237,10 @@ type VolumeRecord struct {
 	// For an orphaned volume: the framework that has created it, if that has another ID.
 	FrameworkId string `protobuf:"bytes,23,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
 	// It entered the state REPLACED without a commit, so its files may be incomplete.
-	Abandoned     bool                `protobuf:"varint,24,opt,name=abandoned" json:"abandoned,omitempty"`
-	Origin        VolumeRecord_Origin `protobuf:"varint,25,opt,name=origin,enum=troupe.marathon.VolumeRecord_Origin" json:"origin,omitempty"`
+	Abandoned bool                `protobuf:"varint,24,opt,name=abandoned" json:"abandoned,omitempty"`
+	Origin    VolumeRecord_Origin `protobuf:"varint,25,opt,name=origin,enum=troupe.marathon.VolumeRecord_Origin" json:"origin,omitempty"`
+	// A framework has asked for this name, so it keeps its single writer. Later generations inherit this.
+	Requested     bool `protobuf:"varint,40,opt,name=requested" json:"requested,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -446,6 +448,13 @@ func (x *VolumeRecord) GetOrigin() VolumeRecord_Origin {
 		return x.Origin
 	}
 	return VolumeRecord_UNSPECIFIED
+}
+
+func (x *VolumeRecord) GetRequested() bool {
+	if x != nil {
+		return x.Requested
+	}
+	return false
 }
 
 // One generation of a named volume, with the JSON form of the API.
@@ -919,7 +928,7 @@ var File_marathon_volume_proto protoreflect.FileDescriptor
 
 const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xea\a\n" +
+	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\x88\b\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -949,7 +958,8 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\rformer_writer\x18\x16 \x01(\tR\fformerWriter\x12!\n" +
 	"\fframework_id\x18\x17 \x01(\tR\vframeworkId\x12\x1c\n" +
 	"\tabandoned\x18\x18 \x01(\bR\tabandoned\x12<\n" +
-	"\x06origin\x18\x19 \x01(\x0e2$.troupe.marathon.VolumeRecord.OriginR\x06origin\"q\n" +
+	"\x06origin\x18\x19 \x01(\x0e2$.troupe.marathon.VolumeRecord.OriginR\x06origin\x12\x1c\n" +
+	"\trequested\x18( \x01(\bR\trequested\"q\n" +
 	"\x05State\x12\r\n" +
 	"\tRESTORING\x10\x00\x12\v\n" +
 	"\aCURRENT\x10\x01\x12\f\n" +

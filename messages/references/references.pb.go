@@ -249,8 +249,10 @@ func (x *Set) GetMaxUnavailable() uint32 {
 type Volume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An absolute name, such as /shop/data.
-	Name          string `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
-	Writable      bool   `protobuf:"varint,2,opt,name=writable" json:"writable,omitempty"`
+	Name     string `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	Writable bool   `protobuf:"varint,2,opt,name=writable" json:"writable,omitempty"`
+	// Makes Marathon create the volume, with a single writer, unless it exists. It can't be deleted while a definition has this field.
+	Create        *NewVolume `protobuf:"bytes,3,opt,name=create" json:"create,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -299,6 +301,77 @@ func (x *Volume) GetWritable() bool {
 	return false
 }
 
+func (x *Volume) GetCreate() *NewVolume {
+	if x != nil {
+		return x.Create
+	}
+	return nil
+}
+
+// The size and the place of a volume that a definition asks for.
+type NewVolume struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In MB; 0: no limit. Another value resizes the volume.
+	Size int64 `protobuf:"varint,1,opt,name=size" json:"size,omitempty"`
+	// The new volumes of a definition are on the same host if they have the same number, and otherwise on different hosts.
+	Member uint32 `protobuf:"varint,2,opt,name=member" json:"member,omitempty"`
+	// The name of a host or the ID of an agent. It overrides the rule of member, and doesn't move an existing volume.
+	Host          string `protobuf:"bytes,3,opt,name=host" json:"host,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NewVolume) Reset() {
+	*x = NewVolume{}
+	mi := &file_references_references_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NewVolume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NewVolume) ProtoMessage() {}
+
+func (x *NewVolume) ProtoReflect() protoreflect.Message {
+	mi := &file_references_references_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NewVolume.ProtoReflect.Descriptor instead.
+func (*NewVolume) Descriptor() ([]byte, []int) {
+	return file_references_references_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *NewVolume) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *NewVolume) GetMember() uint32 {
+	if x != nil {
+		return x.Member
+	}
+	return 0
+}
+
+func (x *NewVolume) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
 // A version that only a rollback needs.
 type Version struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -310,7 +383,7 @@ type Version struct {
 
 func (x *Version) Reset() {
 	*x = Version{}
-	mi := &file_references_references_proto_msgTypes[3]
+	mi := &file_references_references_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -322,7 +395,7 @@ func (x *Version) String() string {
 func (*Version) ProtoMessage() {}
 
 func (x *Version) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[3]
+	mi := &file_references_references_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -335,7 +408,7 @@ func (x *Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Version.ProtoReflect.Descriptor instead.
 func (*Version) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{3}
+	return file_references_references_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Version) GetVersion() string {
@@ -364,7 +437,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_references_references_proto_msgTypes[4]
+	mi := &file_references_references_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -376,7 +449,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[4]
+	mi := &file_references_references_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -389,7 +462,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{4}
+	return file_references_references_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Group) GetName() string {
@@ -420,7 +493,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_references_references_proto_msgTypes[5]
+	mi := &file_references_references_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -432,7 +505,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[5]
+	mi := &file_references_references_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -445,7 +518,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{5}
+	return file_references_references_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Stored) GetKey() string {
@@ -495,10 +568,15 @@ const file_references_references_proto_rawDesc = "" +
 	"\x03set\x18\t \x01(\v2\x16.troupe.references.SetR\x03set\"B\n" +
 	"\x03Set\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\rR\x04size\x12'\n" +
-	"\x0fmax_unavailable\x18\x02 \x01(\rR\x0emaxUnavailable\"8\n" +
+	"\x0fmax_unavailable\x18\x02 \x01(\rR\x0emaxUnavailable\"n\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
-	"\bwritable\x18\x02 \x01(\bR\bwritable\";\n" +
+	"\bwritable\x18\x02 \x01(\bR\bwritable\x124\n" +
+	"\x06create\x18\x03 \x01(\v2\x1c.troupe.references.NewVolumeR\x06create\"K\n" +
+	"\tNewVolume\x12\x12\n" +
+	"\x04size\x18\x01 \x01(\x03R\x04size\x12\x16\n" +
+	"\x06member\x18\x02 \x01(\rR\x06member\x12\x12\n" +
+	"\x04host\x18\x03 \x01(\tR\x04host\";\n" +
 	"\aVersion\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06images\x18\x02 \x03(\tR\x06images\"\\\n" +
@@ -530,27 +608,29 @@ func file_references_references_proto_rawDescGZIP() []byte {
 }
 
 var file_references_references_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_references_references_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_references_references_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_references_references_proto_goTypes = []any{
 	(State)(0),         // 0: troupe.references.State
 	(*Definition)(nil), // 1: troupe.references.Definition
 	(*Set)(nil),        // 2: troupe.references.Set
 	(*Volume)(nil),     // 3: troupe.references.Volume
-	(*Version)(nil),    // 4: troupe.references.Version
-	(*Group)(nil),      // 5: troupe.references.Group
-	(*Stored)(nil),     // 6: troupe.references.Stored
+	(*NewVolume)(nil),  // 4: troupe.references.NewVolume
+	(*Version)(nil),    // 5: troupe.references.Version
+	(*Group)(nil),      // 6: troupe.references.Group
+	(*Stored)(nil),     // 7: troupe.references.Stored
 }
 var file_references_references_proto_depIdxs = []int32{
 	3, // 0: troupe.references.Definition.volumes:type_name -> troupe.references.Volume
-	4, // 1: troupe.references.Definition.earlier_versions:type_name -> troupe.references.Version
+	5, // 1: troupe.references.Definition.earlier_versions:type_name -> troupe.references.Version
 	2, // 2: troupe.references.Definition.set:type_name -> troupe.references.Set
-	1, // 3: troupe.references.Group.definitions:type_name -> troupe.references.Definition
-	1, // 4: troupe.references.Stored.definition:type_name -> troupe.references.Definition
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	4, // 3: troupe.references.Volume.create:type_name -> troupe.references.NewVolume
+	1, // 4: troupe.references.Group.definitions:type_name -> troupe.references.Definition
+	1, // 5: troupe.references.Stored.definition:type_name -> troupe.references.Definition
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_references_references_proto_init() }
@@ -564,7 +644,7 @@ func file_references_references_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_references_references_proto_rawDesc), len(file_references_references_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -8,6 +8,7 @@ package wire
 
 import (
 	v1 "github.com/troupe-project/troupe/messages/mesos/v1"
+	references "github.com/troupe-project/troupe/messages/references"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -670,6 +671,8 @@ type ManagedVolumes struct {
 	Changes []*RecordChange        `protobuf:"bytes,2,rep,name=changes" json:"changes,omitempty"`
 	// Agents about which VolumesSynced.gone_agents is to report.
 	MissingAgents []string `protobuf:"bytes,3,rep,name=missing_agents,json=missingAgents" json:"missing_agents,omitempty"`
+	// Why volumes of VolumesSynced.requests are refused, or not created yet.
+	Unmet         []*UnmetVolumeRequest `protobuf:"bytes,40,rep,name=unmet" json:"unmet,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -725,6 +728,152 @@ func (x *ManagedVolumes) GetMissingAgents() []string {
 	return nil
 }
 
+func (x *ManagedVolumes) GetUnmet() []*UnmetVolumeRequest {
+	if x != nil {
+		return x.Unmet
+	}
+	return nil
+}
+
+// A volume that the references of a framework ask for.
+type VolumeRequest struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Name         string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	Create       *references.NewVolume  `protobuf:"bytes,2,opt,name=create" json:"create,omitempty"`
+	FrameworkId  string                 `protobuf:"bytes,3,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
+	DefinitionId string                 `protobuf:"bytes,4,opt,name=definition_id,json=definitionId" json:"definition_id,omitempty"`
+	// The limits of the volume's group apply.
+	Confined bool `protobuf:"varint,5,opt,name=confined" json:"confined,omitempty"`
+	// A definition that doesn't ask for the volume writes to it, or mounts it with access to its host.
+	Contested     bool `protobuf:"varint,6,opt,name=contested" json:"contested,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeRequest) Reset() {
+	*x = VolumeRequest{}
+	mi := &file_wire_volumes_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeRequest) ProtoMessage() {}
+
+func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_volumes_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeRequest.ProtoReflect.Descriptor instead.
+func (*VolumeRequest) Descriptor() ([]byte, []int) {
+	return file_wire_volumes_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *VolumeRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *VolumeRequest) GetCreate() *references.NewVolume {
+	if x != nil {
+		return x.Create
+	}
+	return nil
+}
+
+func (x *VolumeRequest) GetFrameworkId() string {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return ""
+}
+
+func (x *VolumeRequest) GetDefinitionId() string {
+	if x != nil {
+		return x.DefinitionId
+	}
+	return ""
+}
+
+func (x *VolumeRequest) GetConfined() bool {
+	if x != nil {
+		return x.Confined
+	}
+	return false
+}
+
+func (x *VolumeRequest) GetContested() bool {
+	if x != nil {
+		return x.Contested
+	}
+	return false
+}
+
+type UnmetVolumeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	Problem       string                 `protobuf:"bytes,2,opt,name=problem" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnmetVolumeRequest) Reset() {
+	*x = UnmetVolumeRequest{}
+	mi := &file_wire_volumes_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnmetVolumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnmetVolumeRequest) ProtoMessage() {}
+
+func (x *UnmetVolumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_volumes_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnmetVolumeRequest.ProtoReflect.Descriptor instead.
+func (*UnmetVolumeRequest) Descriptor() ([]byte, []int) {
+	return file_wire_volumes_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *UnmetVolumeRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UnmetVolumeRequest) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 // The generation of a name that tasks are to use.
 type WantedVolume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -749,7 +898,7 @@ type WantedVolume struct {
 
 func (x *WantedVolume) Reset() {
 	*x = WantedVolume{}
-	mi := &file_wire_volumes_proto_msgTypes[9]
+	mi := &file_wire_volumes_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +910,7 @@ func (x *WantedVolume) String() string {
 func (*WantedVolume) ProtoMessage() {}
 
 func (x *WantedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_volumes_proto_msgTypes[9]
+	mi := &file_wire_volumes_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -774,7 +923,7 @@ func (x *WantedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantedVolume.ProtoReflect.Descriptor instead.
 func (*WantedVolume) Descriptor() ([]byte, []int) {
-	return file_wire_volumes_proto_rawDescGZIP(), []int{9}
+	return file_wire_volumes_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WantedVolume) GetName() string {
@@ -853,7 +1002,7 @@ type VolumeClaim struct {
 
 func (x *VolumeClaim) Reset() {
 	*x = VolumeClaim{}
-	mi := &file_wire_volumes_proto_msgTypes[10]
+	mi := &file_wire_volumes_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -865,7 +1014,7 @@ func (x *VolumeClaim) String() string {
 func (*VolumeClaim) ProtoMessage() {}
 
 func (x *VolumeClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_volumes_proto_msgTypes[10]
+	mi := &file_wire_volumes_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -878,7 +1027,7 @@ func (x *VolumeClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeClaim.ProtoReflect.Descriptor instead.
 func (*VolumeClaim) Descriptor() ([]byte, []int) {
-	return file_wire_volumes_proto_rawDescGZIP(), []int{10}
+	return file_wire_volumes_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *VolumeClaim) GetName() string {
@@ -930,14 +1079,16 @@ type VolumesSynced struct {
 	// Those of ManagedVolumes.missing_agents that are connected.
 	ConnectedAgents []string `protobuf:"bytes,14,rep,name=connected_agents,json=connectedAgents" json:"connected_agents,omitempty"`
 	// For a framework that creates volumes: all registered agents. Empty in a large cluster.
-	Hosts         []*VolumeHost `protobuf:"bytes,30,rep,name=hosts" json:"hosts,omitempty"`
+	Hosts []*VolumeHost `protobuf:"bytes,30,rep,name=hosts" json:"hosts,omitempty"`
+	// For the framework that creates the volumes of others: at most one for each name.
+	Requests      []*VolumeRequest `protobuf:"bytes,40,rep,name=requests" json:"requests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumesSynced) Reset() {
 	*x = VolumesSynced{}
-	mi := &file_wire_volumes_proto_msgTypes[11]
+	mi := &file_wire_volumes_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -949,7 +1100,7 @@ func (x *VolumesSynced) String() string {
 func (*VolumesSynced) ProtoMessage() {}
 
 func (x *VolumesSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_volumes_proto_msgTypes[11]
+	mi := &file_wire_volumes_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -962,7 +1113,7 @@ func (x *VolumesSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumesSynced.ProtoReflect.Descriptor instead.
 func (*VolumesSynced) Descriptor() ([]byte, []int) {
-	return file_wire_volumes_proto_rawDescGZIP(), []int{11}
+	return file_wire_volumes_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *VolumesSynced) GetSequence() uint64 {
@@ -1070,6 +1221,13 @@ func (x *VolumesSynced) GetHosts() []*VolumeHost {
 	return nil
 }
 
+func (x *VolumesSynced) GetRequests() []*VolumeRequest {
+	if x != nil {
+		return x.Requests
+	}
+	return nil
+}
+
 // An agent on which a volume could be created.
 type VolumeHost struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1083,7 +1241,7 @@ type VolumeHost struct {
 
 func (x *VolumeHost) Reset() {
 	*x = VolumeHost{}
-	mi := &file_wire_volumes_proto_msgTypes[12]
+	mi := &file_wire_volumes_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1095,7 +1253,7 @@ func (x *VolumeHost) String() string {
 func (*VolumeHost) ProtoMessage() {}
 
 func (x *VolumeHost) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_volumes_proto_msgTypes[12]
+	mi := &file_wire_volumes_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1108,7 +1266,7 @@ func (x *VolumeHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeHost.ProtoReflect.Descriptor instead.
 func (*VolumeHost) Descriptor() ([]byte, []int) {
-	return file_wire_volumes_proto_rawDescGZIP(), []int{12}
+	return file_wire_volumes_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *VolumeHost) GetAgentId() string {
@@ -1159,7 +1317,7 @@ type VolumeCopy struct {
 
 func (x *VolumeCopy) Reset() {
 	*x = VolumeCopy{}
-	mi := &file_wire_volumes_proto_msgTypes[13]
+	mi := &file_wire_volumes_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1171,7 +1329,7 @@ func (x *VolumeCopy) String() string {
 func (*VolumeCopy) ProtoMessage() {}
 
 func (x *VolumeCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_volumes_proto_msgTypes[13]
+	mi := &file_wire_volumes_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1184,7 +1342,7 @@ func (x *VolumeCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeCopy.ProtoReflect.Descriptor instead.
 func (*VolumeCopy) Descriptor() ([]byte, []int) {
-	return file_wire_volumes_proto_rawDescGZIP(), []int{13}
+	return file_wire_volumes_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *VolumeCopy) GetAgentId() string {
@@ -1265,7 +1423,7 @@ type VolumeLocation struct {
 
 func (x *VolumeLocation) Reset() {
 	*x = VolumeLocation{}
-	mi := &file_wire_volumes_proto_msgTypes[14]
+	mi := &file_wire_volumes_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1277,7 +1435,7 @@ func (x *VolumeLocation) String() string {
 func (*VolumeLocation) ProtoMessage() {}
 
 func (x *VolumeLocation) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_volumes_proto_msgTypes[14]
+	mi := &file_wire_volumes_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1290,7 +1448,7 @@ func (x *VolumeLocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeLocation.ProtoReflect.Descriptor instead.
 func (*VolumeLocation) Descriptor() ([]byte, []int) {
-	return file_wire_volumes_proto_rawDescGZIP(), []int{14}
+	return file_wire_volumes_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *VolumeLocation) GetName() string {
@@ -1381,7 +1539,7 @@ var File_wire_volumes_proto protoreflect.FileDescriptor
 
 const file_wire_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\x12wire/volumes.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\"\x9f\x04\n" +
+	"\x12wire/volumes.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\x1a\x1breferences/references.proto\"\x9f\x04\n" +
 	"\n" +
 	"DiskRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -1433,11 +1591,22 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x125\n" +
 	"\amanaged\x18\x03 \x01(\v2\x1b.troupe.wire.ManagedVolumesR\amanaged\x120\n" +
 	"\x06claims\x18\x04 \x03(\v2\x18.troupe.wire.VolumeClaimR\x06claims\x12%\n" +
-	"\x0eknown_revision\x18\x05 \x01(\x04R\rknownRevision\"\x9f\x01\n" +
+	"\x0eknown_revision\x18\x05 \x01(\x04R\rknownRevision\"\xd6\x01\n" +
 	"\x0eManagedVolumes\x121\n" +
 	"\x06wanted\x18\x01 \x03(\v2\x19.troupe.wire.WantedVolumeR\x06wanted\x123\n" +
 	"\achanges\x18\x02 \x03(\v2\x19.troupe.wire.RecordChangeR\achanges\x12%\n" +
-	"\x0emissing_agents\x18\x03 \x03(\tR\rmissingAgents\"\x8e\x02\n" +
+	"\x0emissing_agents\x18\x03 \x03(\tR\rmissingAgents\x125\n" +
+	"\x05unmet\x18( \x03(\v2\x1f.troupe.wire.UnmetVolumeRequestR\x05unmet\"\xdb\x01\n" +
+	"\rVolumeRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x124\n" +
+	"\x06create\x18\x02 \x01(\v2\x1c.troupe.references.NewVolumeR\x06create\x12!\n" +
+	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\x12#\n" +
+	"\rdefinition_id\x18\x04 \x01(\tR\fdefinitionId\x12\x1a\n" +
+	"\bconfined\x18\x05 \x01(\bR\bconfined\x12\x1c\n" +
+	"\tcontested\x18\x06 \x01(\bR\tcontested\"B\n" +
+	"\x12UnmetVolumeRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\"\x8e\x02\n" +
 	"\fWantedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x19\n" +
@@ -1451,7 +1620,7 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\vVolumeClaim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04jobs\x18\x02 \x03(\tR\x04jobs\x12!\n" +
-	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"\xe2\x04\n" +
+	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"\x9a\x05\n" +
 	"\rVolumesSynced\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -1470,7 +1639,8 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\brevision\x18\f \x01(\x04R\brevision\x12 \n" +
 	"\vunreachable\x18\r \x03(\tR\vunreachable\x12)\n" +
 	"\x10connected_agents\x18\x0e \x03(\tR\x0fconnectedAgents\x12-\n" +
-	"\x05hosts\x18\x1e \x03(\v2\x17.troupe.wire.VolumeHostR\x05hosts\"\x9e\x01\n" +
+	"\x05hosts\x18\x1e \x03(\v2\x17.troupe.wire.VolumeHostR\x05hosts\x126\n" +
+	"\brequests\x18( \x03(\v2\x1a.troupe.wire.VolumeRequestR\brequests\"\x9e\x01\n" +
 	"\n" +
 	"VolumeHost\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x12\n" +
@@ -1519,27 +1689,30 @@ func file_wire_volumes_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_wire_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_wire_volumes_proto_goTypes = []any{
-	(DiskRecord_State)(0),     // 0: troupe.wire.DiskRecord.State
-	(*DiskRecord)(nil),        // 1: troupe.wire.DiskRecord
-	(*Predecessor)(nil),       // 2: troupe.wire.Predecessor
-	(*UsePeriod)(nil),         // 3: troupe.wire.UsePeriod
-	(*FoundVolume)(nil),       // 4: troupe.wire.FoundVolume
-	(*UpdateVolumes)(nil),     // 5: troupe.wire.UpdateVolumes
-	(*RecordChange)(nil),      // 6: troupe.wire.RecordChange
-	(*ChangeDiskRecords)(nil), // 7: troupe.wire.ChangeDiskRecords
-	(*SyncVolumes)(nil),       // 8: troupe.wire.SyncVolumes
-	(*ManagedVolumes)(nil),    // 9: troupe.wire.ManagedVolumes
-	(*WantedVolume)(nil),      // 10: troupe.wire.WantedVolume
-	(*VolumeClaim)(nil),       // 11: troupe.wire.VolumeClaim
-	(*VolumesSynced)(nil),     // 12: troupe.wire.VolumesSynced
-	(*VolumeHost)(nil),        // 13: troupe.wire.VolumeHost
-	(*VolumeCopy)(nil),        // 14: troupe.wire.VolumeCopy
-	(*VolumeLocation)(nil),    // 15: troupe.wire.VolumeLocation
-	(*v1.Attribute)(nil),      // 16: mesos.v1.Attribute
-	(*v1.DomainInfo)(nil),     // 17: mesos.v1.DomainInfo
-	(*v1.Resource)(nil),       // 18: mesos.v1.Resource
+	(DiskRecord_State)(0),        // 0: troupe.wire.DiskRecord.State
+	(*DiskRecord)(nil),           // 1: troupe.wire.DiskRecord
+	(*Predecessor)(nil),          // 2: troupe.wire.Predecessor
+	(*UsePeriod)(nil),            // 3: troupe.wire.UsePeriod
+	(*FoundVolume)(nil),          // 4: troupe.wire.FoundVolume
+	(*UpdateVolumes)(nil),        // 5: troupe.wire.UpdateVolumes
+	(*RecordChange)(nil),         // 6: troupe.wire.RecordChange
+	(*ChangeDiskRecords)(nil),    // 7: troupe.wire.ChangeDiskRecords
+	(*SyncVolumes)(nil),          // 8: troupe.wire.SyncVolumes
+	(*ManagedVolumes)(nil),       // 9: troupe.wire.ManagedVolumes
+	(*VolumeRequest)(nil),        // 10: troupe.wire.VolumeRequest
+	(*UnmetVolumeRequest)(nil),   // 11: troupe.wire.UnmetVolumeRequest
+	(*WantedVolume)(nil),         // 12: troupe.wire.WantedVolume
+	(*VolumeClaim)(nil),          // 13: troupe.wire.VolumeClaim
+	(*VolumesSynced)(nil),        // 14: troupe.wire.VolumesSynced
+	(*VolumeHost)(nil),           // 15: troupe.wire.VolumeHost
+	(*VolumeCopy)(nil),           // 16: troupe.wire.VolumeCopy
+	(*VolumeLocation)(nil),       // 17: troupe.wire.VolumeLocation
+	(*references.NewVolume)(nil), // 18: troupe.references.NewVolume
+	(*v1.Attribute)(nil),         // 19: mesos.v1.Attribute
+	(*v1.DomainInfo)(nil),        // 20: mesos.v1.DomainInfo
+	(*v1.Resource)(nil),          // 21: mesos.v1.Resource
 }
 var file_wire_volumes_proto_depIdxs = []int32{
 	0,  // 0: troupe.wire.DiskRecord.state:type_name -> troupe.wire.DiskRecord.State
@@ -1551,25 +1724,28 @@ var file_wire_volumes_proto_depIdxs = []int32{
 	1,  // 6: troupe.wire.RecordChange.record:type_name -> troupe.wire.DiskRecord
 	6,  // 7: troupe.wire.ChangeDiskRecords.changes:type_name -> troupe.wire.RecordChange
 	9,  // 8: troupe.wire.SyncVolumes.managed:type_name -> troupe.wire.ManagedVolumes
-	11, // 9: troupe.wire.SyncVolumes.claims:type_name -> troupe.wire.VolumeClaim
-	10, // 10: troupe.wire.ManagedVolumes.wanted:type_name -> troupe.wire.WantedVolume
+	13, // 9: troupe.wire.SyncVolumes.claims:type_name -> troupe.wire.VolumeClaim
+	12, // 10: troupe.wire.ManagedVolumes.wanted:type_name -> troupe.wire.WantedVolume
 	6,  // 11: troupe.wire.ManagedVolumes.changes:type_name -> troupe.wire.RecordChange
-	1,  // 12: troupe.wire.WantedVolume.seen:type_name -> troupe.wire.DiskRecord
-	14, // 13: troupe.wire.VolumesSynced.copies:type_name -> troupe.wire.VolumeCopy
-	14, // 14: troupe.wire.VolumesSynced.lost:type_name -> troupe.wire.VolumeCopy
-	14, // 15: troupe.wire.VolumesSynced.refused:type_name -> troupe.wire.VolumeCopy
-	11, // 16: troupe.wire.VolumesSynced.claims:type_name -> troupe.wire.VolumeClaim
-	15, // 17: troupe.wire.VolumesSynced.locations:type_name -> troupe.wire.VolumeLocation
-	13, // 18: troupe.wire.VolumesSynced.hosts:type_name -> troupe.wire.VolumeHost
-	16, // 19: troupe.wire.VolumeHost.attributes:type_name -> mesos.v1.Attribute
-	17, // 20: troupe.wire.VolumeHost.domain:type_name -> mesos.v1.DomainInfo
-	18, // 21: troupe.wire.VolumeCopy.resource:type_name -> mesos.v1.Resource
-	4,  // 22: troupe.wire.VolumeCopy.found:type_name -> troupe.wire.FoundVolume
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	11, // 12: troupe.wire.ManagedVolumes.unmet:type_name -> troupe.wire.UnmetVolumeRequest
+	18, // 13: troupe.wire.VolumeRequest.create:type_name -> troupe.references.NewVolume
+	1,  // 14: troupe.wire.WantedVolume.seen:type_name -> troupe.wire.DiskRecord
+	16, // 15: troupe.wire.VolumesSynced.copies:type_name -> troupe.wire.VolumeCopy
+	16, // 16: troupe.wire.VolumesSynced.lost:type_name -> troupe.wire.VolumeCopy
+	16, // 17: troupe.wire.VolumesSynced.refused:type_name -> troupe.wire.VolumeCopy
+	13, // 18: troupe.wire.VolumesSynced.claims:type_name -> troupe.wire.VolumeClaim
+	17, // 19: troupe.wire.VolumesSynced.locations:type_name -> troupe.wire.VolumeLocation
+	15, // 20: troupe.wire.VolumesSynced.hosts:type_name -> troupe.wire.VolumeHost
+	10, // 21: troupe.wire.VolumesSynced.requests:type_name -> troupe.wire.VolumeRequest
+	19, // 22: troupe.wire.VolumeHost.attributes:type_name -> mesos.v1.Attribute
+	20, // 23: troupe.wire.VolumeHost.domain:type_name -> mesos.v1.DomainInfo
+	21, // 24: troupe.wire.VolumeCopy.resource:type_name -> mesos.v1.Resource
+	4,  // 25: troupe.wire.VolumeCopy.found:type_name -> troupe.wire.FoundVolume
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_wire_volumes_proto_init() }
@@ -1583,7 +1759,7 @@ func file_wire_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_volumes_proto_rawDesc), len(file_wire_volumes_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
