@@ -20,6 +20,8 @@ const (
 	CodeTokenExpired = "token_expired"
 	// CodeVolumeInUse means that a task uses the volume.
 	CodeVolumeInUse = "volume_in_use"
+	// CodeVolumeMoving means that the volume is being moved to another host. The request can be repeated afterwards.
+	CodeVolumeMoving = "volume_moving"
 	// CodeNotService means that the endpoint is only for the principals in --service_principals.
 	CodeNotService = "not_a_service"
 )

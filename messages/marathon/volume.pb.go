@@ -144,17 +144,19 @@ const (
 	ChangeVolume_RESTORE ChangeVolume_Kind = 1 // Add a generation that isn't used until its COMMIT.
 	ChangeVolume_COMMIT  ChangeVolume_Kind = 2
 	ChangeVolume_DELETE  ChangeVolume_Kind = 3
-	ChangeVolume_USE     ChangeVolume_Kind = 4 // Make the copy on a host the current one.
+	ChangeVolume_USE     ChangeVolume_Kind = 4  // Make the copy on a host the current one.
+	ChangeVolume_MOVE    ChangeVolume_Kind = 50 // Move it and those in `with` to the host, or to other hosts that Marathon chooses.
 )
 
 // Enum value maps for ChangeVolume_Kind.
 var (
 	ChangeVolume_Kind_name = map[int32]string{
-		0: "CREATE",
-		1: "RESTORE",
-		2: "COMMIT",
-		3: "DELETE",
-		4: "USE",
+		0:  "CREATE",
+		1:  "RESTORE",
+		2:  "COMMIT",
+		3:  "DELETE",
+		4:  "USE",
+		50: "MOVE",
 	}
 	ChangeVolume_Kind_value = map[string]int32{
 		"CREATE":  0,
@@ -162,6 +164,7 @@ var (
 		"COMMIT":  2,
 		"DELETE":  3,
 		"USE":     4,
+		"MOVE":    50,
 	}
 )
 
@@ -189,7 +192,7 @@ func (x ChangeVolume_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeVolume_Kind.Descriptor instead.
 func (ChangeVolume_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_volume_proto_rawDescGZIP(), []int{4, 0}
+	return file_marathon_volume_proto_rawDescGZIP(), []int{6, 0}
 }
 
 // Stored state of one copy of a generation of a named volume: what is wanted, and what was last seen.
@@ -239,6 +242,10 @@ type VolumeRecord struct {
 	// It entered the state REPLACED without a commit, so its files may be incomplete.
 	Abandoned bool                `protobuf:"varint,24,opt,name=abandoned" json:"abandoned,omitempty"`
 	Origin    VolumeRecord_Origin `protobuf:"varint,25,opt,name=origin,enum=troupe.marathon.VolumeRecord_Origin" json:"origin,omitempty"`
+	// Set on the new generation of a move, until the disk of the former one has recorded the switch.
+	Move *VolumeMove `protobuf:"bytes,50,opt,name=move" json:"move,omitempty"`
+	// Why the last move of this generation has failed; cleared by the next one.
+	MoveFailure string `protobuf:"bytes,51,opt,name=move_failure,json=moveFailure" json:"move_failure,omitempty"`
 	// A framework has asked for this name, so it keeps its single writer. Later generations inherit this.
 	Requested     bool `protobuf:"varint,40,opt,name=requested" json:"requested,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -450,11 +457,159 @@ func (x *VolumeRecord) GetOrigin() VolumeRecord_Origin {
 	return VolumeRecord_UNSPECIFIED
 }
 
+func (x *VolumeRecord) GetMove() *VolumeMove {
+	if x != nil {
+		return x.Move
+	}
+	return nil
+}
+
+func (x *VolumeRecord) GetMoveFailure() string {
+	if x != nil {
+		return x.MoveFailure
+	}
+	return ""
+}
+
 func (x *VolumeRecord) GetRequested() bool {
 	if x != nil {
 		return x.Requested
 	}
 	return false
+}
+
+type VolumeMove struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The same for all volumes that switch together.
+	Id string `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	// Persistence ID of the former generation.
+	Source        string `protobuf:"bytes,2,opt,name=source" json:"source,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeMove) Reset() {
+	*x = VolumeMove{}
+	mi := &file_marathon_volume_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeMove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeMove) ProtoMessage() {}
+
+func (x *VolumeMove) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_volume_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
+func (*VolumeMove) Descriptor() ([]byte, []int) {
+	return file_marathon_volume_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *VolumeMove) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *VolumeMove) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+// The move of a volume to another host.
+type VolumeMoveStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// possible (after a check), preparing, copying, stopping, finishing, switching or failed.
+	State string `protobuf:"bytes,1,opt,name=state" json:"state,omitempty"`
+	Host  string `protobuf:"bytes,2,opt,name=host" json:"host,omitempty"`
+	// What it is doing or waiting for, or why it has failed.
+	Text string `protobuf:"bytes,3,opt,name=text" json:"text,omitempty"`
+	// Copied in the present pass, and the size of all files.
+	Bytes         float64 `protobuf:"fixed64,4,opt,name=bytes" json:"bytes,omitempty"`
+	TotalBytes    float64 `protobuf:"fixed64,5,opt,name=total_bytes,json=totalBytes" json:"total_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeMoveStatus) Reset() {
+	*x = VolumeMoveStatus{}
+	mi := &file_marathon_volume_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeMoveStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeMoveStatus) ProtoMessage() {}
+
+func (x *VolumeMoveStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_volume_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeMoveStatus.ProtoReflect.Descriptor instead.
+func (*VolumeMoveStatus) Descriptor() ([]byte, []int) {
+	return file_marathon_volume_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *VolumeMoveStatus) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *VolumeMoveStatus) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *VolumeMoveStatus) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *VolumeMoveStatus) GetBytes() float64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *VolumeMoveStatus) GetTotalBytes() float64 {
+	if x != nil {
+		return x.TotalBytes
+	}
+	return 0
 }
 
 // One generation of a named volume, with the JSON form of the API.
@@ -489,16 +644,18 @@ type VolumeStatus struct {
 	// It was lost with the former hosts of the cluster, and hasn't been restored yet.
 	Lost bool `protobuf:"varint,17,opt,name=lost" json:"lost,omitempty"`
 	// Only for the volumes of members: the ID of the app, the number of the member, and its name, such as etcd-1.
-	MemberOf      string `protobuf:"bytes,18,opt,name=member_of,json=memberOf" json:"member_of,omitempty"`
-	Member        *int32 `protobuf:"varint,19,opt,name=member" json:"member,omitempty"`
-	MemberName    string `protobuf:"bytes,20,opt,name=member_name,json=memberName" json:"member_name,omitempty"`
+	MemberOf   string `protobuf:"bytes,18,opt,name=member_of,json=memberOf" json:"member_of,omitempty"`
+	Member     *int32 `protobuf:"varint,19,opt,name=member" json:"member,omitempty"`
+	MemberName string `protobuf:"bytes,20,opt,name=member_name,json=memberName" json:"member_name,omitempty"`
+	// Only for the current generation, during a move and after a failed one.
+	Move          *VolumeMoveStatus `protobuf:"bytes,50,opt,name=move" json:"move,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_marathon_volume_proto_msgTypes[1]
+	mi := &file_marathon_volume_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -510,7 +667,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_volume_proto_msgTypes[1]
+	mi := &file_marathon_volume_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,7 +680,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_marathon_volume_proto_rawDescGZIP(), []int{1}
+	return file_marathon_volume_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *VolumeStatus) GetId() string {
@@ -666,6 +823,13 @@ func (x *VolumeStatus) GetMemberName() string {
 	return ""
 }
 
+func (x *VolumeStatus) GetMove() *VolumeMoveStatus {
+	if x != nil {
+		return x.Move
+	}
+	return nil
+}
+
 // Response: VolumesFound, ordered by name and generation.
 type FindVolumes struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -678,7 +842,7 @@ type FindVolumes struct {
 
 func (x *FindVolumes) Reset() {
 	*x = FindVolumes{}
-	mi := &file_marathon_volume_proto_msgTypes[2]
+	mi := &file_marathon_volume_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -690,7 +854,7 @@ func (x *FindVolumes) String() string {
 func (*FindVolumes) ProtoMessage() {}
 
 func (x *FindVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_volume_proto_msgTypes[2]
+	mi := &file_marathon_volume_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -703,7 +867,7 @@ func (x *FindVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindVolumes.ProtoReflect.Descriptor instead.
 func (*FindVolumes) Descriptor() ([]byte, []int) {
-	return file_marathon_volume_proto_rawDescGZIP(), []int{2}
+	return file_marathon_volume_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FindVolumes) GetId() string {
@@ -729,7 +893,7 @@ type VolumesFound struct {
 
 func (x *VolumesFound) Reset() {
 	*x = VolumesFound{}
-	mi := &file_marathon_volume_proto_msgTypes[3]
+	mi := &file_marathon_volume_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +905,7 @@ func (x *VolumesFound) String() string {
 func (*VolumesFound) ProtoMessage() {}
 
 func (x *VolumesFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_volume_proto_msgTypes[3]
+	mi := &file_marathon_volume_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +918,7 @@ func (x *VolumesFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumesFound.ProtoReflect.Descriptor instead.
 func (*VolumesFound) Descriptor() ([]byte, []int) {
-	return file_marathon_volume_proto_rawDescGZIP(), []int{3}
+	return file_marathon_volume_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *VolumesFound) GetVolumes() []*VolumeStatus {
@@ -764,7 +928,7 @@ func (x *VolumesFound) GetVolumes() []*VolumeStatus {
 	return nil
 }
 
-// Response: VolumeStatus.
+// Response: VolumeStatus; for MOVE, VolumesFound with all volumes that move.
 type ChangeVolume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
@@ -780,7 +944,9 @@ type ChangeVolume struct {
 	// So does DELETE for the current generation, to make room for a restore that has begun.
 	Online bool `protobuf:"varint,7,opt,name=online" json:"online,omitempty"`
 	// For COMMIT: generations of other volumes. All become current at once or none does, so no app starts on a mixture.
-	With          []string      `protobuf:"bytes,8,rep,name=with" json:"with,omitempty"`
+	With []string `protobuf:"bytes,8,rep,name=with" json:"with,omitempty"`
+	// For MOVE: change nothing, and respond as if it had begun.
+	Check         bool          `protobuf:"varint,50,opt,name=check" json:"check,omitempty"`
 	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -788,7 +954,7 @@ type ChangeVolume struct {
 
 func (x *ChangeVolume) Reset() {
 	*x = ChangeVolume{}
-	mi := &file_marathon_volume_proto_msgTypes[4]
+	mi := &file_marathon_volume_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -800,7 +966,7 @@ func (x *ChangeVolume) String() string {
 func (*ChangeVolume) ProtoMessage() {}
 
 func (x *ChangeVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_volume_proto_msgTypes[4]
+	mi := &file_marathon_volume_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -813,7 +979,7 @@ func (x *ChangeVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolume.ProtoReflect.Descriptor instead.
 func (*ChangeVolume) Descriptor() ([]byte, []int) {
-	return file_marathon_volume_proto_rawDescGZIP(), []int{4}
+	return file_marathon_volume_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ChangeVolume) GetId() string {
@@ -872,6 +1038,13 @@ func (x *ChangeVolume) GetWith() []string {
 	return nil
 }
 
+func (x *ChangeVolume) GetCheck() bool {
+	if x != nil {
+		return x.Check
+	}
+	return false
+}
+
 func (x *ChangeVolume) GetCaller() *local.Caller {
 	if x != nil {
 		return x.Caller
@@ -889,7 +1062,7 @@ type SwitchDue struct {
 
 func (x *SwitchDue) Reset() {
 	*x = SwitchDue{}
-	mi := &file_marathon_volume_proto_msgTypes[5]
+	mi := &file_marathon_volume_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -901,7 +1074,7 @@ func (x *SwitchDue) String() string {
 func (*SwitchDue) ProtoMessage() {}
 
 func (x *SwitchDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_volume_proto_msgTypes[5]
+	mi := &file_marathon_volume_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -914,7 +1087,7 @@ func (x *SwitchDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchDue.ProtoReflect.Descriptor instead.
 func (*SwitchDue) Descriptor() ([]byte, []int) {
-	return file_marathon_volume_proto_rawDescGZIP(), []int{5}
+	return file_marathon_volume_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SwitchDue) GetName() string {
@@ -928,7 +1101,7 @@ var File_marathon_volume_proto protoreflect.FileDescriptor
 
 const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\x88\b\n" +
+	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xdc\b\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -958,7 +1131,9 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\rformer_writer\x18\x16 \x01(\tR\fformerWriter\x12!\n" +
 	"\fframework_id\x18\x17 \x01(\tR\vframeworkId\x12\x1c\n" +
 	"\tabandoned\x18\x18 \x01(\bR\tabandoned\x12<\n" +
-	"\x06origin\x18\x19 \x01(\x0e2$.troupe.marathon.VolumeRecord.OriginR\x06origin\x12\x1c\n" +
+	"\x06origin\x18\x19 \x01(\x0e2$.troupe.marathon.VolumeRecord.OriginR\x06origin\x12/\n" +
+	"\x04move\x182 \x01(\v2\x1b.troupe.marathon.VolumeMoveR\x04move\x12!\n" +
+	"\fmove_failure\x183 \x01(\tR\vmoveFailure\x12\x1c\n" +
 	"\trequested\x18( \x01(\bR\trequested\"q\n" +
 	"\x05State\x12\r\n" +
 	"\tRESTORING\x10\x00\x12\v\n" +
@@ -972,7 +1147,18 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x06Origin\x12\x0f\n" +
 	"\vUNSPECIFIED\x10\x00\x12\f\n" +
 	"\bFOUNDING\x10\x01\x12\v\n" +
-	"\aARCHIVE\x10\x02\"\xb7\x04\n" +
+	"\aARCHIVE\x10\x02\"4\n" +
+	"\n" +
+	"VolumeMove\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\"\x87\x01\n" +
+	"\x10VolumeMoveStatus\x12\x14\n" +
+	"\x05state\x18\x01 \x01(\tR\x05state\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12\x14\n" +
+	"\x05bytes\x18\x04 \x01(\x01R\x05bytes\x12\x1f\n" +
+	"\vtotal_bytes\x18\x05 \x01(\x01R\n" +
+	"totalBytes\"\xee\x04\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -999,12 +1185,13 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\tmember_of\x18\x12 \x01(\tR\bmemberOf\x12\x1d\n" +
 	"\x06member\x18\x13 \x01(\x05B\x05\xaa\x01\x02\b\x01R\x06member\x12\x1f\n" +
 	"\vmember_name\x18\x14 \x01(\tR\n" +
-	"memberName\"K\n" +
+	"memberName\x125\n" +
+	"\x04move\x182 \x01(\v2!.troupe.marathon.VolumeMoveStatusR\x04move\"K\n" +
 	"\vFindVolumes\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"G\n" +
 	"\fVolumesFound\x127\n" +
-	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\xd0\x02\n" +
+	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\xf0\x02\n" +
 	"\fChangeVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\".troupe.marathon.ChangeVolume.KindR\x04kind\x12\x12\n" +
@@ -1015,8 +1202,9 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"generation\x18\x06 \x01(\x05R\n" +
 	"generation\x12\x16\n" +
 	"\x06online\x18\a \x01(\bR\x06online\x12\x12\n" +
-	"\x04with\x18\b \x03(\tR\x04with\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"@\n" +
+	"\x04with\x18\b \x03(\tR\x04with\x12\x14\n" +
+	"\x05check\x182 \x01(\bR\x05check\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"J\n" +
 	"\x04Kind\x12\n" +
 	"\n" +
 	"\x06CREATE\x10\x00\x12\v\n" +
@@ -1025,7 +1213,8 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x06COMMIT\x10\x02\x12\n" +
 	"\n" +
 	"\x06DELETE\x10\x03\x12\a\n" +
-	"\x03USE\x10\x04\"\x1f\n" +
+	"\x03USE\x10\x04\x12\b\n" +
+	"\x04MOVE\x102\"\x1f\n" +
 	"\tSwitchDue\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04nameBBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
@@ -1042,41 +1231,45 @@ func file_marathon_volume_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_volume_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_marathon_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_marathon_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_marathon_volume_proto_goTypes = []any{
 	(VolumeRecord_State)(0),  // 0: troupe.marathon.VolumeRecord.State
 	(VolumeRecord_Origin)(0), // 1: troupe.marathon.VolumeRecord.Origin
 	(ChangeVolume_Kind)(0),   // 2: troupe.marathon.ChangeVolume.Kind
 	(*VolumeRecord)(nil),     // 3: troupe.marathon.VolumeRecord
-	(*VolumeStatus)(nil),     // 4: troupe.marathon.VolumeStatus
-	(*FindVolumes)(nil),      // 5: troupe.marathon.FindVolumes
-	(*VolumesFound)(nil),     // 6: troupe.marathon.VolumesFound
-	(*ChangeVolume)(nil),     // 7: troupe.marathon.ChangeVolume
-	(*SwitchDue)(nil),        // 8: troupe.marathon.SwitchDue
-	(*PersistentVolume)(nil), // 9: troupe.marathon.PersistentVolume
-	(*wire.Predecessor)(nil), // 10: troupe.wire.Predecessor
-	(*wire.DiskRecord)(nil),  // 11: troupe.wire.DiskRecord
-	(*wire.VolumeClaim)(nil), // 12: troupe.wire.VolumeClaim
-	(*VolumeBackup)(nil),     // 13: troupe.marathon.VolumeBackup
-	(*local.Caller)(nil),     // 14: troupe.local.Caller
+	(*VolumeMove)(nil),       // 4: troupe.marathon.VolumeMove
+	(*VolumeMoveStatus)(nil), // 5: troupe.marathon.VolumeMoveStatus
+	(*VolumeStatus)(nil),     // 6: troupe.marathon.VolumeStatus
+	(*FindVolumes)(nil),      // 7: troupe.marathon.FindVolumes
+	(*VolumesFound)(nil),     // 8: troupe.marathon.VolumesFound
+	(*ChangeVolume)(nil),     // 9: troupe.marathon.ChangeVolume
+	(*SwitchDue)(nil),        // 10: troupe.marathon.SwitchDue
+	(*PersistentVolume)(nil), // 11: troupe.marathon.PersistentVolume
+	(*wire.Predecessor)(nil), // 12: troupe.wire.Predecessor
+	(*wire.DiskRecord)(nil),  // 13: troupe.wire.DiskRecord
+	(*wire.VolumeClaim)(nil), // 14: troupe.wire.VolumeClaim
+	(*VolumeBackup)(nil),     // 15: troupe.marathon.VolumeBackup
+	(*local.Caller)(nil),     // 16: troupe.local.Caller
 }
 var file_marathon_volume_proto_depIdxs = []int32{
 	0,  // 0: troupe.marathon.VolumeRecord.state:type_name -> troupe.marathon.VolumeRecord.State
-	9,  // 1: troupe.marathon.VolumeRecord.disk:type_name -> troupe.marathon.PersistentVolume
-	10, // 2: troupe.marathon.VolumeRecord.predecessors:type_name -> troupe.wire.Predecessor
-	11, // 3: troupe.marathon.VolumeRecord.seen:type_name -> troupe.wire.DiskRecord
-	12, // 4: troupe.marathon.VolumeRecord.claims:type_name -> troupe.wire.VolumeClaim
+	11, // 1: troupe.marathon.VolumeRecord.disk:type_name -> troupe.marathon.PersistentVolume
+	12, // 2: troupe.marathon.VolumeRecord.predecessors:type_name -> troupe.wire.Predecessor
+	13, // 3: troupe.marathon.VolumeRecord.seen:type_name -> troupe.wire.DiskRecord
+	14, // 4: troupe.marathon.VolumeRecord.claims:type_name -> troupe.wire.VolumeClaim
 	1,  // 5: troupe.marathon.VolumeRecord.origin:type_name -> troupe.marathon.VolumeRecord.Origin
-	13, // 6: troupe.marathon.VolumeStatus.backup:type_name -> troupe.marathon.VolumeBackup
-	14, // 7: troupe.marathon.FindVolumes.caller:type_name -> troupe.local.Caller
-	4,  // 8: troupe.marathon.VolumesFound.volumes:type_name -> troupe.marathon.VolumeStatus
-	2,  // 9: troupe.marathon.ChangeVolume.kind:type_name -> troupe.marathon.ChangeVolume.Kind
-	14, // 10: troupe.marathon.ChangeVolume.caller:type_name -> troupe.local.Caller
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	4,  // 6: troupe.marathon.VolumeRecord.move:type_name -> troupe.marathon.VolumeMove
+	15, // 7: troupe.marathon.VolumeStatus.backup:type_name -> troupe.marathon.VolumeBackup
+	5,  // 8: troupe.marathon.VolumeStatus.move:type_name -> troupe.marathon.VolumeMoveStatus
+	16, // 9: troupe.marathon.FindVolumes.caller:type_name -> troupe.local.Caller
+	6,  // 10: troupe.marathon.VolumesFound.volumes:type_name -> troupe.marathon.VolumeStatus
+	2,  // 11: troupe.marathon.ChangeVolume.kind:type_name -> troupe.marathon.ChangeVolume.Kind
+	16, // 12: troupe.marathon.ChangeVolume.caller:type_name -> troupe.local.Caller
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_marathon_volume_proto_init() }
@@ -1091,7 +1284,7 @@ func file_marathon_volume_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_volume_proto_rawDesc), len(file_marathon_volume_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

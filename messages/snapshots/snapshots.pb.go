@@ -1314,7 +1314,9 @@ type Volume struct {
 	// It has no files yet.
 	Unused bool `protobuf:"varint,9,opt,name=unused" json:"unused,omitempty"`
 	// Why it can't be saved now.
-	Problem       string `protobuf:"bytes,10,opt,name=problem" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,10,opt,name=problem" json:"problem,omitempty"`
+	// It is being moved to another host, so its jobs wait.
+	Moving        bool `protobuf:"varint,50,opt,name=moving" json:"moving,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1417,6 +1419,13 @@ func (x *Volume) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *Volume) GetMoving() bool {
+	if x != nil {
+		return x.Moving
+	}
+	return false
 }
 
 // Work for an agent. Response: JobFinished.
@@ -2883,7 +2892,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x05error\x18\x03 \x01(\tR\x05error\"+\n" +
 	"\x05Agent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04host\x18\x02 \x01(\tR\x04host\"\xb8\x02\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\"\xd0\x02\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
@@ -2897,7 +2906,8 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06policy\x18\b \x01(\v2\x18.troupe.snapshots.PolicyR\x06policy\x12\x16\n" +
 	"\x06unused\x18\t \x01(\bR\x06unused\x12\x18\n" +
 	"\aproblem\x18\n" +
-	" \x01(\tR\aproblem\"\xc7\x04\n" +
+	" \x01(\tR\aproblem\x12\x16\n" +
+	"\x06moving\x182 \x01(\bR\x06moving\"\xc7\x04\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.troupe.snapshots.Job.KindR\x04kind\x12-\n" +

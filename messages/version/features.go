@@ -54,11 +54,15 @@ var Features = []Feature{
 	{5, "volumes with a single writer", "container.volumes.persistent.singleWriter=true", Servers | Agents},
 	BatchFields,
 	ScriptFiles,
+	VolumeMoves,
 	HostMaintenance,
 }
 
 // HostMaintenance is the entry of `troupe host upgrade`, `reboot` and `remove` in the registry.
 var HostMaintenance = Feature{5, "stored maintenances of hosts", "", Servers}
+
+// VolumeMoves are the transfers of named volumes between agents, and their entries in Marathon's state.
+var VolumeMoves = Feature{5, "moves of volumes", "", Servers | Agents}
 
 // BatchFields are the parts of stored batch jobs that earlier queues ignore or can't launch.
 var BatchFields = Feature{5, "batch jobs that select hosts, depend on an item, or have a script of more than 120 KB", "", Servers}

@@ -75,6 +75,73 @@ func (DiskRecord_State) EnumDescriptor() ([]byte, []int) {
 	return file_wire_volumes_proto_rawDescGZIP(), []int{0, 0}
 }
 
+type TransferFrame_Kind int32
+
+const (
+	TransferFrame_WAIT    TransferFrame_Kind = 0 // The source is still working.
+	TransferFrame_BEGIN   TransferFrame_Kind = 1 // size: of all files. With restart, the target discards the former passes.
+	TransferFrame_RESIZE  TransferFrame_Kind = 2 // Create the file if necessary, and give it the size.
+	TransferFrame_WRITE   TransferFrame_Kind = 3 // size bytes follow the frame, and belong at the offset of the file.
+	TransferFrame_CLEAR   TransferFrame_Kind = 4 // size bytes at the offset of the file are zero.
+	TransferFrame_REMOVE  TransferFrame_Kind = 5
+	TransferFrame_ENTRY   TransferFrame_Kind = 6 // Only in the last pass. A directory follows its entries.
+	TransferFrame_END     TransferFrame_Kind = 7 // checksum: CRC-32C of all bytes before this frame.
+	TransferFrame_FAILURE TransferFrame_Kind = 8
+)
+
+// Enum value maps for TransferFrame_Kind.
+var (
+	TransferFrame_Kind_name = map[int32]string{
+		0: "WAIT",
+		1: "BEGIN",
+		2: "RESIZE",
+		3: "WRITE",
+		4: "CLEAR",
+		5: "REMOVE",
+		6: "ENTRY",
+		7: "END",
+		8: "FAILURE",
+	}
+	TransferFrame_Kind_value = map[string]int32{
+		"WAIT":    0,
+		"BEGIN":   1,
+		"RESIZE":  2,
+		"WRITE":   3,
+		"CLEAR":   4,
+		"REMOVE":  5,
+		"ENTRY":   6,
+		"END":     7,
+		"FAILURE": 8,
+	}
+)
+
+func (x TransferFrame_Kind) Enum() *TransferFrame_Kind {
+	p := new(TransferFrame_Kind)
+	*p = x
+	return p
+}
+
+func (x TransferFrame_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (TransferFrame_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_volumes_proto_enumTypes[1].Descriptor()
+}
+
+func (TransferFrame_Kind) Type() protoreflect.EnumType {
+	return &file_wire_volumes_proto_enumTypes[1]
+}
+
+func (x TransferFrame_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use TransferFrame_Kind.Descriptor instead.
+func (TransferFrame_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_wire_volumes_proto_rawDescGZIP(), []int{21, 0}
+}
+
 // The record next to the files of one copy of a named volume.
 type DiskRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -101,7 +168,9 @@ type DiskRecord struct {
 	Writer        string `protobuf:"bytes,12,opt,name=writer" json:"writer,omitempty"`
 	WriterVersion string `protobuf:"bytes,13,opt,name=writer_version,json=writerVersion" json:"writer_version,omitempty"`
 	// Checksum of the paths at which that configuration looks for its data in the volume; empty if it is unknown.
-	WriterLayout  string `protobuf:"bytes,14,opt,name=writer_layout,json=writerLayout" json:"writer_layout,omitempty"`
+	WriterLayout string `protobuf:"bytes,14,opt,name=writer_layout,json=writerLayout" json:"writer_layout,omitempty"`
+	// Persistence ID of the generation that is receiving the last changes of a move. While it is set, no task runs on this copy.
+	MovingTo      string `protobuf:"bytes,50,opt,name=moving_to,json=movingTo" json:"moving_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -234,6 +303,13 @@ func (x *DiskRecord) GetWriterLayout() string {
 	return ""
 }
 
+func (x *DiskRecord) GetMovingTo() string {
+	if x != nil {
+		return x.MovingTo
+	}
+	return ""
+}
+
 type Predecessor struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Id      string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
@@ -362,6 +438,8 @@ type FoundVolume struct {
 	Error string `protobuf:"bytes,4,opt,name=error" json:"error,omitempty"`
 	// The files may have writes that the record doesn't show yet, so the volume must not be destroyed. A later report clears it.
 	RecordPending bool `protobuf:"varint,5,opt,name=record_pending,json=recordPending" json:"record_pending,omitempty"`
+	// Set while the agent has a VolumeTransfer for it.
+	Transfer      *TransferStatus `protobuf:"bytes,50,opt,name=transfer" json:"transfer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -429,6 +507,13 @@ func (x *FoundVolume) GetRecordPending() bool {
 		return x.RecordPending
 	}
 	return false
+}
+
+func (x *FoundVolume) GetTransfer() *TransferStatus {
+	if x != nil {
+		return x.Transfer
+	}
+	return nil
 }
 
 // All named volumes of an agent. It is sent after each change.
@@ -671,6 +756,10 @@ type ManagedVolumes struct {
 	Changes []*RecordChange        `protobuf:"bytes,2,rep,name=changes" json:"changes,omitempty"`
 	// Agents about which VolumesSynced.gone_agents is to report.
 	MissingAgents []string `protobuf:"bytes,3,rep,name=missing_agents,json=missingAgents" json:"missing_agents,omitempty"`
+	// The agents end all other transfers of the framework's volumes.
+	Transfers []*VolumeTransfer `protobuf:"bytes,50,rep,name=transfers" json:"transfers,omitempty"`
+	// Asks for VolumeHost.room and VolumesSynced.quotas, also in a large cluster.
+	WithRoom bool `protobuf:"varint,51,opt,name=with_room,json=withRoom" json:"with_room,omitempty"`
 	// Why volumes of VolumesSynced.requests are refused, or not created yet.
 	Unmet         []*UnmetVolumeRequest `protobuf:"bytes,40,rep,name=unmet" json:"unmet,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -726,6 +815,20 @@ func (x *ManagedVolumes) GetMissingAgents() []string {
 		return x.MissingAgents
 	}
 	return nil
+}
+
+func (x *ManagedVolumes) GetTransfers() []*VolumeTransfer {
+	if x != nil {
+		return x.Transfers
+	}
+	return nil
+}
+
+func (x *ManagedVolumes) GetWithRoom() bool {
+	if x != nil {
+		return x.WithRoom
+	}
+	return false
 }
 
 func (x *ManagedVolumes) GetUnmet() []*UnmetVolumeRequest {
@@ -1080,6 +1183,8 @@ type VolumesSynced struct {
 	ConnectedAgents []string `protobuf:"bytes,14,rep,name=connected_agents,json=connectedAgents" json:"connected_agents,omitempty"`
 	// For a framework that creates volumes: all registered agents. Empty in a large cluster.
 	Hosts []*VolumeHost `protobuf:"bytes,30,rep,name=hosts" json:"hosts,omitempty"`
+	// With ManagedVolumes.with_room: the top-level roles whose disk space is limited.
+	Quotas []*DiskQuota `protobuf:"bytes,50,rep,name=quotas" json:"quotas,omitempty"`
 	// For the framework that creates the volumes of others: at most one for each name.
 	Requests      []*VolumeRequest `protobuf:"bytes,40,rep,name=requests" json:"requests,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1221,6 +1326,13 @@ func (x *VolumesSynced) GetHosts() []*VolumeHost {
 	return nil
 }
 
+func (x *VolumesSynced) GetQuotas() []*DiskQuota {
+	if x != nil {
+		return x.Quotas
+	}
+	return nil
+}
+
 func (x *VolumesSynced) GetRequests() []*VolumeRequest {
 	if x != nil {
 		return x.Requests
@@ -1230,11 +1342,13 @@ func (x *VolumesSynced) GetRequests() []*VolumeRequest {
 
 // An agent on which a volume could be created.
 type VolumeHost struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	AgentId       string                 `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
-	Host          string                 `protobuf:"bytes,2,opt,name=host" json:"host,omitempty"`
-	Attributes    []*v1.Attribute        `protobuf:"bytes,3,rep,name=attributes" json:"attributes,omitempty"`
-	Domain        *v1.DomainInfo         `protobuf:"bytes,4,opt,name=domain" json:"domain,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	AgentId    string                 `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
+	Host       string                 `protobuf:"bytes,2,opt,name=host" json:"host,omitempty"`
+	Attributes []*v1.Attribute        `protobuf:"bytes,3,rep,name=attributes" json:"attributes,omitempty"`
+	Domain     *v1.DomainInfo         `protobuf:"bytes,4,opt,name=domain" json:"domain,omitempty"`
+	// With ManagedVolumes.with_room: the resources that no task uses. Empty unless the agent is active.
+	Room          []*v1.Resource `protobuf:"bytes,50,rep,name=room" json:"room,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1293,6 +1407,13 @@ func (x *VolumeHost) GetAttributes() []*v1.Attribute {
 func (x *VolumeHost) GetDomain() *v1.DomainInfo {
 	if x != nil {
 		return x.Domain
+	}
+	return nil
+}
+
+func (x *VolumeHost) GetRoom() []*v1.Resource {
+	if x != nil {
+		return x.Room
 	}
 	return nil
 }
@@ -1535,11 +1656,507 @@ func (x *VolumeLocation) GetSingleWriter() bool {
 	return false
 }
 
+type DiskQuota struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Role  string                 `protobuf:"bytes,1,opt,name=role" json:"role,omitempty"`
+	// In MB.
+	Left          int64 `protobuf:"varint,2,opt,name=left" json:"left,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskQuota) Reset() {
+	*x = DiskQuota{}
+	mi := &file_wire_volumes_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskQuota) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskQuota) ProtoMessage() {}
+
+func (x *DiskQuota) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_volumes_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskQuota.ProtoReflect.Descriptor instead.
+func (*DiskQuota) Descriptor() ([]byte, []int) {
+	return file_wire_volumes_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *DiskQuota) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *DiskQuota) GetLeft() int64 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+// One pass in which an agent fetches the files of a volume from another agent, or their changes since the previous pass.
+type VolumeTransfer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Random.
+	Id string `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	// Persistence IDs.
+	Source string `protobuf:"bytes,2,opt,name=source" json:"source,omitempty"`
+	Target string `protobuf:"bytes,3,opt,name=target" json:"target,omitempty"`
+	// No task uses the source, and the target has its files afterwards.
+	Last bool `protobuf:"varint,4,opt,name=last" json:"last,omitempty"`
+	// Only set in SyncVolumes.
+	SourceAgentId string `protobuf:"bytes,5,opt,name=source_agent_id,json=sourceAgentId" json:"source_agent_id,omitempty"`
+	TargetAgentId string `protobuf:"bytes,6,opt,name=target_agent_id,json=targetAgentId" json:"target_agent_id,omitempty"`
+	// Set by the master: the host:port of the source for the target, and TransferStatus.token_digest of the target for the source.
+	SourceAddress string `protobuf:"bytes,7,opt,name=source_address,json=sourceAddress" json:"source_address,omitempty"`
+	TokenDigest   []byte `protobuf:"bytes,8,opt,name=token_digest,json=tokenDigest" json:"token_digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeTransfer) Reset() {
+	*x = VolumeTransfer{}
+	mi := &file_wire_volumes_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeTransfer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeTransfer) ProtoMessage() {}
+
+func (x *VolumeTransfer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_volumes_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeTransfer.ProtoReflect.Descriptor instead.
+func (*VolumeTransfer) Descriptor() ([]byte, []int) {
+	return file_wire_volumes_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *VolumeTransfer) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *VolumeTransfer) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *VolumeTransfer) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *VolumeTransfer) GetLast() bool {
+	if x != nil {
+		return x.Last
+	}
+	return false
+}
+
+func (x *VolumeTransfer) GetSourceAgentId() string {
+	if x != nil {
+		return x.SourceAgentId
+	}
+	return ""
+}
+
+func (x *VolumeTransfer) GetTargetAgentId() string {
+	if x != nil {
+		return x.TargetAgentId
+	}
+	return ""
+}
+
+func (x *VolumeTransfer) GetSourceAddress() string {
+	if x != nil {
+		return x.SourceAddress
+	}
+	return ""
+}
+
+func (x *VolumeTransfer) GetTokenDigest() []byte {
+	if x != nil {
+		return x.TokenDigest
+	}
+	return nil
+}
+
+// master to agent, and agent to checkpoint: replace the transfer of a volume. The master repeats it until the agent reports its ID.
+// Responses of the checkpoint: TransferStatus, at least every few seconds while the target receives files.
+type TransferVolume struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Persistence ID of the source or the target.
+	Volume string `protobuf:"bytes,1,opt,name=volume" json:"volume,omitempty"`
+	// Unset: end it.
+	Transfer      *VolumeTransfer `protobuf:"bytes,2,opt,name=transfer" json:"transfer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TransferVolume) Reset() {
+	*x = TransferVolume{}
+	mi := &file_wire_volumes_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TransferVolume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TransferVolume) ProtoMessage() {}
+
+func (x *TransferVolume) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_volumes_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TransferVolume.ProtoReflect.Descriptor instead.
+func (*TransferVolume) Descriptor() ([]byte, []int) {
+	return file_wire_volumes_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *TransferVolume) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *TransferVolume) GetTransfer() *VolumeTransfer {
+	if x != nil {
+		return x.Transfer
+	}
+	return nil
+}
+
+type TransferStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in TransferVolume and VolumeTransfer.
+	Volume string `protobuf:"bytes,1,opt,name=volume" json:"volume,omitempty"`
+	Id     string `protobuf:"bytes,2,opt,name=id" json:"id,omitempty"`
+	// SHA-256 of the token with which the target authenticates to the source. The token passes through no actor.
+	TokenDigest []byte `protobuf:"bytes,3,opt,name=token_digest,json=tokenDigest" json:"token_digest,omitempty"`
+	// Only the target sets the following fields. After the last pass, done means that the files are on disk.
+	Done  bool   `protobuf:"varint,4,opt,name=done" json:"done,omitempty"`
+	Error string `protobuf:"bytes,5,opt,name=error" json:"error,omitempty"`
+	// Received in this pass, and the size of all files.
+	Bytes      int64 `protobuf:"varint,6,opt,name=bytes" json:"bytes,omitempty"`
+	TotalBytes int64 `protobuf:"varint,7,opt,name=total_bytes,json=totalBytes" json:"total_bytes,omitempty"`
+	// Time since the pass began, which shows that the agent still works on it.
+	Seconds       int64 `protobuf:"varint,8,opt,name=seconds" json:"seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TransferStatus) Reset() {
+	*x = TransferStatus{}
+	mi := &file_wire_volumes_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TransferStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TransferStatus) ProtoMessage() {}
+
+func (x *TransferStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_volumes_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TransferStatus.ProtoReflect.Descriptor instead.
+func (*TransferStatus) Descriptor() ([]byte, []int) {
+	return file_wire_volumes_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *TransferStatus) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *TransferStatus) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *TransferStatus) GetTokenDigest() []byte {
+	if x != nil {
+		return x.TokenDigest
+	}
+	return nil
+}
+
+func (x *TransferStatus) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
+func (x *TransferStatus) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *TransferStatus) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *TransferStatus) GetTotalBytes() int64 {
+	if x != nil {
+		return x.TotalBytes
+	}
+	return 0
+}
+
+func (x *TransferStatus) GetSeconds() int64 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
+// A part of the response to GET /volume-transfer, preceded by its length. See isolation/volume/transfer.go.
+type TransferFrame struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  TransferFrame_Kind     `protobuf:"varint,1,opt,name=kind,enum=troupe.wire.TransferFrame_Kind" json:"kind,omitempty"`
+	// Number of a regular file, which stays the same while its names change.
+	File     int64  `protobuf:"varint,2,opt,name=file" json:"file,omitempty"`
+	Offset   int64  `protobuf:"varint,3,opt,name=offset" json:"offset,omitempty"`
+	Size     int64  `protobuf:"varint,4,opt,name=size" json:"size,omitempty"`
+	Restart  bool   `protobuf:"varint,5,opt,name=restart" json:"restart,omitempty"`
+	Checksum uint32 `protobuf:"varint,6,opt,name=checksum" json:"checksum,omitempty"`
+	Error    string `protobuf:"bytes,7,opt,name=error" json:"error,omitempty"`
+	// For END: the content of the volume's file "hostnames".
+	Hostnames []byte `protobuf:"bytes,8,opt,name=hostnames" json:"hostnames,omitempty"`
+	// For ENTRY, as in struct stat. Names need not be UTF-8.
+	Name            []byte   `protobuf:"bytes,9,opt,name=name" json:"name,omitempty"`
+	Mode            uint32   `protobuf:"varint,10,opt,name=mode" json:"mode,omitempty"`
+	Uid             uint32   `protobuf:"varint,11,opt,name=uid" json:"uid,omitempty"`
+	Gid             uint32   `protobuf:"varint,12,opt,name=gid" json:"gid,omitempty"`
+	ModifiedSeconds int64    `protobuf:"varint,13,opt,name=modified_seconds,json=modifiedSeconds" json:"modified_seconds,omitempty"`
+	ModifiedNanos   int64    `protobuf:"varint,14,opt,name=modified_nanos,json=modifiedNanos" json:"modified_nanos,omitempty"`
+	LinkTarget      []byte   `protobuf:"bytes,15,opt,name=link_target,json=linkTarget" json:"link_target,omitempty"`
+	AttributeNames  [][]byte `protobuf:"bytes,16,rep,name=attribute_names,json=attributeNames" json:"attribute_names,omitempty"`
+	AttributeValues [][]byte `protobuf:"bytes,17,rep,name=attribute_values,json=attributeValues" json:"attribute_values,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *TransferFrame) Reset() {
+	*x = TransferFrame{}
+	mi := &file_wire_volumes_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TransferFrame) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TransferFrame) ProtoMessage() {}
+
+func (x *TransferFrame) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_volumes_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TransferFrame.ProtoReflect.Descriptor instead.
+func (*TransferFrame) Descriptor() ([]byte, []int) {
+	return file_wire_volumes_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *TransferFrame) GetKind() TransferFrame_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return TransferFrame_WAIT
+}
+
+func (x *TransferFrame) GetFile() int64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *TransferFrame) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *TransferFrame) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *TransferFrame) GetRestart() bool {
+	if x != nil {
+		return x.Restart
+	}
+	return false
+}
+
+func (x *TransferFrame) GetChecksum() uint32 {
+	if x != nil {
+		return x.Checksum
+	}
+	return 0
+}
+
+func (x *TransferFrame) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *TransferFrame) GetHostnames() []byte {
+	if x != nil {
+		return x.Hostnames
+	}
+	return nil
+}
+
+func (x *TransferFrame) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *TransferFrame) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *TransferFrame) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *TransferFrame) GetGid() uint32 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
+func (x *TransferFrame) GetModifiedSeconds() int64 {
+	if x != nil {
+		return x.ModifiedSeconds
+	}
+	return 0
+}
+
+func (x *TransferFrame) GetModifiedNanos() int64 {
+	if x != nil {
+		return x.ModifiedNanos
+	}
+	return 0
+}
+
+func (x *TransferFrame) GetLinkTarget() []byte {
+	if x != nil {
+		return x.LinkTarget
+	}
+	return nil
+}
+
+func (x *TransferFrame) GetAttributeNames() [][]byte {
+	if x != nil {
+		return x.AttributeNames
+	}
+	return nil
+}
+
+func (x *TransferFrame) GetAttributeValues() [][]byte {
+	if x != nil {
+		return x.AttributeValues
+	}
+	return nil
+}
+
 var File_wire_volumes_proto protoreflect.FileDescriptor
 
 const file_wire_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\x12wire/volumes.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\x1a\x1breferences/references.proto\"\x9f\x04\n" +
+	"\x12wire/volumes.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\x1a\x1breferences/references.proto\"\xbc\x04\n" +
 	"\n" +
 	"DiskRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -1559,7 +2176,8 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\blast_use\x18\v \x01(\x03R\alastUse\x12\x16\n" +
 	"\x06writer\x18\f \x01(\tR\x06writer\x12%\n" +
 	"\x0ewriter_version\x18\r \x01(\tR\rwriterVersion\x12#\n" +
-	"\rwriter_layout\x18\x0e \x01(\tR\fwriterLayout\"@\n" +
+	"\rwriter_layout\x18\x0e \x01(\tR\fwriterLayout\x12\x1b\n" +
+	"\tmoving_to\x182 \x01(\tR\bmovingTo\"@\n" +
 	"\x05State\x12\r\n" +
 	"\tUNDECIDED\x10\x00\x12\r\n" +
 	"\tRESTORING\x10\x01\x12\v\n" +
@@ -1571,13 +2189,14 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\blast_use\x18\x03 \x01(\x03R\alastUse\"1\n" +
 	"\tUsePeriod\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
-	"\x05start\x18\x02 \x01(\x04R\x05start\"\xa8\x01\n" +
+	"\x05start\x18\x02 \x01(\x04R\x05start\"\xe1\x01\n" +
 	"\vFoundVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12/\n" +
 	"\x06record\x18\x02 \x01(\v2\x17.troupe.wire.DiskRecordR\x06record\x12\x1b\n" +
 	"\thas_files\x18\x03 \x01(\bR\bhasFiles\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12%\n" +
-	"\x0erecord_pending\x18\x05 \x01(\bR\rrecordPending\"C\n" +
+	"\x0erecord_pending\x18\x05 \x01(\bR\rrecordPending\x127\n" +
+	"\btransfer\x182 \x01(\v2\x1b.troupe.wire.TransferStatusR\btransfer\"C\n" +
 	"\rUpdateVolumes\x122\n" +
 	"\avolumes\x18\x01 \x03(\v2\x18.troupe.wire.FoundVolumeR\avolumes\"\x8f\x01\n" +
 	"\fRecordChange\x123\n" +
@@ -1591,11 +2210,13 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x125\n" +
 	"\amanaged\x18\x03 \x01(\v2\x1b.troupe.wire.ManagedVolumesR\amanaged\x120\n" +
 	"\x06claims\x18\x04 \x03(\v2\x18.troupe.wire.VolumeClaimR\x06claims\x12%\n" +
-	"\x0eknown_revision\x18\x05 \x01(\x04R\rknownRevision\"\xd6\x01\n" +
+	"\x0eknown_revision\x18\x05 \x01(\x04R\rknownRevision\"\xae\x02\n" +
 	"\x0eManagedVolumes\x121\n" +
 	"\x06wanted\x18\x01 \x03(\v2\x19.troupe.wire.WantedVolumeR\x06wanted\x123\n" +
 	"\achanges\x18\x02 \x03(\v2\x19.troupe.wire.RecordChangeR\achanges\x12%\n" +
-	"\x0emissing_agents\x18\x03 \x03(\tR\rmissingAgents\x125\n" +
+	"\x0emissing_agents\x18\x03 \x03(\tR\rmissingAgents\x129\n" +
+	"\ttransfers\x182 \x03(\v2\x1b.troupe.wire.VolumeTransferR\ttransfers\x12\x1b\n" +
+	"\twith_room\x183 \x01(\bR\bwithRoom\x125\n" +
 	"\x05unmet\x18( \x03(\v2\x1f.troupe.wire.UnmetVolumeRequestR\x05unmet\"\xdb\x01\n" +
 	"\rVolumeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x124\n" +
@@ -1620,7 +2241,7 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\vVolumeClaim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04jobs\x18\x02 \x03(\tR\x04jobs\x12!\n" +
-	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"\x9a\x05\n" +
+	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"\xca\x05\n" +
 	"\rVolumesSynced\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -1639,8 +2260,9 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\brevision\x18\f \x01(\x04R\brevision\x12 \n" +
 	"\vunreachable\x18\r \x03(\tR\vunreachable\x12)\n" +
 	"\x10connected_agents\x18\x0e \x03(\tR\x0fconnectedAgents\x12-\n" +
-	"\x05hosts\x18\x1e \x03(\v2\x17.troupe.wire.VolumeHostR\x05hosts\x126\n" +
-	"\brequests\x18( \x03(\v2\x1a.troupe.wire.VolumeRequestR\brequests\"\x9e\x01\n" +
+	"\x05hosts\x18\x1e \x03(\v2\x17.troupe.wire.VolumeHostR\x05hosts\x12.\n" +
+	"\x06quotas\x182 \x03(\v2\x16.troupe.wire.DiskQuotaR\x06quotas\x126\n" +
+	"\brequests\x18( \x03(\v2\x1a.troupe.wire.VolumeRequestR\brequests\"\xc6\x01\n" +
 	"\n" +
 	"VolumeHost\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x12\n" +
@@ -1648,7 +2270,8 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\n" +
 	"attributes\x18\x03 \x03(\v2\x13.mesos.v1.AttributeR\n" +
 	"attributes\x12,\n" +
-	"\x06domain\x18\x04 \x01(\v2\x14.mesos.v1.DomainInfoR\x06domain\"\xf2\x01\n" +
+	"\x06domain\x18\x04 \x01(\v2\x14.mesos.v1.DomainInfoR\x06domain\x12&\n" +
+	"\x04room\x182 \x03(\v2\x12.mesos.v1.ResourceR\x04room\"\xf2\x01\n" +
 	"\n" +
 	"VolumeCopy\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x12\n" +
@@ -1674,7 +2297,64 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\x06period\x18\b \x01(\tR\x06period\x12\x1a\n" +
 	"\bdecision\x18\t \x01(\x04R\bdecision\x12\x12\n" +
 	"\x04host\x18\v \x01(\tR\x04host\x12#\n" +
-	"\rsingle_writer\x18\f \x01(\bR\fsingleWriterB:Z3github.com/troupe-project/troupe/messages/wire;wire\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\rsingle_writer\x18\f \x01(\bR\fsingleWriter\"3\n" +
+	"\tDiskQuota\x12\x12\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x12\x12\n" +
+	"\x04left\x18\x02 \x01(\x03R\x04left\"\xfe\x01\n" +
+	"\x0eVolumeTransfer\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\tR\x06target\x12\x12\n" +
+	"\x04last\x18\x04 \x01(\bR\x04last\x12&\n" +
+	"\x0fsource_agent_id\x18\x05 \x01(\tR\rsourceAgentId\x12&\n" +
+	"\x0ftarget_agent_id\x18\x06 \x01(\tR\rtargetAgentId\x12%\n" +
+	"\x0esource_address\x18\a \x01(\tR\rsourceAddress\x12!\n" +
+	"\ftoken_digest\x18\b \x01(\fR\vtokenDigest\"a\n" +
+	"\x0eTransferVolume\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x127\n" +
+	"\btransfer\x18\x02 \x01(\v2\x1b.troupe.wire.VolumeTransferR\btransfer\"\xd6\x01\n" +
+	"\x0eTransferStatus\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12!\n" +
+	"\ftoken_digest\x18\x03 \x01(\fR\vtokenDigest\x12\x12\n" +
+	"\x04done\x18\x04 \x01(\bR\x04done\x12\x14\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\x12\x14\n" +
+	"\x05bytes\x18\x06 \x01(\x03R\x05bytes\x12\x1f\n" +
+	"\vtotal_bytes\x18\a \x01(\x03R\n" +
+	"totalBytes\x12\x18\n" +
+	"\aseconds\x18\b \x01(\x03R\aseconds\"\xed\x04\n" +
+	"\rTransferFrame\x123\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1f.troupe.wire.TransferFrame.KindR\x04kind\x12\x12\n" +
+	"\x04file\x18\x02 \x01(\x03R\x04file\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12\x12\n" +
+	"\x04size\x18\x04 \x01(\x03R\x04size\x12\x18\n" +
+	"\arestart\x18\x05 \x01(\bR\arestart\x12\x1a\n" +
+	"\bchecksum\x18\x06 \x01(\rR\bchecksum\x12\x14\n" +
+	"\x05error\x18\a \x01(\tR\x05error\x12\x1c\n" +
+	"\thostnames\x18\b \x01(\fR\thostnames\x12\x12\n" +
+	"\x04name\x18\t \x01(\fR\x04name\x12\x12\n" +
+	"\x04mode\x18\n" +
+	" \x01(\rR\x04mode\x12\x10\n" +
+	"\x03uid\x18\v \x01(\rR\x03uid\x12\x10\n" +
+	"\x03gid\x18\f \x01(\rR\x03gid\x12)\n" +
+	"\x10modified_seconds\x18\r \x01(\x03R\x0fmodifiedSeconds\x12%\n" +
+	"\x0emodified_nanos\x18\x0e \x01(\x03R\rmodifiedNanos\x12\x1f\n" +
+	"\vlink_target\x18\x0f \x01(\fR\n" +
+	"linkTarget\x12'\n" +
+	"\x0fattribute_names\x18\x10 \x03(\fR\x0eattributeNames\x12)\n" +
+	"\x10attribute_values\x18\x11 \x03(\fR\x0fattributeValues\"j\n" +
+	"\x04Kind\x12\b\n" +
+	"\x04WAIT\x10\x00\x12\t\n" +
+	"\x05BEGIN\x10\x01\x12\n" +
+	"\n" +
+	"\x06RESIZE\x10\x02\x12\t\n" +
+	"\x05WRITE\x10\x03\x12\t\n" +
+	"\x05CLEAR\x10\x04\x12\n" +
+	"\n" +
+	"\x06REMOVE\x10\x05\x12\t\n" +
+	"\x05ENTRY\x10\x06\x12\a\n" +
+	"\x03END\x10\a\x12\v\n" +
+	"\aFAILURE\x10\bB:Z3github.com/troupe-project/troupe/messages/wire;wire\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_wire_volumes_proto_rawDescOnce sync.Once
@@ -1688,64 +2368,76 @@ func file_wire_volumes_proto_rawDescGZIP() []byte {
 	return file_wire_volumes_proto_rawDescData
 }
 
-var file_wire_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_wire_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_wire_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_wire_volumes_proto_goTypes = []any{
 	(DiskRecord_State)(0),        // 0: troupe.wire.DiskRecord.State
-	(*DiskRecord)(nil),           // 1: troupe.wire.DiskRecord
-	(*Predecessor)(nil),          // 2: troupe.wire.Predecessor
-	(*UsePeriod)(nil),            // 3: troupe.wire.UsePeriod
-	(*FoundVolume)(nil),          // 4: troupe.wire.FoundVolume
-	(*UpdateVolumes)(nil),        // 5: troupe.wire.UpdateVolumes
-	(*RecordChange)(nil),         // 6: troupe.wire.RecordChange
-	(*ChangeDiskRecords)(nil),    // 7: troupe.wire.ChangeDiskRecords
-	(*SyncVolumes)(nil),          // 8: troupe.wire.SyncVolumes
-	(*ManagedVolumes)(nil),       // 9: troupe.wire.ManagedVolumes
-	(*VolumeRequest)(nil),        // 10: troupe.wire.VolumeRequest
-	(*UnmetVolumeRequest)(nil),   // 11: troupe.wire.UnmetVolumeRequest
-	(*WantedVolume)(nil),         // 12: troupe.wire.WantedVolume
-	(*VolumeClaim)(nil),          // 13: troupe.wire.VolumeClaim
-	(*VolumesSynced)(nil),        // 14: troupe.wire.VolumesSynced
-	(*VolumeHost)(nil),           // 15: troupe.wire.VolumeHost
-	(*VolumeCopy)(nil),           // 16: troupe.wire.VolumeCopy
-	(*VolumeLocation)(nil),       // 17: troupe.wire.VolumeLocation
-	(*references.NewVolume)(nil), // 18: troupe.references.NewVolume
-	(*v1.Attribute)(nil),         // 19: mesos.v1.Attribute
-	(*v1.DomainInfo)(nil),        // 20: mesos.v1.DomainInfo
-	(*v1.Resource)(nil),          // 21: mesos.v1.Resource
+	(TransferFrame_Kind)(0),      // 1: troupe.wire.TransferFrame.Kind
+	(*DiskRecord)(nil),           // 2: troupe.wire.DiskRecord
+	(*Predecessor)(nil),          // 3: troupe.wire.Predecessor
+	(*UsePeriod)(nil),            // 4: troupe.wire.UsePeriod
+	(*FoundVolume)(nil),          // 5: troupe.wire.FoundVolume
+	(*UpdateVolumes)(nil),        // 6: troupe.wire.UpdateVolumes
+	(*RecordChange)(nil),         // 7: troupe.wire.RecordChange
+	(*ChangeDiskRecords)(nil),    // 8: troupe.wire.ChangeDiskRecords
+	(*SyncVolumes)(nil),          // 9: troupe.wire.SyncVolumes
+	(*ManagedVolumes)(nil),       // 10: troupe.wire.ManagedVolumes
+	(*VolumeRequest)(nil),        // 11: troupe.wire.VolumeRequest
+	(*UnmetVolumeRequest)(nil),   // 12: troupe.wire.UnmetVolumeRequest
+	(*WantedVolume)(nil),         // 13: troupe.wire.WantedVolume
+	(*VolumeClaim)(nil),          // 14: troupe.wire.VolumeClaim
+	(*VolumesSynced)(nil),        // 15: troupe.wire.VolumesSynced
+	(*VolumeHost)(nil),           // 16: troupe.wire.VolumeHost
+	(*VolumeCopy)(nil),           // 17: troupe.wire.VolumeCopy
+	(*VolumeLocation)(nil),       // 18: troupe.wire.VolumeLocation
+	(*DiskQuota)(nil),            // 19: troupe.wire.DiskQuota
+	(*VolumeTransfer)(nil),       // 20: troupe.wire.VolumeTransfer
+	(*TransferVolume)(nil),       // 21: troupe.wire.TransferVolume
+	(*TransferStatus)(nil),       // 22: troupe.wire.TransferStatus
+	(*TransferFrame)(nil),        // 23: troupe.wire.TransferFrame
+	(*references.NewVolume)(nil), // 24: troupe.references.NewVolume
+	(*v1.Attribute)(nil),         // 25: mesos.v1.Attribute
+	(*v1.DomainInfo)(nil),        // 26: mesos.v1.DomainInfo
+	(*v1.Resource)(nil),          // 27: mesos.v1.Resource
 }
 var file_wire_volumes_proto_depIdxs = []int32{
 	0,  // 0: troupe.wire.DiskRecord.state:type_name -> troupe.wire.DiskRecord.State
-	2,  // 1: troupe.wire.DiskRecord.predecessors:type_name -> troupe.wire.Predecessor
-	3,  // 2: troupe.wire.DiskRecord.periods:type_name -> troupe.wire.UsePeriod
-	1,  // 3: troupe.wire.FoundVolume.record:type_name -> troupe.wire.DiskRecord
-	4,  // 4: troupe.wire.UpdateVolumes.volumes:type_name -> troupe.wire.FoundVolume
-	1,  // 5: troupe.wire.RecordChange.expected:type_name -> troupe.wire.DiskRecord
-	1,  // 6: troupe.wire.RecordChange.record:type_name -> troupe.wire.DiskRecord
-	6,  // 7: troupe.wire.ChangeDiskRecords.changes:type_name -> troupe.wire.RecordChange
-	9,  // 8: troupe.wire.SyncVolumes.managed:type_name -> troupe.wire.ManagedVolumes
-	13, // 9: troupe.wire.SyncVolumes.claims:type_name -> troupe.wire.VolumeClaim
-	12, // 10: troupe.wire.ManagedVolumes.wanted:type_name -> troupe.wire.WantedVolume
-	6,  // 11: troupe.wire.ManagedVolumes.changes:type_name -> troupe.wire.RecordChange
-	11, // 12: troupe.wire.ManagedVolumes.unmet:type_name -> troupe.wire.UnmetVolumeRequest
-	18, // 13: troupe.wire.VolumeRequest.create:type_name -> troupe.references.NewVolume
-	1,  // 14: troupe.wire.WantedVolume.seen:type_name -> troupe.wire.DiskRecord
-	16, // 15: troupe.wire.VolumesSynced.copies:type_name -> troupe.wire.VolumeCopy
-	16, // 16: troupe.wire.VolumesSynced.lost:type_name -> troupe.wire.VolumeCopy
-	16, // 17: troupe.wire.VolumesSynced.refused:type_name -> troupe.wire.VolumeCopy
-	13, // 18: troupe.wire.VolumesSynced.claims:type_name -> troupe.wire.VolumeClaim
-	17, // 19: troupe.wire.VolumesSynced.locations:type_name -> troupe.wire.VolumeLocation
-	15, // 20: troupe.wire.VolumesSynced.hosts:type_name -> troupe.wire.VolumeHost
-	10, // 21: troupe.wire.VolumesSynced.requests:type_name -> troupe.wire.VolumeRequest
-	19, // 22: troupe.wire.VolumeHost.attributes:type_name -> mesos.v1.Attribute
-	20, // 23: troupe.wire.VolumeHost.domain:type_name -> mesos.v1.DomainInfo
-	21, // 24: troupe.wire.VolumeCopy.resource:type_name -> mesos.v1.Resource
-	4,  // 25: troupe.wire.VolumeCopy.found:type_name -> troupe.wire.FoundVolume
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	3,  // 1: troupe.wire.DiskRecord.predecessors:type_name -> troupe.wire.Predecessor
+	4,  // 2: troupe.wire.DiskRecord.periods:type_name -> troupe.wire.UsePeriod
+	2,  // 3: troupe.wire.FoundVolume.record:type_name -> troupe.wire.DiskRecord
+	22, // 4: troupe.wire.FoundVolume.transfer:type_name -> troupe.wire.TransferStatus
+	5,  // 5: troupe.wire.UpdateVolumes.volumes:type_name -> troupe.wire.FoundVolume
+	2,  // 6: troupe.wire.RecordChange.expected:type_name -> troupe.wire.DiskRecord
+	2,  // 7: troupe.wire.RecordChange.record:type_name -> troupe.wire.DiskRecord
+	7,  // 8: troupe.wire.ChangeDiskRecords.changes:type_name -> troupe.wire.RecordChange
+	10, // 9: troupe.wire.SyncVolumes.managed:type_name -> troupe.wire.ManagedVolumes
+	14, // 10: troupe.wire.SyncVolumes.claims:type_name -> troupe.wire.VolumeClaim
+	13, // 11: troupe.wire.ManagedVolumes.wanted:type_name -> troupe.wire.WantedVolume
+	7,  // 12: troupe.wire.ManagedVolumes.changes:type_name -> troupe.wire.RecordChange
+	20, // 13: troupe.wire.ManagedVolumes.transfers:type_name -> troupe.wire.VolumeTransfer
+	12, // 14: troupe.wire.ManagedVolumes.unmet:type_name -> troupe.wire.UnmetVolumeRequest
+	24, // 15: troupe.wire.VolumeRequest.create:type_name -> troupe.references.NewVolume
+	2,  // 16: troupe.wire.WantedVolume.seen:type_name -> troupe.wire.DiskRecord
+	17, // 17: troupe.wire.VolumesSynced.copies:type_name -> troupe.wire.VolumeCopy
+	17, // 18: troupe.wire.VolumesSynced.lost:type_name -> troupe.wire.VolumeCopy
+	17, // 19: troupe.wire.VolumesSynced.refused:type_name -> troupe.wire.VolumeCopy
+	14, // 20: troupe.wire.VolumesSynced.claims:type_name -> troupe.wire.VolumeClaim
+	18, // 21: troupe.wire.VolumesSynced.locations:type_name -> troupe.wire.VolumeLocation
+	16, // 22: troupe.wire.VolumesSynced.hosts:type_name -> troupe.wire.VolumeHost
+	19, // 23: troupe.wire.VolumesSynced.quotas:type_name -> troupe.wire.DiskQuota
+	11, // 24: troupe.wire.VolumesSynced.requests:type_name -> troupe.wire.VolumeRequest
+	25, // 25: troupe.wire.VolumeHost.attributes:type_name -> mesos.v1.Attribute
+	26, // 26: troupe.wire.VolumeHost.domain:type_name -> mesos.v1.DomainInfo
+	27, // 27: troupe.wire.VolumeHost.room:type_name -> mesos.v1.Resource
+	27, // 28: troupe.wire.VolumeCopy.resource:type_name -> mesos.v1.Resource
+	5,  // 29: troupe.wire.VolumeCopy.found:type_name -> troupe.wire.FoundVolume
+	20, // 30: troupe.wire.TransferVolume.transfer:type_name -> troupe.wire.VolumeTransfer
+	1,  // 31: troupe.wire.TransferFrame.kind:type_name -> troupe.wire.TransferFrame.Kind
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_wire_volumes_proto_init() }
@@ -1758,8 +2450,8 @@ func file_wire_volumes_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_volumes_proto_rawDesc), len(file_wire_volumes_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   17,
+			NumEnums:      2,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
