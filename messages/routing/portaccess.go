@@ -27,7 +27,7 @@ const (
 	// groups can reach them.
 	FixedPortsLabel = "troupe.fixed_ports"
 	// PrivatePortsLabel lists the ports that only the cluster's hosts can reach, if the firewall of the task's host rejects
-	// incoming connections by default.
+	// incoming connections by default, or its agent has --close_private_ports.
 	PrivatePortsLabel = "troupe.private_ports"
 	// ProtectedPortsLabel lists the private ports that are closed also without a firewall, because their clients must pass
 	// the checks of a load balancer.
