@@ -242,6 +242,10 @@ type VolumeRecord struct {
 	// It entered the state REPLACED without a commit, so its files may be incomplete.
 	Abandoned bool                `protobuf:"varint,24,opt,name=abandoned" json:"abandoned,omitempty"`
 	Origin    VolumeRecord_Origin `protobuf:"varint,25,opt,name=origin,enum=troupe.marathon.VolumeRecord_Origin" json:"origin,omitempty"`
+	// Its member may lack data, because another one was healthy after it.
+	Behind bool `protobuf:"varint,30,opt,name=behind" json:"behind,omitempty"`
+	// For a restore: its request had `confirmed` if it is empty, and `whole_set` otherwise.
+	Confirmed bool `protobuf:"varint,31,opt,name=confirmed" json:"confirmed,omitempty"`
 	// Set on the new generation of a move, until the disk of the former one has recorded the switch.
 	Move *VolumeMove `protobuf:"bytes,50,opt,name=move" json:"move,omitempty"`
 	// Why the last move of this generation has failed; cleared by the next one.
@@ -457,6 +461,20 @@ func (x *VolumeRecord) GetOrigin() VolumeRecord_Origin {
 	return VolumeRecord_UNSPECIFIED
 }
 
+func (x *VolumeRecord) GetBehind() bool {
+	if x != nil {
+		return x.Behind
+	}
+	return false
+}
+
+func (x *VolumeRecord) GetConfirmed() bool {
+	if x != nil {
+		return x.Confirmed
+	}
+	return false
+}
+
 func (x *VolumeRecord) GetMove() *VolumeMove {
 	if x != nil {
 		return x.Move
@@ -648,7 +666,9 @@ type VolumeStatus struct {
 	Member     *int32 `protobuf:"varint,19,opt,name=member" json:"member,omitempty"`
 	MemberName string `protobuf:"bytes,20,opt,name=member_name,json=memberName" json:"member_name,omitempty"`
 	// Only for the current generation, during a move and after a failed one.
-	Move          *VolumeMoveStatus `protobuf:"bytes,50,opt,name=move" json:"move,omitempty"`
+	Move *VolumeMoveStatus `protobuf:"bytes,50,opt,name=move" json:"move,omitempty"`
+	// The member may lack data, because another one was healthy after it.
+	Behind        bool `protobuf:"varint,40,opt,name=behind" json:"behind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -830,6 +850,13 @@ func (x *VolumeStatus) GetMove() *VolumeMoveStatus {
 	return nil
 }
 
+func (x *VolumeStatus) GetBehind() bool {
+	if x != nil {
+		return x.Behind
+	}
+	return false
+}
+
 // Response: VolumesFound, ordered by name and generation.
 type FindVolumes struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -946,7 +973,11 @@ type ChangeVolume struct {
 	// For COMMIT: generations of other volumes. All become current at once or none does, so no app starts on a mixture.
 	With []string `protobuf:"bytes,8,rep,name=with" json:"with,omitempty"`
 	// For MOVE: change nothing, and respond as if it had begun.
-	Check         bool          `protobuf:"varint,50,opt,name=check" json:"check,omitempty"`
+	Check bool `protobuf:"varint,50,opt,name=check" json:"check,omitempty"`
+	// For RESTORE with `empty`: a member gives up its data even if the healthy ones aren't a majority.
+	Confirmed bool `protobuf:"varint,40,opt,name=confirmed" json:"confirmed,omitempty"`
+	// For RESTORE without `empty`, and required for the volume of a member: COMMIT also empties the volumes of the other members.
+	WholeSet      bool          `protobuf:"varint,41,opt,name=whole_set,json=wholeSet" json:"whole_set,omitempty"`
 	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1045,6 +1076,20 @@ func (x *ChangeVolume) GetCheck() bool {
 	return false
 }
 
+func (x *ChangeVolume) GetConfirmed() bool {
+	if x != nil {
+		return x.Confirmed
+	}
+	return false
+}
+
+func (x *ChangeVolume) GetWholeSet() bool {
+	if x != nil {
+		return x.WholeSet
+	}
+	return false
+}
+
 func (x *ChangeVolume) GetCaller() *local.Caller {
 	if x != nil {
 		return x.Caller
@@ -1101,7 +1146,7 @@ var File_marathon_volume_proto protoreflect.FileDescriptor
 
 const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xdc\b\n" +
+	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\x92\t\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -1131,7 +1176,9 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\rformer_writer\x18\x16 \x01(\tR\fformerWriter\x12!\n" +
 	"\fframework_id\x18\x17 \x01(\tR\vframeworkId\x12\x1c\n" +
 	"\tabandoned\x18\x18 \x01(\bR\tabandoned\x12<\n" +
-	"\x06origin\x18\x19 \x01(\x0e2$.troupe.marathon.VolumeRecord.OriginR\x06origin\x12/\n" +
+	"\x06origin\x18\x19 \x01(\x0e2$.troupe.marathon.VolumeRecord.OriginR\x06origin\x12\x16\n" +
+	"\x06behind\x18\x1e \x01(\bR\x06behind\x12\x1c\n" +
+	"\tconfirmed\x18\x1f \x01(\bR\tconfirmed\x12/\n" +
 	"\x04move\x182 \x01(\v2\x1b.troupe.marathon.VolumeMoveR\x04move\x12!\n" +
 	"\fmove_failure\x183 \x01(\tR\vmoveFailure\x12\x1c\n" +
 	"\trequested\x18( \x01(\bR\trequested\"q\n" +
@@ -1158,7 +1205,7 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x01R\x05bytes\x12\x1f\n" +
 	"\vtotal_bytes\x18\x05 \x01(\x01R\n" +
-	"totalBytes\"\xee\x04\n" +
+	"totalBytes\"\x86\x05\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -1186,12 +1233,13 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x06member\x18\x13 \x01(\x05B\x05\xaa\x01\x02\b\x01R\x06member\x12\x1f\n" +
 	"\vmember_name\x18\x14 \x01(\tR\n" +
 	"memberName\x125\n" +
-	"\x04move\x182 \x01(\v2!.troupe.marathon.VolumeMoveStatusR\x04move\"K\n" +
+	"\x04move\x182 \x01(\v2!.troupe.marathon.VolumeMoveStatusR\x04move\x12\x16\n" +
+	"\x06behind\x18( \x01(\bR\x06behind\"K\n" +
 	"\vFindVolumes\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"G\n" +
 	"\fVolumesFound\x127\n" +
-	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\xf0\x02\n" +
+	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\xab\x03\n" +
 	"\fChangeVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\".troupe.marathon.ChangeVolume.KindR\x04kind\x12\x12\n" +
@@ -1203,7 +1251,9 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"generation\x12\x16\n" +
 	"\x06online\x18\a \x01(\bR\x06online\x12\x12\n" +
 	"\x04with\x18\b \x03(\tR\x04with\x12\x14\n" +
-	"\x05check\x182 \x01(\bR\x05check\x12,\n" +
+	"\x05check\x182 \x01(\bR\x05check\x12\x1c\n" +
+	"\tconfirmed\x18( \x01(\bR\tconfirmed\x12\x1b\n" +
+	"\twhole_set\x18) \x01(\bR\bwholeSet\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"J\n" +
 	"\x04Kind\x12\n" +
 	"\n" +

@@ -181,7 +181,9 @@ type Member struct {
 	Withdrawn bool `protobuf:"varint,6,opt,name=withdrawn" json:"withdrawn,omitempty"`
 	// Names of this address in its groups, in lower case: the container's host name, and the name in a client's DiscoveryInfo.
 	// The first one answers reverse queries. Names of services take precedence.
-	Names         []string `protobuf:"bytes,7,rep,name=names" json:"names,omitempty"`
+	Names []string `protobuf:"bytes,7,rep,name=names" json:"names,omitempty"`
+	// The named volumes of which it is the single writer. See Table.Apply.
+	Volumes       []*WrittenVolume `protobuf:"bytes,8,rep,name=volumes" json:"volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -265,6 +267,67 @@ func (x *Member) GetNames() []string {
 	return nil
 }
 
+func (x *Member) GetVolumes() []*WrittenVolume {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+type WrittenVolume struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Absolute name.
+	Name string `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	// The decision that has made this copy the current one. A later copy has a higher one.
+	Decision      uint64 `protobuf:"varint,2,opt,name=decision" json:"decision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WrittenVolume) Reset() {
+	*x = WrittenVolume{}
+	mi := &file_routing_routing_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WrittenVolume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WrittenVolume) ProtoMessage() {}
+
+func (x *WrittenVolume) ProtoReflect() protoreflect.Message {
+	mi := &file_routing_routing_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WrittenVolume.ProtoReflect.Descriptor instead.
+func (*WrittenVolume) Descriptor() ([]byte, []int) {
+	return file_routing_routing_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *WrittenVolume) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *WrittenVolume) GetDecision() uint64 {
+	if x != nil {
+		return x.Decision
+	}
+	return 0
+}
+
 // An app or a pod on the network.
 type Service struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -281,7 +344,7 @@ type Service struct {
 
 func (x *Service) Reset() {
 	*x = Service{}
-	mi := &file_routing_routing_proto_msgTypes[3]
+	mi := &file_routing_routing_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -293,7 +356,7 @@ func (x *Service) String() string {
 func (*Service) ProtoMessage() {}
 
 func (x *Service) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[3]
+	mi := &file_routing_routing_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -306,7 +369,7 @@ func (x *Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Service.ProtoReflect.Descriptor instead.
 func (*Service) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{3}
+	return file_routing_routing_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Service) GetId() string {
@@ -350,7 +413,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_routing_routing_proto_msgTypes[4]
+	mi := &file_routing_routing_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -362,7 +425,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[4]
+	mi := &file_routing_routing_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -375,7 +438,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{4}
+	return file_routing_routing_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Endpoint) GetInstance() string {
@@ -427,7 +490,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_routing_routing_proto_msgTypes[5]
+	mi := &file_routing_routing_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -439,7 +502,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[5]
+	mi := &file_routing_routing_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -452,7 +515,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{5}
+	return file_routing_routing_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Change) GetRange() string {
@@ -567,7 +630,7 @@ type RouterReport struct {
 
 func (x *RouterReport) Reset() {
 	*x = RouterReport{}
-	mi := &file_routing_routing_proto_msgTypes[6]
+	mi := &file_routing_routing_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +642,7 @@ func (x *RouterReport) String() string {
 func (*RouterReport) ProtoMessage() {}
 
 func (x *RouterReport) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[6]
+	mi := &file_routing_routing_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +655,7 @@ func (x *RouterReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouterReport.ProtoReflect.Descriptor instead.
 func (*RouterReport) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{6}
+	return file_routing_routing_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RouterReport) GetUnavailable() string {
@@ -669,7 +732,7 @@ type FailedProbe struct {
 
 func (x *FailedProbe) Reset() {
 	*x = FailedProbe{}
-	mi := &file_routing_routing_proto_msgTypes[7]
+	mi := &file_routing_routing_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -681,7 +744,7 @@ func (x *FailedProbe) String() string {
 func (*FailedProbe) ProtoMessage() {}
 
 func (x *FailedProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[7]
+	mi := &file_routing_routing_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -694,7 +757,7 @@ func (x *FailedProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedProbe.ProtoReflect.Descriptor instead.
 func (*FailedProbe) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{7}
+	return file_routing_routing_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FailedProbe) GetAgentId() string {
@@ -728,7 +791,7 @@ type Allocation struct {
 
 func (x *Allocation) Reset() {
 	*x = Allocation{}
-	mi := &file_routing_routing_proto_msgTypes[8]
+	mi := &file_routing_routing_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -740,7 +803,7 @@ func (x *Allocation) String() string {
 func (*Allocation) ProtoMessage() {}
 
 func (x *Allocation) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[8]
+	mi := &file_routing_routing_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -753,7 +816,7 @@ func (x *Allocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allocation.ProtoReflect.Descriptor instead.
 func (*Allocation) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{8}
+	return file_routing_routing_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Allocation) GetRange() string {
@@ -803,7 +866,7 @@ type Network struct {
 
 func (x *Network) Reset() {
 	*x = Network{}
-	mi := &file_routing_routing_proto_msgTypes[9]
+	mi := &file_routing_routing_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +878,7 @@ func (x *Network) String() string {
 func (*Network) ProtoMessage() {}
 
 func (x *Network) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[9]
+	mi := &file_routing_routing_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +891,7 @@ func (x *Network) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Network.ProtoReflect.Descriptor instead.
 func (*Network) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{9}
+	return file_routing_routing_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Network) GetUnavailable() string {
@@ -884,7 +947,7 @@ type AgentState struct {
 
 func (x *AgentState) Reset() {
 	*x = AgentState{}
-	mi := &file_routing_routing_proto_msgTypes[10]
+	mi := &file_routing_routing_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -896,7 +959,7 @@ func (x *AgentState) String() string {
 func (*AgentState) ProtoMessage() {}
 
 func (x *AgentState) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[10]
+	mi := &file_routing_routing_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -909,7 +972,7 @@ func (x *AgentState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentState.ProtoReflect.Descriptor instead.
 func (*AgentState) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{10}
+	return file_routing_routing_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AgentState) GetAgentId() string {
@@ -976,7 +1039,7 @@ const file_routing_routing_proto_rawDesc = "" +
 	"\vcertificate\x18\x06 \x01(\v2\x1b.troupe.routing.CertificateR\vcertificate\"9\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06issued\x18\x02 \x01(\x03R\x06issued\"\xbf\x01\n" +
+	"\x06issued\x18\x02 \x01(\x03R\x06issued\"\xf8\x01\n" +
 	"\x06Member\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x19\n" +
 	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12\x1a\n" +
@@ -984,7 +1047,11 @@ const file_routing_routing_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\x12\x18\n" +
 	"\aservice\x18\x05 \x01(\tR\aservice\x12\x1c\n" +
 	"\twithdrawn\x18\x06 \x01(\bR\twithdrawn\x12\x14\n" +
-	"\x05names\x18\a \x03(\tR\x05names\"_\n" +
+	"\x05names\x18\a \x03(\tR\x05names\x127\n" +
+	"\avolumes\x18\b \x03(\v2\x1d.troupe.routing.WrittenVolumeR\avolumes\"?\n" +
+	"\rWrittenVolume\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
+	"\bdecision\x18\x02 \x01(\x04R\bdecision\"_\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x14\n" +
@@ -1057,37 +1124,39 @@ func file_routing_routing_proto_rawDescGZIP() []byte {
 	return file_routing_routing_proto_rawDescData
 }
 
-var file_routing_routing_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_routing_routing_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_routing_routing_proto_goTypes = []any{
-	(*Host)(nil),         // 0: troupe.routing.Host
-	(*Certificate)(nil),  // 1: troupe.routing.Certificate
-	(*Member)(nil),       // 2: troupe.routing.Member
-	(*Service)(nil),      // 3: troupe.routing.Service
-	(*Endpoint)(nil),     // 4: troupe.routing.Endpoint
-	(*Change)(nil),       // 5: troupe.routing.Change
-	(*RouterReport)(nil), // 6: troupe.routing.RouterReport
-	(*FailedProbe)(nil),  // 7: troupe.routing.FailedProbe
-	(*Allocation)(nil),   // 8: troupe.routing.Allocation
-	(*Network)(nil),      // 9: troupe.routing.Network
-	(*AgentState)(nil),   // 10: troupe.routing.AgentState
+	(*Host)(nil),          // 0: troupe.routing.Host
+	(*Certificate)(nil),   // 1: troupe.routing.Certificate
+	(*Member)(nil),        // 2: troupe.routing.Member
+	(*WrittenVolume)(nil), // 3: troupe.routing.WrittenVolume
+	(*Service)(nil),       // 4: troupe.routing.Service
+	(*Endpoint)(nil),      // 5: troupe.routing.Endpoint
+	(*Change)(nil),        // 6: troupe.routing.Change
+	(*RouterReport)(nil),  // 7: troupe.routing.RouterReport
+	(*FailedProbe)(nil),   // 8: troupe.routing.FailedProbe
+	(*Allocation)(nil),    // 9: troupe.routing.Allocation
+	(*Network)(nil),       // 10: troupe.routing.Network
+	(*AgentState)(nil),    // 11: troupe.routing.AgentState
 }
 var file_routing_routing_proto_depIdxs = []int32{
 	1,  // 0: troupe.routing.Host.certificate:type_name -> troupe.routing.Certificate
-	0,  // 1: troupe.routing.Change.hosts:type_name -> troupe.routing.Host
-	2,  // 2: troupe.routing.Change.members:type_name -> troupe.routing.Member
-	3,  // 3: troupe.routing.Change.services:type_name -> troupe.routing.Service
-	4,  // 4: troupe.routing.Change.endpoints:type_name -> troupe.routing.Endpoint
-	7,  // 5: troupe.routing.RouterReport.failed_probes:type_name -> troupe.routing.FailedProbe
-	0,  // 6: troupe.routing.Allocation.hosts:type_name -> troupe.routing.Host
-	10, // 7: troupe.routing.Network.agents:type_name -> troupe.routing.AgentState
-	5,  // 8: troupe.routing.Network.table:type_name -> troupe.routing.Change
-	0,  // 9: troupe.routing.AgentState.host:type_name -> troupe.routing.Host
-	6,  // 10: troupe.routing.AgentState.report:type_name -> troupe.routing.RouterReport
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	3,  // 1: troupe.routing.Member.volumes:type_name -> troupe.routing.WrittenVolume
+	0,  // 2: troupe.routing.Change.hosts:type_name -> troupe.routing.Host
+	2,  // 3: troupe.routing.Change.members:type_name -> troupe.routing.Member
+	4,  // 4: troupe.routing.Change.services:type_name -> troupe.routing.Service
+	5,  // 5: troupe.routing.Change.endpoints:type_name -> troupe.routing.Endpoint
+	8,  // 6: troupe.routing.RouterReport.failed_probes:type_name -> troupe.routing.FailedProbe
+	0,  // 7: troupe.routing.Allocation.hosts:type_name -> troupe.routing.Host
+	11, // 8: troupe.routing.Network.agents:type_name -> troupe.routing.AgentState
+	6,  // 9: troupe.routing.Network.table:type_name -> troupe.routing.Change
+	0,  // 10: troupe.routing.AgentState.host:type_name -> troupe.routing.Host
+	7,  // 11: troupe.routing.AgentState.report:type_name -> troupe.routing.RouterReport
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_routing_routing_proto_init() }
@@ -1101,7 +1170,7 @@ func file_routing_routing_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_routing_routing_proto_rawDesc), len(file_routing_routing_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

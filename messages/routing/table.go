@@ -16,8 +16,8 @@ type Table struct {
 	Services  map[string]*Service  // by ID
 	Endpoints map[string]*Endpoint // by instance
 
-	// Addresses of members by agent ID, by service and by name, and IDs of services by short and full name.
-	onHost, ofService, withName, named index
+	// Addresses of members by agent ID, by service, by name and by volume, and IDs of services by short and full name.
+	onHost, ofService, withName, onVolume, named index
 }
 
 // index contains sets of keys.
@@ -46,10 +46,13 @@ type Touched struct {
 }
 
 // Apply changes the table. Its work grows with the change and the parts that it replaces, not with the table.
+//
+// The single writer of a volume displaces those of its earlier copies on other hosts, whose agents may be unable to stop them. A
+// router thus cuts off a replaced task in the change that admits its successor, even if the master knows only the successor.
 func (t *Table) Apply(change *Change) Touched {
 	if t.Hosts == nil {
 		t.Hosts, t.Members, t.Services, t.Endpoints = map[string]*Host{}, map[string]*Member{}, map[string]*Service{}, map[string]*Endpoint{}
-		t.onHost, t.ofService, t.withName, t.named = index{}, index{}, index{}, index{}
+		t.onHost, t.ofService, t.withName, t.onVolume, t.named = index{}, index{}, index{}, index{}, index{}
 	}
 	if change.GetRange() != "" {
 		t.Range = change.GetRange()
@@ -118,7 +121,7 @@ func (t *Table) applyMembers(change *Change, touched *Touched) {
 			}
 		}
 	}
-	update(t.Members, removed, change.GetMembers(), (*Member).GetAddress, func(address string, before, after *Member) {
+	changed := func(address string, before, after *Member) {
 		if before != nil {
 			t.onHost.remove(before.AgentId, address)
 			t.ofService.remove(before.Service, address)
@@ -133,9 +136,38 @@ func (t *Table) applyMembers(change *Change, touched *Touched) {
 		for _, name := range after.GetNames() {
 			t.withName.add(name, address)
 		}
+		for _, volume := range before.GetVolumes() {
+			t.onVolume.remove(volume.Name, address)
+		}
+		for _, volume := range after.GetVolumes() {
+			t.onVolume.add(volume.Name, address)
+		}
 		touched.Members = append(touched.Members, address)
 		touched.Targets = append(touched.Targets, before.GetService(), after.GetService())
-	})
+	}
+	update(t.Members, removed, change.GetMembers(), (*Member).GetAddress, changed)
+	update(t.Members, t.displaced(change.GetMembers()), nil, (*Member).GetAddress, changed)
+}
+
+// displaced returns the addresses of the members that write to an outdated copy of a volume of the added ones.
+func (t *Table) displaced(added []*Member) (addresses []string) {
+	for _, member := range added {
+		for _, volume := range member.Volumes {
+			writers := lookUp(t.Members, t.onVolume.sorted(volume.Name))
+			for _, writer := range writers {
+				if slices.ContainsFunc(writers, func(other *Member) bool {
+					return other.AgentId != writer.AgentId && other.decisionOf(volume.Name) > writer.decisionOf(volume.Name)
+				}) {
+					addresses = append(addresses, writer.Address)
+				}
+			}
+		}
+	}
+	return addresses
+}
+
+func (m *Member) decisionOf(volume string) uint64 {
+	return m.Volumes[slices.IndexFunc(m.Volumes, func(v *WrittenVolume) bool { return v.Name == volume })].Decision
 }
 
 func (t *Table) applyServices(change *Change, touched *Touched) {

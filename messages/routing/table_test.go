@@ -51,6 +51,38 @@ func TestPendingCombinesChanges(t *testing.T) {
 	}
 }
 
+func TestWriterDisplacesThoseOfEarlierCopies(t *testing.T) {
+	writer := func(host, index int, volume string, decision uint64) *Member {
+		member := testMember(host, index, 0)
+		member.Volumes = []*WrittenVolume{{Name: volume, Decision: decision}}
+		return member
+	}
+	former, successor := writer(0, 0, "/db-1", 1), writer(1, 0, "/db-1", 2)
+	for name, row := range map[string]struct {
+		changes [][]*Member
+		want    string
+	}{
+		"later copy":        {[][]*Member{{former}, {successor}}, "[1.0]"},
+		"returning agent":   {[][]*Member{{successor}, {former}}, "[1.0]"},
+		"one change":        {[][]*Member{{successor, former}}, "[1.0]"},
+		"another volume":    {[][]*Member{{former}, {writer(1, 0, "/db-2", 2)}}, "[0.0 1.0]"},
+		"the same decision": {[][]*Member{{former}, {writer(1, 0, "/db-1", 1)}}, "[0.0 1.0]"},
+		"the same host":     {[][]*Member{{former}, {writer(0, 1, "/db-1", 2)}}, "[0.0 0.1]"},
+	} {
+		var table Table
+		for _, members := range row.changes {
+			table.Apply(&Change{Members: members})
+		}
+		var instances []string
+		for _, member := range table.Snapshot().Members {
+			instances = append(instances, member.Instance)
+		}
+		if got := fmt.Sprint(instances); got != row.want {
+			t.Errorf("%s: got %s, expected %s", name, got, row.want)
+		}
+	}
+}
+
 func TestAddressesOfRange(t *testing.T) {
 	last := Block(testRange, MaxHosts-1)
 	got := fmt.Sprint(last, MemberAddress(last, MaxMembers-1), BlockIndex(testRange, last.Addr()), VirtualAddress(testRange, 1), VirtualAddress(testRange, MaxServices))

@@ -863,6 +863,8 @@ type Snapshot struct {
 	SkippedFiles int64 `protobuf:"varint,22,opt,name=skipped_files,json=skippedFiles" json:"skipped_files,omitempty"`
 	// The volumes that were saved at its moment, if there are several. One of them may have got no mark.
 	Together []string `protobuf:"bytes,23,rep,name=together" json:"together,omitempty"`
+	// Volume.behind at its time.
+	Behind bool `protobuf:"varint,24,opt,name=behind" json:"behind,omitempty"`
 	// For the state: the numbers of pushed images that it contains, and of those that couldn't be saved.
 	Images        int32 `protobuf:"varint,30,opt,name=images" json:"images,omitempty"`
 	MissingImages int32 `protobuf:"varint,31,opt,name=missing_images,json=missingImages" json:"missing_images,omitempty"`
@@ -1059,6 +1061,13 @@ func (x *Snapshot) GetTogether() []string {
 		return x.Together
 	}
 	return nil
+}
+
+func (x *Snapshot) GetBehind() bool {
+	if x != nil {
+		return x.Behind
+	}
+	return false
 }
 
 func (x *Snapshot) GetImages() int32 {
@@ -1316,7 +1325,10 @@ type Volume struct {
 	// Why it can't be saved now.
 	Problem string `protobuf:"bytes,10,opt,name=problem" json:"problem,omitempty"`
 	// It is being moved to another host, so its jobs wait.
-	Moving        bool `protobuf:"varint,50,opt,name=moving" json:"moving,omitempty"`
+	Moving bool `protobuf:"varint,50,opt,name=moving" json:"moving,omitempty"`
+	// Only for the volumes of members: the name of the member, and whether it may lack data that another one has.
+	Member        string `protobuf:"bytes,11,opt,name=member" json:"member,omitempty"`
+	Behind        bool   `protobuf:"varint,12,opt,name=behind" json:"behind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1424,6 +1436,20 @@ func (x *Volume) GetProblem() string {
 func (x *Volume) GetMoving() bool {
 	if x != nil {
 		return x.Moving
+	}
+	return false
+}
+
+func (x *Volume) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *Volume) GetBehind() bool {
+	if x != nil {
+		return x.Behind
 	}
 	return false
 }
@@ -2852,7 +2878,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x05hours\x18\x01 \x01(\rB\x05\xaa\x01\x02\b\x01R\x05hours\x12\x1b\n" +
 	"\x05daily\x18\x02 \x01(\rB\x05\xaa\x01\x02\b\x01R\x05daily\x12\x1d\n" +
 	"\x06weekly\x18\x03 \x01(\rB\x05\xaa\x01\x02\b\x01R\x06weekly\x12\x1f\n" +
-	"\amonthly\x18\x04 \x01(\rB\x05\xaa\x01\x02\b\x01R\amonthly\"\xb4\x05\n" +
+	"\amonthly\x18\x04 \x01(\rB\x05\xaa\x01\x02\b\x01R\amonthly\"\xcc\x05\n" +
 	"\bSnapshot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x16\n" +
@@ -2881,6 +2907,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06digest\x18\x15 \x01(\tR\x06digest\x12#\n" +
 	"\rskipped_files\x18\x16 \x01(\x03R\fskippedFiles\x12\x1a\n" +
 	"\btogether\x18\x17 \x03(\tR\btogether\x12\x16\n" +
+	"\x06behind\x18\x18 \x01(\bR\x06behind\x12\x16\n" +
 	"\x06images\x18\x1e \x01(\x05R\x06images\x12%\n" +
 	"\x0emissing_images\x18\x1f \x01(\x05R\rmissingImages\"\t\n" +
 	"\aLoadDue\"\t\n" +
@@ -2892,7 +2919,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x05error\x18\x03 \x01(\tR\x05error\"+\n" +
 	"\x05Agent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04host\x18\x02 \x01(\tR\x04host\"\xd0\x02\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\"\x80\x03\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
@@ -2907,7 +2934,9 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06unused\x18\t \x01(\bR\x06unused\x12\x18\n" +
 	"\aproblem\x18\n" +
 	" \x01(\tR\aproblem\x12\x16\n" +
-	"\x06moving\x182 \x01(\bR\x06moving\"\xc7\x04\n" +
+	"\x06moving\x182 \x01(\bR\x06moving\x12\x16\n" +
+	"\x06member\x18\v \x01(\tR\x06member\x12\x16\n" +
+	"\x06behind\x18\f \x01(\bR\x06behind\"\xc7\x04\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.troupe.snapshots.Job.KindR\x04kind\x12-\n" +
