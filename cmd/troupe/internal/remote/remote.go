@@ -1,0 +1,247 @@
+// Package remote runs steps as root on other hosts, through the system's ssh. Its configuration, agent, jump hosts and known
+// hosts therefore apply.
+//
+//	var dialer remote.Dialer
+//	host, err := dialer.Dial(ctx, "ann@203.0.113.1")
+//	output, err := host.Run(ctx, `printf %s "$token" | troupe join "$master" --token=-`, remote.Values{"master": master, "token": token})
+//
+// The arguments of ssh are constant, except for the destination. Scripts, values and the password for sudo are sent as its
+// input. A step runs in a unit of systemd, so it completes even if the connection breaks, and the next step on that host waits
+// for it.
+package remote
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"golang.org/x/term"
+)
+
+// ErrConnection means that ssh couldn't connect, or has lost its connection. A step that has begun continues.
+var ErrConnection = errors.New("no SSH connection")
+
+// Values are the shell variables of a script, by name. They aren't exported, so only the script sees them. To keep a secret out
+// of the list of processes, pass it only to built-in commands, such as printf.
+type Values map[string]string
+
+// Host is a Linux system with systemd on which the user can become root. Its methods can be called concurrently.
+type Host struct {
+	// Destination is the argument of ssh, such as root@203.0.113.1.
+	Destination string
+	// Machine is the architecture according to uname, such as x86_64.
+	Machine string
+	// Format is that of the system's packages: deb or rpm.
+	Format string
+
+	// sudo precedes each command, and password is the first line of its input; both can be empty.
+	sudo, password string
+}
+
+// Dialer connects to hosts. It asks for the password for sudo once, unless a host refuses it. Call Dial for one host at a time,
+// because ssh can ask questions too.
+type Dialer struct{ password string }
+
+// survey prints what Dial needs to know before it can run steps.
+const survey = `
+format=none
+if [ -e /etc/debian_version ]; then format=deb; elif command -v rpm > /dev/null; then format=rpm; fi
+init=other
+[ ! -d /run/systemd/system ] || init=systemd
+root=none
+if [ "$(id -u)" = 0 ]; then root=login; elif sudo -n -k true 2> /dev/null; then root=sudo; elif command -v sudo > /dev/null; then root=password; fi
+echo "$(uname -s) $(uname -m) $format $init $root"`
+
+// Dial checks that a destination can run steps.
+func (d *Dialer) Dial(ctx context.Context, destination string) (*Host, error) {
+	if destination == "" || destination[0] == '-' || strings.ContainsFunc(destination, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }) {
+		return nil, fmt.Errorf("invalid SSH destination %q; expected [USER@]HOST or ssh://[USER@]HOST[:PORT]", destination)
+	}
+	h := &Host{Destination: destination}
+	output, err := h.call(ctx, survey, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	var system, init, root string
+	if _, err := fmt.Sscan(output, &system, &h.Machine, &h.Format, &init, &root); err != nil {
+		return nil, fmt.Errorf("%s: unexpected output %q", destination, output)
+	}
+	switch {
+	case system != "Linux" || init != "systemd" || h.Format == "none":
+		return nil, fmt.Errorf("%s: unsupported system; install a Linux with systemd and .deb or .rpm packages, such as Debian", destination)
+	case root == "none":
+		return nil, fmt.Errorf("%s: the user isn't root, and sudo isn't installed; log in as root", destination)
+	case root == "sudo":
+		h.sudo = "sudo -n "
+	case root == "password":
+		return h, d.authenticate(ctx, h)
+	}
+	return h, nil
+}
+
+// authenticate finds the password with which sudo works on a host.
+func (d *Dialer) authenticate(ctx context.Context, h *Host) (err error) {
+	const sudo = `sudo -S -k -p "" ` // With -k, it always reads the password.
+	try := func() error {
+		_, err := h.ssh(ctx, sudo+"true", strings.NewReader(d.password))
+		h.sudo, h.password = sudo, d.password
+		return err
+	}
+	if d.password != "" {
+		if err := try(); err == nil || errors.Is(err, ErrConnection) {
+			return err
+		}
+	}
+	if d.password, err = askPassword(ctx, h.Destination); err != nil {
+		return err
+	}
+	return try()
+}
+
+// askPassword returns a line from the terminal.
+func askPassword(ctx context.Context, destination string) (string, error) {
+	terminal := int(os.Stdin.Fd())
+	state, err := term.GetState(terminal)
+	if err != nil {
+		return "", fmt.Errorf("%s: sudo needs a password; run this command on a terminal, log in as root, or allow sudo without a password", destination)
+	}
+	fmt.Fprintf(os.Stderr, "Password for sudo on %s: ", destination)
+	defer fmt.Fprintln(os.Stderr)
+	var password []byte
+	read := make(chan error, 1)
+	go func() {
+		var err error
+		password, err = term.ReadPassword(terminal)
+		read <- err
+	}()
+	select {
+	case err := <-read:
+		return string(password) + "\n", err
+	case <-ctx.Done():
+		return "", errors.Join(context.Cause(ctx), term.Restore(terminal, state))
+	}
+}
+
+// detach runs the program $step in a unit, after earlier steps. /run is in memory, so its values never reach a disk.
+const detach = `
+umask 077
+mkdir -p /run/troupe-steps
+folder=$(mktemp -d /run/troupe-steps/XXXXXXXX)
+trap 'rm -rf "$folder"' EXIT
+printf %s "$step" > "$folder/step"
+cat > "$folder/run" <<'END'
+exec 3< step 4> status > output 2> errors
+flock --close ../lock sh /dev/fd/3
+echo $? >&4
+END
+systemd-run --quiet --collect --unit="troupe-step-${folder##*/}" --service-type=oneshot --property=WorkingDirectory="$folder" --setenv=HOME=/root sh run
+cat "$folder/output"
+cat "$folder/errors" >&2
+status=$(cat "$folder/status")
+[ "$status" = 0 ]`
+
+// Run runs a script for sh as root, and returns its standard output. The first command that fails ends the script, and the
+// error then contains its standard error.
+func (h *Host) Run(ctx context.Context, script string, values Values) (string, error) {
+	step, err := program("cd /\n"+script, values)
+	if err != nil {
+		return "", err
+	}
+	return h.call(ctx, detach, Values{"step": step}, nil)
+}
+
+// program returns a script with the assignments of its values.
+func program(script string, values Values) (string, error) {
+	text := "set -eu\n"
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if strings.Contains(values[name], "\x00") {
+			return "", fmt.Errorf("the value for %s contains a null character", name)
+		}
+		text += name + "='" + strings.ReplaceAll(values[name], "'", `'\''`) + "'\n"
+	}
+	return text + script + "\n", nil
+}
+
+const (
+	// interpreter runs the program in the first line of its input, if that line is complete. It means the same in all login shells.
+	interpreter = `sh -c 'read -r line && eval "$(printf %s "$line" | base64 -d)"'`
+	// beginning separates the output of a script from that of the user's profile.
+	beginning = "troupe-output-begins"
+)
+
+// call runs a script that ends with the connection. data is its input, and can be nil.
+func (h *Host) call(ctx context.Context, script string, values Values, data io.Reader) (string, error) {
+	text, err := program("echo "+beginning+"\n"+script, values)
+	if err != nil {
+		return "", err
+	}
+	var input io.Reader = strings.NewReader(h.password + base64.StdEncoding.EncodeToString([]byte(text)) + "\n")
+	if data != nil {
+		input = io.MultiReader(input, data)
+	}
+	printed, err := h.ssh(ctx, h.sudo+interpreter, input)
+	_, output, ran := strings.Cut(printed, beginning+"\n")
+	if err == nil && !ran { // Cloud images have such a forced command for root.
+		err = fmt.Errorf("%s: the login doesn't run commands: %s", h.Destination, readable(printed))
+	}
+	return output, err
+}
+
+// sshFailed is the exit status of ssh for its own errors.
+const sshFailed = 255
+
+// ssh runs a command in the user's login shell.
+func (h *Host) ssh(ctx context.Context, command string, input io.Reader) (string, error) {
+	var output, complaints bytes.Buffer
+	ssh := exec.CommandContext(ctx, "ssh", "-T", "-o", "ConnectTimeout=15", "-o", "ServerAliveInterval=10", "--", h.Destination, command)
+	ssh.Stdin, ssh.Stdout, ssh.Stderr = input, &output, &complaints
+	ssh.WaitDelay = time.Second // A shared connection (ControlPersist) can keep the pipes open.
+	err := ssh.Run()
+	switch reason := readable(cmp.Or(complaints.String(), output.String())); {
+	case err == nil || errors.Is(err, exec.ErrWaitDelay):
+		return output.String(), nil
+	case ctx.Err() != nil:
+		err = context.Cause(ctx)
+	case ssh.ProcessState == nil:
+		err = fmt.Errorf("%w; install the client of OpenSSH", err)
+	case ssh.ProcessState.ExitCode() == sshFailed:
+		err = fmt.Errorf("%w: %s", ErrConnection, readable(complaints.String()))
+	case reason != "":
+		err = errors.New(reason)
+	}
+	return output.String(), fmt.Errorf("%s: %w", h.Destination, err)
+}
+
+// readable returns the last lines of a host's output, without characters that control a terminal.
+func readable(output string) string {
+	const limit = 20
+	lines := strings.Split(strings.TrimSpace(strings.ReplaceAll(output, beginning+"\n", "")), "\n")
+	return strings.Map(func(r rune) rune {
+		if r != '\n' && !unicode.IsPrint(r) {
+			return -1
+		}
+		return r
+	}, strings.Join(lines[max(0, len(lines)-limit):], "\n  "))
+}
+
+// Hostname returns the name or address to which ssh connects, according to its configuration.
+func (h *Host) Hostname(ctx context.Context) (string, error) {
+	output, err := exec.CommandContext(ctx, "ssh", "-G", "--", h.Destination).Output()
+	for line := range strings.Lines(string(output)) {
+		if name, found := strings.CutPrefix(line, "hostname "); found {
+			return strings.TrimSpace(name), nil
+		}
+	}
+	return "", fmt.Errorf("%s: read the configuration of ssh: %w", h.Destination, cmp.Or(err, errors.New("it has no hostname")))
+}
