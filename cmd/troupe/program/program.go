@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hosts"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
@@ -114,7 +115,7 @@ func newRootCommand(line []string) *cobra.Command {
 		{"Run and inspect tasks:", tasks.Commands},
 		{"Manage a cluster:", func() []*cobra.Command {
 			snapshots := snapshot.NewCommand(snapshot.DataKeys{Read: secret.DataKey, MarkExported: secret.MarkExported})
-			return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{alert.NewCommand(), snapshots, newMigrateCommand()})
+			return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{hosts.NewCommand(), alert.NewCommand(), snapshots, newMigrateCommand()})
 		}},
 		{"Run apps and scheduled jobs:", func() []*cobra.Command {
 			batch := []*cobra.Command{batchjobs.NewCommand(slurm.Commands()...)}

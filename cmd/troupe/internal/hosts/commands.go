@@ -1,0 +1,23 @@
+// Package hosts contains `troupe host`, with which a laptop installs, maintains and removes the hosts of a cluster. The commands
+// are thin: they run invite, join and revoke on the hosts through SSH, and drain and others in this process. They keep no state
+// of their own except the SSH destinations, so a repetition finds out from the hosts and the masters what is left to do.
+package hosts
+
+import "github.com/spf13/cobra"
+
+// NewCommand returns the command `troupe host`.
+func NewCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "host",
+		Short: "Add, list, upgrade, reboot and remove hosts, through SSH",
+		Long: `Manage the hosts of a cluster from a laptop. These commands run ssh, so its configuration, agent and known hosts apply. If the user
+on a host isn't root, they use sudo. After an interruption, repeat the command.
+
+A HOST is a name or an address from "troupe host list", or an SSH destination such as root@203.0.113.1. This computer remembers each
+destination, so you name it only once.`,
+	}
+	command.AddCommand(
+		newListCommand(),
+	)
+	return command
+}

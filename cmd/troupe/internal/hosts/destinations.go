@@ -1,0 +1,91 @@
+package hosts
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
+)
+
+// destinations contains how this computer logs in to the hosts of one cluster, by their addresses. The cluster doesn't store
+// this, because users and the aliases of ssh differ between computers. It is only a cache: the masters know which hosts exist,
+// and a host is identified after each login.
+type destinations map[string]login
+
+type login struct {
+	Name        string `json:"name"`
+	Destination string `json:"destination"`
+}
+
+// addressOf returns the address of the host with a name, or else that name.
+func (d destinations) addressOf(name string) string {
+	for address, known := range d {
+		if known.Name == name {
+			return address
+		}
+	}
+	return name
+}
+
+// authorityOf returns the digest of a cluster's CA certificate. It identifies the cluster, unlike private addresses and the names of contexts.
+func authorityOf(ctx context.Context, leader cli.Endpoint) (string, error) {
+	certificate, err := leader.Read(ctx, "/join")
+	if cli.IsNotFound(err) {
+		return "", cli.Refused(fmt.Errorf("the cluster at %s doesn't let hosts join; run `sudo troupe invite` on the host of its master", leader.Name()))
+	}
+	return digest(string(certificate)), err
+}
+
+// digest returns a short name for a certificate; empty without one.
+func digest(certificate string) string {
+	if certificate = strings.TrimSpace(certificate); certificate == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(certificate))
+	return hex.EncodeToString(sum[:12])
+}
+
+func destinationsFile(authority string) (string, error) {
+	return userfile.OfContext("hosts", authority)
+}
+
+func readDestinations(authority string) (destinations, error) {
+	known := destinations{}
+	path, err := destinationsFile(authority)
+	if err != nil {
+		return known, nil // Without a home directory, there is no file.
+	}
+	content, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(content, &known)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read %s: %w", path, err)
+	}
+	return known, nil
+}
+
+func changeDestinations(authority string, change func(destinations)) error {
+	known, err := readDestinations(authority)
+	if err != nil {
+		return err
+	}
+	change(known)
+	content, err := json.MarshalIndent(known, "", "  ")
+	if err != nil {
+		return err
+	}
+	path, err := destinationsFile(authority)
+	if err != nil {
+		return err
+	}
+	return userfile.Replace(path, content)
+}

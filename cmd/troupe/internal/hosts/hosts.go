@@ -1,0 +1,184 @@
+package hosts
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
+	"github.com/troupe-project/troupe/messages/local"
+	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+)
+
+// host is a host with an agent, a master or both.
+type host struct {
+	// address is the one that other hosts use, and the same for all laptops. name is the host name; without one, the address.
+	address, name string
+	// agentID is empty without an agent. agent is nil unless that agent is registered.
+	agentID string
+	agent   *masterv1.Response_GetAgents_Agent
+	// master is nil without a master.
+	master *local.QuorumMember
+	// destination is empty if this computer doesn't know it.
+	destination string
+	// authority identifies its cluster; see authorityOf.
+	authority string
+	// ssh is set by connect.
+	ssh *remote.Host
+}
+
+func (h *host) String() string { return cli.Printable(h.name) }
+
+// isCalled reports whether a user means the host by a word.
+func (h *host) isCalled(word string) bool {
+	return word != "" && slices.Contains([]string{h.address, h.name, h.destination, h.agentID, h.agent.GetAgentInfo().GetHostname()}, word)
+}
+
+// listHosts returns the hosts of a cluster in the order of their addresses, including those with unreachable agents.
+func listHosts(ctx context.Context, leader cli.Endpoint) ([]*host, error) {
+	authority, err := authorityOf(ctx, leader)
+	if err != nil {
+		return nil, err
+	}
+	known, err := readDestinations(authority)
+	if err != nil {
+		return nil, err
+	}
+	type absentAgent struct{ ID, Hostname string }
+	var absent struct {
+		Agents []absentAgent `json:"lost_slaves"`
+	}
+	// They are read first, so that an agent that registers between the requests is in both lists instead of none.
+	if err := leader.Get(ctx, "/slaves?impeded=true", &absent); err != nil {
+		return nil, err
+	}
+	agents, err := leader.MasterCall(ctx, masterv1.Call_GET_AGENTS)
+	if err != nil {
+		return nil, err
+	}
+	quorum := &local.QuorumShown{}
+	if err := leader.Get(ctx, "/masters", quorum); err != nil {
+		return nil, err
+	}
+
+	var all []*host
+	at := func(address string) *host {
+		if i := slices.IndexFunc(all, func(h *host) bool { return h.address == address }); i >= 0 {
+			return all[i]
+		}
+		all = append(all, &host{address: address, name: cmp.Or(known[address].Name, address), destination: known[address].Destination, authority: authority})
+		return all[len(all)-1]
+	}
+	for _, member := range quorum.Members {
+		at(withoutPort(member.Address)).master = member
+	}
+	for _, agent := range agents.GetGetAgents().GetAgents() {
+		info := agent.GetAgentInfo()
+		h := at(cmp.Or(withoutPort(actors.AddressOf(agent.GetPid())), known.addressOf(info.GetHostname())))
+		if !h.agent.GetActive() { // After a new installation, the former agent can still be listed.
+			h.agentID, h.agent = info.GetId().GetValue(), agent
+		}
+		if h.name == h.address {
+			h.name = info.GetHostname()
+		}
+	}
+	for _, info := range agents.GetGetAgents().GetRecoveredAgents() {
+		absent.Agents = append(absent.Agents, absentAgent{info.GetId().GetValue(), info.GetHostname()})
+	}
+	for _, agent := range absent.Agents {
+		if !slices.ContainsFunc(all, func(h *host) bool { return h.agentID != "" && h.isCalled(agent.Hostname) }) {
+			at(known.addressOf(agent.Hostname)).agentID = agent.ID
+		}
+	}
+	slices.SortFunc(all, func(a, b *host) int { return cli.Natural(a.address, b.address) })
+	return all, nil
+}
+
+func withoutPort(address string) string {
+	name, _, _ := net.SplitHostPort(address) // empty after an error
+	return name
+}
+
+// named returns the host that a user means by a word; nil if there is none.
+func named(all []*host, word string) (*host, error) {
+	found := where(all, func(h *host) bool { return h.isCalled(word) })
+	if len(found) > 1 {
+		return nil, cli.UsageError{Err: fmt.Errorf("%d hosts have the name %s; use an address from `troupe host list`", len(found), cli.Printable(word))}
+	}
+	return cmp.Or(found...), nil
+}
+
+// choose connects to the hosts that arguments name; without arguments, to all. A word is the name of a host whose destination
+// is known, or else a destination.
+func (c *cluster) choose(ctx context.Context, all []*host, words []string) ([]*host, error) {
+	chosen := all
+	if len(words) > 0 {
+		chosen = nil
+	}
+	for _, word := range words {
+		h, err := named(all, word)
+		if err == nil && (h == nil || h.destination == "") {
+			h, err = c.identify(ctx, all, word)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(chosen, h) {
+			chosen = append(chosen, h)
+		}
+	}
+	for _, h := range chosen {
+		if err := c.connect(ctx, h); err != nil {
+			return nil, err
+		}
+	}
+	return chosen, nil
+}
+
+// connect sets the field ssh of a host. It checks that the destination still leads there.
+func (c *cluster) connect(ctx context.Context, h *host) error {
+	if h.ssh != nil {
+		return nil
+	}
+	if h.destination == "" {
+		return cli.Refused(fmt.Errorf("this computer doesn't know the SSH destination of %s; name it once with `troupe host add USER@HOST`, which changes nothing on that host", h))
+	}
+	_, err := c.identify(ctx, []*host{h}, h.destination)
+	return err
+}
+
+// identify connects to a destination, returns which of the hosts it is, and remembers that.
+func (c *cluster) identify(ctx context.Context, among []*host, destination string) (*host, error) {
+	m, err := c.inspect(ctx, destination)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(among, m.is)
+	if i < 0 {
+		return nil, cli.NotFound(fmt.Errorf("%s leads to %s, which isn't one of these hosts of the cluster: %s", destination, m, names(among)))
+	}
+	return among[i], among[i].bind(m)
+}
+
+// bind records that a machine is this host.
+func (h *host) bind(m *machine) error {
+	h.name, h.destination, h.ssh = m.name, m.Destination, m.Host
+	return changeDestinations(h.authority, func(known destinations) { known[h.address] = login{h.name, h.destination} })
+}
+
+func where[T any](all []T, matches func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !matches(one) })
+}
+
+func names[T fmt.Stringer](all []T) string {
+	texts := make([]string, len(all))
+	for i, one := range all {
+		texts[i] = one.String()
+	}
+	return strings.Join(texts, ", ")
+}
