@@ -117,8 +117,8 @@ type host struct {
 	name, address string
 }
 
-// addHost boots hostN with the address 10.0.0.N, and installs the package.
-func (s *site) addHost() *host {
+// bootHost boots hostN with the address 10.0.0.N, without the package.
+func (s *site) bootHost() *host {
 	s.t.Helper()
 	s.added++
 	number := s.added
@@ -126,6 +126,13 @@ func (s *site) addHost() *host {
 	h.Machine = s.Boot(h.name, h.address)
 	s.hosts = append(s.hosts, h)
 	h.MustRun("useradd --create-home --shell=/bin/bash eve; echo 'eve ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/eve")
+	return h
+}
+
+// addHost boots the next host, and installs the package.
+func (s *site) addHost() *host {
+	s.t.Helper()
+	h := s.bootHost()
 	h.Put(s.deb, "/home/eve/dist/troupe_1.0.0.deb")
 	h.enter(tutorial, "sudo apt-get install -y ./dist/troupe_*.deb")
 	h.enter(tutorial, "sudo usermod --append --groups=troupe $USER")
