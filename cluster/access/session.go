@@ -32,7 +32,8 @@ func sessionCookie(r *http.Request) string {
 // Encrypted reports whether the browser uses TLS, possibly to a proxy. A client that forges the header only affects its
 // own cookie.
 func Encrypted(r *http.Request) bool {
-	return r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https"
+	scheme := r.Header.Get("X-Forwarded-Proto")
+	return scheme == "https" || r.TLS != nil && scheme != "http"
 }
 
 // Browsers drop cookies of more than 4096 bytes, which the token of a user with many groups exceeds. It is stored in

@@ -169,16 +169,16 @@ func (t *TLS) own() (tls.Certificate, error) {
 
 // HTTPClient returns a client for the APIs of other nodes, with the same TLS settings as the native protocol. If t is
 // nil, it doesn't use TLS. Like the native protocol, it ignores proxies, because those in a daemon's environment are
-// for downloads. It needs its own certificate only if the server requires one.
+// for downloads. It needs its own certificate only if the server requires one. If the caller sets DialContext of the client's
+// transport, that function opens the TCP connections.
 func (t *TLS) HTTPClient() (*http.Client, error) {
 	certificates, err := t.load(zerolog.Nop())
 	if certificates != nil {
-		return &http.Client{Transport: &http.Transport{
-			MaxIdleConnsPerHost: keptConnections,
-			DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-				return certificates.dial(ctx, address, "http/1.1")
-			},
-		}}, nil
+		way := &http.Transport{MaxIdleConnsPerHost: keptConnections, DialContext: dialTCP}
+		way.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) {
+			return certificates.dialWith(ctx, way.DialContext, address, "http/1.1")
+		}
+		return &http.Client{Transport: way}, nil
 	}
 	client := &http.Client{}
 	if usual, ok := http.DefaultTransport.(*http.Transport); ok { // otherwise the program has replaced it; use its own
@@ -198,10 +198,17 @@ const keptConnections = 16
 // processes are.
 const answerTime = 5 * time.Second
 
+func dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
+	return (&net.Dialer{Timeout: answerTime}).DialContext(ctx, network, address)
+}
+
 // dial opens a connection for one of the protocols.
 func (c *certificates) dial(ctx context.Context, address string, protocols ...string) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: answerTime}
-	conn, err := dialer.DialContext(ctx, "tcp", address)
+	return c.dialWith(ctx, dialTCP, address, protocols...)
+}
+
+func (c *certificates) dialWith(ctx context.Context, open func(context.Context, string, string) (net.Conn, error), address string, protocols ...string) (net.Conn, error) {
+	conn, err := open(ctx, "tcp", address)
 	if err != nil || c == nil {
 		return conn, err
 	}
@@ -216,7 +223,7 @@ func (c *certificates) dial(ctx context.Context, address string, protocols ...st
 	// Only an unencrypted response means that the peer doesn't support TLS yet. Don't downgrade for an invalid
 	// certificate.
 	if _, isClear := errors.AsType[tls.RecordHeaderError](err); isClear && c.files.Downgrade {
-		return dialer.DialContext(ctx, "tcp", address)
+		return open(ctx, "tcp", address)
 	}
 	return nil, fmt.Errorf("TLS connection to %s: %w", address, err)
 }

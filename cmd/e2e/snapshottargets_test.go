@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
-const seaweedFS, sshd = "/usr/local/lib/troupe-seaweedfs/bin/weed", "/usr/local/lib/troupe-sshd/usr/sbin/sshd"
+const seaweedFS = "/usr/local/lib/troupe-seaweedfs/bin/weed"
 
 // serveTarget starts a server, and waits until it listens on a port.
 func serveTarget(t *testing.T, port, program string, args ...string) *os.Process {
@@ -58,25 +58,7 @@ var snapshotTargets = map[string]func(t *testing.T) (right, wrong []string){
 		return with("right"), with("wrong")
 	},
 	"SFTP": func(t *testing.T) (right, wrong []string) {
-		needProgram(t, sshd)
-		hosttest.NeedRoot(t, "to run sshd as another user")
-		keys, port := t.TempDir(), freePort(t)
-		hosttest.LetOthersIn(t, keys)
-		// Its user exists only for this server.
-		const create = `cd "$0"; for name in host right wrong; do ssh-keygen -q -t ed25519 -N '' -f $name; done
-			echo "shop:*:64000:64000::$0:/bin/sh" > passwd; echo shop:*:64000: > group; chown -R 64000 .`
-		if output, err := exec.Command("sh", "-ec", create, keys).CombinedOutput(); err != nil {
-			t.Fatal(err, string(output))
-		}
-		public, err := os.ReadFile(keys + "/host.pub")
-		if err != nil {
-			t.Fatal(err)
-		}
-		serveTarget(t, port, "setpriv", "--reuid=64000", "--regid=64000", "--clear-groups", "--pdeathsig=keep",
-			"env", "LD_PRELOAD=libnss_wrapper.so", "NSS_WRAPPER_PASSWD="+keys+"/passwd", "NSS_WRAPPER_GROUP="+keys+"/group",
-			sshd, "-D", "-e", "-f", os.DevNull, "-h", keys+"/host", "-oListenAddress=127.0.0.1:"+port,
-			"-oAuthorizedKeysFile="+keys+"/right.pub", "-oStrictModes=no", "-oPidFile=none", "-oSubsystem=sftp internal-sftp")
-		hosts := writeTemporary(t, fmt.Appendf(nil, "[127.0.0.1]:%s %s", port, public))
+		port, keys, hosts := startSSHD(t, "-oSubsystem=sftp internal-sftp")
 		with := func(key string) []string {
 			return []string{"--to=sftp://shop@127.0.0.1:" + port + "/" + keys + "/shop", "--ssh_key=" + filepath.Join(keys, key), "--ssh_known_hosts=" + hosts}
 		}

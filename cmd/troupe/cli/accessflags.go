@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/tunnel"
 )
 
 // AccessFlags configure the HTTP connections of a command, with the same TLS flags and environment variables as the
@@ -22,6 +23,7 @@ type AccessFlags struct {
 	set                       *flags.Set
 	enabled                   *bool
 	keyFile, certFile, caFile *string
+	ssh                       *string
 	credential                CredentialFlag
 	withoutProxy              bool
 }
@@ -36,8 +38,10 @@ func (f AccessFlags) WithoutProxy() AccessFlags {
 func DefineAccessFlags(set *flags.Set) AccessFlags {
 	defer set.Section("Cluster connection")()
 	set.Gather(nil) // Access reports the errors
+	ssh := set.Text(sshFlag, "", "connect through SSH to one of these hosts")
+	set.Lookup(sshFlag).Hidden = true // Contexts set it.
 	return AccessFlags{
-		set: set, credential: defineCredentialFlag(set),
+		set: set, credential: defineCredentialFlag(set), ssh: ssh,
 		enabled:  set.Bool("ssl_enabled", TLSSwitchedOn("ENABLED"), "connect over TLS; implied by the other --ssl flags"),
 		caFile:   set.Text("ssl_ca_file", TLSAuthorities(), "CA certificates (PEM) to verify the cluster with: a file or directory (default: the system's)"),
 		certFile: set.Text("ssl_cert_file", TLSVariable("CERT_FILE"), "client certificate chain (PEM)"),
@@ -70,11 +74,13 @@ func (f AccessFlags) Access() (Access, error) {
 		return Access{}, UsageError{Err: err}
 	}
 	client, err := files.HTTPClient()
-	if direct, ok := client.Transport.(*http.Transport); ok && direct.DialTLSContext == nil && !f.withoutProxy {
-		direct.Proxy = http.ProxyFromEnvironment
-	}
 	if err != nil {
 		return Access{}, err
+	}
+	if direct, ok := client.Transport.(*http.Transport); ok && !f.withoutProxy {
+		if err := f.route(direct); err != nil {
+			return Access{}, err
+		}
 	}
 	credential, err := f.credential.Read()
 	if err != nil {
@@ -84,6 +90,20 @@ func (f AccessFlags) Access() (Access, error) {
 		client = &http.Client{Transport: anonymousTransport{cmp.Or(client.Transport, http.DefaultTransport)}}
 	}
 	return Access{scheme, WithCredential(client, credential)}, nil
+}
+
+// route makes a transport connect through SSH, or else through the proxy in the environment.
+func (f AccessFlags) route(direct *http.Transport) error {
+	if destinations := SplitList(*f.ssh); len(destinations) > 0 {
+		through, err := tunnel.To(destinations)
+		if err != nil {
+			return withStatus(StatusUnreachable, err)
+		}
+		direct.DialContext = through.Dial
+	} else if direct.DialTLSContext == nil {
+		direct.Proxy = http.ProxyFromEnvironment
+	}
+	return nil
 }
 
 // SwitchedOff reports whether a boolean environment variable of libprocess is set to false.

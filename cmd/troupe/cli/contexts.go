@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -29,8 +30,12 @@ type contextsFile struct {
 	Contexts map[string]map[string]string
 }
 
+// sshFlag contains the destinations of ssh through which a context connects, separated by commas. Version 0.2.0 refuses a file
+// with unknown settings in a context, so the file has these values in a section of that name.
+const sshFlag = "ssh"
+
 // ContextFlags are the flags that a context can set.
-var ContextFlags = []string{"master", "credential", "ssl_enabled", "ssl_ca_file", "ssl_cert_file", "ssl_key_file", "marathon", "chronos"}
+var ContextFlags = []string{"master", "credential", "ssl_enabled", "ssl_ca_file", "ssl_cert_file", "ssl_key_file", "marathon", "chronos", sshFlag}
 
 // ReadContexts reads the user's file. If it doesn't exist, there are no contexts.
 func ReadContexts() (*Contexts, error) {
@@ -47,13 +52,17 @@ func ReadContexts() (*Contexts, error) {
 	if err == nil {
 		err = yaml.Unmarshal([]byte(content), &c.file)
 	}
+	var tunnels struct{ SSH map[string]string }
 	if err == nil && len(c.file.Content) > 0 {
-		err = c.file.Decode(&c.contextsFile)
+		err = cmp.Or(c.file.Decode(&c.contextsFile), c.file.Decode(&tunnels))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %s", c.path, withoutValues(err))
 	}
 	for name, values := range c.Contexts {
+		if destinations := tunnels.SSH[name]; destinations != "" && values != nil {
+			values[sshFlag] = destinations
+		}
 		for flag := range values {
 			if !slices.Contains(ContextFlags, flag) {
 				return nil, fmt.Errorf("%s: context %s: unknown setting %s%s; expected one of %s", c.path, name, flag, DidYouMean(flag, ContextFlags), strings.Join(ContextFlags, ", "))
@@ -96,15 +105,28 @@ func (c *Contexts) Use(name string) error {
 
 // Set adds a context, or replaces it.
 func (c *Contexts) Set(name string, values map[string]string) error {
-	node := member(member(c.root(), "contexts"), name)
-	if err := node.Encode(values); err != nil {
+	settings := maps.Clone(values)
+	delete(settings, sshFlag)
+	if err := member(member(c.root(), "contexts"), name).Encode(settings); err != nil {
 		return err
 	}
+	c.setDestinations(name, values[sshFlag])
 	if c.Contexts == nil {
 		c.Contexts = map[string]map[string]string{}
 	}
 	c.Contexts[name] = values
 	return c.write()
+}
+
+func (c *Contexts) setDestinations(name, destinations string) {
+	section := member(c.root(), sshFlag)
+	removeMember(section, name)
+	if destinations != "" {
+		member(section, name).SetString(destinations)
+	}
+	if len(section.Content) == 0 {
+		removeMember(c.root(), sshFlag)
+	}
 }
 
 // Remove forgets a context.
@@ -114,6 +136,7 @@ func (c *Contexts) Remove(name string) error {
 	}
 	delete(c.Contexts, name)
 	removeMember(member(c.root(), "contexts"), name)
+	c.setDestinations(name, "")
 	if c.Current == name {
 		removeMember(c.root(), "current")
 	}

@@ -156,6 +156,9 @@ func (p credentialTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	return p.through.RoundTrip(r)
 }
 
+// Unwrap returns the transport without the credential.
+func (p credentialTransport) Unwrap() http.RoundTripper { return p.through }
+
 // anonymousTransport marks the client of a user who has given an empty credential, which no default may replace.
 type anonymousTransport struct{ http.RoundTripper }
 

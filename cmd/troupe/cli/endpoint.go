@@ -327,7 +327,7 @@ func withTimeout(ctx context.Context, master *leading) (context.Context, *idleTi
 	a.timer = time.AfterFunc(ToolTimeout, func() { a.cancel(errSilence) })
 	connected := func(to httptrace.GotConnInfo) {
 		a.timer.Reset(silence)
-		if master != nil {
+		if master != nil && to.Conn.RemoteAddr().Network() == "tcp" { // A tunnel watches its hosts itself.
 			go a.watchHost(to.Conn.RemoteAddr().String())
 		}
 	}

@@ -35,6 +35,7 @@ func Commands() []*cobra.Command {
 		newTroubleCommand(),
 		newForgetCommand(),
 		newUICommand(),
+		newRelayCommand(),
 		newLoginCommand(),
 		newLogoutCommand(),
 	}

@@ -68,6 +68,7 @@ func newContextSetCommand() *cobra.Command {
 			"master": cli.MasterForms, "credential": "file with the principal and secret to authenticate with", "ssl_enabled": "true if the cluster uses TLS",
 			"ssl_ca_file": "CA certificates (PEM) to verify the cluster with", "ssl_cert_file": "client certificate chain (PEM)",
 			"ssl_key_file": "private key (PEM) of the client certificate",
+			"ssh":          "connect through SSH to one of these hosts with Troupe, such as root@203.0.113.1,root@203.0.113.2",
 			"marathon":     "Marathon address (default: that of the cluster's framework)",
 			"chronos":      "Chronos address (default: that of the cluster's framework)",
 		}[name]
