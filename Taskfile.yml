@@ -133,7 +133,7 @@ tasks:
       - '{{.LONG_TEST}} ./cmd/package -run TestApplicationBatch -release'
       # These run alone. The guest's clock keeps running while other tests use the processors, so its timeouts would expire.
       - '{{.LONG_TEST}} ./cmd/package -run TestRealHost -release'
-      - '{{.LONG_TEST}} ./cmd/package -run TestNFS -release'
+      - '{{.LONG_TEST}} ./cmd/package -run "TestNFS|TestAppArmor" -release'
 
   release-processes:
     desc: Run the part of release-check that starts daemons and other programs on this machine (root)

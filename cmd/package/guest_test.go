@@ -59,6 +59,20 @@ task before the network stops: up saved
 	}
 }
 
+// The host's AppArmor profiles apply to its own programs, and not to those of images with the same path. Without the
+// parser, the agent can't prevent that, and reports it.
+func TestAppArmor(t *testing.T) {
+	got := checkInGuest(t, "apparmor", "/usr/local/lib/troupe-apparmor/sbin/apparmor_parser")
+	const want = `image without the parser: AppArmor host-busybox denied
+image: troupe-image written
+program of the host: host-busybox
+joined command: troupe-image written
+`
+	if got != want {
+		t.Errorf("the guest reports\n%s\nwant\n%s", got, want)
+	}
+}
+
 // Jobs and apps work on NFS with root_squash, and the agent outlasts a server that stops responding. The steps are in
 // testdata/guest/nfs.
 func TestNFS(t *testing.T) {

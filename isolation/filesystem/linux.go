@@ -81,6 +81,9 @@ func (l linux) Shape(ctx context.Context, launch *container.Launch) error {
 	if err != nil {
 		return err
 	}
+	if err := loadProfile(ctx); err != nil {
+		container.WriteMessage(launch.Order, "AppArmor's profiles for the host may restrict this image, because apparmor_parser failed: "+err.Error())
+	}
 	// These mounts come first, so that volumes and other isolators can replace them.
 	spec := launch.Spec
 	spec.Root, spec.Overlay = root.Directory, root.Overlay

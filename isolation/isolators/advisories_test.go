@@ -27,7 +27,7 @@ import (
 //     in the host's /dev/pts, and is opened without following links. Commands that join a container get no /dev/console.
 //   - CVE-2021-43784, a length overflows in the message to the container's first process: can't apply. Lengths in a shim.Spec
 //     have 64 bits, and texts with a NUL byte are refused (TestEncodeSpec).
-//   - CVE-2019-16884 and the part of CVE-2025-52881 about AppArmor and SELinux: can't apply, because Troupe writes no labels.
+//   - CVE-2019-16884 and the part of CVE-2025-52881 about AppArmor and SELinux: can't apply, because Troupe's only label restricts nothing.
 //   - The part of CVE-2024-21626 that executes /proc/self/fd/N: can't apply. The process that executes a command with limited
 //     capabilities has no directory open. Other commands of root can leave their container anyway.
 func TestAdvisoriesOfRunc(t *testing.T) {

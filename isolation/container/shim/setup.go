@@ -156,6 +156,7 @@ func (s *Spec) runSteps(steps []step) error {
 func (s *Spec) threadSteps() []step {
 	return []step{
 		{"enter a cgroup", s.enterCgroups},
+		{"select the AppArmor profile", s.selectProfile},
 		{"hide other cgroups", s.isolateCgroups},
 		{"enter a namespace", s.enterNamespaces},
 		{"set the host name", s.setHostname},

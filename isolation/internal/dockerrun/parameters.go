@@ -202,7 +202,7 @@ func (o *Options) addSecurityOption(value string) error {
 		return setBool(&o.noNewPrivileges, setting)
 	case name == "seccomp" && setting == "unconfined":
 		o.unconfined = true
-	case name == "apparmor" && setting == "unconfined", name == "label" && setting == "disable": // Containers have neither.
+	case name == "apparmor" && setting == "unconfined", name == "label" && setting == "disable": // Neither restricts containers.
 	default:
 		return ErrNeedsEngine
 	}

@@ -252,7 +252,7 @@ func (s *composeService) setParameters() {
 		switch name, value, _ := strings.Cut(strings.Replace(option, ":", "=", 1), "="); {
 		case name == "no-new-privileges", name == "seccomp" && value == "unconfined":
 			s.parameter("security-opt", option)
-		case name == "label", name == "apparmor" && (value == "unconfined" || value == "docker-default"): // Containers have neither.
+		case name == "label", name == "apparmor" && (value == "unconfined" || value == "docker-default"): // Neither restricts containers.
 		default:
 			s.without(fmt.Sprint("security_opt.", i), "security_opt %s has no equivalent", option)
 		}
