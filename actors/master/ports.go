@@ -41,6 +41,8 @@ type portTable struct {
 	// Invariant: each subscriber has been sent exactly its part of table.
 	table       porttable.Table
 	subscribers ordered.Map[string, *portSubscriber] // by agent ID
+	// hosts contains table.Hosts in order, or nil after a change. After a failover, all agents request them.
+	hosts []*routing.PortHost
 	// byAgent is an index of table.Ports.
 	byAgent map[string][]*routing.GroupPorts
 	// outdated contains the agents whose entries in table may differ from their state.
@@ -66,6 +68,14 @@ type portSubscriber struct {
 func (s *portSubscriber) send(ctx actors.Context, first bool, change *routing.PortChange) {
 	s.number++
 	ctx.Send(s.pid, &wire.ChangePorts{Number: s.number, First: first, Change: change})
+}
+
+// snapshot returns the hosts, the servers, and the ports of groups.
+func (p *portTable) snapshot(groups []string) *routing.PortChange {
+	if p.hosts == nil {
+		p.hosts = p.table.SortedHosts()
+	}
+	return &routing.PortChange{Hosts: p.hosts, Servers: p.table.Servers, AddedGroups: groups, Ports: p.table.PortsOf(groups)}
 }
 
 // agentChanged must be called when an agent is added or removed, or its registration or report changes.
@@ -100,7 +110,7 @@ func (m *Master) updateHost(ctx actors.Context, msg *wire.UpdateHost) {
 	case s == nil || s.pid != a.pid || msg.NeedsTable:
 		s = &portSubscriber{pid: a.pid}
 		p.subscribers.Set(a.id, s)
-		s.send(ctx, true, p.table.Snapshot(groups))
+		s.send(ctx, true, p.snapshot(groups))
 	case !slices.Equal(groups, s.groups):
 		added := without(groups, s.groups)
 		s.send(ctx, false, &routing.PortChange{AddedGroups: added, RemovedGroups: without(s.groups, groups), Ports: p.table.PortsOf(added)})
@@ -160,7 +170,9 @@ func (m *Master) sendPorts(ctx actors.Context) {
 	if !isForAll && len(change.Ports) == 0 {
 		return
 	}
-	p.table.Apply(change)
+	if p.table.Apply(change); isForAll {
+		p.hosts = nil
+	}
 	p.polled.advance(&p.table, change, isForAll)
 	byGroup := map[string][]*routing.GroupPorts{}
 	for _, entry := range change.Ports {

@@ -49,7 +49,7 @@ func (m *Master) pollPortTable(ctx actors.Context, msg *local.PollPortTable) *lo
 	}
 	polled := &local.PortTablePolled{Version: hash.Sum64()}
 	if polled.Version != msg.Version {
-		polled.Table = p.table.Snapshot(msg.Subscription.Groups)
+		polled.Table = p.snapshot(msg.Subscription.Groups)
 	}
 	return polled
 }

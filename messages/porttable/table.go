@@ -82,10 +82,8 @@ func (t *Table) Has(groups []string) bool {
 	return !slices.ContainsFunc(groups, func(group string) bool { return !t.Groups[group] })
 }
 
-// Snapshot returns the hosts, the servers, and the ports of groups.
-func (t *Table) Snapshot(groups []string) *routing.PortChange {
-	return &routing.PortChange{Hosts: byKey(t.Hosts), Servers: t.Servers, AddedGroups: groups, Ports: t.PortsOf(groups)}
-}
+// SortedHosts returns the hosts in the order of their agent IDs.
+func (t *Table) SortedHosts() []*routing.PortHost { return byKey(t.Hosts) }
 
 // PortsOf returns the entries of groups.
 func (t *Table) PortsOf(groups []string) (entries []*routing.GroupPorts) {
