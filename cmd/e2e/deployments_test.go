@@ -185,7 +185,16 @@ func TestDrainWithMovesAndRebalance(t *testing.T) {
 	}
 	expect(0, "nothing to move", "app", "rebalance", "web")
 	expect(0, "drained", "drain", "--move", a)
-	settled(t, marathon, "/web", 2)
+	b := settled(t, marathon, "/web", 2).Tasks[0].SlaveID
+
+	// A port that the definition names leaves its address with the instance.
+	port := fmt.Sprint(settled(t, marathon, "/web", 2).Tasks[0].Ports[0])
+	expect(0, "", "app", "delete", "web")
+	startIn(t, master, ownPorts(t), "--hostname=localhost")
+	master.awaitAgents(3)
+	file := writeTemporary(t, []byte(`{"id": "mqtt", "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32, "requirePorts": true, "portDefinitions": [{"port": `+port+`}]}`))
+	expect(0, `to keep it on this host, add constraints: [["@hostname", "IS", "127.0.0.1"]]`, "apply", file)
+	expect(0, "note: /mqtt leaves the address 127.0.0.1:"+port, "drain", b)
 }
 
 // requestUntilDone returns an error as soon as no instance of an app answers. Like a client of a load balancer, it tries

@@ -67,6 +67,9 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err := p.restartOutdated(ctx, out, of(storedSecret)); err != nil {
 		return err
 	}
+	if !p.marathon.IsDetached() {
+		defer p.noteMovablePorts(ctx, out, of(app))
+	}
 	if p.project != nil && !p.marathon.IsDetached() {
 		defer p.printAddresses(ctx, out)
 	}

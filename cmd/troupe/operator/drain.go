@@ -75,6 +75,7 @@ Disconnected and unreachable agents are removed at once, and their tasks count a
 			}
 		}
 		present := slices.DeleteFunc(slices.Clone(chosen), func(a *agent) bool { return absent[agentID(a)] })
+		apps.NoteLostAddresses(ctx, command.ErrOrStderr(), marathon.In(cluster), agentIDs(present))
 		if *move {
 			if err := moveInstances(ctx, leader, marathon.In(cluster), present, *timeout); err != nil {
 				return err

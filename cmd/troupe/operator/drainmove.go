@@ -19,9 +19,8 @@ func moveInstances(ctx context.Context, leader cli.Endpoint, marathon apps.Marat
 	if err := apps.CheckMoves(ctx, marathon); err != nil {
 		return fmt.Errorf("flag --move: %w", err)
 	}
-	var ids []string
+	ids := agentIDs(agents)
 	for _, a := range agents {
-		ids = append(ids, agentID(a))
 		if a.GetDeactivated() {
 			continue
 		}
@@ -47,4 +46,11 @@ func moveInstances(ctx context.Context, leader cli.Endpoint, marathon apps.Marat
 		return err
 	}
 	return checkDeactivated()
+}
+
+func agentIDs(agents []*agent) (ids []string) {
+	for _, a := range agents {
+		ids = append(ids, agentID(a))
+	}
+	return ids
 }

@@ -67,6 +67,16 @@ func CheckMoves(ctx context.Context, m Marathons) error {
 	return err
 }
 
+// NoteLostAddresses names the public ports that will leave some agents. It prints nothing if Marathon doesn't respond soon.
+func NoteLostAddresses(ctx context.Context, out io.Writer, m Marathons, agents []string) {
+	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
+	defer cancel()
+	client := marathonapi.Of(m.service)
+	if found, err := client.Moves(ctx, agents); err == nil && len(agents) > 0 {
+		client.NoteLostAddresses(ctx, out, slices.DeleteFunc(found.Moves, func(one marathonapi.Move) bool { return one.State != "movable" && one.State != "moving" }))
+	}
+}
+
 // MoveFrom replaces the instances on deactivated agents elsewhere, and waits until they and the runs there have ended.
 // check is called before instances are marked.
 func MoveFrom(ctx context.Context, m Marathons, agents []string, timeout time.Duration, check func() error) error {
@@ -99,12 +109,12 @@ and has room. The upgradeStrategy of each app applies; by default, a replacement
 	way, timeout := defineMarathonPlace(set), DefineMoveTimeout(set)
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
-		return cli.ForScripts(rebalance(command.Context(), way.api, command.OutOrStdout(), appid.Absolute(strings.Join(args, "")), *timeout))
+		return cli.ForScripts(rebalance(command.Context(), way.api, command.OutOrStdout(), command.ErrOrStderr(), appid.Absolute(strings.Join(args, "")), *timeout))
 	}
 	return command
 }
 
-func rebalance(ctx context.Context, client marathonapi.Client, out io.Writer, id string, timeout time.Duration) error {
+func rebalance(ctx context.Context, client marathonapi.Client, out, notes io.Writer, id string, timeout time.Duration) error {
 	var found marathonapi.Moves
 	if _, err := client.Moves(ctx, nil); err != nil {
 		return err
@@ -120,9 +130,16 @@ func rebalance(ctx context.Context, client marathonapi.Client, out io.Writer, id
 		fmt.Fprintf(out, "%s: skipped, because %s\n", cli.Printable(skipped.AppID), skipped.Reason)
 	}
 	ours := func(app string) bool { return slices.Contains(begun.Rebalancing, app) }
+	noted := map[string]bool{} // by task
 	err = awaitMoves(ctx, timeout, func() (open []marathonapi.Move, done bool, err error) {
 		found, err = client.Moves(ctx, nil)
 		open = slices.DeleteFunc(found.Moves, func(one marathonapi.Move) bool { return !ours(one.AppID) })
+		for _, one := range open {
+			if !noted[one.TaskID] {
+				noted[one.TaskID] = true
+				client.NoteLostAddresses(ctx, notes, []marathonapi.Move{one})
+			}
+		}
 		return open, len(open) == 0 && !slices.ContainsFunc(found.Rebalancing, ours), err
 	})
 	if err != nil {

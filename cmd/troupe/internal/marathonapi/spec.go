@@ -54,6 +54,7 @@ type Mount struct {
 // PortMapping leads from a port of the host to one in the container.
 type PortMapping struct {
 	ContainerPort, HostPort int
+	HostIP                  string
 	Private                 bool
 }
 
