@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // A mirror copies a directory in several passes, each of which updates only the files that have changed. It keeps the content of
@@ -29,6 +30,8 @@ type mirror struct {
 	directory string
 	// room returns an error unless so many bytes may be written.
 	room func(size int64) error
+	// sender is set if the contents are on another host; see transfer.go.
+	sender *Sender
 
 	files   map[inode]*mirroredFile
 	entries []entry
@@ -85,9 +88,13 @@ func (m *mirror) update(ctx context.Context, source string, pausedAt time.Time) 
 		return err
 	}
 	for key, file := range m.files {
-		if file.pass != m.pass {
-			delete(m.files, key)
+		if file.pass == m.pass {
+			continue
+		}
+		if delete(m.files, key); m.sender == nil {
 			os.Remove(m.contentOf(file)) // Otherwise it is removed with the copy.
+		} else if file.id != 0 {
+			m.sender.out.write(&wire.TransferFrame{Kind: wire.TransferFrame_REMOVE, File: int64(file.id)}, nil) // The next write returns the error.
 		}
 	}
 	return nil

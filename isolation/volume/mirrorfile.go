@@ -27,6 +27,8 @@ type mirroredFile struct {
 	attributes map[string]string
 	// linkedAs is its first name in the finished tree.
 	linkedAs string
+	// sums describes the copy if it is on another host, in the order of the offsets.
+	sums []blockSum
 }
 
 type fileVersion struct {
@@ -99,6 +101,9 @@ func (m *mirror) updateFile(ctx context.Context, parent int, base string, stat *
 }
 
 func (m *mirror) copyContent(ctx context.Context, file *mirroredFile, source *os.File, stat *unix.Stat_t) error {
+	if m.sender != nil {
+		return m.sender.sendContent(ctx, file, source, stat.Size)
+	}
 	isNew := file.id == 0 || file.cloned // Emptying a clone would take as long as making it.
 	if isNew {
 		if file.cloned && !m.isLast() {
