@@ -191,7 +191,7 @@ func (a *Agent) Receive(ctx actors.Context, msg actors.Message) {
 	case *local.OperationUpdateRetryDue:
 		a.operationUpdateRetryDue(ctx, msg)
 
-	// Named volumes: volume.go, lastwrite.go
+	// Named volumes: volume.go, lastwrite.go, volumetransfer.go
 	case *local.DiskRecordsSynced:
 		a.diskRecordsSynced(ctx, msg)
 	case *local.SyncVolumesDue:
@@ -200,6 +200,10 @@ func (a *Agent) Receive(ctx actors.Context, msg actors.Message) {
 		a.lastWriteFound(ctx, msg)
 	case *wire.ChangeDiskRecords:
 		a.changeDiskRecords(ctx, msg)
+	case *wire.TransferVolume:
+		a.transferVolume(ctx, msg)
+	case *wire.TransferStatus:
+		a.transferProgressed(ctx, msg)
 
 	// The port table: ports.go
 	case *local.HostChanged:

@@ -62,6 +62,9 @@ type namedVolume struct {
 	// examined is the counter of the record when the files were last searched, and lastWrite the result; see lastwrite.go.
 	examined  uint64
 	lastWrite int64
+	// transfer is its present pass in a move, and progress the state of that pass; both are nil without a move.
+	transfer *wire.VolumeTransfer
+	progress *wire.TransferStatus
 }
 
 // adoptVolumes adds volumes that are on the disk, although the checkpoint lacks them.
@@ -89,6 +92,11 @@ func (a *Agent) indexVolumes(ctx actors.Context, created bool) {
 				v = &namedVolume{label: label, isNew: created}
 			}
 			next.Set(r.PersistenceID(), v)
+		}
+	}
+	for id, v := range a.volumes.byID.All() {
+		if v.transfer != nil && !next.Has(id) {
+			ctx.Send(a.checkpoint, &wire.TransferVolume{Volume: id})
 		}
 	}
 	a.volumes.byID = next
@@ -227,9 +235,11 @@ func (a *Agent) eachMount(visit func(*task, namedvolume.Mount)) {
 	}
 }
 
-// stopReplacedTasks kills the tasks whose writes nobody would read.
+// stopReplacedTasks kills the tasks whose writes would never be read, because their volume was replaced or is being moved.
 func (a *Agent) stopReplacedTasks(ctx actors.Context) {
-	isReplaced := func(found *wire.FoundVolume) bool { return found.GetRecord().GetState() == wire.DiskRecord_REPLACED }
+	isReplaced := func(found *wire.FoundVolume) bool {
+		return found.GetRecord().GetState() == wire.DiskRecord_REPLACED || found.GetRecord().GetMovingTo() != ""
+	}
 	if a.phase == recovering || a.phase == terminating || !slices.ContainsFunc(a.volumes.found, isReplaced) {
 		return
 	}
@@ -263,12 +273,12 @@ func (a *Agent) volumeReport() *wire.UpdateVolumes {
 	if len(a.volumes.found) == 0 {
 		return nil
 	}
-	return &wire.UpdateVolumes{Volumes: a.volumes.found}
+	return &wire.UpdateVolumes{Volumes: a.volumes.withTransfers()}
 }
 
 func (a *Agent) reportVolumes(ctx actors.Context) {
 	if a.phase == registered && a.volumes.reported {
-		ctx.Send(a.registration.master, &wire.UpdateVolumes{Volumes: a.volumes.found})
+		ctx.Send(a.registration.master, &wire.UpdateVolumes{Volumes: a.volumes.withTransfers()})
 	}
 }
 

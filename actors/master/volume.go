@@ -199,6 +199,7 @@ func (m *Master) reportCopies(ctx actors.Context, f *framework, request *wire.Ma
 			ctx.Send(m.agents.Get(change.AgentId).pid, &wire.ChangeDiskRecords{Changes: []*wire.RecordChange{change}})
 		}
 	}
+	m.passTransfers(ctx, request.Transfers, synced.Copies)
 	m.forgetRefusals(ctx)
 	for machine := range m.volumes.refused.Values() {
 		synced.Refused = append(synced.Refused, slices.DeleteFunc(slices.Clone(machine.copies), func(c *wire.VolumeCopy) bool { return !isOwn(c) })...)
@@ -210,10 +211,13 @@ func (m *Master) reportCopies(ctx actors.Context, f *framework, request *wire.Ma
 			synced.ConnectedAgents = append(synced.ConnectedAgents, id)
 		}
 	}
-	if m.agents.Len() <= maxListedHosts {
+	if m.agents.Len() <= maxListedHosts || request.WithRoom {
 		for a := range m.agents.All() {
 			synced.Hosts = append(synced.Hosts, &wire.VolumeHost{AgentId: a.id, Host: a.info.GetHostname(), Attributes: a.info.GetAttributes(), Domain: a.info.GetDomain()})
 		}
+	}
+	if request.WithRoom {
+		m.reportRoom(synced)
 	}
 	for id, u := range m.unreachable.All() {
 		if synced.Unreachable = append(synced.Unreachable, cmp.Or(u.host, id)); len(synced.Unreachable) == maxUnreachableHosts {

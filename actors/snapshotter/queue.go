@@ -181,6 +181,8 @@ func (s *Snapshotter) prepareVolumes(ctx actors.Context, j *job) (order *snapsho
 		switch {
 		case v == nil:
 			return nil, cmp.Or(s.survey.Error, "the volume "+name+" was deleted")
+		case v.Moving:
+			return nil, ""
 		case v.Problem != "":
 			return nil, v.Problem
 		}

@@ -48,6 +48,8 @@ type AgentConfig struct {
 	WorkDir string
 	// Volumes provides the archives of named volumes; optional.
 	Volumes Volumes
+	// Transfers sends the files of a volume to the agent that it is moved to, and authenticates that agent; optional.
+	Transfers http.Handler
 	// SecretTimes returns the latest received change of each secret, for a master that sends TokenDigest; optional.
 	SecretTimes func() map[string]int64
 	TokenDigest []byte
@@ -278,6 +280,8 @@ func (a *Agent) endpoints() endpoints {
 		{"/container-file", inside, "Reads or writes a file in a running container, with container_id=ID&path=PATH.", a.reads.File},
 		{"/volume-archive", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
 			"Reads the files of a named volume as a tar archive, or fills a new one with PUT: id=PERSISTENCE_ID.", a.archives.ServeHTTP},
+		{"/volume-transfer", access.Rule{}, "The files of a named volume, only for the agent that it is being moved to.",
+			cmp.Or(a.config.Transfers, http.NotFoundHandler()).ServeHTTP},
 		{snapshots.JobsPath, access.Rule{}, "POST makes the agent ask the leading master for a job of snapshots: id=ID.", a.startSnapshotJob},
 		{secretapi.TimesPath, access.Rule{}, "The times of the secrets that this agent has received, only for the leading master.",
 			secretapi.TimesHandler(a.config.SecretTimes, a.config.TokenDigest)},

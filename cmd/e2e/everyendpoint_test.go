@@ -133,6 +133,7 @@ var agentRequests = []endpointRequest{
 	{"GET", "/slave(1)/container-file?container_id=none&path=/a", "", http.StatusNotFound, ""},
 	{"GET", "/slave(1)/volume-archive", "", http.StatusBadRequest, ""},
 	{"POST", "/slave(1)/snapshot-jobs", "", http.StatusBadRequest, ""},
+	{"GET", "/slave(1)/volume-transfer", "", http.StatusForbidden, ""},
 	{"GET", "/slave(1)/secret-times", "", http.StatusForbidden, ""},
 	{"GET", "/slave(1)/image-digest", "", http.StatusBadRequest, ""},
 	{"GET", "/slave(1)/disk-usage", "", ok, ""},

@@ -40,6 +40,7 @@ var marathonRequests = []marathonRequest{
 	{"GET", "/v2/volumes/data", "", ok},
 	{"POST", "/v2/volumes/data::restore", `{"host": "none"}`, ok},
 	{"POST", "/v2/volumes/data@2::commit", "", http.StatusConflict}, // no agent has created it
+	{"POST", "/v2/volumes/data::move", `{"check": true}`, http.StatusConflict},
 	{"DELETE", "/v2/volumes/data", "", ok},
 	{"GET", "/v2/routes", "", http.StatusForbidden},            // only for load balancers
 	{"DELETE", "/v2/balancers/attic", "", http.StatusNotFound}, // none is missing

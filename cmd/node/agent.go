@@ -228,7 +228,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		Containers: containerizer, Volumes: containerizer.volumes, Heartbeat: options.Heartbeat, LogFile: options.LogFile, Pending: containerizer.Pending,
 		Counters: runtime.Counters, Gauges: n.agentGauges(metered), Timers: timers, Log: options.Log, Access: options.guard(),
 		Disk: checkpoint.Sandboxes{WorkDir: config.WorkDir}, WorkDir: config.WorkDir,
-		VerifyExecutor: executors.verify, StartSnapshotJob: jobs.Start,
+		VerifyExecutor: executors.verify, StartSnapshotJob: jobs.Start, Transfers: containerizer.transfers,
 		SecretTimes: storedSecrets.times.all, TokenDigest: config.SecretAccess.TokenDigest,
 		LaunchSteps: func(id *mesos.ContainerID) any { return containerizer.LaunchSteps(id) },
 		MemoryGroup: func(pid uint32) (string, uint64, error) { return cgroups.MemoryGroup(options.Cgroups.Hierarchy, pid) },

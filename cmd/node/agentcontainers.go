@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
+	"github.com/troupe-project/troupe/cmd/node/internal/volumetransfer"
 	"github.com/troupe-project/troupe/isolation/cgroups"
 	"github.com/troupe-project/troupe/isolation/check"
 	"github.com/troupe-project/troupe/isolation/checkpoint"
@@ -68,6 +69,14 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	if err := volumes.Recover(); err != nil {
 		options.Log.Error().Err(err).Msg("failed to clean up after an interrupted copy of a volume")
 	}
+	transfers := &volumetransfer.Worker{Volumes: volumes, Scheme: "http"}
+	if transfers.HTTP, err = options.TLS.HTTPClient(); err != nil {
+		return opened, nil, err
+	} else if options.TLS != nil {
+		transfers.Scheme = "https"
+	}
+	store.Transfer = transfers.Change
+	n.atStop(transfers.Stop)
 	options.Disk.Mounted = volumes.Limited
 	at := isolators.Options{
 		WorkDir: config.WorkDir, RuntimeDir: runtimeDir, GPU: gpus, Files: files, Resources: options.Resources, Cgroups: options.Cgroups,
@@ -155,7 +164,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	if dockerContainerizer != nil {
 		finders = append(finders, missingEngine(dockerContainerizer.Ping))
 	}
-	return containers{containerizer, volumes, finders, files.Images, config.GetSwitchUser(), store.Foreign, recovery, describe(isolation)}, metered, nil
+	return containers{containerizer, volumes, transfers, finders, files.Images, config.GetSwitchUser(), store.Foreign, recovery, describe(isolation)}, metered, nil
 }
 
 // checkedContainers is the containerizer for health checks, which ignore the pauses for copies of volumes.
@@ -219,9 +228,10 @@ func (o AgentOptions) place() func(shim int) error {
 // containers is the containerizer for the HTTP API.
 type containers struct {
 	*containerizers.Composing
-	volumes *volume.Mounts
-	finders []finder // for dependencies that are missing on the host
-	images  *image.Store
+	volumes   *volume.Mounts
+	transfers *volumetransfer.Worker
+	finders   []finder // for dependencies that are missing on the host
+	images    *image.Store
 	// switchUser: commands run as the user that they specify. Otherwise all commands run as the agent's user, as tasks
 	// do.
 	switchUser bool

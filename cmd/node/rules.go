@@ -48,6 +48,6 @@ var (
 		{From: kindMaster, Dialled: true, To: []string{agentName}, Messages: wireMessages("AgentRegistered", "AgentReregistered", "PingAgent", "DrainAgent",
 			"ShutdownAgent", "RunTask", "RunTaskGroup", "KillTask", "AcknowledgeStatusUpdate", "ShutdownExecutor", "ShutdownFramework",
 			"UpdateFramework", "FrameworkMessage", "ApplyOperation", "AcknowledgeOperationStatus", "ReconcileOperations",
-			"ChangeTable", "WithdrawalConfirmed", "ProbePort", "ChangeDiskRecords", "CloneRefused", "ChangePorts")},
+			"ChangeTable", "WithdrawalConfirmed", "ProbePort", "ChangeDiskRecords", "TransferVolume", "CloneRefused", "ChangePorts")},
 	}
 )

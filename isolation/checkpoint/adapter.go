@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/wire"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -52,6 +53,10 @@ func (a adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors
 		go s.syncDiskRecords(messenger, from, msg)
 	case *local.FindLastWrite:
 		go func() { messenger.Send(from, s.findLastWrite(msg.GetId())) }()
+	case *wire.TransferVolume:
+		if s.Transfer != nil {
+			s.Transfer(msg, func(status *wire.TransferStatus) { messenger.Send(from, status) })
+		}
 	case *local.StoreDrainConfig:
 		stored(msg.GetCorrelation(), func(b *batch, op *operation) { s.storeDrainConfig(b, op, msg) })
 	case *local.StoreDeparture:

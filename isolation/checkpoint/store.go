@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/process"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // Store manages the work directory of one agent.
@@ -27,6 +28,8 @@ type Store struct {
 	Exited []MesosExecutor
 	// CheckFolder is called with the persistence ID and the directory of a named volume before its use is recorded; it can be nil.
 	CheckFolder func(id, directory string) error
+	// Transfer replaces the transfer of a named volume without blocking; it can be nil.
+	Transfer func(msg *wire.TransferVolume, report func(*wire.TransferStatus))
 
 	stranded  []stranded // immutable
 	restoring sync.Mutex // held while data moves into a volume

@@ -387,7 +387,11 @@ func (m *Marathon) settle(s *framework.Session) {
 	m.updateReferences()
 	m.journal.Write(s)
 	m.sendServices(s)
-	m.volumes.link.Send(s, func() *wire.SyncVolumes { return &wire.SyncVolumes{Managed: m.volumes.Request()} })
+	m.volumes.link.Send(s, func() *wire.SyncVolumes {
+		managed := m.volumes.Request()
+		managed.WithRoom = m.needsRoom()
+		return &wire.SyncVolumes{Managed: managed}
+	})
 	m.wantOffers(s)
 	m.watchPriorities(s)
 	m.watchDemands(s)

@@ -131,7 +131,7 @@ func (m *Marathon) restartsTogether(a *app) bool {
 // stopNotice is the time in which load balancers can withdraw a member whose stop is granted. Marathon then kills it earlier.
 const stopNotice = 30 * time.Second
 
-// updateMembers requests the stops that an update needs now, and withdraws all others.
+// updateMembers requests the stops that an update or the move of a volume needs now, and withdraws all others.
 func (m *Marathon) updateMembers(s *framework.Session, a *app, members []*instance) {
 	var next []*instance
 	switch current := a.current(); {
@@ -143,13 +143,15 @@ func (m *Marathon) updateMembers(s *framework.Session, a *app, members []*instan
 	next = m.awaitPulls(s, a, next)
 	for _, i := range slices.Clone(a.instances) {
 		switch {
-		case !slices.Contains(next, i):
+		case !slices.Contains(next, i) && !m.isHeldByMove(i):
 			s.CancelStop(i.taskID)
-		case m.restartsTogether(a):
+		case m.restartsTogether(a) && slices.Contains(next, i):
 			m.decommission(s, i)
 		default:
 			s.StopMember(i.taskID, framework.StopOptions{Notice: stopNotice})
-			delete(a.set.unreached, i.record.GetMember())
+			if slices.Contains(next, i) {
+				delete(a.set.unreached, i.record.GetMember())
+			}
 			if !i.record.GetStopRequested() {
 				i.record.StopRequested = new(true)
 				m.keepInstance(i)

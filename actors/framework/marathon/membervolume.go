@@ -213,7 +213,7 @@ func (m *Marathon) checkMemberHosts(p *problems, c change) {
 		}
 		for _, g := range places {
 			if !set.GetMemberPolicy().GetShareHosts() && m.sees(g.Name) && slices.ContainsFunc(taken, func(other location) bool { return other.host == g.Host }) {
-				p.add("/members", "the volume %s is on %s, like that of another member; move it with `troupe volume backup` and `troupe volume restore`, %s",
+				p.add("/members", "the volume %s is on %s, like that of another member; move it with `troupe volume move`, %s",
 					g.Name, g.Host, sharingAdvice)
 			}
 			at, _ := m.locationOf(g)

@@ -150,6 +150,9 @@ func (i *instance) shownMove(s *framework.Session) *pb.Move {
 		move.State, move.Reason = "last", "it runs on every agent"
 	case !a.canMove():
 		move.State, move.Reason = "pinned", "it has a persistent or exclusive volume"
+		if names := volumeNames(i.definition()); len(names) > 0 {
+			move.Reason += "; `troupe volume move " + names[0] + "` takes it to another host"
+		}
 	case i.record.GetLeaving() == nil:
 		move.State = "movable"
 	case a.record.GetFailures() >= blockingFailures:

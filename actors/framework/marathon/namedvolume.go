@@ -40,6 +40,10 @@ type namedVolumes struct {
 	deferred []deferredCall
 	// switching contains the names on which no task starts, because a restore is being committed.
 	switching ordered.Map[string, actors.Timer]
+	// moves contains those that haven't switched yet, by ID.
+	moves ordered.Map[string, *volumeMove]
+	// rush is the number of further requests that may follow each other at once, because the apps of a move wait for records.
+	rush int
 	// failure is the error of the last request.
 	failure string
 }

@@ -100,6 +100,11 @@ func (m *Marathon) resumeVolumeCalls(s *framework.Session, failure string) {
 
 // applyVolumeChange returns the response to a request.
 func (m *Marathon) applyVolumeChange(s *framework.Session, msg *pb.ChangeVolume) actors.Message {
+	if msg.Kind == pb.ChangeVolume_MOVE {
+		return m.moveVolumes(s, msg)
+	} else if refused := m.refuseMoving(msg); refused != nil {
+		return refused
+	}
 	if i, _ := m.reclaimedInstance(withoutGeneration(msg.Id)); i != nil && msg.Kind == pb.ChangeVolume_USE {
 		if refused := m.reclaimAgain(i); refused != nil {
 			return refused
@@ -190,7 +195,7 @@ func (m *Marathon) createOnRequest(s *framework.Session, name, role string, disk
 		g = m.newVolume(s, name, role, pb.VolumeRecord_CURRENT, disk)
 	case g.Id == "":
 	case host != "" && host != g.Host && host != g.AgentId:
-		return nil, refuse(conflict, "Volume %s already exists on %s; `troupe volume backup` and `troupe volume restore` move it", name, g.Host)
+		return nil, refuse(conflict, "Volume %s already exists on %s; `troupe volume move` takes it to another host", name, g.Host)
 	case disk.GetSize() != g.Disk.GetSize():
 		return nil, refuse(conflict, "Volume %s already exists with another size; the definitions of its apps can change the size", name)
 	default:

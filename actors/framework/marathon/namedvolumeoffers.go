@@ -17,7 +17,6 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
-	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // No task holds a named volume, so every offer of its agent to its role contains it. Operations can be lost, so they are
@@ -224,13 +223,8 @@ func (m *Marathon) successor(name string) *pb.VolumeRecord {
 
 // separatesJob reports whether a lost volume on an agent would be apart from another volume of one of its jobs.
 func (m *Marathon) separatesJob(lost *pb.VolumeRecord, agentID string) bool {
-	shares := func(claim *wire.VolumeClaim) bool {
-		return slices.ContainsFunc(lost.Claims, func(own *wire.VolumeClaim) bool {
-			return own.FrameworkId == claim.FrameworkId && slices.ContainsFunc(own.Jobs, func(job string) bool { return slices.Contains(claim.Jobs, job) })
-		})
-	}
 	for g := range m.volumes.All {
-		if g != lost && g.State == pb.VolumeRecord_CURRENT && slices.ContainsFunc(g.Claims, shares) {
+		if g != lost && g.State == pb.VolumeRecord_CURRENT && sharesJob(g, lost) {
 			if other := m.successor(g.Name); !other.Lost && other.AgentId != "" && other.AgentId != agentID {
 				return true
 			}

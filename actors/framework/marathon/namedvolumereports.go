@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
@@ -64,7 +65,7 @@ func (m *Marathon) volumesSynced(s *framework.Session, msg actors.Message) {
 	} else if isGrowing { // Members are refused if a host is missing in the last report.
 		pause = hastyReports
 	}
-	v.link.WatchAfter(s, pause)
+	v.link.WatchAfter(s, min(pause, cmp.Or(m.advanceMoves(s), pause)))
 }
 
 // volumeEffects implements ledger.Scheduler for one turn.

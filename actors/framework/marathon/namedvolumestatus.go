@@ -26,6 +26,7 @@ func (m *Marathon) volumeStatus(s *framework.Session, g *pb.VolumeRecord, users 
 	}
 	if g.State == pb.VolumeRecord_CURRENT {
 		status.Apps, status.Backup = appIDs(users[g.Name]), backupOf(g.Name, users[g.Name])
+		status.Move = m.moveStatus(g)
 		if len(status.Apps) == 0 && status.Problem == "" {
 			status.Problem = cmp.Or(m.laterVolumeNote(g), m.suspensionNote(g.Name))
 		}
@@ -119,7 +120,7 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 		case first == nil:
 			first = g
 		case g.AgentId != first.AgentId:
-			return fmt.Sprintf("volume %s is on %s, and volume %s on %s; move one with `troupe volume backup` and `troupe volume restore`",
+			return fmt.Sprintf("volume %s is on %s, and volume %s on %s; `troupe volume move %[3]s --host=%[2]s` unites them",
 				first.Name, first.Host, g.Name, g.Host), ""
 		}
 	}

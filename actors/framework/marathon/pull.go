@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -27,6 +28,7 @@ type pulls struct {
 	request       *demand         // set while a pull waits for an offer
 	agents        map[string]bool // IDs of those that have completed a pull
 	full          map[string]bool // IDs of those that have failed to pull, and have no room for the new version
+	forMove       bool            // They bring the current images to the new host of a volume; see pullForMove.
 }
 
 // pull brings one image to one agent.
@@ -39,6 +41,7 @@ type pull struct {
 	task       *instance     // set while it is pullActive; not one of the app's instances
 	timer      actors.Timer  // ends pullWaiting and pullDelayed
 	delay      time.Duration // after the last failure
+	failure    string        // only for a move, which ends at the first one
 }
 
 type pullState int
@@ -63,9 +66,8 @@ func pullKey(definition *pb.App, on *agent) string {
 
 // awaitPulls returns those of the instances in kill that may stop now.
 func (m *Marathon) awaitPulls(s *framework.Session, a *app, kill []*instance) []*instance {
-	current := a.current()
-	updating := m.config.PullBeforeUpdate && current.GetInstances() > 0 && m.isDeploying(a.id())
-	if a.pulls != nil && (!updating || a.pulls.configuration != configurationOf(current)) {
+	current, updating := a.current(), m.pullsForUpdate(a)
+	if a.pulls != nil && (updating == a.pulls.forMove || a.pulls.configuration != configurationOf(current)) {
 		m.stopPulls(s, a)
 		a.pulls = nil
 	}
@@ -85,6 +87,10 @@ func (m *Marathon) awaitPulls(s *framework.Session, a *app, kill []*instance) []
 		return kill
 	}
 	return slices.DeleteFunc(kill, isOld)
+}
+
+func (m *Marathon) pullsForUpdate(a *app) bool {
+	return m.config.PullBeforeUpdate && a.current().GetInstances() > 0 && m.isDeploying(a.id())
 }
 
 // isOld reports whether the instance is running, and has to stop only because of its configuration.
@@ -232,6 +238,10 @@ func (m *Marathon) followPull(s *framework.Session, status *mesos.TaskStatus) (h
 	p.task = nil
 	m.markDirty(p.app.id())
 	switch end := termination.Of(status); {
+	case p.app.pulls.forMove && isImageError(p.definition, end):
+		p.enter(s, pullSkipped, 0)
+		p.failure = cmp.Or(status.GetMessage(), state.String())
+		return true
 	case p.agent != nil && isImageError(p.definition, end) && (p.tooSmall || end.GetCause() == termination.NoSpaceForImage) &&
 		!stateful(p.app.current()) && p.app.coverage == nil:
 		s.Log().Warn().Str("app", p.app.id()).Str("host", p.agent.host).Msg("failed to pull an image on an agent without room for the new version; continuing on other agents")

@@ -118,6 +118,7 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 		if volume := (&pb.VolumeRecord{}); decodes(volume) {
 			m.volumes.Add(volume)
 			m.indexVolume(volume)
+			m.followMove(s, volume)
 		}
 	case entry.Key == snapshots.DrillKey:
 		m.drill, m.ingress.ReadOnly = string(entry.Value), true

@@ -143,7 +143,7 @@ const usualRestore = time.Minute
 
 // restoreTrouble reports a generation that isn't committed. It is a notice, because Marathon can't know whether its client still runs.
 func (m *Marathon) restoreTrouble(s *framework.Session, g *pb.VolumeRecord) *trouble.Trouble {
-	if g.State != pb.VolumeRecord_RESTORING {
+	if g.State != pb.VolumeRecord_RESTORING || g.Move != nil {
 		return nil
 	}
 	began, _ := time.Parse(time.RFC3339, g.Since)

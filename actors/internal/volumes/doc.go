@@ -28,6 +28,8 @@
 //     instance runs. The agent refuses the later one (SecondCopy).
 //  9. At most one task of any framework has a writable mount of a volume with a single writer. The agent refuses the later task
 //     (IsSecondWriter), and a container starts only after all processes of the former writer have ended (isolation/volume).
+//  10. The last pass of a move reads a copy whose record names the target, so its agent runs no task on it. Tasks start on the target
+//     only after that record shows the switch (ledger/move.go).
 //
 // Crashes and older backups can interrupt a decision at three points:
 //

@@ -66,6 +66,8 @@ func (k Knowledge) refusal(c *wire.VolumeCopy) string {
 	switch {
 	case c.Unrecorded:
 		return ""
+	case r.MovingTo != "":
+		return beingMoved
 	case r.GetState() != wire.DiskRecord_CURRENT:
 		return "Marathon hasn't confirmed this copy"
 	case k.Wanted.GetSeen() != nil && !Supersedes(r, k.Wanted.Seen):

@@ -35,7 +35,7 @@ func Copy(r *wire.DiskRecord) *wire.DiskRecord {
 	return &wire.DiskRecord{
 		Id: r.Id, Name: r.Name, Generation: r.Generation, ClusterId: r.ClusterId, State: r.State, Decision: r.Decision,
 		Predecessors: r.Predecessors, Used: r.Used, Counter: r.Counter, Periods: r.Periods, LastUse: r.LastUse,
-		Writer: r.Writer, WriterVersion: r.WriterVersion, WriterLayout: r.WriterLayout,
+		Writer: r.Writer, WriterVersion: r.WriterVersion, WriterLayout: r.WriterLayout, MovingTo: r.MovingTo,
 	}
 }
 
@@ -43,7 +43,7 @@ func Copy(r *wire.DiskRecord) *wire.DiskRecord {
 func Equal(a, b *wire.DiskRecord) bool {
 	return a == b || a != nil && b != nil && a.Counter == b.Counter && a.LastUse == b.LastUse && a.Used == b.Used && a.Id == b.Id &&
 		a.Name == b.Name && a.Generation == b.Generation && a.ClusterId == b.ClusterId && a.State == b.State && a.Decision == b.Decision &&
-		a.Writer == b.Writer && a.WriterVersion == b.WriterVersion && a.WriterLayout == b.WriterLayout &&
+		a.Writer == b.Writer && a.WriterVersion == b.WriterVersion && a.WriterLayout == b.WriterLayout && a.MovingTo == b.MovingTo &&
 		slices.EqualFunc(a.Predecessors, b.Predecessors, func(a, b *wire.Predecessor) bool {
 			return a.Id == b.Id && a.Counter == b.Counter && a.LastUse == b.LastUse
 		}) &&
@@ -119,6 +119,8 @@ func LastPeriod(r *wire.DiskRecord) string {
 	return ""
 }
 
+const beingMoved = "it is being moved to another host"
+
 // RefusalOfMount is like Refusal, and also requires the data that the sender of a mount has seen. The disk may have been exchanged since.
 func RefusalOfMount(found *wire.FoundVolume, clusterID string, mount namedvolume.Mount) string {
 	if why := Refusal(found, clusterID); why != "" {
@@ -127,6 +129,8 @@ func RefusalOfMount(found *wire.FoundVolume, clusterID string, mount namedvolume
 	r := found.Record
 	seen := &wire.DiskRecord{Id: r.Id, Counter: mount.Counter, Periods: []*wire.UsePeriod{{Id: mount.Period}}}
 	switch {
+	case r.MovingTo != "":
+		return beingMoved
 	case r.Counter < mount.Counter:
 		return "it is older than the copy that was last used"
 	case r.Decision < mount.Decision, mount.Period != "" && !Contains(r, seen):

@@ -19,6 +19,7 @@ import (
 //	POST   /v2/volumes/NAME::restore adds a generation that isn't used yet: host, size, empty
 //	POST   /v2/volumes/ID::commit    makes that generation the current one, together with those in with=ID,ID
 //	POST   /v2/volumes/ID::use       makes a copy the current one: host, generation
+//	POST   /v2/volumes/NAME::move    moves it and those in with=NAME,NAME to another host: host, check
 //	DELETE /v2/volumes/ID            destroys a generation
 func (g *Gateway) volumes(w http.ResponseWriter, r *http.Request, path []string) {
 	if len(path) == 0 {
@@ -29,13 +30,16 @@ func (g *Gateway) volumes(w http.ResponseWriter, r *http.Request, path []string)
 	}
 	id, action, _ := strings.Cut("/"+strings.Join(path, "/"), "::")
 	change, methods := &pb.ChangeVolume{Id: id, Online: web.Query(r).Get("online") == "true"}, []string{http.MethodPost}
+	with := strings.FieldsFunc(web.Query(r).Get("with"), func(c rune) bool { return c == ',' })
 	switch action {
 	case "":
 		methods = []string{http.MethodGet, http.MethodPut, http.MethodDelete}
 	case "restore":
 		change.Kind = pb.ChangeVolume_RESTORE
 	case "commit":
-		change.Kind, change.With = pb.ChangeVolume_COMMIT, strings.FieldsFunc(web.Query(r).Get("with"), func(c rune) bool { return c == ',' })
+		change.Kind, change.With = pb.ChangeVolume_COMMIT, with
+	case "move":
+		change.Kind, change.With = pb.ChangeVolume_MOVE, with
 	case "use":
 		change.Kind = pb.ChangeVolume_USE
 	default:
@@ -51,6 +55,9 @@ func (g *Gateway) volumes(w http.ResponseWriter, r *http.Request, path []string)
 		if found, ok := gateway.Ask[*pb.VolumesFound](g.API, w, r, &pb.FindVolumes{Id: id}); ok {
 			web.Value(w, http.StatusOK, object{"volume": volumeJSON(found.Volumes[0])})
 		}
+		return
+	case change.Kind == pb.ChangeVolume_MOVE:
+		g.moveVolumes(w, r, change)
 		return
 	case change.Kind != pb.ChangeVolume_COMMIT && !g.readVolume(w, r, change):
 		return
@@ -74,11 +81,29 @@ func (g *Gateway) readVolume(w http.ResponseWriter, r *http.Request, change *pb.
 		Empty      bool
 		Generation int32
 	}
-	ok := g.read(w, r, func(body []byte) error {
-		decoder := json.NewDecoder(bytes.NewReader(body))
-		decoder.DisallowUnknownFields()
-		return decoder.Decode(&settings)
-	})
+	ok := g.readStrictly(w, r, &settings)
 	change.Host, change.Size, change.Empty, change.Generation = settings.Host, settings.Size, settings.Empty, settings.Generation
 	return ok
+}
+
+func (g *Gateway) readStrictly(w http.ResponseWriter, r *http.Request, settings any) bool {
+	return g.read(w, r, func(body []byte) error {
+		decoder := json.NewDecoder(bytes.NewReader(body))
+		decoder.DisallowUnknownFields()
+		return decoder.Decode(settings)
+	})
+}
+
+func (g *Gateway) moveVolumes(w http.ResponseWriter, r *http.Request, change *pb.ChangeVolume) {
+	var settings struct {
+		Host  string
+		Check bool
+	}
+	if !g.readStrictly(w, r, &settings) {
+		return
+	}
+	change.Host, change.Check = settings.Host, settings.Check
+	if found, ok := gateway.Ask[*pb.VolumesFound](g.API, w, r, change); ok {
+		web.Value(w, http.StatusOK, object{"volumes": web.Convert(found.Volumes, volumeJSON)})
+	}
 }

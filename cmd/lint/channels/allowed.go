@@ -21,16 +21,17 @@ var allowed = map[string]string{
 	"cluster/standby/front.go":                  "passes requests to the leading instance of a service",
 
 	// Bulk data, and values that must not be recorded.
-	"cluster/api/internal/snapshotapi/runner.go": "notifies an agent of a snapshot job, which contains keys",
-	"cluster/api/internal/services/call.go":      "saves the state of schedulers, and reads the definitions of those of version 0.2.0",
-	"cluster/imagestore/client.go":               "downloads pushed images from the masters",
-	"cluster/imagestore/nodes.go":                "authenticates another master for the replication of images",
-	"cluster/imagestore/replication.go":          "replicates pushed images between masters",
-	"cluster/invitation/client.go":               "joins a host, which has no certificate yet",
-	"cluster/invitation/masters.go":              "replicates invitations and joined hosts between masters",
-	"cluster/secretstore/client.go":              "gets the values of secrets",
-	"cmd/node/internal/snapshotjobs/images.go":   "copies pushed images to and from snapshots",
-	"cmd/node/internal/snapshotjobs/worker.go":   "claims snapshot jobs, which contain keys, and reports their results",
+	"cluster/api/internal/snapshotapi/runner.go":         "notifies an agent of a snapshot job, which contains keys",
+	"cluster/api/internal/services/call.go":              "saves the state of schedulers, and reads the definitions of those of version 0.2.0",
+	"cluster/imagestore/client.go":                       "downloads pushed images from the masters",
+	"cluster/imagestore/nodes.go":                        "authenticates another master for the replication of images",
+	"cluster/imagestore/replication.go":                  "replicates pushed images between masters",
+	"cluster/invitation/client.go":                       "joins a host, which has no certificate yet",
+	"cluster/invitation/masters.go":                      "replicates invitations and joined hosts between masters",
+	"cluster/secretstore/client.go":                      "gets the values of secrets",
+	"cmd/node/internal/volumetransfer/volumetransfer.go": "fetches the files of a volume that moves to this agent",
+	"cmd/node/internal/snapshotjobs/images.go":           "copies pushed images to and from snapshots",
+	"cmd/node/internal/snapshotjobs/worker.go":           "claims snapshot jobs, which contain keys, and reports their results",
 
 	// Decisions about the HTTP request of a user, which no actor receives before it is authorized.
 	"cluster/access/limited.go":               "exchanges the list of limited users with the leading master",

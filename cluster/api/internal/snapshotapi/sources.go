@@ -94,7 +94,7 @@ func (s *Server) surveyVolumes(ctx context.Context) *snapshots.Surveyed {
 			Name: v.Name, Generation: v.Generation, PersistenceId: v.PersistenceId, Agent: &snapshots.Agent{Id: v.AgentId, Host: v.Host}, Size: v.Size,
 			Apps: v.Apps, Created: created.Unix(), Policy: policyOf(v.Backup), Unused: !v.Used,
 		}
-		if v.State != "ready" || !v.Available {
+		if volume.Moving = v.State == "ready" && v.Move != nil && v.Move.State != "failed"; !volume.Moving && (v.State != "ready" || !v.Available) {
 			volume.Problem = cmp.Or(v.Problem, "volume "+v.Name+" is not available on "+v.Host)
 		}
 		survey.Volumes = append(survey.Volumes, volume)

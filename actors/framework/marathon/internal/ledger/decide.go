@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
@@ -177,7 +178,7 @@ func (l *Ledger) Choose(s Scheduler, g *Entry) {
 	if r := l.found(g).GetRecord(); r != nil {
 		g.Seen = r
 	}
-	g.Decision, l.confirmed[g.Name] = decision, true
+	g.Decision, g.Move, g.MoveFailure, l.confirmed[g.Name] = decision, nil, "", true
 	l.promote(s, g, Replaced)
 	for _, other := range l.Of(g.Name) {
 		if other.State == Copy || other.State == Replaced {
@@ -245,6 +246,7 @@ func (l *Ledger) wantedRecord(g *Entry) *wire.DiskRecord {
 	switch {
 	case g.State == Current && (r == nil || continues(r, g)) && !isRetired(g):
 		next.State, next.Decision, next.Predecessors = wire.DiskRecord_CURRENT, g.Decision, g.Predecessors
+		next.MovingTo = l.closedFor(g)
 	case g.State == Restoring:
 		next.State = wire.DiskRecord_RESTORING
 	case r == nil || !isSettled:
@@ -271,13 +273,16 @@ func (l *Ledger) Request() *wire.ManagedVolumes {
 		if next := l.wantedRecord(g); next != nil {
 			request.Changes = append(request.Changes, &wire.RecordChange{AgentId: g.AgentId, Expected: l.found(g).Record, Record: next})
 		}
+		if pass := l.transfer(g); pass != nil {
+			request.Transfers = append(request.Transfers, pass)
+		}
 		if g.AgentId != "" && !g.Present && g.State != Deleted && !slices.Contains(request.MissingAgents, g.AgentId) {
 			request.MissingAgents = append(request.MissingAgents, g.AgentId)
 		}
 		if g.State == Current {
 			request.Wanted = append(request.Wanted, &wire.WantedVolume{
-				Name: g.Name, Id: g.Id, AgentId: g.AgentId, Decision: g.Decision, Size: g.Disk.GetSize(), Problem: l.dispute(g), Seen: intendedOrNil(g),
-				AwaitedHosts: l.AwaitedHosts(g), SingleWriter: g.Disk.GetSingleWriter(),
+				Name: g.Name, Id: g.Id, AgentId: g.AgentId, Decision: g.Decision, Size: g.Disk.GetSize(), Problem: cmp.Or(l.dispute(g), l.moving(g)),
+				Seen: intendedOrNil(g), AwaitedHosts: l.AwaitedHosts(g), SingleWriter: g.Disk.GetSingleWriter(),
 			})
 		}
 	}

@@ -30,7 +30,7 @@ func (l *Ledger) State(g *Entry) string {
 		return strings.ToLower(g.State.String())
 	case !g.Created, g.Present && !g.Used && l.recording(g) != "":
 		return "creating"
-	case !g.Present, l.damage(g) != "", l.report != nil && l.dispute(g) != "":
+	case !g.Present, l.damage(g) != "", l.report != nil && l.dispute(g) != "", l.formerPlace(g) != nil && !l.formerPlace(g).Present:
 		return "unavailable"
 	}
 	return "ready"
@@ -107,7 +107,7 @@ func (l *Ledger) Obstacle(g *Entry) string {
 	case !g.Present:
 		return fmt.Sprintf("volume %s is on %s, which is not available or has lost it. If it won't return, %s%s", g.Name, g.Host, restoreAdvice(g), l.alternatives(g))
 	}
-	for _, obstacle := range []func(*Entry) string{l.damage, l.dispute, l.recording} {
+	for _, obstacle := range []func(*Entry) string{l.damage, l.dispute, l.moving, l.recording} {
 		if why := obstacle(g); why != "" {
 			return why
 		}

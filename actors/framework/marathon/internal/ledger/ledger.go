@@ -55,6 +55,8 @@ type Ledger struct {
 	counted map[string]time.Time
 	// written contains the names of volumes by the app that has last written to them.
 	written map[string][]string
+	// lastPasses contains the held moves by the UUIDs of their targets. The value is the ID of the last pass, once the source is closed.
+	lastPasses map[string]string
 }
 
 // Scheduler carries out the effects of a change.
@@ -253,6 +255,12 @@ func (l *Ledger) Returning() []string { return l.report.GetReturning() }
 
 // Hosts returns all registered agents; nil if they are unknown or too many.
 func (l *Ledger) Hosts() []*wire.VolumeHost { return l.report.GetHosts() }
+
+// DiskQuota returns the megabytes that a top-level role may still reserve, if the last report was requested with the room.
+func (l *Ledger) DiskQuota(role string) (left int64, isLimited bool) {
+	quota := ordered.First(l.report.GetQuotas(), func(quota *wire.DiskQuota) bool { return quota.Role == role })
+	return quota.GetLeft(), quota != nil
+}
 
 // absent returns the hosts that may have unknown volumes. The master can give up waiting for them long before ReturnTimeout.
 func (l *Ledger) absent() []string { return slices.Concat(l.Returning(), l.report.GetUnreachable()) }

@@ -65,6 +65,7 @@ func (l *Ledger) Observe(s Scheduler, report *wire.VolumesSynced) {
 		if g := l.Current(name); g != nil {
 			l.confirmed[name] = l.confirmed[name] || len(l.Tasks(g)) > 0 || len(l.absent()) == 0
 			l.claim(s, g, claims[name])
+			l.finishMove(s, g)
 			if app := g.Seen.GetWriter(); app != "" {
 				l.written[app] = append(l.written[app], name)
 			}
