@@ -82,7 +82,8 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	}
 	second := "--snapshot=" + c.lastSnapshotOf("shop/data") // Each restored generation can get a later one.
 
-	c.succeeds("(?s)newer snapshots exist.*ready on host2, generation 2", "volume", "restore", "shop/data", "--snapshot="+first, "--host=host2")
+	c.succeeds("(?s)this drops what was written to /shop/data on host1 .*`troupe volume move /shop/data --host=host2`.*newer snapshots exist.*ready on host2, generation 2",
+		"volume", "restore", "shop/data", "--snapshot="+first, "--host=host2")
 	rows("xx")
 	c.await(`/shop/data@1 +replaced +host1`, "volume", "list")
 	c.fails("frees space only on host2", "volume", "restore", "shop/data", "--snapshot=latest", "--discard_current", "--host=host1", "--yes")

@@ -14,21 +14,31 @@ import (
 
 // Volume is one generation of a named volume, as /v2/volumes shows it.
 type Volume struct {
-	ID            string   `json:"id"`
-	Name          string   `json:"name"`
-	Generation    int      `json:"generation"`
-	State         string   `json:"state"`
-	Available     bool     `json:"available"`
-	Host          string   `json:"host"`
-	AgentID       string   `json:"agentId"`
-	PersistenceID string   `json:"persistenceId"`
-	Size          int64    `json:"size"`
-	Apps          []string `json:"apps"`
-	CreatedAt     string   `json:"createdAt"`
-	Problem       string   `json:"problem"`
-	Restored      bool     `json:"restored"`
-	LastUsedAt    string   `json:"lastUsedAt"`
-	Lost          bool     `json:"lost,omitempty"`
+	ID            string      `json:"id"`
+	Name          string      `json:"name"`
+	Generation    int         `json:"generation"`
+	State         string      `json:"state"`
+	Available     bool        `json:"available"`
+	Host          string      `json:"host"`
+	AgentID       string      `json:"agentId"`
+	PersistenceID string      `json:"persistenceId"`
+	Size          int64       `json:"size"`
+	Apps          []string    `json:"apps"`
+	CreatedAt     string      `json:"createdAt"`
+	Problem       string      `json:"problem"`
+	Restored      bool        `json:"restored"`
+	LastUsedAt    string      `json:"lastUsedAt"`
+	Lost          bool        `json:"lost,omitempty"`
+	Move          *VolumeMove `json:"move,omitempty"`
+}
+
+// VolumeMove is the present move of a volume, or the last one if it has failed.
+type VolumeMove struct {
+	State      string  `json:"state"`
+	Host       string  `json:"host"`
+	Text       string  `json:"text"`
+	Bytes      float64 `json:"bytes"`
+	TotalBytes float64 `json:"totalBytes"`
 }
 
 // IsCurrent reports whether tasks use this generation.
@@ -115,9 +125,30 @@ func (c Client) CommitOnlineRestore(ctx context.Context, id string, others ...st
 	return c.callVolume(ctx, http.MethodPost, id, "::commit?"+query.Encode(), nil)
 }
 
+// MoveVolumes begins to move volumes, or only checks this. Without a host, Marathon chooses others. The result includes the volumes that
+// move with them.
+func (c Client) MoveVolumes(ctx context.Context, names []string, host string, check bool) ([]Volume, error) {
+	for _, name := range names {
+		if err := checkVolumeID(name); err != nil {
+			return nil, err
+		}
+	}
+	var found struct{ Volumes []Volume }
+	path := "/v2/volumes" + escaped(names[0]) + "::move?" + url.Values{"with": {strings.Join(names[1:], ",")}}.Encode()
+	err := c.Call(ctx, http.MethodPost, path, map[string]any{"host": host, "check": check}, &found)
+	return found.Volumes, cmp.Or(c.Unsupported(err, "can't move volumes"), err)
+}
+
+func checkVolumeID(id string) error {
+	if appid.Absolute(id) == "/" || strings.ContainsAny(id, ":,") {
+		return cli.UsageError{Err: fmt.Errorf("invalid volume name %q", id)}
+	}
+	return nil
+}
+
 func (c Client) callVolume(ctx context.Context, method, id, action string, body any) (Volume, error) {
-	if appid.Absolute(id) == "/" || strings.Contains(id, ":") {
-		return Volume{}, cli.UsageError{Err: fmt.Errorf("invalid volume name %q", id)}
+	if err := checkVolumeID(id); err != nil {
+		return Volume{}, err
 	}
 	var found struct{ Volume Volume }
 	err := c.Call(ctx, method, "/v2/volumes"+escaped(id)+action, body, &found)

@@ -179,7 +179,7 @@ func newRestoreCommand() *cobra.Command {
 		Use:   "restore NAME FILE | restore NAME --snapshot=latest | restore NAME --empty",
 		Short: "Replace a volume by a new one with the files of an archive or a snapshot",
 		Long: `Fill a new generation of a volume from a tar archive, which can be compressed with gzip. FILE can be - for standard input. With
---host, this moves the volume and its apps, even if its former host is lost.
+--host, the apps continue on that host, even if the former one is lost. "troupe volume move" takes the present files there.
 
 The apps use the new generation once it is complete. The former one is kept as NAME@GENERATION, and "troupe volume use" returns
 to it. While a task runs on the volume, the restore of an archive is refused. With --snapshot, the apps run until the
@@ -199,7 +199,7 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 	command.Flags().BoolVar(&o.together, "together", false, "with --snapshot, also return the other volumes of its apps to that moment, except live ones")
 	command.Flags().BoolVar(&o.alone, "alone", false, "with --snapshot, leave the other volumes of its apps as they are")
 	command.Flags().BoolVar(&o.discard, "discard_current", false, "with --snapshot, stop the apps and delete the present files first, if the disk has no room for both")
-	command.Flags().BoolVarP(&o.yes, "yes", "y", false, "confirm --discard_current, or a snapshot of another volume or of an emptied one")
+	command.Flags().BoolVarP(&o.yes, "yes", "y", false, "confirm --discard_current, or a snapshot of another volume, of an emptied one or for another host")
 	empty := command.Flags().Bool("empty", false, "use no archive; the first task fills the volume from its image")
 	detach := set.Bool("detach", false, "don't wait until the apps of the volume run again")
 	timeout := set.Duration("timeout", 10*time.Minute, "how long to wait for the apps without progress; 0: no limit")
@@ -280,7 +280,7 @@ func RestoreArchive(ctx context.Context, marathon marathonapi.Client, name strin
 // restoreVolume adds a generation, fills it unless the archive is nil, and makes it the current one.
 func (c client) restoreVolume(ctx context.Context, name string, settings marathonapi.VolumeSettings, archive io.Reader) (marathonapi.Volume, error) {
 	settings.Empty = archive == nil
-	volume, err := c.BeginRestore(ctx, name, settings)
+	volume, err := c.afterMove(ctx, func() (marathonapi.Volume, error) { return c.BeginRestore(ctx, name, settings) })
 	if err != nil {
 		return volume, err
 	}

@@ -55,6 +55,10 @@ func printVolumes(out io.Writer, volumes []listedVolume) error {
 	for _, v := range volumes {
 		if v.Problem != "" {
 			fmt.Fprintln(out, cli.Printable(v.Problem))
+		} else if v.Move != nil && v.Move.State == "failed" {
+			fmt.Fprintln(out, cli.Printable(v.Move.Text))
+		} else if v.Move != nil {
+			fmt.Fprintln(out, cli.Printable("volume "+v.Name+" is being moved: "+v.Move.Text))
 		}
 	}
 	return err

@@ -55,6 +55,9 @@ func (c client) restoreChosen(ctx context.Context, out io.Writer, name string, s
 		fmt.Fprintln(out, "restoring the", snapshot.Describe(r.Snapshot))
 	}
 	warnOfSecrets(ctx, out, leader, users, restores)
+	if err := c.confirmDrop(ctx, out, name, settings.Host, o.yes); err != nil {
+		return nil, err
+	}
 	if o.choice == "latest" {
 		volumes, err := c.Volumes(ctx)
 		if err != nil {
@@ -246,7 +249,7 @@ func (c client) fill(ctx context.Context, name string, settings marathonapi.Volu
 			return marathonapi.Volume{}, fmt.Errorf("%w\n%s was not changed", err, cli.Printable(current.Name))
 		}
 	}
-	volume, err := c.BeginOnlineRestore(ctx, name, settings)
+	volume, err := c.afterMove(ctx, func() (marathonapi.Volume, error) { return c.BeginOnlineRestore(ctx, name, settings) })
 	if err != nil {
 		return volume, err
 	}

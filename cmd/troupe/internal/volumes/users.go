@@ -55,6 +55,8 @@ func (r *volumeUser) explain(ctx context.Context, failed *launchError) string {
 type beforeRestore struct {
 	volumes []marathonapi.Volume
 	apps    []restoreplan.App
+	// isMove means that the files are the same afterwards.
+	isMove bool
 }
 
 func (c client) readBeforeRestore(ctx context.Context) (before beforeRestore, err error) {
@@ -96,7 +98,11 @@ func (c client) awaitUsers(ctx context.Context, timeout time.Duration, out, warn
 			}
 		}
 		if failed, is := errors.AsType[*launchError](err); is {
-			return cli.NotRunning(errors.New(r.explain(ctx, failed) + "\n" + cli.Printable(undoAdvice(users, before.volumes, restored, now))))
+			advice := undoAdvice(users, before.volumes, restored, now)
+			if before.isMove {
+				advice = moveBackAdvice(before.volumes, restored[max(0, slices.IndexFunc(restored, func(v marathonapi.Volume) bool { return slices.Contains(v.Apps, r.id) }))])
+			}
+			return cli.NotRunning(errors.New(r.explain(ctx, failed) + "\n" + cli.Printable(advice)))
 		} else if err != nil {
 			return err
 		} else if waiting != "" {

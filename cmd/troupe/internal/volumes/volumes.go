@@ -87,7 +87,7 @@ func NewCommand() *cobra.Command {
 A restore adds a generation. The one that it replaces is kept as NAME@GENERATION, for backup, use and delete.`,
 	}
 	parent.AddCommand(newListCommand(), newCreateCommand(), newBackupCommand(), newRestoreCommand(),
-		newUseCommand(), newDeleteCommand(), newPruneCommand())
+		newMoveCommand(), newUseCommand(), newDeleteCommand(), newPruneCommand())
 	return parent
 }
 

@@ -1,0 +1,195 @@
+package volumes
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/units"
+)
+
+func newMoveCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "move NAME...",
+		Short: "Move volumes and their apps to another host",
+		Long: `Move volumes to another host, together with their apps and jobs, and the other volumes of these. The agents copy the files while the
+apps run. Then all tasks on the volumes stop, the changes are copied, and the apps start on the new host.
+
+The cluster carries out the move, so it continues if this command is interrupted. Repeat the command to follow it. If it fails, the apps
+continue on their former host. The former copy is kept as NAME@GENERATION.`,
+		Example: `  troupe volume move shop/data --host=host2
+  troupe volume move shop/data blog/data --check`,
+		Args: cli.Arguments(1, cli.Any, "a volume name"),
+	}
+	set := flags.On(command.Flags())
+	c := defineClient(set)
+	host := command.Flags().String("host", "", "new host, or the ID of its agent (default: another one with room for the volumes and their apps)")
+	check := set.Bool("check", false, "only check that all volumes can move, and print their new hosts")
+	yes := command.Flags().BoolP("yes", "y", false, "don't ask before an app leaves files on its host")
+	detach := set.Bool("detach", false, "don't wait for the move")
+	timeout := set.Duration("timeout", 10*time.Minute, "how long to wait for the apps without progress after the move; 0: no limit")
+	command.ValidArgsFunction = c.complete
+	command.RunE = func(command *cobra.Command, names []string) error {
+		ctx, out, warnings := command.Context(), command.OutOrStdout(), command.ErrOrStderr()
+		if err := c.checkHost(ctx, *host); err != nil {
+			return cli.ForScripts(err)
+		}
+		volumes, err := c.MoveVolumes(ctx, names, *host, true)
+		if err != nil {
+			return cli.ForScripts(err)
+		}
+		if c.warnOfLeftFiles(ctx, warnings, volumes) && !*check && !*yes {
+			if err := terminal.Confirm("Move the apps without these files?"); err != nil {
+				return err
+			}
+		}
+		var before beforeRestore
+		if !*check {
+			if before, err = c.readBeforeRestore(ctx); err != nil {
+				return cli.ForScripts(err)
+			}
+			before.isMove = true
+			if volumes, err = c.MoveVolumes(ctx, names, *host, false); err != nil {
+				return cli.ForScripts(err)
+			}
+		}
+		for _, volume := range volumes {
+			fmt.Fprintln(out, cli.Printable(volume.Name+": "+describeMove(volume)))
+		}
+		if *check || *detach {
+			return nil
+		}
+		return cli.ForScripts(c.followMoves(ctx, *timeout, out, warnings, before, volumes))
+	}
+	return command
+}
+
+func describeMove(volume marathonapi.Volume) string {
+	switch {
+	case volume.Move == nil:
+		return "already on " + volume.Host
+	case volume.Move.State == "possible":
+		return "can move from " + volume.Host + " to " + volume.Move.Host
+	case volume.Move.State == "switching":
+		return "moving to " + volume.Move.Host
+	}
+	return "moving from " + volume.Host + " to " + volume.Move.Host
+}
+
+// warnOfLeftFiles names the paths of the host to which the apps of a planned move write, and reports whether there are any.
+func (c client) warnOfLeftFiles(ctx context.Context, warnings io.Writer, planned []marathonapi.Volume) bool {
+	var found bytes.Buffer
+	for _, volume := range planned {
+		if volume.Move != nil && volume.Move.State == "possible" {
+			c.warnOfHostPaths(ctx, &found, volume)
+		}
+	}
+	n, _ := found.WriteTo(warnings)
+	return n > 0
+}
+
+// followMoves waits for the end of all moves, and then for the apps of those that have succeeded.
+func (c client) followMoves(ctx context.Context, timeout time.Duration, out, warnings io.Writer, before beforeRestore, volumes []marathonapi.Volume) (failed error) {
+	var moved []marathonapi.Volume
+	for _, volume := range slices.DeleteFunc(volumes, func(v marathonapi.Volume) bool { return v.Move == nil }) {
+		now, err := c.awaitMove(ctx, volume)
+		if ctx.Err() != nil {
+			return fmt.Errorf("%w\nThe move continues; repeat the command to follow it", err)
+		} else if err == nil {
+			fmt.Fprintln(out, now)
+			moved = append(moved, now)
+		}
+		failed = errors.Join(failed, err, c.printKept(ctx, out, volume.Name))
+	}
+	for len(moved) > 0 { // awaitUsers expects the volumes of one host.
+		isElsewhere := func(v marathonapi.Volume) bool { return v.AgentID != moved[0].AgentID }
+		failed = errors.Join(failed, c.awaitUsers(ctx, timeout, out, warnings, before, slices.DeleteFunc(slices.Clone(moved), isElsewhere)))
+		moved = slices.DeleteFunc(slices.Clone(moved), func(v marathonapi.Volume) bool { return !isElsewhere(v) })
+	}
+	return failed
+}
+
+// awaitMove returns the new generation of a volume. It outlasts a failover of Marathon.
+func (c client) awaitMove(ctx context.Context, volume marathonapi.Volume) (marathonapi.Volume, error) {
+	var doing atomic.Pointer[string]
+	doing.Store(&volume.Move.Text)
+	defer cli.ShowActivity(func() string { return cli.Printable(volume.Name + ": " + *doing.Load()) })()
+	for progressed := time.Now(); sleep.For(ctx, marathonapi.PollInterval); {
+		now, err := c.Volume(ctx, volume.Name)
+		switch move := now.Move; {
+		case cli.IsNotFound(err):
+			return now, err
+		case err != nil:
+		case move == nil && now.Host == volume.Move.Host && (now.PersistenceID != volume.PersistenceID || volume.Move.State == "switching"):
+			return now, nil
+		case move == nil:
+			return now, cli.Refused(errors.New(cli.Printable("the move of " + now.Name + " was canceled; the volume is on " + now.Host)))
+		case move.State == "failed":
+			return now, errors.New(cli.Printable(move.Text + "\n" + now.Name + " stays on " + now.Host))
+		case move.State == "switching":
+			doing.Store(&move.Text)
+			err = cli.NotRunning(errors.New(cli.Printable(cmp.Or(move.Text, now.Problem))))
+		default:
+			if progressed = time.Now(); move.Bytes > 0 {
+				move.Text += fmt.Sprintf(", %s of %s", units.FormatSize(int64(move.Bytes)), units.FormatSize(int64(move.TotalBytes)))
+			}
+			doing.Store(&move.Text)
+		}
+		if err != nil && time.Since(progressed) > volumeTimeout {
+			return now, fmt.Errorf("%w\nThe move may still finish; repeat the command to follow it", err)
+		}
+	}
+	return volume, context.Cause(ctx)
+}
+
+// moveBackAdvice returns the next step for an app that doesn't run after a move.
+func moveBackAdvice(before []marathonapi.Volume, moved marathonapi.Volume) string {
+	advice := moved.Name + " is on " + moved.Host + " with all its data. Fix the app"
+	if at := slices.IndexFunc(before, func(v marathonapi.Volume) bool { return v.ID == moved.Name && v.Host != moved.Host }); at >= 0 {
+		advice += ", or move it back with `" + text.ShellLine("troupe", "volume", "move", moved.Name, "--host="+before[at].Host) + "`"
+	}
+	return advice
+}
+
+// afterMove repeats a request while its volume is being moved.
+func (c client) afterMove(ctx context.Context, request func() (marathonapi.Volume, error)) (marathonapi.Volume, error) {
+	volume, err := request()
+	if rest.CodeOf(err) == calls.CodeVolumeMoving {
+		reason := cli.Printable(err.Error())
+		defer c.showActivity(func() string { return reason })()
+	}
+	for rest.CodeOf(err) == calls.CodeVolumeMoving && sleep.For(ctx, time.Second) {
+		volume, err = request()
+	}
+	return volume, err
+}
+
+// confirmDrop warns if a snapshot would take a working volume to another host, which a move does without a loss.
+func (c client) confirmDrop(ctx context.Context, out io.Writer, name, host string, yes bool) error {
+	current, err := c.Volume(ctx, name)
+	if err != nil || current.State != "ready" || !current.Available || slices.Contains([]string{"", current.Host, current.AgentID}, host) {
+		return nil // The restore reports an error itself.
+	}
+	fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: this drops what was written to %s on %s after the snapshot; `%s` keeps it",
+		current.Name, current.Host, text.ShellLine("troupe", "volume", "move", current.Name, "--host="+host))))
+	if yes {
+		return nil
+	}
+	return terminal.Confirm("Restore the snapshot anyway?")
+}
