@@ -49,10 +49,10 @@ func portsOfTask(task *mesos.Task, host *routing.HostReport) (ports []routing.Ap
 			clients = routing.AccessHost
 		case host != nil && !host.GetHasFirewall() && routing.ListsPort(task.Labels, routing.ProtectedPortsLabel, mapping.GetHostPort()):
 			clients = routing.AccessProtected
+		case (host.GetHasFirewall() || host.GetClosesPrivatePorts()) && routing.ListsPort(task.Labels, routing.PrivatePortsLabel, mapping.GetHostPort()):
+			clients = routing.AccessCluster
 		case !host.GetHasFirewall():
 			clients = routing.AccessAnyone
-		case routing.ListsPort(task.Labels, routing.PrivatePortsLabel, mapping.GetHostPort()):
-			clients = routing.AccessCluster
 		}
 		if published[number] == "" || clients != routing.AccessHost { // The port can have mappings for both protocols.
 			published[number] = clients

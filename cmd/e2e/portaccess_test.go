@@ -66,7 +66,7 @@ func TestWhoReachesPorts(t *testing.T) {
 	define("/prod/fixed", bridge, false, 31005)
 	c.await("1 of 1", "app show /prod/fixed")
 	c.expect(0, "", "app run /prod/db --port=80 --cpus=0.1 --mem=32 --image="+image)
-	c.await("open only to the cluster's hosts, because its host has a firewall; closed to confined apps of other groups",
+	c.await("open only to the cluster's hosts, because it is private; closed to confined apps of other groups",
 		"app run /prod/db --port=80 --cpus=0.1 --mem=32") // The port stays private.
 	c.await("  cluster\n", "app show /prod/db")
 	c.await("  anyone, despite firewall\n", "app show /prod/fixed")

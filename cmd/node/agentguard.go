@@ -19,6 +19,7 @@ func (n *Node) openGuard(options *AgentOptions, config *local.AgentConfig, agent
 	}
 	guard := network.NewGuard(network.GuardOptions{
 		Ranges: routing.PortRanges(config.Info.GetResources()), AgentID: agentID, Report: feed.Report, TableChanged: feed.Changed(), Log: options.Log,
+		ClosePrivate: options.Network.HostPorts.ClosePrivate && os.Geteuid() == 0,
 	})
 	options.Network.Guard = guard
 	return feed, func() {

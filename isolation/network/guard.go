@@ -69,6 +69,8 @@ type Guard struct {
 type GuardOptions struct {
 	// Ranges are the first and last ports of the ranges in the agent's resources.
 	Ranges [][2]uint16
+	// ClosePrivate is HostPorts.ClosePrivate. It also applies to containers that were started without it.
+	ClosePrivate bool
 	// AgentID returns "" until the agent has registered.
 	AgentID func() string
 	// Report passes a report to the leading master, and returns the requested table; nil if the guard has it, or needs none.
@@ -289,7 +291,7 @@ func (g *Guard) report(ctx context.Context) (differs bool, err error) {
 func (g *Guard) newReport() routing.PortReport {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	report := routing.PortReport{AgentID: g.options.AgentID(), Addresses: g.host.outer, HasFirewall: g.host.hasFirewall}
+	report := routing.PortReport{AgentID: g.options.AgentID(), Addresses: g.host.outer, HasFirewall: g.host.hasFirewall, ClosesPrivatePorts: g.options.ClosePrivate}
 	if len(g.host.closedWebPorts) == 0 || time.Since(g.host.closedSince) >= reloadTime {
 		report.Machine, report.ClosedWebPorts = g.host.machine, g.host.closedWebPorts
 	}

@@ -34,6 +34,8 @@ import (
 // guardScene is this host with the agent "here", and another machine. That one has the two addresses of the agent "there",
 // and one outside the cluster. The scene takes the place of the master.
 type guardScene struct {
+	closePrivate bool // for the next restartAgent
+
 	t      *testing.T
 	spaces *routertest.Cluster
 	other  routertest.Namespace
@@ -86,7 +88,9 @@ func (s *guardScene) restartAgent(running ...*sceneContainer) {
 	if s.stop != nil {
 		s.stop()
 	}
-	s.guard = NewGuard(GuardOptions{Ranges: agentRanges, AgentID: func() string { return "here" }, Report: s.respond, Log: zerolog.New(zerolog.NewTestWriter(s.t))})
+	s.guard = NewGuard(GuardOptions{
+		Ranges: agentRanges, ClosePrivate: s.closePrivate, AgentID: func() string { return "here" }, Report: s.respond, Log: zerolog.New(zerolog.NewTestWriter(s.t)),
+	})
 	for _, c := range running {
 		s.guard.Recover(c.GuardedContainer)
 	}
@@ -448,6 +452,35 @@ func TestGuardClosesPrivatePorts(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// With ClosePrivate, a private port is closed without a firewall, also that of a running container.
+func TestGuardClosesPrivatePortsWithoutFirewall(t *testing.T) {
+	s := newGuardScene(t)
+	s.setTable(registered, nil)
+	cache, public := s.launch("/shop", 31000, routing.PrivatePortsLabel), s.launch("/blog", 31001)
+	s.await(reached, s.other, stranger+":0", here+":31000")
+
+	s.closePrivate = true
+	s.restartAgent(cache, public)
+	s.await(dropped, s.other, stranger+":0", here+":31000")
+	s.await(reached, s.other, there+":0", here+":31000")
+	s.await(reached, s.other, stranger+":0", here+":31001")
+	if report := s.guard.newReport(); report.HasFirewall || !report.ClosesPrivatePorts {
+		t.Errorf("the report is %+v", report)
+	}
+	for c, want := range map[*sceneContainer]string{cache: "31000", public: ""} { // The engines then relay no IPv6 to it.
+		order, err := HostPorts{ClosePrivate: true}.Admit(c.Order)
+		got := ""
+		for _, label := range order.GetLabels().GetLabels() {
+			if label.GetKey() == routing.ProtectedPortsLabel {
+				got = label.GetValue()
+			}
+		}
+		if got != want || err != nil {
+			t.Errorf("the protected ports are %q, not %q: %v", got, want, err)
+		}
+	}
 }
 
 func TestLeadsToContainer(t *testing.T) {

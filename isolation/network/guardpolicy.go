@@ -81,7 +81,10 @@ func (g *Guard) policyOf(c *guarded) (policy firewall.Policy) {
 
 // clusterOnlyPorts returns the ports of a container that are closed to clients outside the cluster.
 func (g *Guard) clusterOnlyPorts(c *guarded) []firewall.Port {
-	return slices.DeleteFunc(slices.Clone(c.privatePorts), func(port firewall.Port) bool { return !port.Protected && !g.host.hasFirewall })
+	if g.host.hasFirewall || g.options.ClosePrivate {
+		return slices.Clone(c.privatePorts)
+	}
+	return slices.DeleteFunc(slices.Clone(c.privatePorts), func(port firewall.Port) bool { return !port.Protected })
 }
 
 // containerSubnets returns the subnets of the built-in bridge and of a Docker engine.

@@ -24,6 +24,8 @@ import (
 type HostPorts struct {
 	// Named is --named_ports: containers can have ports outside their resources.
 	Named bool
+	// ClosePrivate is --close_private_ports: private ports admit only the cluster, also without a firewall.
+	ClosePrivate bool
 	// Reserved returns the ports of services that may be stopped now, with the name of each service; optional. A port's
 	// address is the one on which the service listens.
 	Reserved func() map[routing.HostPort]string
@@ -31,6 +33,9 @@ type HostPorts struct {
 
 // Admit returns the order with the addresses on which its ports are published, or the reason why one can't be.
 func (h HostPorts) Admit(order *local.LaunchContainer) (*local.LaunchContainer, error) {
+	if h.ClosePrivate {
+		order = withProtectedPorts(order)
+	}
 	ports, err := routing.HostPorts(order.GetLabels())
 	if len(ports) == 0 {
 		return order, err
@@ -54,6 +59,21 @@ func (h HostPorts) Admit(order *local.LaunchContainer) (*local.LaunchContainer, 
 	order = proto.CloneOf(order)
 	order.Labels = routing.WithHostPorts(order.Labels, ports)
 	return order, nil
+}
+
+// withProtectedPorts lists all private ports as protected, so that no engine relays IPv6 clients to them.
+func withProtectedPorts(order *local.LaunchContainer) *local.LaunchContainer {
+	var private []uint16
+	for _, mapping := range routing.PortMappings(order.GetContainer()) {
+		if routing.ListsPort(order.GetLabels(), routing.PrivatePortsLabel, mapping.GetHostPort()) {
+			private = append(private, uint16(mapping.GetHostPort()))
+		}
+	}
+	if len(private) > 0 {
+		order = proto.CloneOf(order)
+		order.Labels = routing.WithListedPorts(order.Labels, routing.ProtectedPortsLabel, private)
+	}
+	return order
 }
 
 // freeAddress returns the address on which a port can be published.

@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
-// privateField is the field of a port mapping that closes it to clients outside the cluster, on a host with a firewall.
+// privateField is the field of a port mapping that closes it to clients outside the cluster; see routing.PrivatePortsLabel.
 const privateField = "private"
 
 // portMappings returns those of a definition.
@@ -48,7 +48,7 @@ func (f appFlags) keepPrivate(ctx context.Context, app map[string]any, marathon 
 // clientsOf contains the words for who can reach a port: for a table, and for a sentence.
 var clientsOf = map[routing.PortAccess]struct{ short, long string }{
 	routing.AccessHost:      {"its host", "only to its host"},
-	routing.AccessCluster:   {"cluster", "only to the cluster's hosts, because its host has a firewall"},
+	routing.AccessCluster:   {"cluster", "only to the cluster's hosts, because it is private"},
 	routing.AccessProtected: {"cluster", "only to the cluster's hosts, because its domains are protected"},
 	routing.AccessFirewall:  {"as firewall allows", "to the clients that the firewall of its host allows"},
 	routing.AccessAnyone:    {"anyone", "to anyone who can reach its host"},
