@@ -85,6 +85,8 @@ type Master struct {
 	inverseOffers ordered.Map[string, *inverseOffer]
 	maintenance   *local.SetMaintenance                    // published; replaced by plan, never modified
 	machines      map[mesos.MachineName]*mesos.MachineInfo `image:"-"` // an index of maintenance
+	// hostMaintenance is nil unless one is in progress. It may not be durable yet. It is replaced, never modified.
+	hostMaintenance *local.HostMaintenance
 
 	network network
 	ports   portTable
@@ -143,6 +145,8 @@ func (m *Master) Receive(ctx actors.Context, msg actors.Message) {
 		m.schedulerCall(ctx, msg.GetCall(), true)
 	case *local.HandleOperatorCall:
 		m.answerOperator(ctx, m.operatorCall(ctx, msg))
+	case *local.HandleHostMaintenance:
+		m.handleHostMaintenance(ctx, msg)
 	case *local.KillTaskForOperator:
 		m.answerOperator(ctx, m.killForOperator(ctx, msg))
 	case *local.DeclineOffers:

@@ -44,8 +44,16 @@ func (m *Master) pendingPolicy(id string) (last *policy) {
 	return last
 }
 
+// latestPolicy is like policyOf, but includes changes that are still being stored.
+func (m *Master) latestPolicy(id string) *policy { return cmp.Or(m.pendingPolicy(id), m.policyOf(id)) }
+
+// canReactivate is false while the agent may be stopping its tasks. A drain that waits for a member can be canceled.
+func (p *policy) canReactivate() bool {
+	return p.drain.GetState() != mesos.DrainState_DRAINING || p.held.GetObstacle() != nil
+}
+
 func (m *Master) deactivateAgent(ctx actors.Context, id *mesos.AgentID) answer {
-	p := cmp.Or(m.pendingPolicy(id.GetValue()), m.policyOf(id.GetValue()))
+	p := m.latestPolicy(id.GetValue())
 	if p == nil {
 		return refused(statusBadRequest, "Unknown agent")
 	}
@@ -54,10 +62,10 @@ func (m *Master) deactivateAgent(ctx actors.Context, id *mesos.AgentID) answer {
 }
 
 func (m *Master) reactivateAgent(ctx actors.Context, id *mesos.AgentID) answer {
-	switch p := cmp.Or(m.pendingPolicy(id.GetValue()), m.policyOf(id.GetValue())); {
+	switch p := m.latestPolicy(id.GetValue()); {
 	case p == nil || !p.deactivated:
 		return refused(statusBadRequest, "Agent is not deactivated")
-	case p.drain.GetState() == mesos.DrainState_DRAINING && p.held.GetObstacle() == nil: // A drain that waits for a member can be canceled.
+	case !p.canReactivate():
 		return refused(statusBadRequest, "Agent is still in the DRAINING state")
 	}
 	m.storePolicy(ctx, id, policy{}, ctx.Sender())
@@ -65,7 +73,7 @@ func (m *Master) reactivateAgent(ctx actors.Context, id *mesos.AgentID) answer {
 }
 
 // drainAgent drains an agent. GET_AGENTS returns the progress.
-func (m *Master) drainAgent(ctx actors.Context, call *masterv1.Call_DrainAgent, ignoreLimits bool) answer {
+func (m *Master) drainAgent(ctx actors.Context, call *masterv1.Call_DrainAgent, ignoreLimits bool, asker actors.PID) answer {
 	id := call.GetAgentId().GetValue()
 	if m.policyOf(id) == nil {
 		return refused(statusBadRequest, "Unknown agent")
@@ -93,7 +101,7 @@ func (m *Master) drainAgent(ctx actors.Context, call *masterv1.Call_DrainAgent, 
 		p.held = m.holdFor(ctx, id)
 	}
 	m.sets.drains.Delete(id) // Its time begins again.
-	m.storePolicy(ctx, call.GetAgentId(), p, ctx.Sender())
+	m.storePolicy(ctx, call.GetAgentId(), p, asker)
 	return answeredLater
 }
 

@@ -83,6 +83,7 @@ func (m *Master) recover(ctx actors.Context, msg *local.RegistryRecovered) {
 		m.plan(&local.SetMaintenance{Schedules: registry.GetSchedules(), Machines: registry.GetMachines()})
 		m.changedMaintenance(m.maintenance)
 	}
+	m.recoverHostMaintenance(registry.GetHostMaintenance())
 	m.recovered = true
 	m.recoverFrameworks(ctx, registry)
 	m.recoverReferences(ctx, registry.GetReferences())

@@ -46,7 +46,7 @@ import (
 //
 // The output contains the master's effects. Changes of the view are shown with the argument `facts`, counters with
 // `counters`, and pings and heartbeats with `all`. fw1, fw2, … are actors. http1, http2, … are streams of HTTP clients.
-// `quiet` omits the output. See setCommand for the commands about sets.
+// `quiet` omits the output. See setCommand for the commands about sets, and maintenanceCommand for those about hosts.
 func TestScripts(t *testing.T) {
 	paths, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(paths) == 0 {
@@ -159,6 +159,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 			d.Fatalf(t, "%v", err)
 		}
 		s.rt.SetClock(by)
+	case "begin", "phase", "cancel":
+		return s.maintenanceCommand(d)
 	case "state":
 		return s.master.describeState()
 	default:

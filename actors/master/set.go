@@ -157,7 +157,7 @@ func (m *Master) availabilityOf(ctx actors.Context, t *task) disruption.Task {
 	switch {
 	case killed || t.proto.GetState() == mesos.TaskState_TASK_KILLING || m.grantOf(t) != nil || m.isDrainGranted(t.agent.id):
 		state.Unavailable = sets.Obstacle_STOPPING
-	case !t.agent.responds() || clock < member.knownTick || member.isHeldBack(clock):
+	case !t.agent.responds() || m.mayBeDown(t.agent) || clock < member.knownTick || member.isHeldBack(clock):
 		state.Unavailable, state.Uncertain = sets.Obstacle_UNKNOWN, true
 	case !member.passing:
 		state.Unavailable = sets.Obstacle_UNHEALTHY

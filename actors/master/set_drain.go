@@ -28,7 +28,7 @@ func (p *policy) isHeld() bool { return p.drain != nil && p.held != nil }
 
 // isDrainGranted also counts a drain that is still being stored.
 func (m *Master) isDrainGranted(agentID string) bool {
-	p := cmp.Or(m.pendingPolicy(agentID), m.policyOf(agentID))
+	p := m.latestPolicy(agentID)
 	return p != nil && p.drain != nil && p.held == nil
 }
 

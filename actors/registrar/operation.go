@@ -87,6 +87,8 @@ func perform(o *overlay, msg *local.ApplyRegistryOperation) (changed bool, err e
 		return changeReferences(o, op.ChangeReferences), nil
 	case *local.ApplyRegistryOperation_ChangeStopGrants:
 		return changeStopGrants(o, op.ChangeStopGrants), nil
+	case *local.ApplyRegistryOperation_SetHostMaintenance:
+		return setHostMaintenance(o, op.SetHostMaintenance.GetMaintenance()), nil
 	case *local.ApplyRegistryOperation_AdmitAgent:
 		return admitAgent(o, op.AdmitAgent)
 	case *local.ApplyRegistryOperation_UpdateAgent:

@@ -165,6 +165,9 @@ func decodeEntry(registry *local.Registry, key string, value []byte) error {
 		return err
 	case keyNetwork: // It precedes the hosts.
 		return decode(value, networkOf(registry))
+	case keyHostMaintenance:
+		registry.HostMaintenance = &local.HostMaintenance{}
+		return decode(value, registry.HostMaintenance)
 	case keyMaintenance:
 		maintenance := &local.SetMaintenance{}
 		err := decode(value, maintenance)

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/terminal"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -115,6 +116,10 @@ func (m *Master) endpoints() endpoints {
 			m.calls.KillTask},
 		{"/drain", access.Needs(rights.DrainAgent).In(access.ReadWrite),
 			"POST drains an agent: agent_id, max_grace_period and mark_gone in JSON. With ignore_disruption_limit=true, it doesn't wait for the members of sets.", m.calls.Drain},
+		{local.HostMaintenancePath, access.Needs(rights.GetMaintenanceStatus, rights.DrainAgent, rights.DeactivateAgent, rights.ReactivateAgent).In(access.ReadWrite),
+			"The upgrade, reboot or removal of hosts that is in progress. POST changes it: begin, advance or cancel.", m.hostMaintenance},
+		{"/host-names", access.Within(rights.ViewRole).In(access.ReadOnly).ByGroup(),
+			"The other names and addresses of hosts, each with the hostname under which its agent is listed.", m.troubles.Handler.ServeHostNames},
 		{"/registry/backup", stored.And(rights.ViewFlags, rights.ViewRole, rights.GetQuota, rights.GetMaintenanceSchedule).In(access.ReadWrite),
 			"The registry as a file for `troupe restore`.", m.backup},
 		// Files of agents, which check the permissions themselves.

@@ -176,7 +176,7 @@ func (h *Handler) explain(ctx context.Context, s *snapshot, query url.Values) (e
 	}
 	if key := query.Get("agent"); key != "" && seesAllocator {
 		agents, err := h.agents(ctx, s, key)
-		if hostname := s.namesOf(key)[0]; err == nil && len(agents) == 0 && hostname != key {
+		if hostname := cmp.Or(s.listedNames()[key], s.namesOf(key)[0]); err == nil && len(agents) == 0 && hostname != key {
 			agents, err = h.agents(ctx, s, hostname)
 		}
 		if err != nil {

@@ -1,12 +1,18 @@
 package explain
 
 import (
+	"cmp"
+	"maps"
 	"net"
+	"net/http"
 	"slices"
 
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -62,6 +68,46 @@ func (s *snapshot) indexHosts() {
 	}
 }
 
+// listedNames returns the hostname of an agent by each other name of its host: its address, the name with which it has joined, and
+// its own name if it is listed by address. It omits the hostname of any agent, and a name that several hostnames share.
+func (s *snapshot) listedNames() map[string]string {
+	listed, isHostname := map[string]string{}, map[string]bool{}
+	add := func(hostname, ip, machine string) {
+		isHostname[hostname] = true
+		if !mesos.IsAddress(hostname) {
+			machine = ""
+		}
+		for _, name := range []string{ip, s.joinedName(ip), machine} {
+			if other, isTaken := listed[name]; isTaken && other != hostname {
+				listed[name] = ""
+			} else {
+				listed[name] = hostname
+			}
+		}
+	}
+	for _, a := range s.agents {
+		ip, _, _ := net.SplitHostPort(addressOf(a))
+		add(hostOf(a), ip, a.Fact.Host.GetMachine())
+	}
+	for _, info := range s.recovering {
+		add(info.GetHostname(), info.GetHostname(), "")
+	}
+	for _, lost := range s.lost {
+		if listed[lost.Hostname] == "" { // Otherwise, the host has returned under its name.
+			add(lost.Hostname, lost.Hostname, "")
+		}
+	}
+	maps.DeleteFunc(listed, func(name, hostname string) bool { return name == "" || hostname == "" || isHostname[name] })
+	return listed
+}
+
+// ServeHostNames handles GET /host-names, by which commands accept all names of a host.
+func (h *Handler) ServeHostNames(w http.ResponseWriter, r *http.Request) {
+	if h.Ready(w, r) && web.Allow(w, r, http.MethodGet) {
+		web.Value(w, http.StatusOK, h.snapshot(access.Rights(r)).listedNames())
+	}
+}
+
 // addHostNames extends the hosts of each trouble by those of its cause, and by their other names.
 func (s *snapshot) addHostNames(all []*trouble.Trouble) {
 	lost := map[string][]string{} // hosts by key
@@ -85,13 +131,14 @@ func (s *snapshot) addHostNames(all []*trouble.Trouble) {
 
 // HostNames returns all names of a host, given one of them. For any other name, it returns only that name.
 func (h *Handler) HostNames(who rights.Set, name string) []string {
-	return h.snapshot(who).namesOf(name)
+	s := h.snapshot(who)
+	return s.namesOf(cmp.Or(s.listedNames()[name], name))
 }
 
 // Knows reports whether a name belongs to a host, or to an app, group or job with a current or recent task.
 func (t *Troubles) Knows(who rights.Set, name string) bool {
 	s := t.snapshot(who)
-	if s.indexHosts(); s.hostNames[name] != nil && !who.SeesOnlyGroups() {
+	if s.indexHosts(); (s.hostNames[name] != nil || s.listedNames()[name] != "") && !who.SeesOnlyGroups() {
 		return true
 	}
 	id := name

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -66,6 +67,24 @@ func TestWrongClocks(t *testing.T) {
 	} {
 		if got := newWorld(t, is.agents...).troubles(self); got != is.want {
 			t.Errorf("got  %swant %s", got, is.want)
+		}
+	}
+}
+
+func TestAbandonedHostMaintenance(t *testing.T) {
+	const text = " host_maintenance: `troupe host reboot` by ann has completed 1 of 2 hosts, and has begun with b%s; " +
+		"if its command has ended, repeat it, or run `troupe host cancel` [] troupe host reboot a b\n"
+	w := newWorld(t, agentFact("S1"))
+	for age, want := range map[time.Duration]string{
+		20 * time.Minute: "NOTICE" + fmt.Sprintf(text, ""),
+		time.Hour:        "WARNING" + fmt.Sprintf(text, ", but has made no progress for 30 minutes"),
+	} {
+		w.tell(&local.SetHostMaintenance{Maintenance: &local.HostMaintenance{
+			Action: local.HostMaintenance_REBOOT, Principal: "ann", StepTime: inSeconds(night.Add(-age)),
+			Hosts: []*local.MaintainedHost{{Name: "a", Phase: local.MaintainedHost_DONE}, {Name: "b", Phase: local.MaintainedHost_DOWN}},
+		}})
+		if got := w.troubles(led); got != want {
+			t.Errorf("got  %swant %s", got, want)
 		}
 	}
 }

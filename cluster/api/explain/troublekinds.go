@@ -31,6 +31,7 @@ var finders = []func(s *snapshot, now time.Time) []*trouble.Trouble{
 	drainingAgents,
 	deactivatedAgents,
 	downMachines,
+	hostMaintenance,
 	reportedByAgents,
 	missingFrameworks,
 	missingReferences,
@@ -258,6 +259,24 @@ func deactivatedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 			Text: "agent " + hostOf(a) + " is deactivated and gets no new tasks",
 		}
 	})
+}
+
+// abandonedAfter is longer than the waits of `troupe host` between two steps.
+const abandonedAfter = 30 * time.Minute
+
+// hostMaintenance returns the maintenance of `troupe host`. It prevents all others, and only a command continues it.
+func hostMaintenance(s *snapshot, now time.Time) []*trouble.Trouble {
+	ongoing := s.view.HostMaintenance(s.who)
+	if ongoing == nil {
+		return nil
+	}
+	found := &trouble.Trouble{Kind: "host_maintenance", Severity: trouble.Severity_NOTICE, Since: ongoing.StartTime, Text: ongoing.Describe()}
+	if inSeconds(now)-ongoing.StepTime > abandonedAfter.Seconds() {
+		found.Severity, found.Text = trouble.Severity_WARNING, found.Text+", but has made no progress for 30 minutes"
+	}
+	found.Text += "; if its command has ended, repeat it, or run `troupe host cancel`"
+	found.Next = command(ongoing.Command()[1:]...)
+	return []*trouble.Trouble{found}
 }
 
 // downMachines returns machines in maintenance. An operator may have forgotten to end it.

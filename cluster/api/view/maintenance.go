@@ -79,3 +79,13 @@ func (a *Agent) machine() mesos.MachineName {
 
 // IsOn reports whether the agent runs on the machine.
 func (a *Agent) IsOn(machine *mesos.MachineID) bool { return a.machine() == machine.Name() }
+
+// HostMaintenance returns the maintenance of `troupe host` that is in progress; nil if there is none, or the reader may not view it.
+func (v *OfMaster) HostMaintenance(who rights.Set) *local.HostMaintenance {
+	if !who.SeesAll(rights.GetMaintenanceStatus) {
+		return nil
+	}
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.hostMaintenance
+}

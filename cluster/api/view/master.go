@@ -63,6 +63,7 @@ type OfMaster struct {
 	quotas            map[string]quota
 	whitelist         []string // allowed roles; empty: any
 	maintenance       *local.MaintenanceChanged
+	hostMaintenance   *local.HostMaintenance
 	events            events
 }
 
@@ -148,6 +149,8 @@ func (v *OfMaster) apply(fact *local.MasterFact) {
 		v.referencesChanged(fact.References)
 	case *local.MasterFact_Roles:
 		v.rolesChanged(fact.Roles)
+	case *local.MasterFact_HostMaintenance:
+		v.hostMaintenance = fact.HostMaintenance.GetMaintenance()
 	case *local.MasterFact_Maintenance:
 		v.maintenance = fact.Maintenance
 	}

@@ -35,23 +35,24 @@ import (
 
 // Keys in the stored formats of the masters, Marathon, Chronos and the batch queue.
 const (
-	keyAgent       = "agent/"
-	keyUnreachable = "unreachable/"
-	keyFramework   = "framework/"
-	keyNetworkHost = "network-host/"
-	keyMaintenance = "maintenance"
-	keyMaster      = "master"
-	keySecret      = "secret/"
-	keyDataKey     = "data-key"
-	keyAlert       = "alert-1/"
-	keyApp         = "marathon/app"
-	keyInstance    = "marathon/instance/"
-	keyVolume      = "marathon/volume/"
-	keyIngress     = "marathon/lost/" // the load balancers of the former hosts, and the problems that they have seen
-	keyJobDrill    = "chronos/drill"
-	keyJob         = "chronos/job/"
-	keyBatchHeader = "batch/header"
-	keyBatchJob    = "batch/job/"
+	keyAgent           = "agent/"
+	keyUnreachable     = "unreachable/"
+	keyFramework       = "framework/"
+	keyNetworkHost     = "network-host/"
+	keyMaintenance     = "maintenance"
+	keyHostMaintenance = "host-maintenance/"
+	keyMaster          = "master"
+	keySecret          = "secret/"
+	keyDataKey         = "data-key"
+	keyAlert           = "alert-1/"
+	keyApp             = "marathon/app"
+	keyInstance        = "marathon/instance/"
+	keyVolume          = "marathon/volume/"
+	keyIngress         = "marathon/lost/" // the load balancers of the former hosts, and the problems that they have seen
+	keyJobDrill        = "chronos/drill"
+	keyJob             = "chronos/job/"
+	keyBatchHeader     = "batch/header"
+	keyBatchJob        = "batch/job/"
 )
 
 // contents is what a restore has to know about a state.
@@ -222,7 +223,7 @@ func adaptRegistry(state *registry.Backup, present registry.Backup, agents map[s
 	}
 	settings := cmp.Or(record.Settings, &snapshots.Settings{Defaults: snapshots.Defaults()})
 	state.Entries = slices.DeleteFunc(state.Entries, func(entry *local.Entry) bool {
-		return hasPrefix(keyAgent, keyUnreachable, keyMaintenance)(entry) || entry.Key == keySecret+settings.Secret || recovery.Drill && hasPrefix(keyAlert)(entry)
+		return hasPrefix(keyAgent, keyUnreachable, keyMaintenance, keyHostMaintenance)(entry) || entry.Key == keySecret+settings.Secret || recovery.Drill && hasPrefix(keyAlert)(entry)
 	})
 	for _, entry := range present.Entries {
 		if hasPrefix(keyAgent, keyMaintenance)(entry) {
