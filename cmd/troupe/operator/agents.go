@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -30,6 +31,7 @@ func newAgentsCommand() *cobra.Command {
 	}
 	set := flags.On(command.Flags())
 	state := set.Text("state", "", "filter by state: "+strings.Join(agentStates, ", "))
+	otherNames := map[string][]string{} // the arguments, by the hostnames that they mean
 	cli.List[listedAgent]{
 		Thing: "agent",
 		Columns: []cli.Column[listedAgent]{
@@ -47,9 +49,14 @@ func newAgentsCommand() *cobra.Command {
 			{Name: "REVOCABLE CPUS", Right: true, Wide: true, Text: inUse("cpus", cli.Number, revocable)},
 			{Name: "ISOLATION", Wide: true, Text: func(a listedAgent) string { return a.isolation }},
 		},
-		Names:   func(a listedAgent) []string { return namesOfAgent(a.agent) },
+		Names: func(a listedAgent) []string {
+			return append(namesOfAgent(a.agent), otherNames[a.GetAgentInfo().GetHostname()]...)
+		},
 		Message: func(a listedAgent) proto.Message { return a.agent },
-		Fetch: func(ctx context.Context, leader cli.Endpoint, _ []string) ([]listedAgent, error) {
+		Fetch: func(ctx context.Context, leader cli.Endpoint, args []string) ([]listedAgent, error) {
+			for i, hostname := range hostnames.Listed(ctx, leader, args...) {
+				otherNames[hostname] = append(otherNames[hostname], args[i])
+			}
 			if err := cli.CheckStates(*state, agentStates...); err != nil {
 				return nil, err
 			}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -13,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
@@ -66,7 +65,7 @@ Disconnected and unreachable agents are removed at once, and their tasks count a
 		if err != nil {
 			return err
 		}
-		if err := checkUnambiguous(chosen, args); err != nil && !*all {
+		if err := checkUnambiguous(chosen, hostnames.Listed(ctx, leader, args...)); err != nil && !*all {
 			return err
 		}
 		if *gone && listLeftVolumes(ctx, command.ErrOrStderr(), leader, marathon.In(cluster), chosen) && !*yes {
@@ -137,13 +136,12 @@ func chooseListed(ctx context.Context, leader cli.Endpoint, words []string) ([]l
 			registered[a.GetAgentInfo().GetHostname()] = true
 		}
 	}
-	chosen, err := cli.Choose("agent", listed, func(a listedAgent) []string {
+	return cli.Choose("agent", listed, func(a listedAgent) []string {
 		if a.state() == unreachable && registered[a.GetAgentInfo().GetHostname()] {
 			return []string{agentID(a.agent)} // The hostname means the host's current agent.
 		}
 		return namesOfAgent(a.agent)
-	}, words)
-	return chosen, withHostnames(ctx, leader, words, err)
+	}, hostnames.Listed(ctx, leader, words...))
 }
 
 func markGone(a *agent) *masterv1.Call {
@@ -246,26 +244,7 @@ func chooseAgents(ctx context.Context, leader cli.Endpoint, words []string) ([]*
 	if err != nil {
 		return nil, err
 	}
-	chosen, err := cli.Choose("agent", all, namesOfAgent, words)
-	return chosen, withHostnames(ctx, leader, words, err)
-}
-
-// withHostnames extends the error for an unknown agent if a word is another name of a host. It doesn't choose that agent,
-// because several agents can share a host.
-func withHostnames(ctx context.Context, leader cli.Endpoint, words []string, err error) error {
-	if err == nil {
-		return nil
-	}
-	for _, word := range words {
-		var answer explain.Answer
-		if leader.Get(ctx, "/explain?"+url.Values{"agent": {word}}.Encode(), &answer) != nil || len(answer.Explanations) == 0 {
-			continue
-		}
-		if found := answer.Explanations[0]; found.ID != word && found.Name != word {
-			return fmt.Errorf("%w; the agent on %s is named %s", err, cli.Printable(word), cli.Printable(found.Name))
-		}
-	}
-	return err
+	return cli.Choose("agent", all, namesOfAgent, hostnames.Listed(ctx, leader, words...))
 }
 
 // returnTimeout is how long a command waits for an agent whose host is booting.
@@ -299,7 +278,7 @@ func agentNamed(ctx context.Context, leader cli.Endpoint, name string) (*agent, 
 	if err != nil {
 		return nil, err
 	}
-	return cli.ChooseOne("agent", all, namesOfAgent, name)
+	return cli.ChooseOne("agent", all, namesOfAgent, hostnames.Listed(ctx, leader, name)[0])
 }
 
 // namesOfAgent returns the names of an agent, beginning with its ID.

@@ -62,18 +62,22 @@ func TestDrainFails(t *testing.T) {
 	}
 }
 
-func TestUnknownAgentIsAHost(t *testing.T) {
+func TestAgentByNameOfItsHost(t *testing.T) {
+	info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("a")}, Hostname: new("10.0.0.3")}
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Get("agent") == "host3" {
-			w.Write([]byte(`{"explanations": [{"about": "agent", "id": "a", "name": "10.0.0.3"}]}`))
+		if r.URL.Path == "/host-names" {
+			w.Write([]byte(`{"host3": "10.0.0.3"}`))
 			return
 		}
-		text, _ := proto.Marshal(&masterv1.Response{Type: masterv1.Response_GET_AGENTS.Enum(), GetAgents: &masterv1.Response_GetAgents{}})
+		text, _ := proto.Marshal(&masterv1.Response{Type: masterv1.Response_GET_AGENTS.Enum(), GetAgents: &masterv1.Response_GetAgents{RecoveredAgents: []*mesos.AgentInfo{info}}})
 		w.Write(text)
 	}))
 	defer master.Close()
 	leader := cli.Endpoint{Access: cli.Access{Scheme: "http", Client: master.Client()}, Address: master.Listener.Addr().String()}
-	if _, err := chooseAgents(t.Context(), leader, []string{"host3"}); !cli.IsNotFound(err) || !strings.HasSuffix(err.Error(), "the agent on host3 is named 10.0.0.3") {
+	if chosen, err := chooseAgents(t.Context(), leader, []string{"host3"}); err != nil || hosts(chosen) != "10.0.0.3" {
+		t.Errorf("got %v, %v", chosen, err)
+	}
+	if _, err := agentNamed(t.Context(), leader, "host4"); !cli.IsNotFound(err) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 )
 
 func newForgetCommand() *cobra.Command {
@@ -25,10 +27,14 @@ such as marathon. Nothing is stopped or deleted. If the service connects again, 
 	var cluster *cli.Cluster
 	cluster = cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) (err error) {
 		service, host := args[0], args[1]
-		if service == "lb" { // Balancers connect to Marathon, and the other services to the master.
-			err = apps.ForgetBalancers(command.Context(), marathon.In(cluster), host)
-		} else {
-			err = leader.Exchange(command.Context(), http.MethodPost, "/forget-service?"+url.Values{"service": {service}, "host": {host}}.Encode(), nil, nil)
+		forget := func(name string) error {
+			if service == "lb" { // Balancers connect to Marathon, and the other services to the master.
+				return apps.ForgetBalancers(command.Context(), marathon.In(cluster), name)
+			}
+			return leader.Exchange(command.Context(), http.MethodPost, "/forget-service?"+url.Values{"service": {service}, "host": {name}}.Encode(), nil, nil)
+		}
+		if err = forget(host); cli.IsNotFound(err) && slices.ContainsFunc(hostnames.Read(command.Context(), leader).Others(host), func(name string) bool { return forget(name) == nil }) {
+			err = nil // Each service chooses the name that it reports.
 		}
 		if err == nil {
 			_, err = fmt.Fprintf(command.OutOrStdout(), "%s on %s is no longer expected\n", service, host)

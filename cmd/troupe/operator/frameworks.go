@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -131,7 +132,7 @@ func newOffersCommand() *cobra.Command {
 		Fetch: func(ctx context.Context, leader cli.Endpoint, _ []string) ([]offer, error) {
 			answer, err := leader.MasterCall(ctx, masterv1.Call_GET_FRAMEWORKS)
 			var found []offer
-			isTo, isOf, inRole := cli.Chooser(*to), cli.Chooser(*of), cli.Chooser(*role)
+			isTo, isOf, inRole := cli.Chooser(*to), hostnames.Chooser(ctx, leader, *of), cli.Chooser(*role)
 			for _, f := range answer.GetGetFrameworks().GetFrameworks() {
 				for _, o := range f.GetOffers() {
 					if isTo(frameworkID(f), f.GetFrameworkInfo().GetName()) && isOf(o.GetAgentId().GetValue(), o.GetHostname()) &&

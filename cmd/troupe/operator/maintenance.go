@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	maintenancev1 "github.com/troupe-project/troupe/messages/mesos/v1/maintenance"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
@@ -216,7 +217,7 @@ func scheduled(ctx context.Context, leader cli.Endpoint, words []string) ([]*mes
 	}
 	chosen, err := cli.Choose("scheduled machine", all, func(m *mesos.MachineInfo) []string {
 		return append([]string{m.GetId().GetHostname(), m.GetId().GetIp()}, ids[strings.ToLower(m.GetId().GetHostname())]...)
-	}, words)
+	}, hostnames.Listed(ctx, leader, words...))
 	var machines []*mesos.MachineID
 	for _, machine := range chosen {
 		machines = append(machines, machine.GetId())

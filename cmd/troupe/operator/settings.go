@@ -9,10 +9,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
@@ -26,11 +28,13 @@ type Settings struct {
 	quotas  map[string]*quotav1.QuotaConfig
 	weights map[string]float64
 	agents  []*agent
+	hosts   func() hostnames.Table
 }
 
 // ReadSettings reads the settings of a cluster.
 func ReadSettings(ctx context.Context, leader cli.Endpoint) (*Settings, error) {
 	s := &Settings{leader: leader, weights: map[string]float64{}}
+	s.hosts = sync.OnceValue(func() hostnames.Table { return hostnames.Read(ctx, leader) })
 	quotas, err := quotasByRole(ctx, leader)
 	if err != nil {
 		return nil, err
@@ -135,7 +139,7 @@ func (s *Settings) Reservation(role, host, text string) (setting Setting, err er
 		setting.After = map[string]any{"resources": wanted.String()}
 		return setting, resources.ValidateRole(role)
 	}
-	at, err := cli.ChooseOne("agent", s.agents, namesOfAgent, host)
+	at, err := cli.ChooseOne("agent", s.agents, namesOfAgent, s.hosts().Listed(host)[0])
 	if err != nil {
 		return setting, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
@@ -110,7 +111,7 @@ func newTasksCommand() *cobra.Command {
 				lists = append(lists, answer.GetGetTasks().GetCompletedTasks())
 			}
 			var found []listedTask
-			inState, ofFramework, onAgent := cli.Chooser(*state), cli.Chooser(*framework), cli.Chooser(*agent)
+			inState, ofFramework, onAgent := cli.Chooser(*state), cli.Chooser(*framework), hostnames.Chooser(ctx, leader, *agent)
 			for _, task := range slices.Concat(lists...) {
 				t := listedTask{task, names.Framework(task.GetFrameworkId().GetValue()), names.Host(task.GetAgentId().GetValue())}
 				if inState(t.state(), task.GetState().String()) && ofFramework(t.framework, task.GetFrameworkId().GetValue()) &&

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	pb "github.com/troupe-project/troupe/messages/batch"
 )
 
@@ -57,6 +58,7 @@ func (f *filter) rows(ctx context.Context, c batchjobs.Client) (rows []row, err 
 	if err := f.normalize(); err != nil {
 		return nil, err
 	}
+	f.hosts = hostnames.Listed(ctx, c.Leader, f.hosts...)
 	jobs, selections, err := f.jobs(ctx, c)
 	if err == nil {
 		err = f.addPrincipal(ctx, c, jobs)

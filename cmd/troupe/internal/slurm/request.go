@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	pb "github.com/troupe-project/troupe/messages/batch"
 )
 
@@ -85,6 +86,7 @@ func (r *request) submit(call invocation) (batchjobs.Client, *pb.Status, error) 
 	if err = cmp.Or(err, batchjobs.AsCaller(r.job)); err != nil {
 		return c, nil, err
 	}
+	r.resolveHosts(ctx, c)
 	var hosts []host
 	r.imply()
 	if r.exclusive || r.allMemory || r.leavesNodesOpen() || len(r.excluded) > 0 {
@@ -107,6 +109,14 @@ func (r *request) submit(call invocation) (batchjobs.Client, *pb.Status, error) 
 		fmt.Fprintf(call.ErrOrStderr(), "%s: warning: job %d %s\n", call.Name(), status.Id, status.Reason)
 	}
 	return c, status, err
+}
+
+// resolveHosts replaces other names of hosts by those of the nodes.
+func (r *request) resolveHosts(ctx context.Context, c batchjobs.Client) {
+	if len(r.nodeList)+len(r.excluded) > 0 {
+		table := hostnames.Read(ctx, c.Leader)
+		r.nodeList, r.excluded = table.Listed(r.nodeList...), table.Listed(r.excluded...)
+	}
 }
 
 // noteUnknown reports excluded names that no host has. One could be another name of a host, on which the job would then run.

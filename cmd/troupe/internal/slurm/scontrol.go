@@ -107,7 +107,7 @@ func jobRecords(call invocation, id string) (records []record, err error) {
 
 func hostRecords(call invocation, list string) (records []record, err error) {
 	names, listErr := expandHosts(list)
-	hosts, err := call.hosts()
+	hosts, err := call.hosts(names)
 	for _, h := range hosts {
 		if allows(names, h.name) {
 			records = append(records, record{
@@ -131,7 +131,7 @@ func partitionRecords(call invocation, name string) ([]record, error) {
 	if name != "" && name != partition {
 		return nil, fmt.Errorf("no partition %s; the only one is %s", name, partition)
 	}
-	hosts, err := call.hosts()
+	hosts, err := call.hosts(nil)
 	cpus := 0
 	for _, h := range hosts {
 		cpus += int(h.total.cpus)

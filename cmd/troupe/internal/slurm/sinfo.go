@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 )
 
 // hostGroup is a line of sinfo: hosts that agree in the printed fields.
@@ -95,7 +96,7 @@ func defineSinfo(set *pflag.FlagSet) func(invocation) error {
 		if len(call.args) > 0 {
 			return fmt.Errorf("unexpected argument %q", call.args[0])
 		}
-		hosts, err := call.hosts()
+		hosts, err := call.hosts(l.names)
 		columns, formatErr := l.columns(l.defaultFormat(hosts))
 		if err = cmp.Or(err, formatErr); err != nil {
 			return err
@@ -104,11 +105,13 @@ func defineSinfo(set *pflag.FlagSet) func(invocation) error {
 	}
 }
 
-func (call invocation) hosts() ([]host, error) {
+// hosts returns all hosts, and replaces other names in selected by those of the nodes.
+func (call invocation) hosts(selected []string) ([]host, error) {
 	c, err := call.client()
 	if err != nil {
 		return nil, err
 	}
+	copy(selected, hostnames.Listed(call.Context(), c.Leader, selected...))
 	return allHosts(call.Context(), c)
 }
 

@@ -102,6 +102,13 @@ func (s *step) runInJob(call invocation) (int, error) {
 // run runs the step in the current attempt, and returns the highest exit status of its tasks, or that of the task that has aborted it.
 func (s *step) run(ctx context.Context, call invocation) (int, error) {
 	hosts := strings.Split(os.Getenv("SLURM_JOB_NODELIST"), ",")
+	if slices.ContainsFunc(slices.Concat(s.nodeList, s.excluded), func(name string) bool { return !slices.Contains(hosts, name) }) {
+		c, err := call.client()
+		if err != nil {
+			return 0, err
+		}
+		s.resolveHosts(ctx, c)
+	}
 	l, err := s.plan(hosts)
 	if err != nil {
 		return 0, err

@@ -39,7 +39,7 @@ is refused. An orphaned volume is given back to its app.`,
 		if *host == "" && !strings.Contains(args[0], "@") {
 			return cli.UsageError{Err: errors.New("flag --host is required; `troupe volume list` shows the copies")}
 		}
-		volume, err := c.UseVolume(ctx, args[0], *host, int(*generation))
+		volume, err := c.UseVolume(ctx, args[0], c.listedHost(ctx, *host), int(*generation))
 		if err == nil && (volume.State == "orphaned" || volume.State == "reclaimed") {
 			_, err = fmt.Fprintln(out, cli.Printable(volume.ID)+": given back to its app, but not in use yet. The next instance that is added starts on it; "+
 				"running instances keep their own volumes, also when they restart. To exchange the volume of an app with one instance, "+

@@ -47,6 +47,7 @@ continue on their former host. The former copy is kept as NAME@GENERATION.`,
 	command.ValidArgsFunction = c.complete
 	command.RunE = func(command *cobra.Command, names []string) error {
 		ctx, out, warnings := command.Context(), command.OutOrStdout(), command.ErrOrStderr()
+		*host = c.listedHost(ctx, *host)
 		if err := c.checkHost(ctx, *host); err != nil {
 			return cli.ForScripts(err)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
@@ -101,9 +102,21 @@ func defineSettings(set *flags.Set, c client, defaultHost, defaultSize string) f
 				return settings, cli.UsageError{Err: fmt.Errorf("flag --size: %w", err)}
 			}
 		}
-		settings.Host = *host
-		return settings, c.checkHost(ctx, *host)
+		settings.Host = c.listedHost(ctx, *host)
+		return settings, c.checkHost(ctx, settings.Host)
 	}
+}
+
+// listedHost returns the name under which the agent of a host is listed.
+func (c client) listedHost(ctx context.Context, host string) string {
+	if host == "" {
+		return ""
+	}
+	leader, err := c.Leader(ctx)
+	if err != nil {
+		return host
+	}
+	return hostnames.Listed(ctx, leader, host)[0]
 }
 
 // checkHost returns an error for a host without an agent. If the agents are unknown, Marathon waits for the host instead.

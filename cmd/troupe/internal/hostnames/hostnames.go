@@ -1,0 +1,62 @@
+// Package hostnames lets commands accept all names of a host. Pass the user's words through Listed before you compare them with the
+// hostnames of agents:
+//
+//	words = hostnames.Listed(ctx, leader, words...)
+//
+// The leading master decides which names belong to a host.
+package hostnames
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+)
+
+// Table contains the hostname of an agent by each other name of its host.
+type Table map[string]string
+
+// Read returns the table. It is empty for masters of Mesos or of earlier versions, and after errors, which the command's own
+// requests report.
+func Read(ctx context.Context, leader cli.Endpoint) (table Table) {
+	if leader.Get(ctx, "/host-names", &table) != nil {
+		return nil
+	}
+	return table
+}
+
+// Listed returns the words, with each other name of a host replaced by the hostname of its agent.
+func (t Table) Listed(words ...string) (listed []string) {
+	for _, word := range words {
+		listed = append(listed, cmp.Or(t[word], word))
+	}
+	return listed
+}
+
+// Others returns the other names of the host that a word means.
+func (t Table) Others(word string) []string {
+	listed := cmp.Or(t[word], word)
+	names := []string{listed}
+	for _, name := range slices.Sorted(maps.Keys(t)) {
+		if t[name] == listed {
+			names = append(names, name)
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == word })
+}
+
+// Listed reads the table if there are words, and applies it.
+func Listed(ctx context.Context, leader cli.Endpoint, words ...string) []string {
+	if len(words) == 0 {
+		return words
+	}
+	return Read(ctx, leader).Listed(words...)
+}
+
+// Chooser is cli.Chooser for a list of hosts.
+func Chooser(ctx context.Context, leader cli.Endpoint, list string) func(values ...string) bool {
+	return cli.Chooser(strings.Join(Listed(ctx, leader, cli.SplitList(list)...), ","))
+}
