@@ -36,6 +36,9 @@ func (m Marathons) In(cluster *cli.Cluster) Marathons {
 	return m
 }
 
+// Client returns a client of the leading instance.
+func (m Marathons) Client() marathonapi.Client { return marathonapi.Of(m.service) }
+
 // places returns the Marathon instances to query. Addresses that frameworks report get no credentials.
 func (m Marathons) places(ctx context.Context, leader cli.Endpoint) ([]marathonAddress, error) {
 	if named := m.service.Configured(); named.Address != "" {

@@ -18,6 +18,9 @@ destination, so you name it only once.`,
 	}
 	command.AddCommand(
 		newListCommand(),
+		newUpgradeCommand(),
+		newRebootCommand(),
+		newCancelCommand(),
 	)
 	return command
 }

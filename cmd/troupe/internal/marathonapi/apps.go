@@ -169,6 +169,12 @@ type Pod struct {
 // EmbedPodRollout is EmbedRollout for a pod.
 const EmbedPodRollout Embed = "pod.rollout"
 
+// Pods returns the states of all pods.
+func (c Client) Pods(ctx context.Context) (pods []Pod, err error) {
+	err = c.Get(ctx, "/v2/pods/::status", &pods)
+	return pods, err
+}
+
 // Pod returns the state of a pod.
 func (c Client) Pod(ctx context.Context, id string, embed ...Embed) (pod Pod, err error) {
 	err = c.Get(ctx, "/v2/pods"+escaped(id)+"::status"+queryOf(url.Values{}, embed), &pod)

@@ -144,6 +144,9 @@ func (h *Host) CopyPackage(ctx context.Context, path string) (*Package, error) {
 	return p, err
 }
 
+// Digest returns the SHA-256 of the file, in hexadecimal.
+func (p *Package) Digest() string { return p.values["digest"] }
+
 // Install installs the package, which restarts the running services. It refuses an earlier version than the installed one.
 func (p *Package) Install(ctx context.Context) error {
 	if p.IsInstalled {
