@@ -153,6 +153,25 @@ func TestRevokeAndJoinAgain(t *testing.T) {
 	}
 }
 
+// The first host has issued its own certificate, whose common name isn't the name of the host.
+func TestFirstHostCanBeRevokedWithoutItsMaster(t *testing.T) {
+	s := newSite(t, t.TempDir())
+	first := &local.JoinedHost{Name: "host1", Address: "10.0.0.1", Kind: local.JoinedHost_FIRST_MASTER}
+	if err := checkRevocable(first, []string{"10.0.0.1:5050", "10.0.0.2:5050"}); err == nil {
+		t.Error("it can be revoked while it runs a master")
+	}
+	if err := checkRevocable(first, []string{"10.0.0.2:5050"}); err != nil {
+		t.Error(err)
+	}
+	certificate := s.directory.ownCertificate()
+	if err := s.directory.AddRevoked(map[string]int64{first.Name: Issued(certificate).Unix()}); err != nil {
+		t.Fatal(err)
+	}
+	if hosts, err := s.directory.Hosts(zerolog.Nop()); err != nil || !hosts.IsRevoked(certificate) {
+		t.Errorf("its certificate is still valid: %v", err)
+	}
+}
+
 func TestFind(t *testing.T) {
 	all := list{}
 	for _, host := range []*local.JoinedHost{

@@ -135,8 +135,8 @@ func (s *Server) readList() (all list, stored string, err error) {
 			add(name, address, local.JoinedHost_AGENT_OR_MASTER)
 		}
 	}
-	if own := s.ownCertificate(); own != nil && own.Subject.CommonName == firstCertificate && len(own.DNSNames) > 1 {
-		add(own.DNSNames[1], addressIn(own), local.JoinedHost_FIRST_MASTER) // Its hostname follows the common name.
+	if own := s.ownCertificate(); own != nil && holderOf(own) != own.Subject.CommonName {
+		add(holderOf(own), addressIn(own), local.JoinedHost_FIRST_MASTER)
 	}
 	return all, stored, nil
 }
@@ -161,6 +161,14 @@ func (d Directory) ownCertificate() *x509.Certificate {
 	}
 	certificate, _ := x509.ParseCertificate(block.Bytes)
 	return certificate
+}
+
+// holderOf returns the name of the host with a certificate. If a master's host has issued its own, the name follows the common name.
+func holderOf(certificate *x509.Certificate) string {
+	if certificate.Subject.CommonName == firstCertificate && len(certificate.DNSNames) > 1 {
+		return certificate.DNSNames[1]
+	}
+	return certificate.Subject.CommonName
 }
 
 // addressIn returns the address for which a host's certificate was issued.

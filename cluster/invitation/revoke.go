@@ -60,7 +60,7 @@ func (s *Server) revoke(ctx context.Context, text string) (outcome Outcome, err 
 		}
 		outcome.Hosts = append(outcome.Hosts, revoked(host, time.Now()))
 		switch host.Kind {
-		case local.JoinedHost_MASTER:
+		case local.JoinedHost_MASTER, local.JoinedHost_FIRST_MASTER:
 			outcome.Warnings = append(outcome.Warnings, host.Name+" ran a master, so "+sharedAccess)
 		case local.JoinedHost_AGENT_OR_MASTER:
 			outcome.Warnings = append(outcome.Warnings, "if "+host.Name+" ran a master, "+sharedAccess)
@@ -80,8 +80,8 @@ func (s *Server) revoke(ctx context.Context, text string) (outcome Outcome, err 
 
 // checkRevocable returns an error if a host runs a master, which would keep its access but lose its place in the quorum.
 func checkRevocable(host *local.JoinedHost, masters []string) error {
-	if host.Kind == local.JoinedHost_FIRST_MASTER {
-		return refuse(http.StatusConflict, "%s created the cluster's authority and can't be revoked", host.Name)
+	if host.Kind == local.JoinedHost_FIRST_MASTER && len(masters) == 0 {
+		return refuse(http.StatusConflict, "%s runs the only master and can't be revoked", host.Name)
 	}
 	for _, master := range masters {
 		if ip, _, _ := net.SplitHostPort(master); ip == host.Address && host.Kind != local.JoinedHost_AGENT {

@@ -64,7 +64,7 @@ HOST is the name or the address of a host, or the name of a client from ` + "`tr
 				name += " (" + host.Address + ")"
 			}
 			result := " can't authenticate any more"
-			if host.Kind == local.JoinedHost_MASTER {
+			if host.Kind == local.JoinedHost_MASTER || host.Kind == local.JoinedHost_FIRST_MASTER {
 				result = " can't run an agent, Marathon or Chronos any more, but can still authenticate as the host of a master"
 			}
 			if _, err := fmt.Fprintln(command.OutOrStdout(), cli.Printable(name)+result); err != nil {
@@ -104,7 +104,7 @@ func ownMaster() (invitation.Master, error) {
 	}
 	files := &transport.TLS{CA: filepath.Join(sslDir, "ca.crt"), Cert: filepath.Join(sslDir, "host.crt"), Key: filepath.Join(sslDir, "host.key")}
 	client, err := files.HTTPClient()
-	return invitation.Master{Hosts: hosts, Client: client, Address: localMaster}, err
+	return invitation.Master{Hosts: hosts, Client: client, Address: localMaster()}, err
 }
 
 // revokeTokens deletes the tokens of the limited clients among the hosts, and reports whether there were any. A token that
