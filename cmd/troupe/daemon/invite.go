@@ -64,6 +64,7 @@ access, and restarts the troupe-* services. Tasks continue. Later calls also ren
 	set := flags.On(command.Flags())
 	set.TextVar(&advertised, "advertise_ip", "IP address of this host that other hosts connect to (default: that of the last invitation, or detected)")
 	asMaster := set.Bool("master", false, "let the hosts also run a master")
+	private := definePrivateFlag(set)
 	client := defineClientFlags(command, set)
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		if err := client.check(*asMaster); err != nil {
@@ -82,7 +83,11 @@ access, and restarts the troupe-* services. Tasks continue. Later calls also ren
 		} else if own == nil {
 			return cli.UsageError{Err: fmt.Errorf("flag --advertise_ip=%s: expected an IP address", advertised)}
 		}
-		if err := openCluster(command.Context(), own.String(), advertised != ""); err != nil {
+		listen, err := listenIP(own.String(), *private)
+		if err != nil {
+			return err
+		}
+		if err := openCluster(command.Context(), own.String(), listen, advertised != "" || *private); err != nil {
 			return err
 		}
 		if err := await(command.Context(), "the master doesn't respond; `journalctl --unit=troupe-master` shows why", reachMaster); err != nil {
@@ -99,6 +104,25 @@ access, and restarts the troupe-* services. Tasks continue. Later calls also ren
 		return err
 	}
 	return command
+}
+
+// allAddresses makes a daemon listen at every address of its host.
+const allAddresses = "0.0.0.0"
+
+func definePrivateFlag(set *flags.Set) *bool {
+	return set.Bool("private", false, "make the services listen only at the address that other hosts use, also after later calls")
+}
+
+// listenIP returns the address at which the services listen if other hosts use the given one.
+func listenIP(address string, private bool) (string, error) {
+	content, _ := os.ReadFile(filepath.Join(configDir, "agent.yaml")) // It may not exist yet.
+	if _, lines, found := strings.Cut(string(content), accessBegin); !private && (!found || strings.HasPrefix(lines, "ip: "+allAddresses+"\n")) {
+		return allAddresses, nil
+	}
+	if !natroute.IsLocal(net.ParseIP(address)) {
+		return "", fmt.Errorf("the services can't listen only at %s (--private), because no interface of this host has that address", address)
+	}
+	return address, nil
 }
 
 // newInvitation returns a token for hosts that join this host's master, which has the given IP address.
@@ -138,13 +162,14 @@ func checkMaster() error {
 
 // openCluster makes the services of this host reachable over TLS, unless they are already. It can be repeated after an
 // interruption.
-func openCluster(ctx context.Context, address string, isFixed bool) error {
+func openCluster(ctx context.Context, address, listen string, isFixed bool) error {
 	certificate := filepath.Join(sslDir, "host.crt")
 	set := serviceMaster()
 	if present := set.Lookup("ssl_cert_file").Value.String(); present != "" && present != certificate {
 		return errors.New("this master has its own TLS configuration; add hosts as docs/security.md describes")
 	}
-	isOpen := set.Lookup("invitations").Value.String() == sslDir && (!isFixed || set.Lookup("advertise_ip").Value.String() == address)
+	isOpen := set.Lookup("invitations").Value.String() == sslDir &&
+		(!isFixed || set.Lookup("advertise_ip").Value.String() == address && set.Lookup("ip").Value.String() == listen)
 	if isOpen {
 		renewed, err := renewCertificate()
 		if renewed || err != nil || reachMaster(ctx) == nil {
@@ -179,12 +204,16 @@ func openCluster(ctx context.Context, address string, isFixed bool) error {
 	}
 	_, reader := hosts.Credentials(name)
 	awaitAgentID(ctx)
+	agent := []string{"hostname: " + agentName(address), "advertise_ip: " + address}
+	if listen != allAddresses { // The default is on the loopback interface.
+		agent = append(agent, "master: "+masterAt(listen))
+	}
 	if err := errors.Join(
 		os.WriteFile(cli.HostReaderFile, reader, 0o644),
-		configureNode("agent", "hostname: "+agentName(address), "advertise_ip: "+address),
-		configureServices(address),
-		writeHostCluster(localMaster),
-		configureMaster(address, set.Lookup("masters").Value.String()),
+		configureNode("agent", listen, agent...),
+		configureServices(address, listen),
+		writeHostCluster(masterAt(listen)),
+		configureMaster(address, listen, set.Lookup("masters").Value.String()),
 	); err != nil {
 		return err
 	}
@@ -238,8 +267,16 @@ func renewCertificate() (renewed bool, err error) {
 	return true, errors.Join(writeKeystore(), systemctl(append([]string{"try-restart"}, troupeServices...)...))
 }
 
-// localMaster is the address of this host's master.
-const localMaster = "127.0.0.1:" + masterPort
+// localMaster returns the address of this host's master.
+func localMaster() string { return masterAt(serviceMaster().Lookup("ip").Value.String()) }
+
+// masterAt returns the address at which this host reaches its master, if that listens at an IP address.
+func masterAt(listen string) string {
+	if ip := net.ParseIP(listen); ip == nil || ip.IsUnspecified() {
+		listen = "127.0.0.1"
+	}
+	return net.JoinHostPort(listen, masterPort)
+}
 
 // serviceMaster returns the flags of the service troupe-master, which reports errors itself.
 func serviceMaster() *flags.Set {
@@ -295,18 +332,18 @@ func configure(daemon string, lines ...string) error {
 
 // configureMaster makes a master reachable at an IP address. It doesn't advertise a name, which may only exist in the
 // /etc/hosts of its own host. masters is empty for a single master.
-func configureMaster(ip, masters string) error {
+func configureMaster(ip, listen, masters string) error {
 	lines := []string{"invitations: " + sslDir, "advertise_ip: " + ip, "hostname: " + ip}
 	if masters != "" {
 		lines = append(lines, "masters: "+masters)
 	}
-	return configureNode("master", lines...)
+	return configureNode("master", listen, lines...)
 }
 
 // configureNode makes a master or agent reachable from other hosts. Agents accept the credentials that masters accept.
-func configureNode(daemon string, more ...string) error {
+func configureNode(daemon, listen string, more ...string) error {
 	lines := []string{
-		"ip: 0.0.0.0",
+		"ip: " + listen, // listenIP reads the first line.
 		"ssl_ca_file: " + sslDir + "/ca.crt",
 		"ssl_cert_file: " + sslDir + "/host.crt",
 		"ssl_key_file: " + sslDir + "/host.key",
@@ -341,11 +378,11 @@ func writeKeystore() error {
 
 // configureServices makes Marathon and Chronos reachable from other hosts over HTTPS. On this host, they also remain
 // reachable over HTTP.
-func configureServices(address string) error {
+func configureServices(address, listen string) error {
 	errs := []error{writeKeystore()}
 	for _, service := range []struct{ name, port string }{{"marathon", "8443"}, {"chronos", "4443"}, {"batch", "4543"}} {
 		errs = append(errs, configure(service.name,
-			"https_address: 0.0.0.0", "https_port: "+service.port, "ssl_keystore_path: "+hostKeystore, "hostname: "+address, "http_master_credentials: true"))
+			"https_address: "+listen, "https_port: "+service.port, "ssl_keystore_path: "+hostKeystore, "hostname: "+address, "http_master_credentials: true"))
 	}
 	return errors.Join(errs...)
 }
@@ -374,7 +411,7 @@ func reachMaster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err = (rest.Client{HTTP: client, URL: "https://" + localMaster}).Call(ctx, http.MethodGet, "/health", nil, nil); rest.Refusal(err) != nil {
+	if _, err = (rest.Client{HTTP: client, URL: "https://" + localMaster()}).Call(ctx, http.MethodGet, "/health", nil, nil); rest.Refusal(err) != nil {
 		return nil
 	}
 	return err

@@ -86,7 +86,7 @@ func beginQuorum(ctx context.Context, ip string) error {
 	}
 	err := copyToLog(ctx, workDir, net.JoinHostPort(ip, masterPort))
 	if err == nil { // Otherwise, the quorum would begin with an empty registry.
-		err = configureMaster(ip, net.JoinHostPort(ip, masterPort))
+		err = configureMaster(ip, set.Lookup("ip").Value.String(), net.JoinHostPort(ip, masterPort))
 	}
 	if err := errors.Join(err, systemctl("start", "troupe-master")); err != nil {
 		return err

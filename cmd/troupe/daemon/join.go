@@ -46,7 +46,8 @@ With --again and without a master and a token, a host whose agent was marked as 
 		Args:    cli.Arguments(0, 1, ""),
 	}
 	var text string
-	flags.On(command.Flags()).TextVar(&text, "token", "token that `troupe invite` printed")
+	flags.On(command.Flags()).TextVar(&text, "token", "token that `troupe invite` printed; - reads the standard input")
+	private := definePrivateFlag(flags.On(command.Flags()))
 	again := flags.On(command.Flags()).Bool("again", false, "add a host that has joined before; with a token, replace its certificate and credentials")
 	command.RunE = func(command *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -54,6 +55,13 @@ With --again and without a master and a token, a host whose agent was marked as 
 				return cli.Arguments(1, 1, "the address of a master")(command, args)
 			}
 			return reinstateAgent(command)
+		}
+		if text == "-" {
+			input, err := cli.ReadInput(text, command.InOrStdin())
+			if err != nil {
+				return err
+			}
+			text = strings.TrimSpace(string(input))
 		}
 		token, err := invitation.ParseToken(text)
 		if err != nil {
@@ -78,7 +86,11 @@ With --again and without a master and a token, a host whose agent was marked as 
 			return err
 		}
 		member.Hostname = agentName(member.Hostname)
-		if err := becomeMember(command.Context(), master, member); err != nil {
+		listen, err := listenIP(member.Address, *private)
+		if err != nil {
+			return err
+		}
+		if err := becomeMember(command.Context(), master, listen, member); err != nil {
 			return err
 		}
 		agents, err := awaitAgent(command.Context(), command.OutOrStdout())
@@ -181,7 +193,7 @@ func checkAuthorization(master string, theirs, own []string) error {
 }
 
 // becomeMember stores the files of a member and starts its agent, and its master if it becomes one.
-func becomeMember(ctx context.Context, master string, member *invitation.Membership) error {
+func becomeMember(ctx context.Context, master, listen string, member *invitation.Membership) error {
 	if err := os.MkdirAll(sslDir, 0o755); err != nil {
 		return err
 	}
@@ -201,7 +213,7 @@ func becomeMember(ctx context.Context, master string, member *invitation.Members
 	services := []string{"troupe-agent"}
 	isMaster := len(member.AuthorityKey) > 0
 	if isMaster {
-		masters, err := becomeMaster(ctx, member)
+		masters, err := becomeMaster(ctx, listen, member)
 		if err != nil {
 			return err
 		}
@@ -220,8 +232,8 @@ func becomeMember(ctx context.Context, master string, member *invitation.Members
 		agent = append(agent, "advertise_ip: "+member.Address)
 	}
 	if err := errors.Join(
-		configureNode("agent", agent...),
-		configureServices(member.Address),
+		configureNode("agent", listen, agent...),
+		configureServices(member.Address, listen),
 		writeHostCluster(master),
 	); err != nil {
 		return err
@@ -266,7 +278,7 @@ func awaitVote(ctx context.Context, own string) error {
 }
 
 // becomeMaster adds this host to the masters of the quorum, and returns their addresses.
-func becomeMaster(ctx context.Context, member *invitation.Membership) ([]string, error) {
+func becomeMaster(ctx context.Context, listen string, member *invitation.Membership) ([]string, error) {
 	if err := os.WriteFile(filepath.Join(sslDir, "ca.key"), member.AuthorityKey, 0o600); err != nil {
 		return nil, err
 	}
@@ -299,7 +311,7 @@ func becomeMaster(ctx context.Context, member *invitation.Membership) ([]string,
 	if err != nil {
 		return nil, err
 	}
-	return masters, configureMaster(member.Address, strings.Join(masters, ","))
+	return masters, configureMaster(member.Address, listen, strings.Join(masters, ","))
 }
 
 // hostClusterLeader returns the leading master of the cluster in cli.HostClusterFile.
