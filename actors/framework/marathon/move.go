@@ -96,7 +96,11 @@ func (m *Marathon) instancesOnAgents(agents []string) []*instance {
 func (m *Marathon) findMoves(s *framework.Session, msg *pb.FindMoves) {
 	found := &pb.MovesFound{Moved: map[string]int32{}}
 	for _, i := range m.instancesOnAgents(msg.AgentIds) {
-		found.Moves = append(found.Moves, i.shownMove(s))
+		move := i.shownMove(s)
+		if move.State == "movable" && m.lacksOtherHost(i) {
+			move.Reason = "its constraints allow no other host"
+		}
+		found.Moves = append(found.Moves, move)
 	}
 	for r := range m.runs.Values() {
 		if of := r.record.Run; of.Active && slices.Contains(msg.AgentIds, of.AgentId) {
@@ -125,6 +129,24 @@ func (m *Marathon) findMoves(s *framework.Session, msg *pb.FindMoves) {
 	}
 	found.Moves = slices.DeleteFunc(found.Moves, func(move *pb.Move) bool { return !m.sees(move.AppId) })
 	s.Reply(found)
+}
+
+// lacksOtherHost reports whether it is certain that the constraints of an instance exclude all other agents.
+func (m *Marathon) lacksOtherHost(i *instance) bool {
+	definition, agent := i.app.current(), i.agent.id.GetValue()
+	var others []location
+	for _, peer := range active(i.app.instances) {
+		if peer.agent.id.GetValue() != agent {
+			others = append(others, peer.agent.location)
+		}
+	}
+	constraints := constraintsOf(definition)
+	for _, host := range m.volumes.Hosts() {
+		if host.AgentId != agent && allowedBy(constraints, location{host.Host, host.Attributes, host.Domain}, others, int(definition.GetInstances())) {
+			return false
+		}
+	}
+	return len(constraints) > 0 && len(m.volumes.Hosts()) > 0 && len(m.volumes.Returning()) == 0
 }
 
 const (
