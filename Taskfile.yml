@@ -21,6 +21,7 @@ vars:
     WebUI(Pictures.*|OnBadDay|WithLargeCluster|WithManyJobs|States|Terminal|Keyboard|AfterFailover|BehindProxy|ReleasesConnections|MenuGrows)|\
     WebUI(FormsOfDeployer|HidesForbiddenActions|LinksToOutputOfBatchJob|FormWithSecretAndVolume|Secrets)|\
     (Batch|Agent|CanariesIn)WebUI|NextSteps|FirstSessionInBrowser|TitlesContainClusterName|\
+    HostCommands|ApplicationFromLaptop|\
     ImageTransfersKeepLeader|LargestRequests|BackupsOfRunningSQLite|Image|CustomProgram|ReleasedPrograms|MixedVersions|KilledCommands|GuidesForMesos|SlurmOracle|\
     ToolsWithoutZooKeeper|MigrateFromZooKeeperAndBack|KitRestoresVolumeWithoutCurrentGeneration|KitStopsTasksOfReplacedCluster|Chronos|\
     WebUI(Snapshots|Actions)|ChronosWebUI|MarathonWebUIActions|AppUsageAndRecentLogs|LoginFromStandby|AccessAtEveryPort|Certificates|\

@@ -80,8 +80,13 @@ func (a *authority) challengeProxy(s *site) http.HandlerFunc {
 
 // configure makes a host use the authority, and resolve the domain to itself.
 func (a *authority) configure(h *host) {
-	h.MustRun("cat > /etc/troupe/acme.pem <<END\n" + string(a.certificate) + "END\n" +
-		"printf '%s\\n' 'acme_directory: https://" + authorityAddress + "/dir' 'acme_ca_file: /etc/troupe/acme.pem' >> /etc/troupe/marathon.yaml\n" +
+	a.introduce(h)
+	h.MustRun("printf '%s\\n' 'acme_directory: https://" + authorityAddress + "/dir' 'acme_ca_file: /etc/troupe/acme.pem' >> /etc/troupe/marathon.yaml")
+}
+
+// introduce is the part of configure that needs no package.
+func (a *authority) introduce(h *host) {
+	h.MustRun("mkdir -p /etc/troupe; cat > /etc/troupe/acme.pem <<END\n" + string(a.certificate) + "END\n" +
 		"echo '" + h.address + " " + domain + "' >> /etc/hosts\n" +
 		"cat > /etc/roots.pem <<END\n" + string(a.RootPEM) + "END")
 }

@@ -62,6 +62,13 @@ func (c *client) addEntry(address string) {
 	c.entries = append(c.entries, address)
 }
 
+// removeEntry removes an address of the domain.
+func (c *client) removeEntry(address string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.entries = slices.DeleteFunc(slices.Clone(c.entries), func(entry string) bool { return entry == address })
+}
+
 // dial connects to the hosts in turn.
 func (c *client) dial(ctx context.Context, protocol, _ string) (net.Conn, error) {
 	c.mu.Lock()

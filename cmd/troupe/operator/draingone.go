@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
@@ -16,16 +15,10 @@ import (
 func listLeftVolumes(ctx context.Context, out io.Writer, leader cli.Endpoint, marathon apps.Marathons, agents []*agent) (losesData bool) {
 	known, err := volumes.ByAgent(ctx, marathon, leader)
 	for _, a := range agents {
-		host, left := hosts([]*agent{a}), known[agentID(a)]
+		host, left := hosts([]*agent{a}), volumes.WithOthers(known[agentID(a)], a.GetTotalResources())
 		if err != nil && a.Active == nil { // The master knows only the resources of registered agents.
 			fmt.Fprintf(out, "warning: failed to list the volumes on %s: %v\n", host, err)
 			losesData = true
-		}
-		for _, resource := range a.GetTotalResources() {
-			id := resource.GetDisk().GetPersistence().GetId()
-			if id != "" && !slices.ContainsFunc(left, func(v volumes.Hosted) bool { return v.PersistenceID == id }) {
-				left = append(left, volumes.Hosted{Name: id, PersistenceID: id})
-			}
 		}
 		for _, volume := range left {
 			fmt.Fprintf(out, "warning: left behind on %s: volume %v\n", host, volume)

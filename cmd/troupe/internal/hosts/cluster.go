@@ -4,13 +4,16 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
@@ -45,7 +48,8 @@ func atCluster(command *cobra.Command, run func(ctx context.Context, c *cluster,
 type servers struct {
 	leader   cli.Endpoint
 	marathon apps.Marathons
-	// services finds others, such as Chronos.
+	chronos  jobs.Chronos
+	// services finds the others.
 	services *cli.Cluster
 }
 
@@ -53,12 +57,44 @@ type servers struct {
 func (c *cluster) find(ctx context.Context) (servers, error) {
 	set := flags.On(pflag.NewFlagSet("", pflag.ContinueOnError))
 	master, way, marathon := cli.DefineMasterFlags(set), cli.DefineAccessFlags(set), apps.DefineMarathons(set)
+	chronos := jobs.DefineChronos(set)
 	if err := set.Parse(c.selection); err != nil {
 		return servers{}, err
 	}
 	leader, err := master.Leader(ctx, way)
 	services := cli.ClusterOf(set, master, way)
-	return servers{leader, marathon.In(services), services}, err
+	return servers{leader, marathon.In(services), chronos.In(services), services}, err
+}
+
+// isConfigured reports whether a flag, a variable, a context or a file of this host selects a cluster.
+func (c *cluster) isConfigured() bool {
+	master := cli.DefineMasterFlags(flags.On(pflag.NewFlagSet("", pflag.ContinueOnError)))
+	_, err := master.Find()
+	return len(c.selection) > 0 || err != nil || master.Configured()
+}
+
+// list returns the cluster's servers and hosts.
+func (c *cluster) list(ctx context.Context) (servers, []*host, error) {
+	s, err := c.find(ctx)
+	if err != nil {
+		return s, nil, err
+	}
+	all, err := listHosts(ctx, s.leader)
+	return s, all, err
+}
+
+// eventually repeats an attempt for up to a minute, which covers elections and the start of services.
+func eventually(ctx context.Context, attempt func() error) error {
+	for began := time.Now(); ; {
+		if err := attempt(); err == nil || time.Since(began) > time.Minute || !sleep.For(ctx, 250*time.Millisecond) {
+			return err
+		}
+	}
+}
+
+// quiet returns the cluster for commands whose output isn't shown.
+func (c *cluster) quiet() *cluster {
+	return &cluster{selection: c.selection, out: io.Discard, notes: io.Discard}
 }
 
 // troupe runs a command for operators or for volumes in this process, such as drain, on this cluster.

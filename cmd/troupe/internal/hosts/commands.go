@@ -17,9 +17,11 @@ A HOST is a name or an address from "troupe host list", or an SSH destination su
 destination, so you name it only once.`,
 	}
 	command.AddCommand(
+		newAddCommand(),
 		newListCommand(),
 		newUpgradeCommand(),
 		newRebootCommand(),
+		newRemoveCommand(),
 		newCancelCommand(),
 	)
 	return command

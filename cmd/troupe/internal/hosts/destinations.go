@@ -23,6 +23,8 @@ type destinations map[string]login
 type login struct {
 	Name        string `json:"name"`
 	Destination string `json:"destination"`
+	// Removed is set for a former host, so that `troupe host remove` can be repeated.
+	Removed bool `json:"removed,omitempty"`
 }
 
 // addressOf returns the address of the host with a name, or else that name.

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 	"github.com/troupe-project/troupe/messages/local"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
@@ -28,11 +30,15 @@ type host struct {
 	destination string
 	// authority identifies its cluster; see authorityOf.
 	authority string
-	// ssh is set by connect.
-	ssh *remote.Host
+	// ssh and machine are set by connect.
+	ssh     *remote.Host
+	machine *machine
 }
 
 func (h *host) String() string { return cli.Printable(h.name) }
+
+// agentAddress returns the address of a registered agent, with its port.
+func (h *host) agentAddress() string { return actors.AddressOf(h.agent.GetPid()) }
 
 // isCalled reports whether a user means the host by a word.
 func (h *host) isCalled(word string) bool {
@@ -49,6 +55,7 @@ func listHosts(ctx context.Context, leader cli.Endpoint) ([]*host, error) {
 	if err != nil {
 		return nil, err
 	}
+	maps.DeleteFunc(known, func(_ string, host login) bool { return host.Removed })
 	type absentAgent struct{ ID, Hostname string }
 	var absent struct {
 		Agents []absentAgent `json:"lost_slaves"`
@@ -66,12 +73,14 @@ func listHosts(ctx context.Context, leader cli.Endpoint) ([]*host, error) {
 		return nil, err
 	}
 
+	table := hostnames.Read(ctx, leader)
 	var all []*host
 	at := func(address string) *host {
 		if i := slices.IndexFunc(all, func(h *host) bool { return h.address == address }); i >= 0 {
 			return all[i]
 		}
-		all = append(all, &host{address: address, name: cmp.Or(known[address].Name, address), destination: known[address].Destination, authority: authority})
+		others := where(table.Others(address), func(name string) bool { return net.ParseIP(name) == nil })
+		all = append(all, &host{address: address, name: cmp.Or(known[address].Name, cmp.Or(others...), address), destination: known[address].Destination, authority: authority})
 		return all[len(all)-1]
 	}
 	for _, member := range quorum.Members {
@@ -167,8 +176,8 @@ func (c *cluster) identify(ctx context.Context, among []*host, destination strin
 
 // bind records that a machine is this host.
 func (h *host) bind(m *machine) error {
-	h.name, h.destination, h.ssh = m.name, m.Destination, m.Host
-	return changeDestinations(h.authority, func(known destinations) { known[h.address] = login{h.name, h.destination} })
+	h.name, h.destination, h.ssh, h.machine = m.name, m.Destination, m.Host, m
+	return changeDestinations(h.authority, func(known destinations) { known[h.address] = login{Name: h.name, Destination: h.destination} })
 }
 
 func where[T any](all []T, matches func(T) bool) []T {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
@@ -19,6 +21,12 @@ type machine struct {
 	// addresses are those of its interfaces, and advertised the one that its daemons are configured with; it can be empty.
 	addresses  []string
 	advertised string
+	// hasKey means that it has the authority's key, like the hosts of masters.
+	hasKey, runsMaster bool
+	// ahead is the difference between its clock and that of this computer.
+	ahead time.Duration
+	// facts contains all results of the inspection.
+	facts map[string]string
 }
 
 func (m *machine) String() string { return cli.Printable(m.name) }
@@ -28,28 +36,24 @@ func (m *machine) is(h *host) bool {
 	return m.authority == h.authority && (h.address == m.advertised || m.advertised == "" && (h.address == m.name || slices.Contains(m.addresses, h.address)))
 }
 
-// facts is a script that prints named values, and ends each with a null character.
-const facts = `
+// inspection prints named values, and ends each with a null character.
+const inspection = `
 fact() { name=$1; shift; printf %s= "$name"; "$@" 2> /dev/null || true; printf '\0'; }
-`
-
-const inspection = facts + `
+` + endProbe + `
 fact name uname -n
+fact kernel uname -r
 fact boot cat /proc/sys/kernel/random/boot_id
-fact authority cat /etc/troupe/ssl/ca.crt
+if grep -qs '^# Access from other hosts' /etc/troupe/agent.yaml; then fact authority cat /etc/troupe/ssl/ca.crt; fi
+fact key ls /etc/troupe/ssl/ca.key
+fact master systemctl is-active troupe-master
 fact addresses hostname -I
-fact advertised sed -n 's/^advertise_ip: *["'\'']\?\([0-9a-f.:]*\).*/\1/p' /etc/troupe/agent.yaml`
-
-// ask runs a script that uses facts.
-func ask(ctx context.Context, ssh *remote.Host, script string, values remote.Values) (map[string]string, error) {
-	output, err := ssh.Run(ctx, script, values)
-	found := map[string]string{}
-	for fact := range strings.SplitSeq(output, "\x00") {
-		name, value, _ := strings.Cut(fact, "=")
-		found[name] = strings.TrimSuffix(value, "\n")
-	}
-	return found, err
-}
+fact advertised sed -n 's/^advertise_ip: *["'\'']\?\([0-9a-f.:]*\).*/\1/p' /etc/troupe/agent.yaml
+fact routes cat /proc/net/route
+fact bridges sh -c 'cd /sys/class/net && ls -d */bridge'
+fact tcp awk '$4 == "0A" { print $2 }' /proc/net/tcp /proc/net/tcp6
+fact udp awk '{ print $2 }' /proc/net/udp /proc/net/udp6
+for daemon in $daemons; do fact "$daemon.yaml" cat "/etc/troupe/$daemon.yaml"; done
+fact time date +%s`
 
 // inspect connects to a destination. It waits for the steps of an interrupted command.
 func (c *cluster) inspect(ctx context.Context, destination string) (*machine, error) {
@@ -57,12 +61,29 @@ func (c *cluster) inspect(ctx context.Context, destination string) (*machine, er
 	if err != nil {
 		return nil, err
 	}
-	found, err := ask(ctx, ssh, inspection, nil)
-	if err != nil {
-		return nil, fmt.Errorf("inspect %w", err)
-	}
-	return &machine{
-		Host: ssh, name: found["name"], bootID: found["boot"], authority: digest(found["authority"]),
-		addresses: strings.Fields(found["addresses"]), advertised: found["advertised"],
-	}, nil
+	m := &machine{Host: ssh}
+	return m, m.inspect(ctx)
 }
+
+// inspect updates the machine's fields.
+func (m *machine) inspect(ctx context.Context) error {
+	output, err := m.Run(ctx, inspection, remote.Values{"daemons": strings.Join(daemons, " ")})
+	if err != nil {
+		return fmt.Errorf("inspect %w", err)
+	}
+	found := map[string]string{}
+	for fact := range strings.SplitSeq(output, "\x00") {
+		name, value, _ := strings.Cut(fact, "=")
+		found[name] = strings.TrimSuffix(value, "\n")
+	}
+	seconds, _ := strconv.ParseInt(found["time"], 10, 64) // After an error, the clock is reported as wrong.
+	*m = machine{
+		Host: m.Host, name: found["name"], bootID: found["boot"], authority: digest(found["authority"]),
+		addresses: strings.Fields(found["addresses"]), advertised: found["advertised"],
+		hasKey: found["key"] != "", runsMaster: found["master"] == "active", ahead: time.Until(time.Unix(seconds, 0)), facts: found,
+	}
+	return nil
+}
+
+// isNew reports whether the machine belongs to no cluster, and doesn't run one of its own.
+func (m *machine) isNew() bool { return m.authority == "" && !m.runsMaster }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // Hosted is a persistent volume on an agent.
@@ -18,6 +19,20 @@ type Hosted struct {
 // IsOnlyCopy reports whether no other volume has taken its place. A snapshot doesn't count, because it lacks the later writes.
 func (v Hosted) IsOnlyCopy() bool {
 	return !v.listed.IsKept() && !slices.Contains([]string{"deleting", "restoring"}, v.listed.State)
+}
+
+// IsMovable reports whether it is the current generation of a named volume.
+func (v Hosted) IsMovable() bool { return v.listed.ID != "" && v.listed.IsCurrent() }
+
+// WithOthers adds the volumes in an agent's resources that the list lacks, such as those of other frameworks.
+func WithOthers(known []Hosted, resources []*mesos.Resource) []Hosted {
+	for _, resource := range resources {
+		id := resource.GetDisk().GetPersistence().GetId()
+		if id != "" && !slices.ContainsFunc(known, func(v Hosted) bool { return v.PersistenceID == id }) {
+			known = append(known, Hosted{Name: id, PersistenceID: id})
+		}
+	}
+	return known
 }
 
 func (v Hosted) String() string {

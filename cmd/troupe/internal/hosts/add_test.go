@@ -1,0 +1,102 @@
+package hosts
+
+import (
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
+)
+
+// The tests in cmd/package use real hosts. These have what their machines can't: other kernels, clocks and networks.
+
+func server(name string, facts map[string]string) *machine {
+	return &machine{Host: &remote.Host{Destination: name}, name: name, bootID: name, facts: facts}
+}
+
+func wantError(t *testing.T, err error, text string) {
+	t.Helper()
+	if (err == nil) != (text == "") || err != nil && !strings.Contains(err.Error(), text) {
+		t.Errorf("got %v, want %q", err, text)
+	}
+}
+
+func TestSettings(t *testing.T) {
+	for _, invalid := range []string{"agent", "agent.gc_delay", "dns.ttl=1", "agent.a b=1", "agent.a\nb=1", "master.ip=10.0.0.1"} {
+		_, err := parseSettings([]string{invalid})
+		wantError(t, err, "flag --set")
+	}
+	const value = "a: 'b' \"c\" # $(d)\nip: 1"
+	wanted, err := parseSettings([]string{"agent.resources=" + value, "master.cluster=shop"})
+	wantError(t, err, "")
+	content := wanted.applyTo("agent", "# mine\nresources:\n  cpus: 4\n\n  mem: 100\ngc_delay: 2days")
+	var got map[string]string
+	if err := yaml.Unmarshal([]byte(content), &got); err != nil || !maps.Equal(got, map[string]string{"resources": value, "gc_delay": "2days"}) || !strings.Contains(content, "# mine") {
+		t.Errorf("%v in:\n%s", err, content)
+	}
+	if again := wanted.applyTo("agent", content); again != content {
+		t.Errorf("a repetition changes the file to:\n%s", again)
+	}
+	if shared := server("a", map[string]string{"agent.yaml": content, "master.yaml": wanted.applyTo("master", "")}).sharedSettings(); !maps.Equal(shared, wanted) {
+		t.Errorf("later hosts get %v, want %v", shared, wanted)
+	}
+}
+
+func TestSystemChecks(t *testing.T) {
+	for _, c := range []struct {
+		kernel, tcp, udp string
+		settings         settings
+		want             string
+	}{
+		{kernel: "5.3.0-1-amd64", tcp: "00000000:0016", udp: "00000000:0050"},
+		{kernel: "6.1.0"},
+		{kernel: "4.19.0-27", want: "has Linux 4.19; install version 5.3"},
+		{kernel: "6.1.0", tcp: "00000000:0016\n00000000:0050", want: "TCP port 80 is in use"},
+		{kernel: "6.1.0", tcp: "00000000:0050", settings: settings{"lb.http_port": `"8000"`}},
+		{kernel: "6.1.0", udp: "00000000:13BC", want: "--set=agent.network_port=PORT"},
+	} {
+		wantError(t, server("a", map[string]string{"kernel": c.kernel, "tcp": c.tcp, "udp": c.udp}).checkSystem(c.settings), c.want)
+	}
+	a, b := server("a", nil), server("b", nil)
+	a.ahead, b.ahead = time.Hour, time.Hour+time.Second // The laptop's clock doesn't matter.
+	wantError(t, checkClocks([]*machine{a, b}), "")
+	b.ahead += time.Minute
+	wantError(t, checkClocks([]*machine{a, b}), "the clock of b is 1m1s ahead of that of a")
+}
+
+func TestContainerBridges(t *testing.T) {
+	m := server("a", map[string]string{"bridges": "docker0/bridge\nvmbr0/bridge", "routes": `Iface	Destination	Gateway 	Flags	RefCnt	Use	Metric	Mask		MTU	Window	IRTT
+vmbr0	00000000	017100CB	0003	0	0	0	00000000	0	0	0
+vmbr0	007100CB	00000000	0001	0	0	0	00FFFFFF	0	0	0
+eth1	0000000A	00000000	0001	0	0	0	00FFFFFF	0	0	0
+docker0	000011AC	00000000	0001	0	0	0	0000FFFF	0	0	0`})
+	for address, want := range map[string]bool{"203.0.113.5": false, "10.0.0.1": false, "172.17.0.1": true} {
+		if got := m.isOnContainerBridge(address); got != want {
+			t.Errorf("%s: got %t", address, got)
+		}
+	}
+}
+
+// Both servers have a private address, but in different networks. One of them leads to a third machine.
+func TestPrivateAddressesMustLeadToTheHosts(t *testing.T) {
+	a, b := server("a", nil), server("b", nil)
+	all := []*machine{a, b}
+	r := reach{map[*machine][]string{a: {"10.0.0.1", "203.0.113.1"}, b: {"10.0.0.2", "203.0.113.2"}}, map[*machine][]string{}}
+	respond := func(from *machine, address, bootID string) {
+		for _, target := range targets(address) {
+			r.responses[from] = append(r.responses[from], target+" "+bootID)
+		}
+	}
+	respond(a, "10.0.0.2", "c")
+	respond(a, "203.0.113.2", "b")
+	respond(b, "10.0.0.1", "a")
+	respond(b, "203.0.113.1", "a")
+	_, err := r.choose(all, all, true)
+	wantError(t, err, "a can't connect to 10.0.0.2:5050")
+	if chosen, err := r.choose(all, all, false); err != nil || chosen[a] != "203.0.113.1" || chosen[b] != "203.0.113.2" {
+		t.Errorf("got %v, %v", chosen, err)
+	}
+}

@@ -1,0 +1,146 @@
+package hosts
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
+)
+
+// This file has the steps with which a machine joins a cluster, and gets or loses a master.
+
+// wantedMasters returns the number of masters for a cluster. Two would fail when either host does.
+func wantedMasters(hosts int) int {
+	if hosts >= 3 {
+		return 3
+	}
+	return 1
+}
+
+// connectToMaster connects to the host of a running master, which can invite and revoke others. It prefers one that is connected.
+func (c *cluster) connectToMaster(ctx context.Context, among []*host) (*host, error) {
+	masters := where(among, (*host).isFollowing)
+	h := cmp.Or(slices.Concat(
+		where(masters, func(h *host) bool { return h.ssh != nil }), where(masters, func(h *host) bool { return h.destination != "" }), masters)...)
+	if h == nil {
+		return nil, cli.Refused(fmt.Errorf("none of %s has a running master; `troupe trouble` shows why", names(among)))
+	}
+	return h, c.connect(ctx, h)
+}
+
+// choosePromoted connects to a number of hosts that can get a master.
+func (c *cluster) choosePromoted(ctx context.Context, among []*host, count int) ([]*host, error) {
+	if count <= 0 {
+		return nil, nil
+	}
+	agents := where(among, func(h *host) bool { return !h.hasMaster() && h.agent.GetActive() })
+	agents = slices.Concat(where(agents, func(h *host) bool { return h.destination != "" }), where(agents, func(h *host) bool { return h.destination == "" }))
+	if len(agents) < count {
+		return nil, cli.Refused(fmt.Errorf("the cluster needs %d more masters, but only %d other hosts have an active agent; `troupe host list` shows their states", count, len(agents)))
+	}
+	for _, h := range agents[:count] {
+		if err := c.connect(ctx, h); err != nil {
+			return nil, err
+		}
+	}
+	return agents[:count], nil
+}
+
+const (
+	// found starts a cluster. Its master has a quorum from the start, so further masters cause no pause. The other services start
+	// when TLS is set up.
+	found = `
+systemctl --quiet enable --now troupe-master
+systemctl --quiet enable troupe-marathon troupe-chronos
+troupe invite --master --advertise_ip="$address" --private="$private" > /dev/null
+systemctl --quiet enable --now troupe-agent troupe-marathon troupe-chronos troupe-lb`
+
+	// dataDir is a function that prints the work directory of a daemon.
+	dataDir = `
+data_dir() { troupe config show "$1" --defaults="/usr/share/troupe/$1.yaml" 2> /dev/null | sed -n 's/^work_dir=//p' | grep '^/.'; }
+`
+
+	// stopMaster also sets its log aside, with which it could neither join again nor create another cluster.
+	stopMaster = dataDir + `
+systemctl --quiet disable --now troupe-marathon troupe-chronos troupe-batch troupe-master
+data=$(data_dir master)
+[ ! -e "$data/quorum" ] || mv "$data/quorum" "$data/quorum.removed-$(date -u +%Y%m%d-%H%M%S)"
+`
+
+	join = `
+printf %s "$token" | troupe join "$master" --token=- --again --private="$private" 2>&1
+`
+)
+
+// invitation returns the values for the script join. They are valid until the next revocation.
+func invitation(ctx context.Context, inviter *host, asMaster, private bool) (remote.Values, error) {
+	output, err := inviter.ssh.Run(ctx, `troupe invite --master="$as_master"`, remote.Values{"as_master": fmt.Sprint(asMaster)})
+	if err != nil {
+		return nil, fmt.Errorf("create an invitation on %w", err)
+	}
+	var master, token string
+	if _, err := fmt.Sscanf(output, "sudo troupe join %s --token=%s", &master, &token); err != nil {
+		return nil, fmt.Errorf("%s: unexpected output of `troupe invite`: %w", inviter.destination, err)
+	}
+	return remote.Values{"master": master, "token": token, "private": fmt.Sprint(private)}, nil
+}
+
+// join makes an installed machine a host of the inviter's cluster, or changes its role there. It must have no voting master.
+func (c *cluster) join(ctx context.Context, inviter *host, m *machine, asMaster, private bool) error {
+	defer cli.ShowActivity(func() string { return m.String() + " is joining" })()
+	values, err := invitation(ctx, inviter, asMaster, private)
+	if err != nil {
+		return err
+	}
+	script := stopMaster + join
+	if m.authority == "" { // Otherwise its operator may have stopped the balancer.
+		script = stopMaster + "systemctl --quiet enable troupe-lb" + join
+	}
+	output, err := m.Run(ctx, script+"! systemctl --quiet is-enabled troupe-lb || systemctl start troupe-lb", values)
+	if err != nil {
+		return fmt.Errorf("join %w", err)
+	}
+	c.relay(m, output)
+	return m.inspect(ctx)
+}
+
+// relay prints the output of a step.
+func (c *cluster) relay(m *machine, output string) {
+	for line := range strings.Lines(output) {
+		c.report("%s: %s", m, cli.Printable(strings.TrimSpace(line)))
+	}
+}
+
+// promote starts masters on hosts that have only an agent.
+func (c *cluster) promote(ctx context.Context, inviter *host, promoted []*host) error {
+	for _, h := range promoted {
+		c.report("%s: starting a master", h)
+		if err := c.join(ctx, inviter, h.machine, true, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resign removes the master of a host, and replaces the masters' credential and key there by a credential of its own.
+const resign = `
+[ -z "$member" ] || troupe masters remove "$member" > /dev/null
+` + stopMaster + `
+rm -f /etc/troupe/ssl/ca.key
+` + join
+
+// demote leaves only the agent on a host. The leader must be able to read the secrets.
+func (c *cluster) demote(ctx context.Context, leader, h *host) error {
+	c.report("%s: stopping its master, because two masters would fail when either host does", h)
+	values, err := invitation(ctx, leader, false, false)
+	if err != nil {
+		return err
+	}
+	values["member"] = h.master.GetAddress()
+	_, err = h.ssh.Run(ctx, resign, values)
+	return err
+}

@@ -1,0 +1,223 @@
+package hosts
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
+)
+
+// This file chooses the addresses of new hosts, by testing which ones the other hosts reach.
+
+// sharedSpace is used by VPNs, in addition to the private ranges.
+var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
+
+func isPrivate(address string) bool {
+	ip, err := netip.ParseAddr(address)
+	return err == nil && (ip.IsPrivate() || sharedSpace.Contains(ip))
+}
+
+// ipv4 returns the IPv4 addresses of the machine's interfaces.
+func (m *machine) ipv4() []string {
+	return where(m.addresses, func(address string) bool { return net.ParseIP(address).To4() != nil })
+}
+
+// isOnContainerBridge reports whether an address belongs to a bridge without the default route, such as docker0.
+func (m *machine) isOnContainerBridge(address string) (found bool) {
+	ip := binary.LittleEndian.Uint32(net.ParseIP(address).To4())
+	for _, bridge := range strings.Fields(m.facts["bridges"]) {
+		contains, isDefault := false, false
+		for route := range strings.Lines(m.facts["routes"]) {
+			var name, unused string
+			var network, mask uint32
+			fmt.Sscanf(route, "%s %x %s %s %s %s %s %x", &name, &network, &unused, &unused, &unused, &unused, &unused, &mask) // The header has no bridge's name.
+			if name+"/bridge" == bridge {
+				contains, isDefault = contains || ip&mask == network, isDefault || mask == 0
+			}
+		}
+		found = found || contains && !isDefault
+	}
+	return found
+}
+
+// candidates returns the addresses at which other hosts may reach a machine: all in a network, if that is valid.
+func (m *machine) candidates(ctx context.Context, network netip.Prefix) []string {
+	all := m.ipv4()
+	if name, err := m.Hostname(ctx); err == nil && !slices.ContainsFunc(all, func(address string) bool { return !isPrivate(address) }) {
+		ips, _ := net.DefaultResolver.LookupIP(ctx, "ip4", name) // A jump host may be the only one that resolves it.
+		for _, ip := range ips {
+			if ip.IsGlobalUnicast() && !isPrivate(ip.String()) { // The machine is behind NAT.
+				all = append(all, ip.String())
+			}
+		}
+	}
+	return where(all, func(address string) bool {
+		if network.IsValid() {
+			return network.Contains(netip.MustParseAddr(address))
+		}
+		return !m.isOnContainerBridge(address)
+	})
+}
+
+const (
+	endProbe = `systemctl stop troupe-probe 2> /dev/null || true`
+
+	// startProbe responds with the boot ID at $targets, because the same private address can lead to different machines.
+	startProbe = `
+set --
+for target in $targets; do set -- "$@" "--listen=$target"; done
+systemd-run --quiet --collect --unit=troupe-probe --property=RuntimeMaxSec=120 \
+	systemd-socket-activate --accept --inetd "$@" cat /proc/sys/kernel/random/boot_id
+timeout 20 bash -c 'until true < "/dev/tcp/${0%:*}/${0#*:}"; do sleep 0.05; done 2> /dev/null' "$target"`
+
+	// connectTo prints the $targets that respond with a line, and that line, and the $services that accept a connection.
+	connectTo = `
+try() { timeout 5 bash -c '{ [ -z "$1" ] || read -r "$1" && echo "$0 $line"; } < "/dev/tcp/${0%:*}/${0#*:}"' "$@" 2> /dev/null || true; }
+for target in $targets; do try "$target" line & done
+for target in $services; do try "$target" "" & done
+wait`
+)
+
+// targets returns each address with each TCP port of the cluster.
+func targets(addresses ...string) (all []string) {
+	for _, address := range addresses {
+		for _, port := range clusterPorts {
+			if port.protocol == "tcp" {
+				all = append(all, fmt.Sprint(address, ":", port.number))
+			}
+		}
+	}
+	return all
+}
+
+// reach contains the results of a probe.
+type reach struct {
+	candidates map[*machine][]string
+	// responses contains the output of connectTo on each machine.
+	responses map[*machine][]string
+}
+
+// probe tests the connections from all machines to the new ones, and from the new ones to services.
+func probe(ctx context.Context, all, added []*machine, services []string, network netip.Prefix) (reach, error) {
+	r := reach{map[*machine][]string{}, map[*machine][]string{}}
+	for _, m := range added {
+		if r.candidates[m] = m.candidates(ctx, network); len(r.candidates[m]) == 0 {
+			return r, fmt.Errorf("%s has no suitable IPv4 address, only %s; choose a network of all hosts with --network", m.Destination, strings.Join(m.addresses, ", "))
+		}
+	}
+	if len(all) == 1 {
+		return r, nil
+	}
+	err := onEach(added, func(m *machine) error {
+		_, err := m.Run(ctx, startProbe, remote.Values{"targets": strings.Join(targets(m.ipv4()...), " ")})
+		return err
+	})
+	var mu sync.Mutex
+	if err == nil {
+		err = onEach(all, func(from *machine) error {
+			values := remote.Values{"targets": "", "services": ""}
+			for _, to := range where(added, func(to *machine) bool { return to != from }) {
+				values["targets"] += " " + strings.Join(targets(r.candidates[to]...), " ")
+			}
+			if slices.Contains(added, from) {
+				values["services"] = strings.Join(services, " ")
+			}
+			output, err := from.Run(ctx, connectTo, values)
+			mu.Lock()
+			defer mu.Unlock()
+			r.responses[from] = strings.Split(output, "\n")
+			return err
+		})
+	}
+	return r, errors.Join(err, onEach(added, func(m *machine) error {
+		_, err := m.Run(ctx, endProbe, nil)
+		return err
+	}))
+}
+
+// failures returns an error for each machine that misses one of the targets. bootID is that of the machine behind them.
+func (r reach) failures(machines []*machine, targets []string, bootID string) error {
+	var problems []error
+	for _, from := range machines {
+		if missed := where(targets, func(target string) bool { return !slices.Contains(r.responses[from], target+" "+bootID) }); len(missed) > 0 {
+			problems = append(problems, fmt.Errorf("%s can't connect to %s", from.Destination, strings.Join(missed, ", ")))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+// choose returns the first address of each new machine that all others reach. The addresses are either all private or all public.
+func (r reach) choose(all, added []*machine, private bool) (map[*machine]string, error) {
+	chosen := map[*machine]string{}
+	var problems []error
+	for _, m := range added {
+		others := where(all, func(other *machine) bool { return other != m })
+		candidates := where(r.candidates[m], func(address string) bool { return isPrivate(address) == private })
+		switch i := slices.IndexFunc(candidates, func(address string) bool { return r.failures(others, targets(address), m.bootID) == nil }); {
+		case i >= 0:
+			chosen[m] = candidates[i]
+		case len(candidates) > 0:
+			problems = append(problems, r.failures(others, targets(candidates[0]), m.bootID))
+		case len(r.candidates[m]) > 0 && len(where(all, func(other *machine) bool { return other.authority != "" })) > 0:
+			problems = append(problems, fmt.Errorf("%s has no address in the network of the cluster, only %s", m.Destination, strings.Join(r.candidates[m], ", ")))
+		}
+	}
+	if len(chosen) < len(added) {
+		return nil, errors.Join(problems...)
+	}
+	return chosen, nil
+}
+
+// chooseAddresses returns the addresses of new machines, and prefers a private network. all also contains some machines of their
+// cluster, and existing all its hosts.
+func chooseAddresses(ctx context.Context, all, added []*machine, existing []*host, network netip.Prefix) (map[*machine]string, error) {
+	if len(added) == 0 {
+		return nil, nil
+	}
+	var services []string
+	kinds := []bool{true, false}
+	for _, h := range existing {
+		if h.master.GetPresent() {
+			services, kinds = append(services, h.master.Address), []bool{isPrivate(h.address)}
+		}
+		if h.agent.GetActive() {
+			services = append(services, h.agentAddress())
+		}
+	}
+	r, err := probe(ctx, all, added, services, network)
+	if err != nil {
+		return nil, err
+	}
+	problems := []error{r.failures(added, services, "")}
+	for _, private := range kinds {
+		chosen, err := r.choose(all, added, private)
+		if chosen != nil && problems[0] == nil {
+			return chosen, nil
+		}
+		problems = append(problems, err)
+	}
+	return nil, errors.Join(append(problems, errors.New("connect all hosts to one network, and let their firewalls admit each other at "+clusterPortsText))...)
+}
+
+// onEach calls a function for some machines at a time, and returns all errors.
+func onEach(machines []*machine, do func(*machine) error) error {
+	const limit = 8 // A jump host refuses more than ten logins at once.
+	errs, turns := make([]error, len(machines)), make(chan struct{}, limit)
+	var calls sync.WaitGroup
+	for i, m := range machines {
+		turns <- struct{}{}
+		calls.Go(func() {
+			errs[i] = do(m)
+			<-turns
+		})
+	}
+	calls.Wait()
+	return errors.Join(errs...)
+}

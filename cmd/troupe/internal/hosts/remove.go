@@ -1,0 +1,354 @@
+package hosts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+)
+
+func newRemoveCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "remove HOST",
+		Short: "Move everything from a host to the others, and uninstall Troupe there",
+		Long: `Remove a host from its cluster. The command first checks that the host's instances and volumes have another place, and changes nothing
+otherwise. It names data in paths of the host, and domains that point to it; on a terminal, it then asks.
+
+It moves the volumes and instances, hands over the master, revokes the host, and uninstalls Troupe. An app with a volume pauses during the
+end of its move. The cluster keeps three masters if it still has three hosts, and otherwise one.
+
+With --lost, the command removes a host that is permanently down. Its volumes are left behind.`,
+		Example: "  troupe host remove host1",
+		Args:    cli.Arguments(1, 1, "a name from `troupe host list`, or an SSH destination"),
+	}
+	set := flags.On(command.Flags())
+	lost := set.Bool("lost", false, "remove a host that is permanently down, without connecting to it")
+	deleteData := set.Bool("delete_data", false, "also delete the files of volumes, sandboxes and backups on the host")
+	yes := set.BoolP("yes", "y", false, "don't ask before data or domains are left behind")
+	atCluster(command, func(ctx context.Context, c *cluster, args []string) error {
+		if *lost && *deleteData {
+			return cli.UsageError{Err: errors.New("--lost and --delete_data can't be used together")}
+		}
+		r := &removal{cluster: c, lost: *lost, deleteData: *deleteData}
+		if err := r.findHost(ctx, args[0]); err != nil {
+			return err
+		}
+		leavesSomething, err := r.check(ctx)
+		if err != nil {
+			return fmt.Errorf("%w\nNothing was changed", err)
+		}
+		if leavesSomething && !*yes {
+			if err := terminal.Confirm("Remove " + r.leaving.String() + " anyway?"); err != nil {
+				return err
+			}
+		}
+		return r.run(ctx)
+	})
+	return command
+}
+
+// removal is one call of `troupe host remove`.
+type removal struct {
+	*cluster
+	lost, deleteData bool
+
+	servers
+	// leaving has neither an agent nor a master if an earlier call has removed them.
+	leaving *host
+	staying []*host
+	// promoted get a master.
+	promoted []*host
+}
+
+// findHost sets the host that a word means, and connects to it unless it is lost.
+func (r *removal) findHost(ctx context.Context, word string) error {
+	servers, all, err := r.list(ctx)
+	if r.servers = servers; err != nil {
+		return err
+	}
+	former, err := formerHosts(ctx, r.leader, all)
+	if err != nil {
+		return err
+	}
+	if r.leaving, err = named(all, word); r.leaving == nil && err == nil {
+		r.leaving, err = named(former, word)
+	}
+	switch h := r.leaving; {
+	case err != nil:
+	case r.lost && h == nil:
+		err = cli.NotFound(fmt.Errorf("host %s not found; the hosts are %s", cli.Printable(word), names(all)))
+	case r.lost:
+	case h == nil || h.destination == "":
+		r.leaving, err = r.identify(ctx, slices.Concat(all, former), word)
+	case slices.Contains(former, h):
+		var m *machine
+		if m, err = r.inspect(ctx, h.destination); err == nil && m.is(h) { // Otherwise it is uninstalled already.
+			h.ssh, h.machine = m.Host, m
+		}
+	default:
+		err = r.connect(ctx, h)
+	}
+	if errors.Is(err, remote.ErrConnection) {
+		return fmt.Errorf("%w\nName a host from `troupe host list` or its SSH destination. If the host is permanently down, add --lost", err)
+	}
+	r.staying = where(all, func(h *host) bool { return h != r.leaving })
+	return err
+}
+
+// formerHosts returns hosts whose agent and master were removed, as far as this computer or an unfinished removal knows them.
+func formerHosts(ctx context.Context, leader cli.Endpoint, all []*host) (former []*host, err error) {
+	authority := all[0].authority
+	known, err := readDestinations(authority)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := storedMaintenance(ctx, leader)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range stored.GetHosts() {
+		if _, isKnown := known[h.Name]; !isKnown && stored.Action == local.HostMaintenance_REMOVE {
+			known[h.Name] = login{Name: h.Name}
+		}
+	}
+	for address, login := range known {
+		if !slices.ContainsFunc(all, func(h *host) bool { return h.address == address }) {
+			former = append(former, &host{address: address, name: login.Name, destination: login.Destination, authority: authority})
+		}
+	}
+	return former, nil
+}
+
+// run makes the changes. Each step finds out whether it is still needed.
+func (r *removal) run(ctx context.Context) error {
+	h, record := r.leaving, r.newMaintenance()
+	if err := record.begin(ctx, local.HostMaintenance_REMOVE, "", h); err != nil {
+		return err
+	}
+	advance := func(phase local.MaintainedHost_Phase) func(context.Context) error {
+		return func(ctx context.Context) error { return record.advance(ctx, h, &local.MaintainedHost{Phase: phase}) }
+	}
+	for _, step := range []func(context.Context) error{
+		advance(local.MaintainedHost_PREPARING), r.evacuate, r.handOver, r.removeAgent, r.revoke, r.uninstall, advance(local.MaintainedHost_DONE),
+	} {
+		if err := step(ctx); err != nil {
+			return fmt.Errorf("%w\nThe removal of %s is incomplete. Repeat the command to continue, or end it with `troupe host cancel`", err, h)
+		}
+	}
+	r.report("%s was removed; the cluster has the hosts %s, with masters on %s", h, names(r.staying), names(where(r.staying, (*host).hasMaster)))
+	return nil
+}
+
+// evacuate moves the volumes and then the instances of a host, and drains its agent.
+func (r *removal) evacuate(ctx context.Context) error {
+	if r.lost || r.leaving.agentID == "" {
+		return nil
+	}
+	if err := r.moveVolumes(ctx, "--yes"); err != nil {
+		return err
+	}
+	if err := r.awaitSwitches(ctx); err != nil {
+		return err
+	}
+	r.report("%s: moving its instances", r.leaving)
+	if err := r.troupe(ctx, "drain", "--move", r.leaving.agentID); err != nil {
+		return err
+	}
+	left, err := r.onlyCopies(ctx)
+	if err == nil && len(left) > 0 {
+		err = fmt.Errorf("%s still has the volumes %s", r.leaving, names(left))
+	}
+	return err
+}
+
+// refresh updates the states of the hosts, and the contexts.
+func (r *removal) refresh(ctx context.Context) error {
+	return eventually(ctx, func() error {
+		servers, all, err := r.list(ctx)
+		if err != nil {
+			return err
+		}
+		r.servers = servers
+		for _, h := range append(slices.Clone(r.staying), r.leaving) {
+			h.master = hostAt(all, h.address).master
+		}
+		return updateContexts(all)
+	})
+}
+
+// handOver gives the staying hosts the right number of masters, and all that the other masters have.
+func (r *removal) handOver(ctx context.Context) error {
+	if err := r.refresh(ctx); err != nil { // The contexts need a master that an interrupted call has added.
+		return err
+	}
+	if r.lost { // It would count against each majority.
+		if err := r.removeMaster(ctx); err != nil {
+			return err
+		}
+	}
+	if len(r.promoted) > 0 {
+		inviter, err := r.connectToMaster(ctx, append(slices.Clone(r.staying), r.leaving))
+		if err == nil {
+			err = r.promote(ctx, inviter, r.promoted)
+		}
+		if err = errors.Join(err, r.refresh(ctx)); err != nil {
+			return err
+		}
+	}
+	if err := r.copyImages(ctx); err != nil {
+		return err
+	}
+	if err := r.removeMaster(ctx); err != nil {
+		return err
+	}
+	leader, err := r.awaitSecrets(ctx)
+	if err != nil {
+		return err
+	}
+	for _, h := range r.staying {
+		if h != leader && wantedMasters(len(r.staying)) == 1 && (h.hasMaster() || h.machine != nil && h.machine.hasKey) {
+			if err := errors.Join(r.connect(ctx, leader), r.connect(ctx, h)); err != nil {
+				return err
+			}
+			if err := r.demote(ctx, leader, h); err != nil {
+				return err
+			}
+		}
+	}
+	return r.refresh(ctx)
+}
+
+// copyImages completes the pushed images on the staying masters, since a push has reached only a majority.
+func (r *removal) copyImages(ctx context.Context) error {
+	defer cli.ShowActivity(func() string { return "copying images between the masters" })()
+	for _, h := range where(r.staying, (*host).isFollowing) {
+		if err := images.CopyTo(ctx, r.leader, cli.Endpoint{Access: r.leader.Access, Address: h.master.Address}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeMaster removes the host's master from the quorum. A leader hands over first.
+func (r *removal) removeMaster(ctx context.Context) error {
+	if !r.leaving.hasMaster() {
+		return nil
+	}
+	r.report("%s: removing its master", r.leaving)
+	if err := r.quiet().troupe(ctx, "masters", "remove", r.leaving.master.Address); err != nil {
+		return err
+	}
+	return r.refresh(ctx)
+}
+
+// awaitSecrets returns the host of the leading master, when that is a staying one and has decrypted the key of the secrets. Only
+// then may other hosts lose their keys.
+func (r *removal) awaitSecrets(ctx context.Context) (leader *host, err error) {
+	err = eventually(ctx, func() error {
+		if err := r.refresh(ctx); err != nil {
+			return err
+		}
+		i := slices.IndexFunc(r.staying, func(h *host) bool { return h.master.GetLeading() })
+		if i < 0 || r.leaving.hasMaster() {
+			return errors.New("no master on another host has taken over; `troupe trouble` shows why")
+		}
+		leader = r.staying[i]
+		list, err := secret.List(ctx, cli.Endpoint{Access: r.leader.Access, Address: leader.master.Address})
+		if err == nil && list.Problem != "" {
+			return fmt.Errorf("the master on %s can't read the secrets, so %s keeps its keys: %s", leader, r.leaving, cli.Printable(list.Problem))
+		}
+		return err
+	})
+	return leader, err
+}
+
+// removeAgent marks the drained or lost agent as gone, and stops the host's services.
+func (r *removal) removeAgent(ctx context.Context) error {
+	if h := r.leaving; h.agentID != "" {
+		call := &masterv1.Call{Type: masterv1.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &masterv1.Call_MarkAgentGone{AgentId: &mesos.AgentID{Value: &h.agentID}}}
+		if err := eventually(ctx, func() error { return r.leader.Call(ctx, call, nil) }); err != nil {
+			return err
+		}
+	}
+	if r.leaving.ssh == nil {
+		return nil
+	}
+	_, err := r.leaving.ssh.Run(ctx, stopMaster+"systemctl --quiet disable --now troupe-lb troupe-dns troupe-agent", nil)
+	return err
+}
+
+// revoke ends the host's credentials, and the cluster's wait for its services.
+func (r *removal) revoke(ctx context.Context) error {
+	master, err := r.connectToMaster(ctx, r.staying)
+	if err != nil {
+		return err
+	}
+	output, err := master.ssh.Run(ctx, `troupe revoke -- "$address" 2>&1`, remote.Values{"address": r.leaving.address})
+	if err != nil {
+		return fmt.Errorf("revoke the credentials on %w", err)
+	}
+	if r.lost { // It names what stays valid. On other hosts, the next step deletes that.
+		fmt.Fprint(r.out, output)
+	}
+	for _, service := range []string{"lb", "dns", "marathon", "chronos"} {
+		for _, name := range slices.Compact([]string{r.leaving.address, r.leaving.name}) {
+			_ = r.quiet().troupe(ctx, "forget", service, name) // Most aren't missing. For the others, `troupe trouble` shows this command.
+		}
+	}
+	return nil
+}
+
+// uninstall deletes the keys last, and no file of the user. A key of an earlier cluster (ca.key.replaced-*) may be the only copy.
+const uninstall = dataDir + `
+if command -v troupe > /dev/null; then
+	data=$(data_dir agent)
+	state=$(data_dir master)
+	systemctl stop troupe-tasks
+	rm -f "$data/meta/slaves/latest" "$data/meta/slaves/retired"
+	if [ "$delete_data" = true ]; then
+		rm -rf --one-file-system "$data/volumes" "$data/slaves" "$data/meta" "$state/backups" "$state/pushed-images" "$state"/quorum.removed-*
+	fi
+	case $format in
+	deb) DEBIAN_FRONTEND=noninteractive apt-get --yes -qq -o DPkg::Lock::Timeout=300 purge troupe > /dev/null ;;
+	rpm) rpm --erase troupe ;;
+	esac
+	echo "$data"
+fi
+rm -rf "$cache" /var/lib/troupe-lb
+cd /etc/troupe
+rm -f credential reader lb-credential cluster.yaml
+for file in host.crt host.key host.pem hosts joined revoked invitations ca.key ca.crt; do rm -f "ssl/$file"; done
+for file in *.yaml; do
+	[ ! -f "$file" ] || sed -i -e '/^# Access from other hosts/,/^# End of the access/d' -e "/$mark\$/d" "$file"
+done
+find /etc/troupe -depth -empty -delete`
+
+func (r *removal) uninstall(ctx context.Context) error {
+	h := r.leaving
+	if h.ssh != nil {
+		r.report("%s: uninstalling Troupe", h)
+		values := remote.Values{"delete_data": fmt.Sprint(r.deleteData), "format": h.ssh.Format, "cache": remote.CacheDir, "mark": sharedMark}
+		data, err := h.ssh.Run(ctx, uninstall, values)
+		if err != nil {
+			return fmt.Errorf("uninstall the package on %w", err)
+		}
+		if !r.deleteData && data != "" {
+			r.relay(h.machine, "the files of its volumes stay in "+data)
+		}
+	}
+	return changeDestinations(h.authority, func(known destinations) {
+		known[h.address] = login{Name: h.name, Destination: h.destination, Removed: true}
+	})
+}

@@ -1,0 +1,255 @@
+package hosts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+)
+
+// This file has the checks before a removal, and the moves of volumes, which share theirs.
+
+// check returns an error if the removal can't succeed. It prints what would be left behind, and reports whether there is any.
+func (r *removal) check(ctx context.Context) (leavesSomething bool, err error) {
+	h := r.leaving
+	switch {
+	case len(r.staying) == 0:
+		return false, cli.Refused(fmt.Errorf("%s is the only host, so nothing can move; to end the cluster, run `sudo apt-get remove troupe` there", h))
+	case r.lost && (h.master.GetPresent() || h.agent.GetActive()):
+		return false, cli.Refused(fmt.Errorf("%s is connected to the cluster; leave out --lost", h))
+	case !r.lost && h.agentID != "" && h.agent == nil:
+		return false, cli.Refused(fmt.Errorf("the agent of %s isn't registered, so its volumes can't move; start troupe-agent there, or add --lost to leave them behind", h))
+	}
+	if err := r.checkMasters(ctx); err != nil || h.agentID == "" {
+		return false, err
+	}
+	marathon, err := apps.Reach(ctx, r.marathon, r.leader)
+	if err != nil {
+		return false, err
+	}
+	defined, err := marathon.Apps(ctx, marathonapi.EmbedDomains, marathonapi.EmbedTasks)
+	if err != nil {
+		return false, err
+	}
+	warnings := r.domainWarnings(ctx, defined)
+	if r.lost {
+		left, err := r.onlyCopies(ctx)
+		for _, volume := range left {
+			warnings = append(warnings, fmt.Sprintf("the volume %v is left behind on %s; `troupe why` shows how its app can continue", volume, h))
+		}
+		return r.warn(warnings), err
+	}
+	paths, err := r.pathWarnings(ctx, defined)
+	if err == nil {
+		err = errors.Join(r.moveVolumes(ctx, "--check"), r.checkInstances(ctx, marathon))
+	}
+	return err == nil && r.warn(append(warnings, paths...)), err
+}
+
+func (r *removal) warn(warnings []string) bool {
+	for _, warning := range warnings {
+		fmt.Fprintln(r.notes, "warning: "+cli.Printable(warning))
+	}
+	return len(warnings) > 0
+}
+
+// checkMasters connects to the hosts that revoke the leaving one, and that get or lose a master.
+func (r *removal) checkMasters(ctx context.Context) (err error) {
+	masters, wanted := where(r.staying, (*host).hasMaster), wantedMasters(len(r.staying))
+	absent := where(masters, func(h *host) bool { return !h.isFollowing() })
+	if len(absent) > 0 && (r.leaving.hasMaster() && !r.lost || wanted == 1) {
+		return cli.Refused(fmt.Errorf("the master on %s isn't ready; start it, complete it with `troupe host add`, or remove its host with --lost", names(absent)))
+	}
+	if r.promoted, err = r.choosePromoted(ctx, r.staying, wanted-len(masters)); err != nil {
+		return err
+	}
+	if wanted == 1 && len(masters) > 1 {
+		_, err = r.choose(ctx, masters, nil)
+	} else if len(masters) > 0 {
+		_, err = r.connectToMaster(ctx, masters)
+	}
+	return err
+}
+
+// onlyCopies returns the volumes on the leaving host whose data exists nowhere else.
+func (r *removal) onlyCopies(ctx context.Context) ([]volumes.Hosted, error) {
+	known, err := volumes.ByAgent(ctx, r.marathon, r.leader)
+	return where(volumes.WithOthers(known[r.leaving.agentID], r.leaving.agent.GetTotalResources()), volumes.Hosted.IsOnlyCopy), err
+}
+
+// moveVolumes runs `troupe volume move` with a flag for all volumes of the host. Marathon chooses their new hosts.
+func (r *removal) moveVolumes(ctx context.Context, flag string) error {
+	left, err := r.onlyCopies(ctx)
+	if err != nil || len(left) == 0 {
+		return err
+	}
+	if fixed := where(left, func(v volumes.Hosted) bool { return !v.IsMovable() }); len(fixed) > 0 {
+		return cli.Refused(fmt.Errorf("only the current copies of named volumes can move, but %s also has %s; save the data that you need, and delete these volumes",
+			r.leaving, names(fixed)))
+	}
+	line := []string{"volume", "move", flag}
+	for _, volume := range left {
+		line = append(line, volume.Name)
+	}
+	return r.troupe(ctx, line...)
+}
+
+// awaitSwitches waits for moves of an interrupted call whose volumes have left the host, but which that host hasn't recorded yet.
+func (r *removal) awaitSwitches(ctx context.Context) error {
+	return eventually(ctx, func() error {
+		marathon, err := apps.Reach(ctx, r.marathon, r.leader)
+		if err != nil {
+			return err
+		}
+		all, err := marathon.Volumes(ctx)
+		if i := slices.IndexFunc(all, func(v marathonapi.Volume) bool { return v.Move != nil && v.Move.State == "switching" }); i >= 0 {
+			return fmt.Errorf("the move of %s isn't complete: %s", cli.Printable(all[i].Name), cli.Printable(all[i].Move.Text))
+		}
+		return err
+	})
+}
+
+// checkInstances returns an error if Marathon knows that an instance can't move, or if the other agents lack the room for all.
+func (r *removal) checkInstances(ctx context.Context, marathon marathonapi.Client) error {
+	found, err := marathon.Moves(ctx, []string{r.leaving.agentID})
+	if err != nil {
+		return err
+	}
+	listed, err := r.leader.MasterCall(ctx, masterv1.Call_GET_TASKS)
+	if err != nil {
+		return err
+	}
+	var problems []error
+	var demands []demand
+	for _, move := range found.Moves {
+		if move.State == "blocked" || move.State == "movable" && move.Reason != "" {
+			problems = append(problems, fmt.Errorf("%v; add a host, or change the app", move))
+		} else if move.State == "movable" || move.State == "pinned" {
+			demands = append(demands, demandOf(move, listed.GetGetTasks().GetTasks()))
+		}
+	}
+	var free []preflight.Demand
+	for _, h := range where(r.staying, func(h *host) bool { return h.agentState() == "active" }) {
+		left := func(name string) float64 {
+			return cli.Capacity(h.agent.GetTotalResources(), name) - cli.Capacity(h.agent.GetAllocatedResources(), name)
+		}
+		free = append(free, preflight.Demand{CPUs: left("cpus"), Mem: left("mem")})
+	}
+	for _, d := range withoutRoom(demands, free) {
+		problems = append(problems, fmt.Errorf("no other host has room for an instance of %s, with %s CPUs and %s; add a host, or scale apps down",
+			cli.Printable(d.app), cli.Number(d.CPUs), cli.Megabytes(d.Mem)))
+	}
+	if len(problems) > 0 {
+		return cli.Refused(errors.Join(problems...))
+	}
+	return nil
+}
+
+// demand contains the resources of an instance.
+type demand struct {
+	app string
+	preflight.Demand
+}
+
+func demandOf(move marathonapi.Move, tasks []*mesos.Task) demand {
+	d := demand{app: move.AppID}
+	for _, task := range tasks {
+		if id := task.GetTaskId().GetValue(); id == move.TaskID || strings.HasPrefix(id, move.TaskID+".") { // A pod has several.
+			d.CPUs += cli.Scalar(task.GetResources(), "cpus")
+			d.Mem += cli.Scalar(task.GetResources(), "mem")
+		}
+	}
+	return d
+}
+
+// withoutRoom places the largest demands first, and returns those that fit nowhere. It changes both lists.
+func withoutRoom(demands []demand, free []preflight.Demand) []demand {
+	slices.SortStableFunc(demands, func(a, b demand) int { return cmp.Or(cmp.Compare(b.Mem, a.Mem), cmp.Compare(b.CPUs, a.CPUs)) })
+	var unplaced []demand
+	for _, d := range demands {
+		if i := slices.IndexFunc(free, d.Within); i >= 0 {
+			free[i].CPUs, free[i].Mem = free[i].CPUs-d.CPUs, free[i].Mem-d.Mem
+		} else {
+			unplaced = append(unplaced, d)
+		}
+	}
+	return unplaced
+}
+
+// domainWarnings names the domains of apps that this computer resolves to the leaving host.
+func (r *removal) domainWarnings(ctx context.Context, defined []marathonapi.App) (warnings []string) {
+	ctx, cancel := context.WithTimeout(ctx, 2*cli.ToolTimeout)
+	defer cancel()
+	own := []string{r.leaving.address}
+	if m := r.leaving.machine; m != nil {
+		own = slices.Concat(own, m.addresses)
+	}
+	if r.leaving.destination != "" {
+		name, _ := (&remote.Host{Destination: r.leaving.destination}).Hostname(ctx) // Without it, only NAT isn't noticed.
+		public, _ := net.DefaultResolver.LookupHost(ctx, name)
+		own = append(own, public...)
+	}
+	for _, app := range defined {
+		for _, domain := range app.Domains {
+			addresses, _ := net.DefaultResolver.LookupHost(ctx, domain.Name) // It may not be in DNS yet.
+			if i := slices.IndexFunc(addresses, func(address string) bool { return slices.Contains(own, address) }); i >= 0 {
+				warnings = append(warnings, fmt.Sprintf("the domain %s points to %s (%s); change its DNS records to the other hosts", domain.Name, r.leaving, addresses[i]))
+			}
+		}
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
+}
+
+// withData prints the lines of $paths that are files, or folders with content.
+const withData = `
+printf '%s\n' "$paths" | while IFS= read -r path; do
+	if [ -f "$path" ] || [ -d "$path" -a -n "$(ls -A "$path" 2> /dev/null | head -n 1)" ]; then printf '%s\n' "$path"; fi
+done`
+
+// pathWarnings names the paths of the leaving host that apps or jobs write to, and that have data.
+func (r *removal) pathWarnings(ctx context.Context, defined []marathonapi.App) (warnings []string, err error) {
+	scheduled, err := jobs.All(ctx, r.chronos)
+	if err != nil {
+		return nil, err
+	}
+	var paths []string
+	writers := map[string][]string{}
+	note := func(writer, path, mode string) {
+		if strings.HasPrefix(path, "/") && mode != "RO" {
+			paths, writers[path] = append(paths, path), append(writers[path], writer)
+		}
+	}
+	for _, app := range defined {
+		for _, mount := range app.Container.Volumes {
+			note(app.ID, mount.HostPath, mount.Mode)
+		}
+	}
+	for _, job := range scheduled {
+		for _, mount := range job.GetContainer().GetVolumes() {
+			note("the job "+job.GetName(), mount.GetHostPath(), fmt.Sprint(mount.GetMode()))
+		}
+	}
+	if slices.Sort(paths); len(paths) == 0 {
+		return nil, nil
+	}
+	output, err := r.leaving.ssh.Run(ctx, withData, remote.Values{"paths": strings.Join(slices.Compact(paths), "\n")})
+	for path := range strings.Lines(output) {
+		path = strings.TrimSuffix(path, "\n")
+		warnings = append(warnings, fmt.Sprintf("the data in %s on %s doesn't move, and %s writes there; copy it if you need it", path, r.leaving, strings.Join(writers[path], ", ")))
+	}
+	return warnings, err
+}
