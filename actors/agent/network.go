@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -282,6 +283,11 @@ func (a *Agent) addMember(ctx actors.Context, e *executor) {
 		return
 	}
 	entry.Names = a.memberNames(e, entry)
+	for _, mount := range volumes.Mounts(e.info.GetContainer()) {
+		if v := a.volumes.byID.Get(mount.ID); v != nil && mount.SingleWriter {
+			entry.Volumes = append(entry.Volumes, &routing.WrittenVolume{Name: v.label.Name, Decision: mount.Decision})
+		}
+	}
 	n.members.Set(e.containerID(), &member{entry: entry})
 	if a.phase != recovering {
 		a.changeMembers(ctx, &wire.UpdateMembers{Members: []*routing.Member{entry}})

@@ -183,6 +183,25 @@ func TestLostMembers(t *testing.T) {
 	expect(s.apply(&routing.Change{RemovedEndpoints: []string{"10.212.1.3"}}), "10.212.1.2", "10.212.1.3")
 }
 
+// The change that admits the successor of a member also removes the former task, whose host may be unable to stop it.
+func TestReplacedWriterIsCutOff(t *testing.T) {
+	s := newScene()
+	writer := func(host int, decision uint64) *routing.Change {
+		m := member(host, 2, "", "/shop")
+		m.Names, m.Volumes = []string{"db-1"}, []*routing.WrittenVolume{{Name: "/shop/db-1", Decision: decision}}
+		return &routing.Change{Members: []*routing.Member{m}}
+	}
+	s.apply(&routing.Change{Members: []*routing.Member{member(0, 2, "", "/shop")}})
+	s.apply(writer(1, 1))
+	for _, change := range []*routing.Change{writer(2, 2), writer(1, 1)} { // Its agent returns.
+		s.apply(change)
+		resolved := actortest.SentOf[*local.NameResolved](s.Receive(kernelPID, &local.ResolveName{Client: "10.212.0.2", Name: "db-1."}))[0]
+		if s.classes["10.212.1.2"] != 0 || s.classes["10.212.2.2"] == 0 || !slices.Equal(resolved.Addresses, []string{"10.212.2.2"}) {
+			t.Errorf("the kernel admits %v, and the name means %v", s.classes, resolved.Addresses)
+		}
+	}
+}
+
 func TestNames(t *testing.T) {
 	s := newScene()
 	s.apply(app("/a/db", 1, member(0, 2, ""), member(1, 2, "")))
