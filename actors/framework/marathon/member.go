@@ -21,7 +21,7 @@ import (
 // keep it on its host: members are never moved or preempted.
 //
 // This file describes members and their tasks. memberset.go launches and stops them, membervolume.go places their volumes and
-// determines their state, and validmember.go checks definitions and changes.
+// determines their state, memberrestore.go replaces them, and validmember.go checks definitions and changes.
 
 func hasMembers(a *pb.App) bool { return a.GetMembers() > 0 }
 

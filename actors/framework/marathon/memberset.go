@@ -95,6 +95,7 @@ func (m *Marathon) balanceMembers(s *framework.Session, a *app) (launch int) {
 		}
 	}
 	m.noteHealthyMembers(a)
+	m.noteLaggingMembers(a)
 	m.updateMembers(s, a, members)
 
 	awaitsOthers := m.restartsTogether(a) && slices.ContainsFunc(a.instances, func(i *instance) bool { return i.stale(current) && !i.isUnreachable() })

@@ -82,7 +82,40 @@ func (m *Marathon) beginMemberState(set *pb.App, number int32) string {
 			m.changeOrigin(m.volumes.Current(name), pb.VolumeRecord_UNSPECIFIED, pb.VolumeRecord_FOUNDING)
 		}
 	}
-	return m.memberState(set, number)
+	state := m.memberState(set, number)
+	for _, name := range memberVolumes(set, number) {
+		if g := m.volumes.Current(name); state == memberJoins && !g.GetUsed() {
+			m.markBehind(g, true)
+		}
+	}
+	return state
+}
+
+// healthyMembers returns the numbers of an app's members that are healthy on their current volumes.
+func healthyMembers(a *app) (numbers []int32) {
+	for _, i := range a.instances {
+		if number, isMember := i.member(); isMember && i.runs() && i.healthy() && !i.record.GetWiped() {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers
+}
+
+// noteLaggingMembers marks the volumes of all but the members that were healthy last. The restore of a cluster avoids their snapshots.
+func (m *Marathon) noteLaggingMembers(a *app) {
+	healthy := healthyMembers(a)
+	for n := int32(0); len(healthy) > 0 && n < memberCount(a.current()); n++ {
+		for _, name := range memberVolumes(a.current(), n) {
+			m.markBehind(m.volumes.Current(name), !slices.Contains(healthy, n))
+		}
+	}
+}
+
+func (m *Marathon) markBehind(g *pb.VolumeRecord, behind bool) {
+	if g != nil && g.Behind != behind {
+		g.Behind = behind
+		m.journal.Keep(keyVolume+g.Uuid, g)
+	}
 }
 
 // noteHealthyMembers ends the states new and restored for the members that are healthy, and new for one that was just removed.
@@ -112,8 +145,7 @@ func (m *Marathon) changeOrigin(g *pb.VolumeRecord, from, to pb.VolumeRecord_Ori
 
 // originOfRestore returns the origin of a generation that is filled from an archive. The app with members may not exist yet.
 func (m *Marathon) originOfRestore(name string) pb.VolumeRecord_Origin {
-	users := m.usersByVolume()[name]
-	if set, _ := memberOn(name, users); set == nil && len(users) > 0 {
+	if set, _ := m.writerOf(name); set == nil && len(m.usersByVolume()[name]) > 0 {
 		return pb.VolumeRecord_UNSPECIFIED
 	}
 	return pb.VolumeRecord_ARCHIVE
@@ -127,11 +159,12 @@ func memberConstraints(set *pb.App) []constraint {
 	return append(constraintsOf(set), constraint{field: "@hostname", operator: "UNIQUE"})
 }
 
-// placesOfMember returns a volume on each host that a member has, or gets if its restore is completed. The current one comes first.
+// placesOfMember returns a volume on each host that a member has, has requested, or gets if its restore is completed. The current one
+// comes first.
 func (m *Marathon) placesOfMember(set *pb.App, number int32) (places []*pb.VolumeRecord) {
 	for _, name := range memberVolumes(set, number) {
 		for _, g := range []*pb.VolumeRecord{m.volumes.Current(name), m.volumes.Restoring(name)} {
-			if g.GetAgentId() != "" && !g.Lost && !slices.ContainsFunc(places, func(other *pb.VolumeRecord) bool { return other.Host == g.Host }) {
+			if g.GetHost() != "" && !g.Lost && !slices.ContainsFunc(places, func(other *pb.VolumeRecord) bool { return other.Host == g.Host }) {
 				places = append(places, g)
 			}
 		}
@@ -188,7 +221,7 @@ func (m *Marathon) refuseMemberHost(name, host string) *pb.Refused {
 	set, number := memberOn(name, m.usersByVolume()[name])
 	for n := range memberCount(set) {
 		for _, g := range m.placesOfMember(set, n) {
-			if n != number && (host == g.Host || host == g.AgentId) && !set.GetMemberPolicy().GetShareHosts() {
+			if n != number && host != "" && (host == g.Host || host == g.AgentId) && !set.GetMemberPolicy().GetShareHosts() {
 				return refuse(conflict, "Volume %s can't be on %s, which has the member %s; choose another host, %s", name, g.Host, memberName(set.GetId(), n), sharingAdvice)
 			}
 		}
@@ -254,9 +287,9 @@ func memberEffects(c change) (effects volumeWarnings) {
 }
 
 // describeMember adds the member of a volume to its status.
-func describeMember(status *pb.VolumeStatus, users []*app) {
+func describeMember(status *pb.VolumeStatus, g *pb.VolumeRecord, users []*app) {
 	if set, number := memberOn(status.Name, users); set != nil {
-		status.MemberOf, status.Member, status.MemberName = set.GetId(), &number, memberName(set.GetId(), number)
+		status.MemberOf, status.Member, status.MemberName, status.Behind = set.GetId(), &number, memberName(set.GetId(), number), g.Behind
 	}
 }
 

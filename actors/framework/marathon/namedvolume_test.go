@@ -111,6 +111,9 @@ func (w *world) showVolumes(volumes ...*pb.VolumeStatus) {
 		if v.Member != nil {
 			fmt.Fprintf(&w.out, ", member %d (%s of %s)", v.GetMember(), v.MemberName, v.MemberOf)
 		}
+		if v.Behind {
+			w.out.WriteString(", behind")
+		}
 		if v.Problem != "" {
 			fmt.Fprintf(&w.out, "; %s", v.Problem)
 		}

@@ -167,6 +167,9 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 	if msg.Kind == pb.ChangeVolume_CREATE {
 		return m.createOnRequest(s, name, role, disk, msg.Host)
 	}
+	if refused := m.refuseMemberRequest(name, msg); refused != nil {
+		return nil, refused
+	}
 	if refused := m.refuseMounted(name); refused != nil && !msg.Online {
 		return nil, refused
 	}
@@ -178,7 +181,7 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 		}
 	}
 	g.Host, g.Restored, g.FormerWriter = msg.Host, !msg.Empty, m.volumes.LastWriter(current)
-	if g.Restored {
+	if g.Confirmed = confirms(msg); g.Restored {
 		g.Origin = m.originOfRestore(name)
 	}
 	if g.Host == "" && current.GetPresent() {
@@ -269,8 +272,13 @@ func (m *Marathon) commitVolumes(s *framework.Session, msg *pb.ChangeVolume) act
 		}
 		pending, names = append(pending, g), append(names, g.Name)
 	}
-	for _, g := range pending {
-		if refused := m.refuseMounted(g.Name); refused != nil && msg.Online {
+	emptied, refused := m.volumesToEmpty(s, pending)
+	if refused != nil {
+		return refused
+	}
+	names = append(names, emptied...)
+	for _, name := range names {
+		if refused := m.refuseMounted(name); refused != nil && msg.Online {
 			m.stopForSwitch(s, names...)
 			return m.switchStatus(s, own, names...)
 		} else if refused != nil {
@@ -292,6 +300,7 @@ func (m *Marathon) commitVolumes(s *framework.Session, msg *pb.ChangeVolume) act
 		m.chooseGeneration(s, g)
 		m.sendVolumeEvent(s, "restored", g)
 	}
+	m.emptyVolumes(s, emptied)
 	return m.volumeStatus(s, own, m.usersByVolume())
 }
 
@@ -343,6 +352,7 @@ func (m *Marathon) chooseGeneration(s *framework.Session, g *pb.VolumeRecord) {
 		if a.queue.delay > 0 {
 			m.resumeQueue(a)
 		}
+		m.resumeMembers(a, func(d *demand) bool { return slices.Contains(volumeNames(d.version), g.Name) })
 	}
 }
 

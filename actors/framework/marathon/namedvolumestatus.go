@@ -20,7 +20,7 @@ func (m *Marathon) volumeStatus(s *framework.Session, g *pb.VolumeRecord, users 
 		Host: g.Host, AgentId: g.AgentId, PersistenceId: g.Id, Size: g.Disk.GetSize(), CreatedAt: g.Since, Problem: m.problemOf(g), Restored: g.Restored,
 		Used: g.Used, Lost: g.Lost,
 	}
-	describeMember(status, users[g.Name])
+	describeMember(status, g, users[g.Name])
 	if used := g.Seen.GetLastUse(); used != 0 {
 		status.LastUsedAt = time.Unix(used, 0).UTC().Format(timeFormat)
 	}
@@ -81,7 +81,7 @@ func (m *Marathon) problemOf(g *pb.VolumeRecord) string {
 	case g.State == pb.VolumeRecord_RESTORING && !m.volumes.Available(g):
 		return fmt.Sprintf("volume %s is being created on %s", id, g.Host)
 	case g.State == pb.VolumeRecord_CURRENT && m.volumes.Obstacle(g) != "":
-		return m.volumes.Obstacle(g)
+		return cmp.Or(m.lostMemberText(g), m.volumes.Obstacle(g))
 	case resizes(g):
 		return fmt.Sprintf("volume %s has %d of %d MB reserved, and is resized when %s has room", id, g.Reserved, g.Disk.GetSize(), g.Host)
 	}

@@ -16,7 +16,7 @@ import (
 //	GET    /v2/volumes               all generations of all named volumes
 //	GET    /v2/volumes/ID            one generation: NAME or NAME@GENERATION
 //	PUT    /v2/volumes/NAME          creates a volume: host, size
-//	POST   /v2/volumes/NAME::restore adds a generation that isn't used yet: host, size, empty
+//	POST   /v2/volumes/NAME::restore adds a generation that isn't used yet: host, size, empty, confirmed, wholeSet
 //	POST   /v2/volumes/ID::commit    makes that generation the current one, together with those in with=ID,ID
 //	POST   /v2/volumes/ID::use       makes a copy the current one: host, generation
 //	POST   /v2/volumes/NAME::move    moves it and those in with=NAME,NAME to another host: host, check
@@ -79,10 +79,13 @@ func (g *Gateway) readVolume(w http.ResponseWriter, r *http.Request, change *pb.
 		Host       string
 		Size       int64
 		Empty      bool
+		Confirmed  bool
+		WholeSet   bool
 		Generation int32
 	}
 	ok := g.readStrictly(w, r, &settings)
 	change.Host, change.Size, change.Empty, change.Generation = settings.Host, settings.Size, settings.Empty, settings.Generation
+	change.Confirmed, change.WholeSet = settings.Confirmed, settings.WholeSet
 	return ok
 }
 

@@ -166,8 +166,8 @@ func (l *Ledger) Place(g *Entry, agentID, host string) {
 	g.Id = strings.ReplaceAll(g.Name[1:], "/", "_") + "#" + strconv.Itoa(int(g.Generation)) + "#" + g.Uuid
 	g.AgentId, g.Host = agentID, host
 	if g.State == Current {
-		g.Decision = l.nextDecision(g.Name)
-		if l.report != nil && len(l.Returning()) == 0 { // An unreachable host doesn't delay new volumes.
+		g.Decision = max(g.Decision, l.nextDecision(g.Name)) // Choose may have forgotten a lost entry.
+		if l.report != nil && len(l.Returning()) == 0 {      // An unreachable host doesn't delay new volumes.
 			l.confirmed[g.Name] = true
 		}
 	}

@@ -1,0 +1,115 @@
+package marathon
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
+	"github.com/troupe-project/troupe/messages/calls"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// A restore of a member's volume concerns the whole database. An empty generation replaces one member, which then copies the data from
+// the others. Files from an archive or snapshot fit no other member, so their commit also gives all others empty generations. It is one
+// change of the stored state: no member starts on a mixture, and no client has to finish it.
+
+// writerOf is memberOn for the volumes that members can write.
+func (m *Marathon) writerOf(name string) (set *pb.App, number int32) {
+	set, number = memberOn(name, m.usersByVolume()[name])
+	if _, isWritable := appdata.MountOf(set, name); !isWritable {
+		return nil, 0
+	}
+	return set, number
+}
+
+// confirms reports whether a request for a restore has the confirmation that a member's volume may need.
+func confirms(msg *pb.ChangeVolume) bool {
+	return msg.Empty && msg.Confirmed || !msg.Empty && msg.WholeSet
+}
+
+// refuseMemberRequest is refuseMemberRestore for the request that begins it.
+func (m *Marathon) refuseMemberRequest(name string, msg *pb.ChangeVolume) *pb.Refused {
+	if set, _ := m.writerOf(name); msg.WholeSet && (set == nil || msg.Empty) {
+		return refuse(invalid, "The restore of a whole set needs files, and a writable volume of one of its members; `troupe volume list` shows the volumes")
+	}
+	return m.refuseMemberRestore(name, !msg.Empty, confirms(msg))
+}
+
+// refuseMemberRestore returns an error if a new generation, with or without files, endangers the database of a member.
+func (m *Marathon) refuseMemberRestore(name string, hasFiles, confirmed bool) *pb.Refused {
+	set, number := m.writerOf(name)
+	if set == nil || confirmed {
+		return nil
+	}
+	member := memberName(set.GetId(), number)
+	if hasFiles {
+		return refuse(conflict, "Volume %s belongs to the member %s, and restored files wouldn't fit those of the other members. To replace only this member, "+
+			"use --empty; it then copies the data from them. To return the whole database to these files, add --whole_set, which stops %s and empties the others",
+			name, member, set.GetId())
+	}
+	others := slices.DeleteFunc(healthyMembers(m.apps.Get(set.GetId())), func(n int32) bool { // A lost host's tasks stay healthy until they are unreachable.
+		return n == number || slices.ContainsFunc(memberVolumes(set, n), func(name string) bool { return !m.volumes.Current(name).GetPresent() })
+	})
+	if !m.volumes.Current(name).GetUsed() || 2*len(others) > int(set.GetMembers()) {
+		return nil
+	}
+	refused := refuse(conflict, "Without %s, %s has no healthy majority (%d of %d members). Volume %s may have data that the others lack, and an empty member "+
+		"may be unable to join; repair the others first", member, set.GetId(), len(others), set.GetMembers(), name)
+	refused.Code = calls.CodeUnconfirmed
+	return refused
+}
+
+// volumesToEmpty returns the names that the commit of some generations empties. It abandons a generation that is no longer allowed.
+func (m *Marathon) volumesToEmpty(s *framework.Session, pending []*pb.VolumeRecord) (names []string, refused *pb.Refused) {
+	replaced := map[string]int32{} // numbers by set
+	for _, g := range pending {
+		set, number := m.writerOf(g.Name)
+		if set == nil || g.Move != nil { // A move keeps the member's files.
+			continue
+		}
+		if refused := m.refuseMemberRestore(g.Name, g.Restored, g.Confirmed); refused != nil {
+			m.volumes.Abandon(volumeEffects{m, s}, g)
+			return nil, refused
+		}
+		if other, isKnown := replaced[set.GetId()]; isKnown && other != number {
+			return nil, refuse(conflict, "The members %s and %s can't be restored together; restore one", memberName(set.GetId(), other), memberName(set.GetId(), number))
+		}
+		replaced[set.GetId()] = number
+		for _, mount := range appdata.Mounts(set) {
+			if g.Restored && !slices.Contains(memberVolumes(set, number), mount.Name) && !slices.Contains(names, mount.Name) {
+				names = append(names, mount.Name)
+			}
+		}
+	}
+	return names, nil
+}
+
+// emptyVolumes gives the volumes of members new current generations. Each is created on its present host, unless that is lost.
+func (m *Marathon) emptyVolumes(s *framework.Session, names []string) {
+	for _, name := range names {
+		if overtaken := m.volumes.Restoring(name); overtaken != nil {
+			m.volumes.Abandon(volumeEffects{m, s}, overtaken)
+		}
+		if former := m.volumes.Current(name); former != nil {
+			g := m.newVolume(s, name, former.Role, pb.VolumeRecord_RESTORING, former.Disk)
+			g.Host = ifText(former.Present, former.Host)
+			m.chooseGeneration(s, g)
+		}
+	}
+	for _, name := range names {
+		if set, _ := m.writerOf(name); m.volumes.Current(name) == nil { // It was discarded for the overtaken restore.
+			m.requireVolumes(s, set)
+		}
+	}
+}
+
+// lostMemberText returns the problem of a member's volume whose host is missing; empty for other volumes.
+func (m *Marathon) lostMemberText(g *pb.VolumeRecord) string {
+	if g.State != pb.VolumeRecord_CURRENT || !g.Created || g.Present || g.Lost || m.volumes.IsConnected(g) {
+		return ""
+	}
+	set, number := m.writerOf(g.Name)
+	return ifText(set != nil, fmt.Sprintf("volume %s is on %s, which is not available. If it won't return, replace the member %s with "+
+		"`troupe volume restore %[1]s --empty --host=HOST`", g.Name, g.Host, memberName(set.GetId(), number)))
+}
