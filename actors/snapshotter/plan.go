@@ -75,13 +75,14 @@ func (s *Snapshotter) due(v *snapshots.Volume, latest *snapshots.Snapshot, now t
 	return parsed.After(time.Unix(since, 0))
 }
 
-// together returns the names of a volume and of those that need the same moment, because an app uses them with it.
+// together returns the names of a volume and of those that need the same moment, because an app uses them with it. Members
+// are saved separately, so that only one of them is paused.
 func (s *Snapshotter) together(first *snapshots.Volume) []string {
 	names, apps := []string{first.Name}, slices.Clone(first.Apps)
 	for grown := !first.Policy.GetLive(); grown; {
 		grown = false
 		for _, v := range s.survey.Volumes {
-			shares := slices.ContainsFunc(v.Apps, func(app string) bool { return slices.Contains(apps, app) })
+			shares := v.Member == first.Member && slices.ContainsFunc(v.Apps, func(app string) bool { return slices.Contains(apps, app) })
 			if shares && !slices.Contains(names, v.Name) && !v.Policy.GetLive() && !v.Policy.GetOff() && !v.Unused && v.Agent.GetId() == first.Agent.GetId() {
 				names, apps, grown = append(names, v.Name), append(apps, v.Apps...), true
 			}

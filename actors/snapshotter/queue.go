@@ -190,7 +190,8 @@ func (s *Snapshotter) prepareVolumes(ctx actors.Context, j *job) (order *snapsho
 	}
 	first := volumes[0]
 	conflicts := func(other *job) bool {
-		return len(other.volumes) > 0 && (other.sent.Agent.GetId() == first.Agent.GetId() || path.Dir(other.volumes[0]) == path.Dir(first.Name))
+		return len(other.volumes) > 0 && (other.sent.Agent.GetId() == first.Agent.GetId() || path.Dir(other.volumes[0]) == path.Dir(first.Name) ||
+			slices.ContainsFunc(other.sent.Snapshots[0].Apps, func(app string) bool { return slices.Contains(first.Apps, app) }))
 	}
 	if s.hasJob(subjectState) || s.countRunning(conflicts) > 0 || s.countRunning(func(other *job) bool { return len(other.volumes) > 0 }) >= maxBackups {
 		return nil, ""
@@ -214,7 +215,7 @@ func (s *Snapshotter) prepareVolumes(ctx actors.Context, j *job) (order *snapsho
 	for _, v := range volumes {
 		mark := s.newMark(ctx, j, v.Agent)
 		mark.Volume, mark.Generation, mark.PersistenceId, mark.Size, mark.Apps = v.Name, v.Generation, v.PersistenceId, v.Size, v.Apps
-		mark.Live, mark.Keep, mark.State = first.Policy.GetLive(), ownRetention(v, latest[v.Name]), latest[""].GetId()
+		mark.Live, mark.Keep, mark.State, mark.Behind = first.Policy.GetLive(), ownRetention(v, latest[v.Name]), latest[""].GetId(), v.Behind
 		if len(volumes) > 1 {
 			mark.Together = j.volumes
 		}

@@ -1,8 +1,10 @@
 package snapshotter
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,6 +38,8 @@ type world struct {
 	generation string
 	// bytes is the size of its files.
 	bytes int64
+	// members are further volumes.
+	members []*snapshots.Volume
 	// broken is an agent without volumes whose snapshots of the state fail.
 	broken []*snapshots.Agent
 }
@@ -63,10 +67,10 @@ func (w *world) handle(effects actortest.Effects) {
 			w.send(&local.RegistryOperationApplied{})
 		case *snapshots.Survey:
 			agent := &snapshots.Agent{Id: "a", Host: "host1"}
-			w.send(&snapshots.Surveyed{Agents: append(w.broken, agent), Volumes: []*snapshots.Volume{
+			w.send(&snapshots.Surveyed{Agents: append(w.broken, agent), Volumes: append([]*snapshots.Volume{
 				{Name: "/shop/data", PersistenceId: w.generation, Agent: agent, Apps: []string{"/shop/db"}}, {Name: "/shop/wal", Agent: agent, Apps: []string{"/shop/db"}},
 				{Name: "/shop/cache", Agent: agent, Policy: &snapshots.Policy{Off: true}},
-			}})
+			}, w.members...)})
 		case *snapshots.Report:
 			w.report = msg
 		case *snapshots.Outcome:
@@ -273,5 +277,32 @@ func TestDamageCancelsRunningBackups(t *testing.T) {
 	w.send(&snapshots.JobFinished{Id: backup.Id, Snapshots: backup.Snapshots})
 	if len(w.outcome.Snapshots) != 0 || len(w.outcome.Failures) != 1 {
 		t.Errorf("the outcome of the backup is %v", w.outcome)
+	}
+}
+
+// Members are paused one at a time, also on one host, and each with all its volumes.
+func TestMembersAreSavedSeparately(t *testing.T) {
+	w, survey := newConfiguredWorld(t, &snapshots.Settings{})
+	add := func(name, member, agent string) {
+		w.members = append(w.members, &snapshots.Volume{Name: name, Member: member, Behind: agent == "b", Agent: &snapshots.Agent{Id: agent}, Apps: []string{"/etcd"}})
+	}
+	add("/a/data-0", "etcd-0", "a")
+	add("/a/data-1", "etcd-1", "a")
+	add("/b/log-0", "etcd-0", "a")
+	add("/b/log-2", "etcd-2", "b")
+	survey.Volumes = w.members
+	w.send(&snapshots.CreateSnapshots{Survey: survey})
+	for range 10 {
+		if len(w.running) > 1 {
+			t.Fatalf("these jobs run together: %v", w.running)
+		}
+		w.wait(surveyInterval)
+	}
+	var got []string
+	for _, one := range w.outcome.Snapshots[1:] {
+		got = append(got, fmt.Sprint(one.Volume, one.Together, one.Behind))
+	}
+	if want := "/a/data-0[/a/data-0 /b/log-0] false, /b/log-0[/a/data-0 /b/log-0] false, /a/data-1[] false, /b/log-2[] true"; strings.Join(got, ", ") != want {
+		t.Errorf("got %q, want %s", got, want)
 	}
 }

@@ -92,7 +92,7 @@ func (s *Server) surveyVolumes(ctx context.Context) *snapshots.Surveyed {
 		created, _ := time.Parse(time.RFC3339, v.CreatedAt) // Without it, the time of the setup counts.
 		volume := &snapshots.Volume{
 			Name: v.Name, Generation: v.Generation, PersistenceId: v.PersistenceId, Agent: &snapshots.Agent{Id: v.AgentId, Host: v.Host}, Size: v.Size,
-			Apps: v.Apps, Created: created.Unix(), Policy: policyOf(v.Backup), Unused: !v.Used,
+			Apps: v.Apps, Created: created.Unix(), Policy: policyOf(v.Backup), Unused: !v.Used, Member: v.MemberName, Behind: v.Behind,
 		}
 		if volume.Moving = v.State == "ready" && v.Move != nil && v.Move.State != "failed"; !volume.Moving && (v.State != "ready" || !v.Available) {
 			volume.Problem = cmp.Or(v.Problem, "volume "+v.Name+" is not available on "+v.Host)
