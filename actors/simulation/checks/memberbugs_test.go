@@ -59,6 +59,9 @@ var memberBugs = []*bug{
 	{name: "forgets that the set was healthy", kind: marathon.Kind, checker: "founding", plant: func() mistake {
 		return mistake{sent: changeLaunches(func(task *mesos.TaskInfo) { setVariable(task, "TROUPE_MEMBER_STATE", "new") })}
 	}},
+	{name: "restores every member", kind: marathon.Kind, checker: "restore", plant: func() mistake {
+		return mistake{sent: changeLaunches(func(task *mesos.TaskInfo) { setVariable(task, "TROUPE_MEMBER_STATE", "restored") })}
+	}},
 }
 
 func changeLaunches(modify func(*mesos.TaskInfo)) func(actors.Message) []actors.Message {

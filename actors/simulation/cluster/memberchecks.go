@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -22,6 +23,7 @@ import (
 //	writer    the volume of a member has at most one writer
 //	data      a member gets only its own rows, and another volume only on request
 //	founding  a volume that was added after a member had been healthy never gets the state new
+//	restore   only a filled volume gets the state restored; after its first start, no member is launched on the volumes from before
 //	hosts     Marathon never lists two members with their volumes on one host
 //	stops     Marathon kills a member only with a grant of the master, on request, or after it was lost
 //	recovery  after the faults, all members are healthy, and have the latest definition
@@ -34,12 +36,17 @@ type memberChecks struct {
 	// founded means that Marathon has listed a healthy member. isLate tells for each listed generation whether it was added later.
 	founded bool
 	isLate  map[string]bool
+	// filled contains the volumes that each restore of the set replaces, by the ID of the one that it has filled. outdated contains
+	// them after the first start on that one, with the number of tasks until then.
+	filled   map[string][]string
+	outdated map[string]int
 	// disrupting means that a request that may kill members has no response yet.
 	disrupting bool
 }
 
 // memberTaskState describes a task that Marathon has launched.
 type memberTaskState struct {
+	index         int // the number of earlier tasks
 	number        int32
 	state, update string // its variables
 	started       bool
@@ -49,6 +56,7 @@ type memberTaskState struct {
 func newMemberWorkload(c *Cluster) *memberWorkload {
 	return &memberWorkload{cluster: c, memberChecks: memberChecks{
 		tasks: map[string]*memberTaskState{}, lastVolume: map[int32]string{}, replaced: map[int32]bool{}, isLate: map[string]bool{},
+		filled: map[string][]string{}, outdated: map[string]int{},
 	}}
 }
 
@@ -124,6 +132,13 @@ func (w *memberWorkload) checkStart(task *memberTaskState, user volumedisk.User,
 		w.fail("data", "member %d starts on %s instead of %s", task.number, user.Volume, last)
 	case task.state == "new" && w.isLate[nameOf(user.Volume)+"#"+generation]:
 		w.fail("founding", "member %d may found a second database on %s", task.number, user.Volume)
+	case task.state == "restored" && w.filled[user.Volume] == nil:
+		w.fail("restore", "member %d starts as restored on %s, which no restore has filled", task.number, user.Volume)
+	case w.outdated[user.Volume] > 0 && task.index >= w.outdated[user.Volume]:
+		w.fail("restore", "member %d starts on %s, which is from before the restore of its set", task.number, user.Volume)
+	}
+	for _, former := range w.filled[user.Volume] {
+		w.outdated[former] = cmp.Or(w.outdated[former], len(w.tasks))
 	}
 	w.lastVolume[task.number] = user.Volume
 }
@@ -194,7 +209,7 @@ func (t launchTape) Sent(_ actors.PID, msg actors.Message) {
 			}
 			number, _ := strconv.Atoi(values["TROUPE_MEMBER"])
 			t.tasks[info.TaskId.GetValue()] = &memberTaskState{
-				number: int32(number), state: values["TROUPE_MEMBER_STATE"], update: values[updateVariable], mayBeKilled: t.disrupting,
+				index: len(t.tasks), number: int32(number), state: values["TROUPE_MEMBER_STATE"], update: values[updateVariable], mayBeKilled: t.disrupting,
 			}
 		}
 	}

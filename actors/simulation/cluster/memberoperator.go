@@ -20,8 +20,8 @@ import (
 	simulationpb "github.com/troupe-project/troupe/messages/simulation"
 )
 
-// With Options.Members, an operator updates, restarts, scales, stops and deletes an app with members, kills them, and replaces their
-// volumes. A job tries to write to the volume of one of them. memberchecks.go contains the checks.
+// With Options.Members, an operator updates, restarts, scales, stops and deletes an app with members, kills them, replaces their
+// volumes, and restores the set. A job tries to write to the volume of one of them. memberchecks.go contains the checks.
 
 // memberApp is the ID of the app, and the name of its volume.
 const memberApp = "/shop/db"
@@ -108,7 +108,9 @@ func (w *memberWorkload) draw() actors.Message {
 	n, app := w.dice.Intn(200), w.app.GetApp()
 	isBroken := app != nil && app.HealthChecks[0].Command.GetValue() != "true"
 	if i := slices.IndexFunc(w.volumes, func(v *pb.VolumeStatus) bool { return v.State == "restoring" && v.Available }); i >= 0 && n < 100 {
-		return w.disrupt(&pb.ChangeVolume{Kind: pb.ChangeVolume_COMMIT, Id: w.volumes[i].Id, Online: true})
+		if v := w.volumes[i]; !v.Restored || w.fill(v) {
+			return w.disrupt(&pb.ChangeVolume{Kind: pb.ChangeVolume_COMMIT, Id: v.Id, Online: true})
+		}
 	}
 	switch {
 	case app.GetInstances() == 0 && n < 40, isBroken && n < 8:
@@ -134,8 +136,29 @@ func (w *memberWorkload) draw() actors.Message {
 	case n < 198:
 		return w.disrupt(&pb.KillTasks{AppId: memberApp, Host: w.cluster.storm.anyAgent().hostname, Wipe: n%2 == 0})
 	}
+	if w.dice.Intn(3) == 0 {
+		return &pb.ChangeVolume{Kind: pb.ChangeVolume_RESTORE, Id: appid.Member(memberApp, int32(w.dice.Intn(int(w.size)))), WholeSet: true, Online: true}
+	}
 	return w.replaceVolume()
 }
+
+// fill gives a new generation the files of a snapshot of its member, and reports whether it has them.
+func (w *memberWorkload) fill(v *pb.VolumeStatus) bool {
+	if w.filled[v.PersistenceId] == nil && v.Member != nil && w.cluster.fillVolume(v, []int{int(v.GetMember())}) {
+		w.filled[v.PersistenceId] = []string{}
+		for _, other := range w.volumes {
+			if other.Member != nil && other.Id == other.Name {
+				w.filled[v.PersistenceId] = append(w.filled[v.PersistenceId], other.PersistenceId)
+			}
+		}
+	}
+	for n := range int32(maxSimulatedMembers) {
+		w.replaced[n] = true
+	}
+	return w.filled[v.PersistenceId] != nil
+}
+
+const maxSimulatedMembers = 4
 
 // replaceVolume begins to give a member an empty volume, preferably one whose host is lost.
 func (w *memberWorkload) replaceVolume() *pb.ChangeVolume {
@@ -146,7 +169,7 @@ func (w *memberWorkload) replaceVolume() *pb.ChangeVolume {
 		}
 	}
 	w.replaced[number] = true
-	return &pb.ChangeVolume{Kind: pb.ChangeVolume_RESTORE, Id: appid.Member(memberApp, number), Empty: true, Online: true}
+	return &pb.ChangeVolume{Kind: pb.ChangeVolume_RESTORE, Id: appid.Member(memberApp, number), Empty: true, Online: true, Confirmed: w.dice.Intn(2) == 0}
 }
 
 // define returns a request that creates, starts or updates the app, with the command of its health check.

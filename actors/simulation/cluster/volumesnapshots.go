@@ -89,17 +89,26 @@ func (w *volumeWorkload) continueRestore(r *restoration) actors.Message {
 	case r.filled:
 		return &pb.ChangeVolume{Kind: pb.ChangeVolume_COMMIT, Id: next.Id, Online: true}
 	case next.Available:
-		for _, h := range w.cluster.agents {
-			volumes := h.machine.Disk().Volumes()
-			if v := volumes[next.PersistenceId]; h.machine.AgentID() == next.AgentId && h.Running() && v.Record != nil && !r.filled {
-				v.HasFiles, v.Rows, r.filled = true, r.rows, true
-				volumes[next.PersistenceId], w.unchosen[next.PersistenceId] = v, true
-			}
+		if r.filled = w.cluster.fillVolume(next, r.rows); r.filled {
+			w.unchosen[next.PersistenceId] = true
 		}
 	case w.dice.Intn(30) == 0: // The command gives up.
 		w.restoration = nil
 	}
 	return nil
+}
+
+// fillVolume writes the rows of a snapshot to a new generation. It returns false if its agent doesn't run or doesn't have it.
+func (c *Cluster) fillVolume(next *pb.VolumeStatus, rows []int) bool {
+	for _, h := range c.agents {
+		volumes := h.machine.Disk().Volumes()
+		if v := volumes[next.PersistenceId]; h.machine.AgentID() == next.AgentId && h.Running() && v.Record != nil {
+			v.HasFiles, v.Rows = true, rows
+			volumes[next.PersistenceId] = v
+			return true
+		}
+	}
+	return false
 }
 
 // restoreAnswered handles the response to a request of a restore. It returns false if the request has only begun to stop the tasks.
