@@ -24,6 +24,7 @@ vars:
     HostCommands|ApplicationFromLaptop|\
     ImageTransfersKeepLeader|LargestRequests|BackupsOfRunningSQLite|Image|CustomProgram|ReleasedPrograms|MixedVersions|KilledCommands|GuidesForMesos|SlurmOracle|\
     ToolsWithoutZooKeeper|MigrateFromZooKeeperAndBack|KitRestoresVolumeWithoutCurrentGeneration|KitStopsTasksOfReplacedCluster|Chronos|\
+    MembersAreRestoredFromSnapshots|\
     WebUI(Snapshots|Actions)|ChronosWebUI|MarathonWebUIActions|AppUsageAndRecentLogs|LoginFromStandby|AccessAtEveryPort|Certificates|\
     BuildAndDeploy|PushNamesPinnedApps|FilesInDocker|VolumeIsFilledFromImage|PostgreSQLKeepsRows|DeletionOfVolumesIsConfirmed|\
     RestoreFromKit|VolumesOfAnAppAreRestoredTogether|ComposeKeepsAnonymousVolumes|ComposeUpgradeWhileStopped|AppsOfGuides|BlueGreenDeployment|Scaling|\

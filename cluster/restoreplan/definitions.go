@@ -29,6 +29,28 @@ func (d Definitions) mounts(id string) map[string]*marathon.PersistentVolume {
 	return found
 }
 
+// memberOn returns the number of an app's member that mounts a volume, and the mount; nil if it has none.
+func (d Definitions) memberOn(id, volume string) (number int, mount *marathon.Volume) {
+	for _, v := range d[id].GetContainer().GetVolumes() {
+		if name := v.GetPersistent().GetName(); name != "" && d[id].GetMembers() > 0 {
+			if number = slices.Index(appid.Volumes(id, name, d[id].GetMembers()), volume); number >= 0 {
+				return number, v
+			}
+		}
+	}
+	return 0, nil
+}
+
+// Writer returns the ID of the app and the number of its member that writes to a volume. The ID is empty for other volumes.
+func (d Definitions) Writer(volume string) (set string, number int) {
+	for _, id := range d.Users(volume) {
+		if number, mount := d.memberOn(id, volume); mount != nil && mount.GetMode() != "RO" {
+			return id, number
+		}
+	}
+	return "", 0
+}
+
 // Users returns the sorted IDs of the apps that use any of the volumes.
 func (d Definitions) Users(volumes ...string) (ids []string) {
 	for id := range d {
@@ -51,7 +73,7 @@ func (d Definitions) isLive(volume string) bool {
 }
 
 // Companions returns the sorted names of the other volumes that need the same moment as a volume: those of its apps, and so on for
-// their apps.
+// their apps. Each member counts as an app.
 func (d Definitions) Companions(volume string) []string {
 	if d.isLive(volume) {
 		return nil
@@ -59,8 +81,9 @@ func (d Definitions) Companions(volume string) []string {
 	found := []string{volume}
 	for i := 0; i < len(found); i++ {
 		for _, id := range d.Users(found[i]) {
+			member, _ := d.memberOn(id, found[i])
 			for name := range d.mounts(id) {
-				if !slices.Contains(found, name) && !d.isLive(name) {
+				if number, _ := d.memberOn(id, name); number == member && !slices.Contains(found, name) && !d.isLive(name) {
 					found = append(found, name)
 				}
 			}

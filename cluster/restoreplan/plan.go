@@ -19,6 +19,7 @@ import (
 type App struct {
 	ID           string
 	TasksRunning int
+	Members      *int32
 	Secrets      map[string]*marathon.SecretSource
 	Container    struct {
 		Docker  struct{ PullConfig *marathon.PullConfig }
@@ -39,7 +40,7 @@ func Define(listed []App) Definitions {
 		for _, v := range app.Container.Volumes {
 			container.Volumes = append(container.Volumes, &marathon.Volume{Persistent: &marathon.PersistentVolume{Name: v.Persistent.Name, Backup: v.Persistent.Backup}})
 		}
-		all[app.ID] = &marathon.App{Secrets: app.Secrets, Container: container}
+		all[app.ID] = &marathon.App{Members: app.Members, Secrets: app.Secrets, Container: container}
 	}
 	return all
 }

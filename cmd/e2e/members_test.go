@@ -28,6 +28,7 @@ services:
       - |
         trap exit TERM
         echo $$(busybox hostname) $$TROUPE_MEMBER $$TROUPE_MEMBERS $$TROUPE_MEMBER_STATE $$VERSION >> /data/index.html
+        echo started as $$TROUPE_MEMBER
         busybox httpd -p 80 -h /data
         for other in $$(echo $$TROUPE_MEMBERS | busybox tr , ' '); do
           until busybox timeout 2 busybox wget -qO /dev/null http://$$other; do sleep 0.2; done
@@ -42,6 +43,7 @@ volumes: {db: {}}
 `
 
 // The members of a Compose service find each other, and keep their names and volumes through an update, scaling and a restart.
+// Commands take their names, and restore one of them or all.
 func TestMembers(t *testing.T) {
 	t.Parallel()
 	if !networktest.Alone(t) {
@@ -80,4 +82,26 @@ func TestMembers(t *testing.T) {
 	c.expect(0, "", "app restart /shop/db --together")
 	expectStarts("db-2", "db-2 2 db-0,db-1,db-2 new a", "db-2 2 db-0,db-1,db-2 join b", "db-2 2 db-0,db-1,db-2,db-3 join b")
 	c.expect(1, "Only apps with members", "app restart /shop/client --together")
+
+	c.expect(0, "db-1", "exec -i=false shop/db-1 -- busybox hostname")
+	c.expect(0, "started as 1", "logs shop/db-1")
+	c.expect(0, "started as 1", "logs shop/db-1 --grep=started")
+	c.expect(0, "running and healthy", "why shop/db-1")
+	c.expect(1, "does not exist", "why shop/db-4")
+
+	c.expect(0, "4 of 4 instances", "volume restore shop/db-3 --empty")
+	c.expect(0, "1 /data/index.html", "exec -i=false shop/db-3 -- busybox wc -l /data/index.html")
+
+	archive := filepath.Join(t.TempDir(), "db.tar")
+	c.expect(0, "saved", "volume backup shop/db-1 "+archive)
+	c.expect(1, "add --whole_set", "volume restore shop/db-1 --yes "+archive)
+	c.expect(0, "/shop/db-2@1 on", "volume restore shop/db-1 --whole_set "+archive)
+	expectStarts("db-1", "db-1 1 db-0,db-1,db-2,db-3 join b", "db-1 1 db-0,db-1,db-2,db-3 restored b")
+	c.expect(0, "1 /data/index.html", "exec -i=false shop/db-2 -- busybox wc -l /data/index.html")
+	expectStarts("db-2", "db-2 2 db-0,db-1,db-2,db-3 join b")
+
+	c.expect(0, "", "app stop /shop/db")
+	c.expect(0, "its app is stopped", "why shop/db-1")
+	c.expect(1, "no healthy majority (0 of 4 members)", "volume restore shop/db-1 --empty")
+	c.expect(0, "generation 3", "volume restore shop/db-1 --empty --yes")
 }

@@ -378,3 +378,40 @@ func TestRestoreKeepsSnapshotSetup(t *testing.T) {
 	c.awaitMatch("snapshot create", "of state")
 	c.run(0, "", setup)
 }
+
+// A snapshot returns a whole set to the data of one member, in the running cluster and on other hosts.
+func TestMembersAreRestoredFromSnapshots(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	needProgram(t, "restic")
+	c := newSecretCluster(t)
+	c.startSingleMaster()
+	c.startHost("old1")
+	c.startHost("old2")
+	c.startService("marathon")
+	c.master.awaitAgents(2)
+	c.write("db.yaml", `{id: /shop/db, members: 2, cpus: 0.1, mem: 32, portDefinitions: [], networks: [{mode: host}],
+  cmd: 'printf "$TROUPE_MEMBER $TROUPE_MEMBER_STATE," >> data/rows; exec sleep 1000',
+  container: {volumes: [{containerPath: data, persistent: {name: db}}]},
+  healthChecks: [{protocol: COMMAND, command: {value: "test -s data/rows"}, intervalSeconds: 1}]}`)
+	c.run(0, "", "apply --yes db.yaml")
+	c.run(0, "", "snapshot setup --kit=recovery.kit --to="+filepath.Join(c.dir, "repository"), "of /shop/db-0", "of /shop/db-1")
+	c.run(5, "", "volume restore shop/db-0 --snapshot=latest", "add --whole_set")
+	c.run(0, "", "volume restore shop/db-0 --snapshot=latest --whole_set", "/shop/db-1@1 on", "2 of 2 instances")
+	c.awaitMatch("exec shop/db-0 -- cat data/rows", "^0 new,0 restored,$")
+	c.awaitMatch("exec shop/db-1 -- cat data/rows", "^1 join,$")
+	saved := time.Now().Unix()
+	eventually(t, "the next snapshot gets a later time", func() error { return errorUnless(time.Now().Unix() > saved) })
+	c.run(0, "", "snapshot create shop/db-1")
+
+	c.write("masters.key", strings.Repeat("random", 8))
+	e := startQuorumWith(t, c.dir, "--service_principals=ops", "--secrets_key="+filepath.Join(c.files, "masters.key"))
+	c.masters = e.zk
+	c.startHost("new1")
+	c.startHost("new2")
+	start(t, "marathon", "--master="+c.masters, "--mesos_authentication_principal=ops")
+	e.awaitAgents(2)
+	c.run(0, "", "restore --kit=recovery.kit", "it joins the restored member", "the cluster is restored")
+	c.awaitMatch("exec shop/db-0 -- cat data/rows", "^0 join,$")
+	c.awaitMatch("exec shop/db-1 -- cat data/rows", "^1 join,1 restored,$")
+}

@@ -65,7 +65,7 @@ func (m *Marathon) volumesToEmpty(s *framework.Session, pending []*pb.VolumeReco
 	replaced := map[string]int32{} // numbers by set
 	for _, g := range pending {
 		set, number := m.writerOf(g.Name)
-		if set == nil || g.Move != nil { // A move keeps the member's files.
+		if set == nil {
 			continue
 		}
 		if refused := m.refuseMemberRestore(g.Name, g.Restored, g.Confirmed); refused != nil {
@@ -80,6 +80,11 @@ func (m *Marathon) volumesToEmpty(s *framework.Session, pending []*pb.VolumeReco
 			if g.Restored && !slices.Contains(memberVolumes(set, number), mount.Name) && !slices.Contains(names, mount.Name) {
 				names = append(names, mount.Name)
 			}
+		}
+	}
+	for _, name := range names {
+		if g := m.volumes.Incoming(name); g != nil {
+			return nil, m.refuseIncoming(g)
 		}
 	}
 	return names, nil

@@ -160,9 +160,11 @@ func (q Query) Selects(t Task) bool {
 	return t.App != "" && q.selectsApp(t.App)
 }
 
-// HasName reports whether a text is the name of the task, or of its app or job.
+// HasName reports whether a text is the name of the task, or of its app, member or job.
 func (t Task) HasName(name string) bool {
-	return name == t.Name || name == t.Job || t.App == appid.Absolute(name)
+	parts := strings.Split(strings.Trim(name, "/"), "/")
+	slices.Reverse(parts) // The tasks of the member /shop/etcd-1 are named etcd-1.shop.
+	return name == t.Name || t.App != "" && strings.Join(parts, ".") == t.Name || name == t.Job || t.App == appid.Absolute(name)
 }
 
 // Covers reports whether a task can have written output in the period of the query.

@@ -102,6 +102,9 @@ func explainApp(ctx context.Context, client marathonapi.Client, leader cli.Endpo
 	if IsUnrouted(err) {
 		return nil, err
 	} else if err != nil {
+		if e, found := explainMember(ctx, client, id, err); found {
+			return e, nil
+		}
 		return explainNotCreated(ctx, client, id, err)
 	}
 	queue, err := client.Queue(ctx)
@@ -181,7 +184,11 @@ func (a shownApp) mayRunOn(host string) bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(a.volumes, func(v marathonapi.Volume) bool { return v.IsCurrent() && v.Host != "" && v.Host != host })
+	isElsewhere := func(v marathonapi.Volume) bool { return v.IsCurrent() && v.Host != "" && v.Host != host }
+	if a.Members > 0 {
+		return slices.ContainsFunc(a.volumes, func(v marathonapi.Volume) bool { return !isElsewhere(v) })
+	}
+	return !slices.ContainsFunc(a.volumes, isElsewhere)
 }
 
 // explainUnreachable adds a reason for each instance on an unreachable host.

@@ -59,6 +59,7 @@ func (a App) Fields() map[string]any {
 type Task struct {
 	ID, AppID, State, Host, SlaveID, Version string
 	Ports                                    []int
+	MemberName                               string
 	Canary, Leaving                          bool
 	LocalVolumes                             []LocalVolume
 	HealthCheckResults                       []struct {

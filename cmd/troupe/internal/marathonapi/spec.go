@@ -15,6 +15,7 @@ type Spec struct {
 	ID, Role        string
 	CPUs, Mem, Disk float64
 	Instances       int
+	Members         int
 	EveryAgent      bool
 	Autoscale       *struct{}
 	Constraints     [][]string

@@ -29,6 +29,8 @@ type Volume struct {
 	Restored      bool        `json:"restored"`
 	LastUsedAt    string      `json:"lastUsedAt"`
 	Lost          bool        `json:"lost,omitempty"`
+	MemberOf      string      `json:"memberOf,omitempty"`
+	MemberName    string      `json:"memberName,omitempty"`
 	Move          *VolumeMove `json:"move,omitempty"`
 }
 
@@ -44,6 +46,11 @@ type VolumeMove struct {
 // IsCurrent reports whether tasks use this generation.
 func (v Volume) IsCurrent() bool {
 	return v.ID == v.Name && v.State != "orphaned" && v.State != "reclaimed"
+}
+
+// IsOfOtherMember reports whether two volumes belong to different members of one app, so that no task needs both.
+func (v Volume) IsOfOtherMember(other Volume) bool {
+	return v.MemberOf == other.MemberOf && v.MemberName != other.MemberName
 }
 
 // IsKept reports whether only `troupe volume use` can make this generation of a named volume the current one.
@@ -66,6 +73,9 @@ type VolumeSettings struct {
 	Host  string `json:"host"`
 	Size  int64  `json:"size"` // in MB
 	Empty bool   `json:"empty"`
+	// Only for the volumes of members. Earlier versions reject these fields.
+	Confirmed bool `json:"confirmed,omitempty"`
+	WholeSet  bool `json:"wholeSet,omitempty"`
 }
 
 // Volumes returns all generations of the named volumes.

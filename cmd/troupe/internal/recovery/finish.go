@@ -116,9 +116,14 @@ func (p *Plan) stillLost(ctx context.Context, marathon apps.Declared) (lost []vo
 		for i := range p.volumes {
 			v := &p.volumes[i]
 			at := slices.IndexFunc(listed, func(other marathonapi.Volume) bool { return other.PersistenceID == v.Id })
-			if v.Lost && v.Used && v.isRestored() && (at >= 0 && !listed[at].Lost || at < 0 && v.hasSuccessor(listed)) {
+			if v.Lost && v.Used && v.isReplaceable() && (at >= 0 && !listed[at].Lost || at < 0 && v.hasSuccessor(listed)) {
 				v.Lost, v.rolledBack = false, p.rollsBack
 			}
+		}
+		p.chooseMembers()
+		for i := range p.volumes {
+			v := &p.volumes[i]
+			at := slices.IndexFunc(listed, func(other marathonapi.Volume) bool { return other.PersistenceID == v.Id })
 			switch {
 			case !v.isRestored():
 			case v.rolledBack: // Marathon must first find the generations that are later than the state.
@@ -167,7 +172,7 @@ func (p *Plan) restoreVolumes(ctx context.Context, out io.Writer, leader cli.End
 		go func() {
 			var restores []volumes.Restore
 			for _, v := range set {
-				restores = append(restores, volumes.Restore{Name: v.Name, Snapshot: v.source})
+				restores = append(restores, volumes.Restore{Name: v.Name, Snapshot: v.source, Settings: marathonapi.VolumeSettings{WholeSet: v.set != ""}})
 			}
 			slots <- struct{}{}
 			restored, err := volumes.RestoreLost(ctx, marathonapi.Of(marathon.Service), restores, func(problem string) { waits[i].Store(&problem) })
@@ -220,7 +225,7 @@ func switchedTogether(volumes []volume) (sets [][]volume) {
 // checkKept returns an error if a volume that should keep its present files doesn't have them. It isn't restored unasked, because
 // its disk may only be unmounted, and have later data than the snapshot.
 func (p *Plan) checkKept(ctx context.Context, marathon apps.Declared) error {
-	kept := slices.DeleteFunc(slices.Clone(p.volumes), func(v volume) bool { return v.isRestored() || v.Lost || !v.Used })
+	kept := slices.DeleteFunc(slices.Clone(p.volumes), func(v volume) bool { return v.isRestored() || v.emptied || v.Lost || !v.Used })
 	if len(kept) == 0 {
 		return nil
 	}
@@ -262,6 +267,9 @@ func (v volume) restoreCommand() string {
 	} else if len(v.companions) > 0 {
 		command += " --together"
 	}
+	if v.set != "" {
+		command += " --whole_set"
+	}
 	return "`" + command + "`"
 }
 
@@ -270,7 +278,10 @@ func (p *Plan) printRest(out io.Writer) {
 	result := "the cluster is restored"
 	for _, v := range p.volumes {
 		switch {
-		case v.isRestored(), !v.Lost && !v.Used && v.source == nil:
+		case v.isRestored(), v.emptied, !v.Lost && !v.Used && v.source == nil:
+		case v.outlived:
+			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: %s is not restored, because another member of %s has later data; "+
+				"`troupe volume restore %[1]s --empty` lets it join that one", v.Name, v.set)))
 		case !v.Lost:
 			result = "the state of the cluster is restored"
 			advice := "it has no snapshot up to that time"

@@ -82,10 +82,18 @@ type volume struct {
 	continued bool
 	// displaces means that apps leave the files that they use in the present cluster.
 	displaces bool
+	// set is the ID of the app whose member writes to it; empty for other volumes. See members.go.
+	set    string
+	member int
+	// emptied means that the restore of another member replaces it, and outlived that another member still has its files.
+	emptied, outlived bool
 }
 
-// isRestored reports whether the volume gets a new generation. Without a snapshot, that is right only if it never had data.
-func (v volume) isRestored() bool {
+// isRestored reports whether the command requests a new generation for the volume.
+func (v volume) isRestored() bool { return v.isReplaceable() && !v.emptied && !v.outlived }
+
+// isReplaceable reports whether the volume by itself would be restored. Without a snapshot, that is right only if it never had data.
+func (v volume) isReplaceable() bool {
 	return v.rolledBack || v.Lost && !v.awaited && (v.source != nil || !v.Used)
 }
 
@@ -317,7 +325,7 @@ func (p *Plan) findDisplaced(present []*marathon.VolumeRecord) {
 			continue
 		}
 		v := &p.volumes[at]
-		if v.displaces = v.rolledBack || v.Id != record.Id && (v.Lost || !v.continued); v.displaces {
+		if v.displaces = v.rolledBack || v.emptied || v.Id != record.Id && (v.Lost || !v.continued); v.displaces {
 			p.warn("apps may no longer use the present files of %s; they stay on %s, and `troupe volume use %[1]s --host=%[2]s --generation=%d` returns to them",
 				record.Name, record.Host, record.Generation)
 		}
@@ -345,6 +353,7 @@ func (p *Plan) findHostPaths() {
 }
 
 func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error {
+	list = p.withoutLaggingMembers(list)
 	latest := map[string]*snapshots.Snapshot{}
 	for _, one := range list {
 		latest[one.Volume] = one
@@ -359,6 +368,11 @@ func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error
 			})
 		}), latest[v.Name])
 		v.rolledBack = p.rollsBack && !v.Lost && !v.awaited && v.source != nil
+		v.set, v.member = p.contents.apps.Writer(v.Name)
+		p.volumes, hosts = append(p.volumes, v), append(hosts, v.Host)
+	}
+	p.chooseMembers()
+	for _, v := range p.volumes {
 		if skipped := latest[v.Name]; v.isRestored() && v.source != skipped {
 			p.warn("the later snapshot %s of %s is not used, because another volume of its app has none of that moment", skipped.Id, v.Name)
 		}
@@ -367,7 +381,6 @@ func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error
 				p.warn("%s afterwards", text)
 			}
 		}
-		p.volumes, hosts = append(p.volumes, v), append(hosts, v.Host)
 		delete(latest, v.Name)
 		if v.isRestored() && v.source != nil && v.source.PersistenceId != v.Id {
 			p.warn("the last snapshot of %s is of its generation %d, but generation %d had replaced that; if you had gone back to an earlier snapshot, "+
@@ -463,6 +476,10 @@ func (v volume) action() string {
 	switch {
 	case v.outdated:
 		return "none: it wasn't rolled back"
+	case v.emptied:
+		return "create empty: it joins the restored member"
+	case v.outlived:
+		return "none: another member has its files"
 	case !v.Lost && !v.rolledBack && v.displaces:
 		return fmt.Sprint("return to generation ", v.Generation)
 	case !v.Lost && !v.rolledBack:

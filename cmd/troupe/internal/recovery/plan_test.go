@@ -124,6 +124,42 @@ func TestVolumesOfAnApp(t *testing.T) {
 	}
 }
 
+// One member of a set is restored with all its volumes, and Marathon empties the others.
+func TestOneMemberIsRestored(t *testing.T) {
+	for name, c := range map[string]struct {
+		behind, present, want string
+		rollsBack             bool
+	}{
+		"latest snapshot":           {want: "empty empty restore"},
+		"lagging member":            {behind: "2", want: "empty restore empty"},
+		"only lagging members":      {behind: "012", want: "empty empty restore"},
+		"a member has survived":     {present: "0", want: "keep none: none:"},
+		"all members have survived": {present: "012", want: "keep keep keep"},
+		"rollback":                  {present: "01", rollsBack: true, want: "empty empty restore"},
+	} {
+		var list []*snapshots.Snapshot
+		for _, volume := range []string{"/data-", "/wal-"} {
+			for time, n := range []string{"0", "1", "2"} {
+				list = append(list, &snapshots.Snapshot{Volume: volume + n, Time: int64(time + 1), Behind: strings.Contains(c.behind, n)})
+			}
+		}
+		p := lostPlan(list, map[string]string{"/db": "data wal"})
+		p.rollsBack, p.contents.apps["/db"].Members = c.rollsBack, new(int32(3))
+		for _, v := range p.contents.volumes {
+			v.Lost = !strings.Contains(c.present, v.Name[len(v.Name)-1:])
+		}
+		err := p.chooseVolumes(list, nil)
+		var actions []string
+		for _, v := range p.volumes {
+			actions = append(actions, strings.Fields(strings.Replace(v.action(), "create empty:", "empty", 1))[0])
+		}
+		switches := switchedTogether(slices.DeleteFunc(p.volumes, func(v volume) bool { return !v.isRestored() }))
+		if got := strings.Join(actions, " "); err != nil || got != c.want+" "+c.want || len(switches) > 1 || len(p.warnings) > 0 {
+			t.Errorf("%s: %s in %d switches, with the warnings %q, %v", name, got, len(switches), p.warnings, err)
+		}
+	}
+}
+
 // The plan names the changes that affect the restored apps, and advises no time at which one of their volumes has no snapshot yet.
 func TestChangesSinceSnapshots(t *testing.T) {
 	list := []*snapshots.Snapshot{{Time: 5}, {Volume: "/old", Time: 10, Apps: []string{"/db"}}, {Volume: "/mail", Time: 20}, {Time: 28}, {Volume: "/new", Time: 30}}

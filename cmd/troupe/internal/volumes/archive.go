@@ -185,10 +185,14 @@ The apps use the new generation once it is complete. The former one is kept as N
 to it. While a task runs on the volume, the restore of an archive is refused. With --snapshot, the apps run until the
 new generation is complete, and are then restarted.
 
+For a member of a replicated database, --empty replaces that member, and needs a healthy majority of the others or a confirmation.
+An archive or snapshot needs --whole_set, which stops all members, and empties the volumes of the others.
+
 The command waits for the apps. If one fails, it exits with status 6, and prints the commands that undo the restore.`,
 		Example: `  troupe volume restore shop/data db.tar --host=host2
   troupe volume restore shop/data --snapshot=latest
-  troupe volume restore shop/data --empty --host=host2`,
+  troupe volume restore shop/data --empty --host=host2
+  troupe volume restore shop/etcd-0 --snapshot=latest --whole_set`,
 		Args: cli.Arguments(1, 2, "a volume name"),
 	}
 	set := flags.On(command.Flags())
@@ -199,7 +203,8 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 	command.Flags().BoolVar(&o.together, "together", false, "with --snapshot, also return the other volumes of its apps to that moment, except live ones")
 	command.Flags().BoolVar(&o.alone, "alone", false, "with --snapshot, leave the other volumes of its apps as they are")
 	command.Flags().BoolVar(&o.discard, "discard_current", false, "with --snapshot, stop the apps and delete the present files first, if the disk has no room for both")
-	command.Flags().BoolVarP(&o.yes, "yes", "y", false, "confirm --discard_current, or a snapshot of another volume, of an emptied one or for another host")
+	command.Flags().BoolVarP(&o.yes, "yes", "y", false, "confirm --discard_current, a doubtful snapshot or host, or --empty for a member without a healthy majority")
+	wholeSet := command.Flags().Bool("whole_set", false, "stop all members of the volume's app, restore this one, and empty the others")
 	empty := command.Flags().Bool("empty", false, "use no archive; the first task fills the volume from its image")
 	detach := set.Bool("detach", false, "don't wait until the apps of the volume run again")
 	timeout := set.Duration("timeout", 10*time.Minute, "how long to wait for the apps without progress; 0: no limit")
@@ -210,6 +215,8 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 		switch {
 		case set.Changed("snapshot") && (o.choice == "" || *empty || len(args) == 2):
 			return cli.UsageError{Err: errors.New("flag --snapshot: expected latest, an ID or a time, and neither a file nor --empty")}
+		case *wholeSet && *empty:
+			return cli.UsageError{Err: errors.New("--whole_set and --empty can't be used together")}
 		case o.together && o.alone:
 			return cli.UsageError{Err: errors.New("expected either --together or --alone")}
 		case o.choice != "":
@@ -242,17 +249,23 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 			return cli.ForScripts(err)
 		}
 		volumes := make([]marathonapi.Volume, 1)
-		if o.choice != "" {
+		switch settings.WholeSet = *wholeSet; {
+		case o.choice != "":
 			volumes, err = c.restoreChosen(ctx, out, args[0], settings, o, restoreplan.Define(before.apps))
-		} else {
-			volumes[0], err = c.restoreVolume(ctx, args[0], settings, archive)
+		case before.isOfMember(appid.Absolute(args[0])):
+			volumes[0], err = c.restoreMember(ctx, args[0], settings, archive, o.yes)
+		default:
+			volumes[0], err = c.restoreVolume(ctx, args[0], settings, archive, false)
+		}
+		if err == nil && *wholeSet {
+			volumes, err = c.withEmptied(ctx, before, volumes)
 		}
 		if err != nil {
 			return cli.ForScripts(err)
 		}
 		for _, volume := range volumes {
 			fmt.Fprintln(out, volume)
-			if settings.Host != "" {
+			if settings.Host != "" && !volume.IsOfOtherMember(volumes[0]) {
 				c.warnOfPlacement(ctx, command.ErrOrStderr(), volume)
 			}
 			c.warnOfHostPaths(ctx, command.ErrOrStderr(), volume)
@@ -274,13 +287,18 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 
 // RestoreArchive creates a named volume with the files of a tar archive. If the volume exists, it is replaced.
 func RestoreArchive(ctx context.Context, marathon marathonapi.Client, name string, settings marathonapi.VolumeSettings, archive io.Reader) (marathonapi.Volume, error) {
-	return client{Client: marathon}.restoreVolume(ctx, name, settings, archive)
+	return client{Client: marathon}.restoreVolume(ctx, name, settings, archive, false)
 }
 
-// restoreVolume adds a generation, fills it unless the archive is nil, and makes it the current one.
-func (c client) restoreVolume(ctx context.Context, name string, settings marathonapi.VolumeSettings, archive io.Reader) (marathonapi.Volume, error) {
+// restoreVolume adds a generation, fills it unless the archive is nil, and makes it the current one. With online, the volume can be in
+// use, and Marathon stops its instances for the switch.
+func (c client) restoreVolume(ctx context.Context, name string, settings marathonapi.VolumeSettings, archive io.Reader, online bool) (marathonapi.Volume, error) {
 	settings.Empty = archive == nil
-	volume, err := c.afterMove(ctx, func() (marathonapi.Volume, error) { return c.BeginRestore(ctx, name, settings) })
+	begin := c.BeginRestore
+	if online {
+		begin = c.BeginOnlineRestore
+	}
+	volume, err := c.afterMove(ctx, func() (marathonapi.Volume, error) { return begin(ctx, name, settings) })
 	if err != nil {
 		return volume, err
 	}
@@ -300,6 +318,13 @@ func (c client) restoreVolume(ctx context.Context, name string, settings maratho
 		}
 		c.abandon(ctx, volume.ID)
 		return volume, fmt.Errorf("%w\n%s was not replaced", err, cli.Printable(volume.Name))
+	}
+	if online {
+		switched, err := c.switchTo(ctx, []marathonapi.Volume{volume})
+		if err != nil {
+			return volume, err
+		}
+		return switched[0], nil
 	}
 	now, err := c.CommitRestore(ctx, volume.ID)
 	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {

@@ -151,7 +151,7 @@ func (c client) warnOfPlacement(ctx context.Context, warnings io.Writer, restore
 	all, _ := c.Volumes(ctx)
 	for _, id := range restored.Apps {
 		for _, other := range all {
-			if other.IsCurrent() && other.Host != "" && other.Host != restored.Host && slices.Contains(other.Apps, id) {
+			if other.IsCurrent() && other.Host != "" && other.Host != restored.Host && slices.Contains(other.Apps, id) && !other.IsOfOtherMember(restored) {
 				fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s can't start until its volume %s is also moved from %s to %s", id, other.Name, other.Host, restored.Host)))
 			}
 		}
@@ -166,7 +166,8 @@ func (c client) warnOfOtherVolumes(ctx context.Context, warnings io.Writer, volu
 	all, _ := c.Volumes(ctx)
 	var names []string
 	for _, other := range all {
-		if other.IsCurrent() && other.Name != volume.Name && slices.ContainsFunc(other.Apps, func(id string) bool { return slices.Contains(volume.Apps, id) }) {
+		if other.IsCurrent() && other.Name != volume.Name && !other.IsOfOtherMember(volume) &&
+			slices.ContainsFunc(other.Apps, func(id string) bool { return slices.Contains(volume.Apps, id) }) {
 			names = append(names, other.Name)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cluster/sleep"
@@ -17,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -47,12 +49,15 @@ func (c client) restoreChosen(ctx context.Context, out io.Writer, name string, s
 			return nil, err
 		}
 	}
-	restores, err := o.restores(status, users, Restore{Name: name, Snapshot: one, settings: settings})
+	restores, err := o.restores(status, users, Restore{Name: name, Snapshot: one, Settings: settings})
 	if err != nil {
 		return nil, err
 	}
 	for _, r := range restores {
 		fmt.Fprintln(out, "restoring the", snapshot.Describe(r.Snapshot))
+	}
+	if one.Behind {
+		fmt.Fprintln(out, "warning: its member wasn't healthy then, so it may lack data; the snapshots of another member may be complete")
 	}
 	warnOfSecrets(ctx, out, leader, users, restores)
 	if err := c.confirmDrop(ctx, out, name, settings.Host, o.yes); err != nil {
@@ -107,7 +112,7 @@ func (o snapshotOptions) restores(status *snapshots.Status, users restoreplan.De
 		return nil, cli.UsageError{Err: errors.New("flag --discard_current can't be used with --together; scale the apps to 0, and restore each volume with --alone and the same time")}
 	}
 	for _, other := range plan.Found {
-		all = append(all, Restore{Name: other.Volume, Snapshot: other, settings: marathonapi.VolumeSettings{Host: own.settings.Host}})
+		all = append(all, Restore{Name: other.Volume, Snapshot: other, Settings: marathonapi.VolumeSettings{Host: own.Settings.Host, WholeSet: own.Settings.WholeSet}})
 	}
 	return all, nil
 }
@@ -169,7 +174,7 @@ func (c client) confirmOrigin(ctx context.Context, name string, one *snapshots.S
 type Restore struct {
 	Name     string
 	Snapshot *snapshots.Snapshot
-	settings marathonapi.VolumeSettings
+	Settings marathonapi.VolumeSettings
 }
 
 // RestoreLost replaces volumes at the same moment, or a single one without a snapshot by an empty one. It prints nothing, and can be
@@ -177,7 +182,7 @@ type Restore struct {
 func RestoreLost(ctx context.Context, marathon marathonapi.Client, restores []Restore, waiting func(string)) ([]marathonapi.Volume, error) {
 	c := client{marathon, waiting}
 	if restores[0].Snapshot == nil {
-		volume, err := c.restoreVolume(ctx, restores[0].Name, marathonapi.VolumeSettings{}, nil)
+		volume, err := c.restoreVolume(ctx, restores[0].Name, marathonapi.VolumeSettings{}, nil, false)
 		return []marathonapi.Volume{volume}, err
 	}
 	return c.restoreSnapshots(ctx, restores, false)
@@ -187,20 +192,31 @@ func RestoreLost(ctx context.Context, marathon marathonapi.Client, restores []Re
 // deletes the current one.
 func (c client) restoreSnapshots(ctx context.Context, restores []Restore, discard bool) ([]marathonapi.Volume, error) {
 	var filled []marathonapi.Volume
-	var ids []string
 	for _, r := range restores {
-		volume, err := c.fill(ctx, r.Name, r.settings, r.Snapshot, discard)
+		volume, err := c.fill(ctx, r.Name, r.Settings, r.Snapshot, discard)
 		if err != nil {
 			for _, earlier := range filled {
 				err = fmt.Errorf("%w\n%s", err, cli.Printable(c.giveUp(ctx, earlier, true)))
 			}
 			return nil, err
 		}
-		filled, ids = append(filled, volume), append(ids, volume.ID)
+		filled = append(filled, volume)
+	}
+	return c.switchTo(ctx, filled)
+}
+
+// switchTo makes complete generations the current ones. Marathon stops the instances on their volumes first.
+func (c client) switchTo(ctx context.Context, filled []marathonapi.Volume) ([]marathonapi.Volume, error) {
+	var ids []string
+	for _, volume := range filled {
+		ids = append(ids, volume.ID)
 	}
 	first := filled[0]
 	commit := func() (marathonapi.Volume, error) { return c.CommitOnlineRestore(ctx, first.ID, ids[1:]...) }
 	now, err := c.whenUnused(ctx, commit, func(v marathonapi.Volume) bool { return v.State != "restoring" })
+	if rest.CodeOf(err) == calls.CodeUnconfirmed {
+		return nil, err
+	}
 	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {
 		return nil, cmp.Or(c.checkOvertaken(ctx, first),
 			fmt.Errorf("%w\nThis command hasn't replaced %s, but another restore may have; see `troupe volume list`", err, cli.Printable(first.Name)))

@@ -31,6 +31,7 @@ type volumeUser struct {
 	timeout     time.Duration // without progress; 0: no limit
 	id          string
 	before, app marathonapi.App
+	host        string               // of the restored volume
 	seen        map[string]time.Time // when running tasks were first seen
 }
 
@@ -82,7 +83,7 @@ func (c client) awaitUsers(ctx context.Context, timeout time.Duration, out, warn
 			if slices.ContainsFunc(users, func(r *volumeUser) bool { return r.id == id }) {
 				continue
 			}
-			r := &volumeUser{Client: c.Client, timeout: timeout, id: id, seen: map[string]time.Time{}}
+			r := &volumeUser{Client: c.Client, timeout: timeout, id: id, host: volume.Host, seen: map[string]time.Time{}}
 			if r.before, err = c.App(ctx, id, marathonapi.EmbedRollout); err == nil && r.before.Instances > 0 {
 				users = append(users, r)
 			} else if err != nil && !cli.IsNotFound(err) && cli.StatusOf(cli.ForScripts(err)) != cli.StatusRefused { // It can be in another group.
@@ -91,6 +92,12 @@ func (c client) awaitUsers(ctx context.Context, timeout time.Duration, out, warn
 		}
 	}
 	for _, r := range users {
+		if at := slices.IndexFunc(now, func(v marathonapi.Volume) bool {
+			return v.MemberOf == r.id && v.IsOfOtherMember(restored[0]) && v.State == "unavailable"
+		}); at >= 0 { // The database may need that member to become healthy.
+			fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s still lacks the member %s: %s", r.id, now[at].MemberName, now[at].Problem)))
+			continue
+		}
 		waiting := absentVolume(r.id, restored[0], now)
 		if waiting == "" {
 			if waiting, err = r.awaitLaunched(ctx); err == nil && waiting != "" && before.wasRunning(r.id) {
@@ -117,7 +124,7 @@ func (c client) awaitUsers(ctx context.Context, timeout time.Duration, out, warn
 // absentVolume describes another volume for which an app waits, as between the restores of a lost host; empty if there is none.
 func absentVolume(app string, restored marathonapi.Volume, all []marathonapi.Volume) string {
 	for _, v := range all {
-		if v.IsCurrent() && slices.Contains(v.Apps, app) && v.Host != "" && (v.State == "unavailable" || v.AgentID != restored.AgentID) {
+		if v.IsCurrent() && slices.Contains(v.Apps, app) && v.Host != "" && !v.IsOfOtherMember(restored) && (v.State == "unavailable" || v.AgentID != restored.AgentID) {
 			return "its volume " + v.Name + " is not available on " + restored.Host
 		}
 	}
@@ -167,7 +174,11 @@ func (r *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err err
 // serves, so the first failure counts. Instances without a health check are watched for a moment.
 func (r *volumeUser) launchOutcome(now time.Time) (done, starting bool, err error) {
 	app := r.app
-	if failure := app.LastTaskFailure; failure.TaskID != r.before.LastTaskFailure.TaskID {
+	isNew := app.LastTaskFailure.TaskID != r.before.LastTaskFailure.TaskID
+	if isNew && app.Members > 0 && app.LastTaskFailure.Host != r.host { // Other members may fail until they can join the restored one.
+		return app.Rollout.Ready >= app.Instances, true, nil
+	}
+	if failure := app.LastTaskFailure; isNew {
 		switch failure.State {
 		case "TASK_FAILED", "TASK_ERROR", "TASK_KILLED": // Marathon kills an unhealthy task.
 			return false, false, r.launchFailure()

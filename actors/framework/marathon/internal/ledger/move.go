@@ -110,7 +110,7 @@ func (l *Ledger) HasFiles(g *Entry) bool { return l.found(g).GetHasFiles() }
 // Switch makes the complete target of a move the current entry.
 func (l *Ledger) Switch(s Scheduler, g *Entry) {
 	source, move := l.Source(g), g.Move
-	g.Used, g.Origin, g.Disk = l.HasFiles(g), source.Origin, proto.CloneOf(source.Disk)
+	g.Used, g.Origin, g.Behind, g.Disk = l.HasFiles(g), source.Origin, source.Behind, proto.CloneOf(source.Disk)
 	l.Choose(s, g)
 	g.Move = move
 	s.Keep(g)

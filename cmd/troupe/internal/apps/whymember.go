@@ -1,0 +1,54 @@
+package apps
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupe-project/troupe/cluster/api/explain"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// explainMember explains a member such as /shop/etcd-1, after the request for an app with that ID has failed.
+func explainMember(ctx context.Context, client marathonapi.Client, id string, missing error) (e *explain.Explanation, found bool) {
+	id = appid.Absolute(id)
+	at := strings.LastIndexByte(id, '-')
+	number, err := strconv.ParseUint(id[at+1:], 10, 16)
+	if !cli.IsNotFound(missing) || err != nil {
+		return nil, false
+	}
+	var app shownApp
+	if app.App, err = client.App(ctx, id[:at]); err != nil || int(number) >= app.Members || appid.Member(app.ID, int32(number)) != id {
+		return nil, false
+	}
+	if app.volumes, err = namedVolumes(ctx, client, app.App); err != nil {
+		return nil, false
+	}
+	name := path.Base(id)
+	app.Tasks = slices.DeleteFunc(app.Tasks, func(task marathonapi.Task) bool { return task.MemberName != name })
+	app.volumes = slices.DeleteFunc(app.volumes, func(v marathonapi.Volume) bool { return v.MemberName != name })
+
+	e = &explain.Explanation{About: "member", ID: id, Name: id, Summary: "It has no task.", Reasons: []*explain.Reason{}}
+	isHealthy := false
+	for _, task := range app.Tasks {
+		isHealthy = task.State == "TASK_RUNNING" && len(task.HealthCheckResults) > 0 && task.HealthCheckResults[0].Alive && app.FailedCheck() == ""
+		e.Summary = "Its task " + task.ID + " on " + task.Host + " is " + strings.ToLower(strings.TrimPrefix(task.State, "TASK_")) +
+			map[bool]string{true: " and healthy.", false: "."}[isHealthy]
+	}
+	app.explainUnreachable(e)
+	explainVolumes(e, app.volumes)
+	app.explainCheck(e)
+	switch {
+	case isHealthy:
+		app.explainEarlierCheck(e)
+	case app.Instances == 0:
+		e.Because("suspended", "its app is stopped", "troupe app start "+app.ID)
+	case len(e.Reasons) == 0:
+		e.Because("starting", "it is starting, or waits to be launched", "Show its output: troupe logs "+id+". Explain its app: troupe why "+app.ID)
+	}
+	return e, true
+}

@@ -1,0 +1,42 @@
+package recovery
+
+import (
+	"slices"
+
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// The snapshots of two members are from different moments, so only one member of each set is restored. Marathon empties the others.
+
+// withoutLaggingMembers omits the snapshots of members that may have lacked data, unless their set has no others.
+func (p *Plan) withoutLaggingMembers(list []*snapshots.Snapshot) []*snapshots.Snapshot {
+	sets, hasComplete := map[string]string{}, map[string]bool{} // by volume, and by set
+	for _, v := range p.contents.volumes {
+		sets[v.Name], _ = p.contents.apps.Writer(v.Name)
+	}
+	for _, one := range list {
+		if set := sets[one.Volume]; set != "" && !one.Behind {
+			hasComplete[set] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(list), func(one *snapshots.Snapshot) bool { return one.Behind && hasComplete[sets[one.Volume]] })
+}
+
+// chooseMembers restores the member with the latest snapshot. Except in a rollback, it restores none if a member has kept its files,
+// which are newer than any snapshot.
+func (p *Plan) chooseMembers() {
+	latest := map[string]volume{} // by set
+	for _, v := range p.volumes {
+		if v.set != "" && v.isReplaceable() && v.source.GetTime() > latest[v.set].source.GetTime() {
+			latest[v.set] = v
+		}
+	}
+	for i, v := range p.volumes {
+		chosen, isRestorable := latest[v.set]
+		survives := isRestorable && !p.rollsBack && slices.ContainsFunc(p.volumes, func(other volume) bool {
+			return other.set == v.set && other.member != chosen.member && other.Used && (!other.Lost || other.awaited)
+		})
+		p.volumes[i].outlived = survives && v.Lost && v.Used && !v.awaited
+		p.volumes[i].emptied = isRestorable && !survives && v.member != chosen.member
+	}
+}
