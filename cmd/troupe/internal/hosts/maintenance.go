@@ -158,16 +158,24 @@ func (m *maintenance) retry(ctx context.Context, attempt func() error) error {
 			if o, _ := errors.AsType[obstacle](err); o.override != "" {
 				advice += ", or repeat it with " + o.override
 			}
-			return cli.NotRunning(fmt.Errorf("gave up after %v: %v\n%s. `troupe host cancel` ends the maintenance instead", m.timeout, err, advice))
+			return cli.NotRunning(fmt.Errorf("gave up after %v: %v\n%s%s", m.timeout, err, advice, m.cancelAdvice()))
 		}
 		if time.Since(began) >= noticeDelay && !printed[err.Error()] && ctx.Err() == nil {
 			printed[err.Error()] = true
 			fmt.Fprintln(m.notes, "waiting:", err)
 		}
 		if !sleep.For(ctx, retryInterval) {
-			return fmt.Errorf("%w; repeat the command to continue, or run `troupe host cancel`", context.Cause(ctx))
+			return fmt.Errorf("%w; repeat the command to continue%s", context.Cause(ctx), m.cancelAdvice())
 		}
 	}
+}
+
+// cancelAdvice is empty unless the masters store the maintenance.
+func (m *maintenance) cancelAdvice() string {
+	if m.record.GetId() == "" {
+		return ""
+	}
+	return ". To end the maintenance instead, run `troupe host cancel`"
 }
 
 func newCancelCommand() *cobra.Command {
