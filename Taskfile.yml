@@ -29,7 +29,7 @@ vars:
     BuildAndDeploy|PushNamesPinnedApps|FilesInDocker|VolumeIsFilledFromImage|PostgreSQLKeepsRows|DeletionOfVolumesIsConfirmed|\
     RestoreFromKit|VolumesOfAnAppAreRestoredTogether|ComposeKeepsAnonymousVolumes|ComposeUpgradeWhileStopped|AppsOfGuides|BlueGreenDeployment|Scaling|\
     ZooKeeperDataLoss|RestoreToZooKeeper|TakeOver(Marathon|Chronos)|WordCount|KilledRollback|Trouble(Frameworks|Masters)|Faults|SecondHost|\
-    Packages|PackagesForEachProcessor|ShutdownAndPurge|Laptop|LostFirstMaster|Members|RestoreOnNewHosts|KitOnOneHost|StacksUnder.*)$"
+    Packages|PackagesForEachProcessor|ShutdownAndPurge|Laptop|UpgradeAndRebootHosts|LostFirstMaster|Members|RestoreOnNewHosts|KitOnOneHost|StacksUnder.*)$"
   LONG_TEST: go test -vet=off -count=1 -timeout 90m
   OPERATOR: go test -vet=off -count=1 -timeout 0 -v ./cmd/package -run TestRandomOperator -args --duration=30m
   # The race detector would find nothing in these packages and take minutes. Actors and messages have no goroutines,

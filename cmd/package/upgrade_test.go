@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -74,9 +76,12 @@ func upgradeFeatures(t *testing.T, u *upgrade) {
 	first.Await("troupe app scale counter 2")
 }
 
-// releasedPackages builds the package of a release with its own code.
+// releasedPackages builds the package of a release with its own code. The folder in TROUPE_E2E_RELEASES keeps it between runs.
 func releasedPackages(t *testing.T, commit string) (folder string) {
-	source, folder := t.TempDir(), t.TempDir()
+	source, folder := t.TempDir(), filepath.Join(cmp.Or(os.Getenv("TROUPE_E2E_RELEASES"), t.TempDir()), "packages-"+commit)
+	if kept, _ := filepath.Glob(filepath.Join(folder, "*.deb")); len(kept) > 0 {
+		return folder
+	}
 	// That release lists all modules. With -e, one that it doesn't use may be unavailable.
 	build := exec.Command("bash", "-c", `set -o pipefail; git archive "$1" | tar -x -C "$2" && cd "$2" &&
 		GOFLAGS="$(go env GOFLAGS) -e" go run ./cmd/package --kinds=deb --version="0.0.0-$1" --dir="$3"`,
