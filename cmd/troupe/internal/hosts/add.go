@@ -235,7 +235,6 @@ func (a *addition) install(ctx context.Context) error {
 		return nil
 	}
 	a.report("installing Troupe on %s", names(empty))
-	defer cli.ShowActivity(func() string { return "installing" })()
 	return onEach(empty, func(m *machine) error {
 		copied, _ := a.packages.Load(m)
 		if err := copied.(*remote.Package).Install(ctx); err != nil {

@@ -3,10 +3,9 @@ package hosts
 import (
 	"cmp"
 	"context"
+	"io"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -18,27 +17,31 @@ func newListCommand() *cobra.Command {
 		Short: "List the hosts with their masters, agents and SSH destinations",
 		Args:  cli.NoArguments,
 	}
-	cli.List[*host]{
-		Thing: "host",
-		Columns: []cli.Column[*host]{
-			{Name: "HOST", Text: func(h *host) string { return h.name }},
-			{Name: "ADDRESS", Text: func(h *host) string { return h.address }},
-			{Name: "MASTER", Text: func(h *host) string { return cmp.Or(h.masterState(), "-") }},
-			{Name: "AGENT", State: true, Text: func(h *host) string { return cmp.Or(h.agentState(), "-") }},
-			{Name: "SSH", Text: func(h *host) string { return cmp.Or(h.destination, "-") }},
-		},
-		Message: func(h *host) proto.Message {
-			text := structpb.NewStringValue
-			return &structpb.Struct{Fields: map[string]*structpb.Value{
-				"name": text(h.name), "address": text(h.address), "master": text(h.masterState()), "agent": text(h.agentState()),
-				"agent_id": text(h.agentID), "ssh": text(h.destination),
-			}}
-		},
-		Fetch: func(ctx context.Context, leader cli.Endpoint, _ []string) ([]*host, error) {
-			return listHosts(ctx, leader)
-		},
-	}.Define(command, flags.On(command.Flags()))
+	listing := cli.DefineListing(flags.On(command.Flags()))
+	atCluster(command, func(_ context.Context, c *cluster, _ []string) error {
+		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
+			_, all, err := c.list(ctx)
+			listed := cli.Listed{Table: func(out io.Writer) error { return cli.WriteTable(out, columns, all, false) }}
+			var objects []map[string]string
+			for _, h := range all {
+				listed.Names = append(listed.Names, h.name)
+				objects = append(objects, map[string]string{
+					"name": h.name, "address": h.address, "master": h.masterState(), "agent": h.agentState(), "agent_id": h.agentID, "ssh": h.destination,
+				})
+			}
+			listed.Objects = objects
+			return listed, err
+		})
+	})
 	return command
+}
+
+var columns = []cli.Column[*host]{
+	{Name: "HOST", Text: func(h *host) string { return h.name }},
+	{Name: "ADDRESS", Text: func(h *host) string { return h.address }},
+	{Name: "MASTER", Text: func(h *host) string { return cmp.Or(h.masterState(), "-") }},
+	{Name: "AGENT", Text: func(h *host) string { return cmp.Or(h.agentState(), "-") }},
+	{Name: "SSH", Text: func(h *host) string { return cmp.Or(h.destination, "-") }},
 }
 
 // masterState is empty without a master.
