@@ -310,15 +310,18 @@ func (r *removal) revoke(ctx context.Context) error {
 	return nil
 }
 
-// uninstall deletes the keys last, and no file of the user. A key of an earlier cluster (ca.key.replaced-*) may be the only copy.
+// uninstall deletes the keys last, and leaves nothing by which a later installation would look for this cluster. It deletes no file of the
+// user, and no key of an earlier cluster (ca.key.replaced-*), which may be the only copy.
 const uninstall = dataDir + `
 if command -v troupe > /dev/null; then
 	data=$(data_dir agent)
 	state=$(data_dir master)
 	systemctl stop troupe-tasks
-	rm -f "$data/meta/slaves/latest" "$data/meta/slaves/retired"
+	for file in meta/slaves/latest meta/slaves/retired masters masters.cluster grants.json executor_key router.key; do rm -f "$data/$file"; done
+	[ ! -e "$state/registry.db" ] || mv "$state/registry.db" "$state/registry.db.removed"
 	if [ "$delete_data" = true ]; then
-		rm -rf --one-file-system "$data/volumes" "$data/slaves" "$data/meta" "$state/backups" "$state/pushed-images" "$state"/quorum.removed-*
+		for folder in volumes slaves meta images fetch; do rm -rf --one-file-system "$data/$folder"; done
+		rm -rf "$state/backups" "$state/pushed-images" "$state"/quorum.removed-* "$state/registry.db.removed" "$state"/registry-of-single-master-*
 	fi
 	case $format in
 	deb) DEBIAN_FRONTEND=noninteractive apt-get --yes -qq -o DPkg::Lock::Timeout=300 purge troupe > /dev/null ;;
