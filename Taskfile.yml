@@ -133,6 +133,7 @@ tasks:
       - ./.ci/setup --release
       - '{{.LONG_TEST}} ./cmd/package -run "TestUpgradeFromRelease|TestRecoveryProcedures|TestBatch|TestStack|TestApplication(Alerts|Ingress|Snapshots)" -release'
       - '{{.LONG_TEST}} ./cmd/package -run TestApplicationBatch -release'
+      - '{{.LONG_TEST}} -v ./cmd/package -run TestPostgreSQL -release' # It prints the longest gap between writes in each step.
       # These run alone. The guest's clock keeps running while other tests use the processors, so its timeouts would expire.
       - '{{.LONG_TEST}} ./cmd/package -run TestRealHost -release'
       - '{{.LONG_TEST}} ./cmd/package -run "TestNFS|TestAppArmor" -release'

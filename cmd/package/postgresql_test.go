@@ -1,0 +1,324 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
+)
+
+const postgreSQLPage = "postgresql"
+
+// writerFiles is an absolute path, because tests that build packages change the directory.
+var writerFiles, _ = filepath.Abs("testdata/postgresql")
+
+// The files in docs/examples/postgresql run on three hosts, while a client on each host writes numbered rows. None that was
+// acknowledged may be missing after any step. With INSPECT=1, the machines of a failed test keep running.
+func TestPostgreSQLWithPatroni(t *testing.T) {
+	if !*releaseCheck {
+		t.Skip("runs only with -release")
+	}
+	d := &database{site: newSite(t)}
+	d.recorded, d.ledger = true, newLedger(t)
+	d.serveImages(map[string]v1.Image{"patroni": patroniImage(t)})
+	d.serveRepository()
+	d.installCluster()
+	d.step("apply the file", d.deploy)
+	d.step("update both services", d.update)
+	d.step("drain each host in turn", d.drain)
+	var lost *host
+	if gap := d.step("lose the primary's host", func() { lost = d.losePrimary() }); gap > 45*time.Second {
+		t.Errorf("writes resume after %v, want at most 45 s", gap)
+	}
+	d.step("replace its members", func() { d.replace(lost) })
+	d.step("switch all hosts off and on", d.failPower)
+	d.step("restore from the kit on new hosts", d.restoreFromKit)
+}
+
+// patroniImage stands for the result of the Dockerfile, which needs a mirror of Debian. .ci/setup reads its packages.
+func patroniImage(t *testing.T) v1.Image {
+	dockerfile, err := os.ReadFile(filepath.Join(documentation, "examples/postgresql/Dockerfile"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := regexp.MustCompile(`PATH=.*`).Find(dockerfile)
+	return imagetest.Image(t, v1.Config{Env: []string{string(path)}}, storedLayer(t, "patroni"), postgresUser(t))
+}
+
+// database is a site with the recipe. Its list of hosts has those that are running.
+type database struct {
+	*site
+	ledger *ledger
+}
+
+// step runs a part of the test. Afterwards, the primary must have a synchronous standby and all acknowledged rows. It returns the longest
+// time without a commit.
+func (d *database) step(name string, run func()) time.Duration {
+	d.t.Helper()
+	began := time.Now()
+	d.t.Log(name)
+	defer d.describeFailure()
+	run()
+	commits := d.ledger.awaitCommit()
+	stored := map[string]bool{}
+	for row := range strings.FieldsSeq(d.query("SELECT n FROM rows")) {
+		stored[row] = true
+	}
+	gap := longestGap(commits, began)
+	load, _ := os.ReadFile("/proc/loadavg")
+	d.t.Logf("%s: %.0f s, longest gap %.1f s, load %s, %d rows in total", name, time.Since(began).Seconds(), gap.Seconds(), strings.Fields(string(load))[0], len(commits))
+	if lost := slices.DeleteFunc(commits, func(c commit) bool { return stored[strconv.FormatInt(c.row, 10)] }); len(lost) > 0 {
+		d.t.Fatalf("%s: %d acknowledged rows are lost, first %d of %v", name, len(lost), lost[0].row, lost[0].acknowledged)
+	}
+	return gap
+}
+
+func (d *database) describeFailure() {
+	if d.t.Failed() && d.hosts[0].IsOn() {
+		state, _, _ := d.hosts[0].Run(`for command in trouble tasks 'volume list' 'app logs --tail=20 --group shop'; do
+			echo "$ troupe $command"; timeout 10 troupe $command; done`)
+		d.t.Log(state)
+	}
+}
+
+// memberTask is a task in the output of `troupe app show`.
+type memberTask struct {
+	ID, Host, MemberName string
+	HealthCheckResults   []struct{ Alive bool }
+}
+
+// awaitMembers waits until an app has a healthy member on each running host.
+func (d *database) awaitMembers(app string) (healthy []memberTask) {
+	d.t.Helper()
+	hosttest.Eventually(d.t, "each host should have a healthy member of "+app, func() error {
+		output, _, err := d.hosts[0].Run("troupe app show -o json " + app)
+		var shown struct{ Tasks []memberTask }
+		if err := errors.Join(err, json.Unmarshal([]byte(output), &shown)); err != nil {
+			return fmt.Errorf("%w: %s", err, output)
+		}
+		healthy = nil
+		for _, h := range d.hosts {
+			n := slices.IndexFunc(shown.Tasks, func(m memberTask) bool {
+				return m.Host == h.address && len(m.HealthCheckResults) == 1 && m.HealthCheckResults[0].Alive
+			})
+			if n < 0 {
+				return fmt.Errorf("the members are %+v", shown.Tasks)
+			}
+			healthy = append(healthy, shown.Tasks[n])
+		}
+		return nil
+	})
+	return healthy
+}
+
+func psql(m memberTask, statement string) string {
+	return fmt.Sprintf(`troupe exec shop/%s -- psql --no-align --tuples-only --command="%s"`, m.MemberName, statement)
+}
+
+// awaitPrimary waits until one member replicates to those on all other running hosts, and to one of them synchronously.
+func (d *database) awaitPrimary() (primary memberTask) {
+	d.t.Helper()
+	d.awaitMembers("shop/etcd")
+	members := d.awaitMembers("shop/db")
+	const standbys = "SELECT count(*), count(*) FILTER (WHERE sync_state = 'sync') FROM pg_stat_replication WHERE state = 'streaming'"
+	hosttest.Eventually(d.t, "a primary with its standbys", func() error {
+		var outputs []string
+		for _, primary = range members {
+			output, _, _ := d.hosts[0].Run(psql(primary, standbys))
+			if output == fmt.Sprintf("%d|1\n", len(members)-1) {
+				return nil
+			}
+			outputs = append(outputs, output)
+		}
+		return fmt.Errorf("the members have the standbys %q", outputs)
+	})
+	// Patroni must know that standby, or it couldn't promote it.
+	d.hosts[0].Await("troupe exec shop/" + primary.MemberName + " -- patronictl list | grep 'Sync Standby'")
+	return primary
+}
+
+func (d *database) query(statement string) string {
+	d.t.Helper()
+	return d.hosts[0].Await(psql(d.awaitPrimary(), statement))
+}
+
+// installCluster adds three hosts, each with a master.
+func (d *database) installCluster() {
+	first := d.addHost()
+	first.installRestic()
+	first.MustRun("systemctl enable --now troupe-master troupe-agent troupe-marathon")
+	first.await("getting-started", "troupe app list", "^")
+	d.join(2)
+}
+
+func (d *database) join(hosts int) {
+	command := d.hosts[0].MustRun("troupe invite --master 2> /dev/null")
+	for range hosts {
+		h := d.addHost()
+		h.installRestic()
+		h.MustRun(asUser(command))
+		h.await("getting-started", "troupe agents", "^"+h.address+" +active ")
+	}
+}
+
+// inProject runs a command of the page in the copy of the example, on the first host.
+func (d *database) inProject(command string) string {
+	d.t.Helper()
+	return d.hosts[0].MustRun(asUser("cd shop && export PATRONI_IMAGE=patroni && " + shown(d.t, postgreSQLPage, command)))
+}
+
+// withHost runs a command of the page that names a host, with the address of another one.
+func (d *database) withHost(h *host, command string) string {
+	d.t.Helper()
+	return d.hosts[0].MustRun(asUser(strings.Replace(shown(d.t, postgreSQLPage, command), "10.0.0.2", h.address, 1)))
+}
+
+func (d *database) deploy() {
+	h := d.hosts[0]
+	h.putFolder(filepath.Join(documentation, "examples/postgresql"), "/home/eve/shop")
+	d.inProject("head -c 24 /dev/urandom | base64 > password.txt")
+	d.t.Log(d.inProject("troupe apply compose.yaml"))
+	d.query("CREATE TABLE rows (n bigint PRIMARY KEY)")
+	d.t.Log(d.inProject("troupe exec shop/db-0 -- patronictl list"))
+
+	for _, name := range []string{"compose.override.yaml", "writer.py"} {
+		h.Put(filepath.Join(writerFiles, name), "/home/eve/shop/"+name)
+	}
+	h.MustRun("sed 's/^/    /' >> /home/eve/shop/compose.override.yaml <<'END'\n" + firstYAML(d.t, postgreSQLPage) + "END")
+	d.inProject("troupe apply compose.yaml")
+}
+
+// firstYAML returns the first block with YAML on a page.
+func firstYAML(t *testing.T, page string) string {
+	_, block, _ := strings.Cut(readPage(t, page), "```yaml\n")
+	block, _, _ = strings.Cut(block, "```")
+	return block
+}
+
+func (d *database) update() {
+	tasks := func() []memberTask { return append(d.awaitMembers("shop/etcd"), d.awaitMembers("shop/db")...) }
+	before := tasks()
+	d.hosts[0].MustRun("cd /home/eve/shop && sed -i 's/shared_buffers: 128MB/shared_buffers: 64MB/' db.sh && sed -i s/retention=1h/retention=2h/ etcd.sh")
+	d.t.Log(d.inProject("troupe apply compose.yaml"))
+	for n, m := range tasks() {
+		if m.ID == before[n].ID || m.MemberName != before[n].MemberName {
+			d.t.Errorf("the update has replaced %+v by %+v", before[n], m)
+		}
+	}
+	if value := d.query("SHOW shared_buffers"); value != "64MB\n" {
+		d.t.Errorf("shared_buffers is %s after the update", value)
+	}
+}
+
+// drain doesn't wait for the members of the former host, because the master must do that.
+func (d *database) drain() {
+	for _, h := range d.hosts {
+		for _, command := range []string{"troupe drain 10.0.0.2", "troupe reactivate 10.0.0.2"} {
+			d.t.Log(d.withHost(h, command))
+			d.ledger.awaitCommit()
+		}
+	}
+}
+
+func (d *database) losePrimary() *host {
+	primary := d.awaitPrimary()
+	n := slices.IndexFunc(d.hosts, func(h *host) bool { return h.address == primary.Host })
+	lost := d.hosts[n]
+	lost.PowerOff()
+	d.hosts = slices.Delete(d.hosts, n, n+1)
+	return lost
+}
+
+func (d *database) replace(lost *host) {
+	h := d.hosts[0]
+	d.join(1)
+	h.MustRun("troupe masters remove " + lost.address + ":5050")
+	h.await("getting-started", "troupe agents", "^"+lost.address+" +unreachable ")
+	volumes := h.enter(postgreSQLPage, "troupe volume list")
+	for app, command := range map[string]string{
+		"etcd": "troupe volume restore shop/etcd-1 --empty --host=10.0.0.4",
+		"db":   "troupe volume restore shop/db-1 --empty --host=10.0.0.4",
+	} {
+		found := regexp.MustCompile(`(?m)^/shop/(` + app + `-\d) .*` + lost.address + ` `).FindStringSubmatch(volumes)
+		if found == nil {
+			d.t.Fatalf("%s has no volume of %s:\n%s", lost.address, app, volumes)
+		}
+		d.t.Log(h.MustRun(asUser(strings.Replace(shown(d.t, postgreSQLPage, command), app+"-1", found[1], 1))))
+	}
+	d.t.Log(d.withHost(lost, "troupe drain 10.0.0.2 --mark_gone"))
+}
+
+func (d *database) failPower() {
+	for _, h := range d.hosts {
+		h.PowerOff()
+	}
+	for _, h := range d.hosts {
+		h.PowerOn()
+	}
+}
+
+func (d *database) restoreFromKit() {
+	saved := time.Now()
+	d.t.Log(d.hosts[0].MustRun(asUser("sudo troupe snapshot setup --to=" + repository + " --kit=recovery.kit")))
+	kit := d.hosts[0].MustRun("cat /home/eve/recovery.kit")
+	for _, h := range d.hosts {
+		h.PowerOff()
+	}
+	d.hosts = nil
+	d.installCluster()
+	d.ledger.forget(saved)
+	d.hosts[0].MustRun(asUser("cat > recovery.kit <<'END'\n" + kit + "END"))
+	d.t.Log(d.hosts[0].enter("snapshots", "sudo troupe restore --kit=recovery.kit"))
+}
+
+// The single instance of docs/volumes.md gets a new major version, and can return to the former one.
+func TestPostgreSQLMajorUpgrade(t *testing.T) {
+	if !*releaseCheck {
+		t.Skip("runs only with -release")
+	}
+	s := newSite(t)
+	s.serveImages(map[string]v1.Image{
+		"postgres:15": postgresImage(t, "/usr/lib/postgresql/15/bin"),
+		"postgres:17": postgresImage(t, "/usr/local/lib/troupe-postgresql/bin", storedLayer(t, "postgres17")),
+	})
+	h := s.addHost()
+	h.MustRun("systemctl enable --now troupe-master troupe-agent troupe-marathon")
+	h.await("getting-started", "troupe app list", "^")
+	h.MustRun(asUser("echo sesame | troupe secret set shop/db; sed s/postgres:17/postgres:15/ > db.yaml <<'END'\n" + firstYAML(t, "volumes") + "END"))
+	apply := func() {
+		h.enter(postgreSQLPage, "troupe apply db.yaml")
+		h.enter(postgreSQLPage, "until troupe exec shop/db -- pg_isready --host=localhost; do sleep 1; done")
+	}
+	check := func(version string) {
+		const query = "SELECT split_part(current_setting('server_version'), '.', 1), count(*) FROM rows"
+		if got := h.MustRun(`troupe exec shop/db -- psql --username=shop --no-align --tuples-only --command="` + query + `"`); got != version+"|1000\n" {
+			t.Fatalf("the version and the number of rows are %s, want %s and 1000", got, version)
+		}
+	}
+	apply()
+	h.MustRun(`troupe exec shop/db -- psql --username=postgres --command='CREATE USER shop' --command='CREATE DATABASE shop OWNER shop' &&
+		troupe exec shop/db -- psql --username=shop --command='CREATE TABLE rows AS SELECT generate_series(1, 1000)'`)
+	check("15")
+
+	h.enter(postgreSQLPage, "troupe exec shop/db -- pg_dumpall --username=postgres > all.sql")
+	h.MustRun(asUser("sed --in-place=.former 's/postgres:15/postgres:17/; s/name: data,/name: data17,/' db.yaml"))
+	apply()
+	h.enter(postgreSQLPage, "grep -vx 'CREATE ROLE postgres;' all.sql | troupe exec -i shop/db -- psql --username=postgres --set=ON_ERROR_STOP=1")
+	check("17")
+
+	h.MustRun(asUser("mv db.yaml.former db.yaml"))
+	apply()
+	check("15")
+}
