@@ -150,11 +150,10 @@ func (q *queue) addDependencies(who rights.Set, j *job) *pb.Refused {
 
 // requireUpgrade refuses a job that a standby of an earlier version would run in another way.
 func (q *queue) requireUpgrade(j *job) *pb.Refused {
-	const level = 5 // of version.BatchFields
 	if j.hosts.key == "" && !j.hasScriptFile() && !slices.ContainsFunc(j.spec().After, func(d *pb.Dependency) bool { return d.Index != nil }) {
 		return nil
 	}
-	if err := framework.RequireLevel(q.versions, level, "jobs that select hosts, depend on an item, or have a script of more than 120 KB"); err != nil {
+	if err := pb.CheckUpgrade(q.versions); err != nil {
 		return refuse(statusConflict, "%v", err)
 	}
 	return nil
