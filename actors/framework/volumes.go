@@ -19,6 +19,12 @@ const locateInterval = 2 * time.Second
 //
 //	j.offers.Place(task, j.data.Suits)                                              // in Offers
 //
+// To get a new volume, publish a definition that asks for it. The locator finds it when Marathon has created it:
+//
+//	s.PublishReferences("/lab", &references.Definition{Kind: "job", Id: "train", Volumes: []*references.Volume{
+//		{Name: "/lab/data", Writable: true, Create: &references.NewVolume{Size: 100}},
+//	}})
+//
 // The zero value is ready to use. A scheduler can have several, if each has its own Name.
 type VolumeLocator struct {
 	Name string

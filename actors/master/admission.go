@@ -196,7 +196,7 @@ func (acc *acceptance) resolveVolumes(info *mesos.TaskInfo) error {
 		if err := acc.m.checkGroupAccess(acc.framework, acc.rights, "named volumes"); err != nil {
 			return err
 		}
-		found := acc.m.locateVolumes([]*wire.VolumeClaim{{Name: name}})[0]
+		found := acc.m.locateVolumesFor(acc.framework, []*wire.VolumeClaim{{Name: name}})[0]
 		if found.Problem != "" {
 			return errors.New(found.Problem)
 		}

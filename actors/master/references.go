@@ -143,6 +143,9 @@ func (m *Master) admitReferences(f *framework, msg *wire.PublishReferences) (cha
 			changes = append(changes, &references.Group{Name: name})
 		}
 	}
+	if err := m.checkVolumeRequests(f, changes); err != nil {
+		return nil, 0, err
+	}
 	if f.group() == "" {
 		return changes, 0, nil
 	}

@@ -75,7 +75,7 @@ func (m *Master) publishVolumes(from caller, msg *wire.SyncVolumes) (refusal str
 		return fmt.Sprintf("a framework of a group can only ask for the hosts of volumes, and for at most %d", maxClaims)
 	case f.isConfined() && slices.ContainsFunc(absoluteClaims(f, msg), func(claim *wire.VolumeClaim) bool { return path.Dir(claim.Name) != f.group() }):
 		return fmt.Sprintf("a confined framework of %s can use only the volumes of that group", f.group())
-	case f.group() != "": // It has no stored definitions, so only its running tasks prevent a deletion.
+	case f.group() != "": // Only its running tasks and its requests prevent a deletion.
 		return ""
 	case !m.isService(f) && len(msg.Claims) > 0:
 		return fmt.Sprintf("the framework belongs to no group, and the principal '%s' is not in --service_principals of the masters", f.info.GetPrincipal())
@@ -147,9 +147,11 @@ func (m *Master) respondAboutVolumes(ctx actors.Context, request *volumeRequest)
 		synced.Returning = append(synced.Returning, r.info.GetHostname())
 	}
 	if request.msg.Managed != nil {
-		m.reportCopies(ctx, f, request.msg.Managed, synced)
+		if m.reportCopies(ctx, f, request.msg.Managed, synced); m.createsVolumes(f) {
+			synced.Requests = m.volumeRequests()
+		}
 	} else if len(request.msg.Claims) > 0 {
-		synced.Locations = m.locateVolumes(absoluteClaims(f, request.msg))
+		synced.Locations = m.locateVolumesFor(f, absoluteClaims(f, request.msg))
 	}
 	m.noteVolumeWait(ctx, f, request.msg, synced)
 	ctx.Send(request.replyTo, synced)

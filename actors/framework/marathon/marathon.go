@@ -388,7 +388,7 @@ func (m *Marathon) settle(s *framework.Session) {
 	m.journal.Write(s)
 	m.sendServices(s)
 	m.volumes.link.Send(s, func() *wire.SyncVolumes {
-		managed := m.volumes.Request()
+		managed := m.managedVolumes()
 		managed.WithRoom = m.needsRoom()
 		return &wire.SyncVolumes{Managed: managed}
 	})

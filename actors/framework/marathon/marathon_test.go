@@ -149,11 +149,12 @@ type world struct {
 	// report is the master's response about volumes, without its sequence.
 	report *wire.VolumesSynced
 	// reports counts its changes.
-	reports uint64
+	reports   uint64
+	requested requestedVolumes
 }
 
 func (w *world) run(t *testing.T, d *datadriven.TestData) {
-	if w.runScaling(t, d) || w.runMembers(d) {
+	if w.runScaling(t, d) || w.runMembers(d) || w.runRequests(t, d) {
 		return
 	}
 	switch d.Cmd {

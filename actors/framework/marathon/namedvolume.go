@@ -46,6 +46,8 @@ type namedVolumes struct {
 	rush int
 	// failure is the error of the last request.
 	failure string
+	// requests contains those of other frameworks, by name; see requestedvolume.go.
+	requests ordered.Map[string, volumeRequest]
 }
 
 type openVolume struct {
@@ -88,6 +90,7 @@ func isSingleWriter(a *pb.App, volume *pb.Volume) bool {
 func (m *Marathon) newVolume(s *framework.Session, name, role string, state pb.VolumeRecord_State, disk *pb.PersistentVolume) *pb.VolumeRecord {
 	g := &pb.VolumeRecord{Name: name, State: state, Role: volumeRole(role), Disk: proto.CloneOf(disk), Since: timestamp(s)}
 	g.Disk.Name, g.Disk.Shared, g.Disk.NoCopy, g.Disk.Backup = nil, nil, nil, nil
+	g.Requested = m.volumes.Current(name).GetRequested()
 	m.volumes.New(volumeEffects{m, s}, g)
 	return g
 }
@@ -151,7 +154,7 @@ func (m *Marathon) requireVolumes(s *framework.Session, definition *pb.App) {
 		if size := m.requestedSize(name); size > 0 {
 			g.Disk.Size = &size
 		}
-		if isSingle := isSingleWriter(definition, volume); volume.GetMode() != "RO" && isSingle != g.Disk.GetSingleWriter() {
+		if isSingle := isSingleWriter(definition, volume) || g.Requested; volume.GetMode() != "RO" && isSingle != g.Disk.GetSingleWriter() {
 			g.Disk.SingleWriter = &isSingle // The last writer's declaration outlasts its app.
 		}
 		m.keepVolume(g) // The definition may fit agents that were declined.

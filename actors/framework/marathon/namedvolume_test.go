@@ -21,10 +21,11 @@ import (
 
 // sync responds to a request about volumes, unless the master would hold it.
 func (w *world) sync(request *wire.SyncVolumes) {
+	w.requested.managed = request.Managed
 	if revision := w.reports + 1; request.KnownRevision != revision {
 		w.receive(master, &wire.VolumesSynced{
 			Sequence: request.Sequence, Revision: revision, Copies: w.report.GetCopies(), Returning: w.report.GetReturning(),
-			ConnectedAgents: w.report.GetConnectedAgents(), Hosts: w.members.hosts,
+			ConnectedAgents: w.report.GetConnectedAgents(), Hosts: w.members.hosts, Requests: w.requested.requests,
 		})
 	}
 }

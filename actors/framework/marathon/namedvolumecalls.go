@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -375,7 +376,7 @@ func (m *Marathon) deleteVolume(s *framework.Session, g *pb.VolumeRecord) *pb.Re
 		return refuse(conflict, "Volume %s is in use by the jobs %s; delete them or remove the volume from them first. If their framework %s "+
 			"won't run again, tear it down", g.Name, strings.Join(claim.Jobs, ", "), claim.FrameworkId)
 	}
-	if refused := m.refuseUsed(g); refused != nil {
+	if refused := cmp.Or(m.refuseRequested(g), m.refuseUsed(g)); refused != nil {
 		return refused
 	}
 	if m.volumes.IsHidden(g) {

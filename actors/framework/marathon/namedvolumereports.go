@@ -45,6 +45,7 @@ func (m *Marathon) volumesSynced(s *framework.Session, msg actors.Message) {
 	}
 	isGrowing := len(report.Hosts) > len(v.Hosts())
 	v.Observe(volumeEffects{m, s}, report)
+	m.followRequests(s, report.Requests)
 	for _, g := range waiting {
 		if v.IsDestroyable(g) {
 			m.role(g.Role).more = true

@@ -72,6 +72,9 @@ func (m *Marathon) problemOf(g *pb.VolumeRecord) string {
 	case g.Id == "" && g.Host != "":
 		return fmt.Sprintf("volume %s is waiting for an active, upgraded agent on %s with %s; `troupe agents` lists the hosts%s", id, g.Host, disk,
 			ifText(g.State == pb.VolumeRecord_CURRENT, ", and `troupe volume create "+id+" --host=HOST` chooses another one"))
+	case g.Id == "" && g.Requested:
+		return fmt.Sprintf("volume %s is waiting for an active, upgraded agent with %s, on a host without the other members of its framework; "+
+			"add a host, or name one in the framework's request", id, disk)
 	case g.Id == "":
 		return fmt.Sprintf("volume %s is waiting for an active, upgraded agent with %s that has room for its apps and meets their constraints%s", id, disk,
 			m.separationText(g.Name))

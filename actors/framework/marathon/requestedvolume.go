@@ -1,0 +1,152 @@
+package marathon
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/version"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// Other frameworks ask for volumes in their references. The master admits these requests, and each of its reports contains all of
+// them. A request has the effects of a definition: it creates and sizes its volume, and prevents a deletion.
+
+// volumeRequest is a request in the last report.
+type volumeRequest struct {
+	msg *wire.VolumeRequest
+	// refusal is empty if the volume exists, or is going to.
+	refusal string
+}
+
+// followRequests applies the requests in a report.
+func (m *Marathon) followRequests(s *framework.Session, reported []*wire.VolumeRequest) {
+	v, former := &m.volumes, m.volumes.requests
+	v.requests = ordered.Map[string, volumeRequest]{}
+	fullGroups := map[string]string{}
+	for _, msg := range reported {
+		request := volumeRequest{msg, m.refuseRequest(msg, fullGroups)}
+		if v.requests.Set(msg.Name, request); request.refusal == "" {
+			m.meetRequest(s, msg, former.Get(msg.Name).msg)
+		}
+	}
+	var withdrawn []*pb.VolumeRecord // They have no agent, and thus no data.
+	for open := range v.open.Values() {
+		if g := open.record; g.Requested && g.Id == "" && g.State == pb.VolumeRecord_CURRENT && !v.requests.Has(g.Name) {
+			withdrawn = append(withdrawn, g)
+		}
+	}
+	for _, g := range withdrawn {
+		m.deleteVolume(s, g) // It stays if an app or a job names it.
+	}
+}
+
+// refuseRequest returns why a request can't be met; empty if it can. fullGroups remembers the refusals by limits, which are expensive.
+func (m *Marathon) refuseRequest(request *wire.VolumeRequest, fullGroups map[string]string) string {
+	name, group, g := request.Name, appid.Parent(request.Name), m.volumes.Current(request.Name)
+	if g.GetRequested() {
+		return ""
+	}
+	if err := singleWriterFeature().Check(m.versions); m.versions != nil && err != nil {
+		return fmt.Sprintf("volume %s: %v", name, err)
+	}
+	switch {
+	case request.Contested:
+		return fmt.Sprintf("volume %s belongs to an app or a job; choose another name, or remove the volume from that definition", name)
+	case g == nil && m.volumes.Restoring(name) != nil:
+		return fmt.Sprintf("volume %s is being restored; if that was interrupted, repeat `troupe volume restore`", name)
+	case g != nil || !request.Confined:
+		return ""
+	}
+	if fullGroups[group] == "" {
+		var grown growth
+		grown.add(rights.Levels(map[string]rights.Level{group: rights.Deployer}), group, confine.Usage{confine.Volumes: 1})
+		fullGroups[group] = m.checkGrowth(grown).GetMessage()
+	}
+	return ifText(fullGroups[group] != "", fmt.Sprintf("volume %s isn't created: %s", name, fullGroups[group]))
+}
+
+// meetRequest adds or updates the volume of a request. former is the request in the previous report; it can be nil.
+func (m *Marathon) meetRequest(s *framework.Session, request, former *wire.VolumeRequest) {
+	g, create := m.volumes.Current(request.Name), request.Create
+	if g == nil {
+		g = m.newVolume(s, request.Name, m.newRole(request.Name, m.groups), pb.VolumeRecord_CURRENT, &pb.PersistentVolume{Type: new(diskRoot)})
+	}
+	isResized := create.GetSize() > 0 && create.GetSize() != g.Disk.GetSize()
+	if isResized {
+		g.Disk.Size = new(create.Size)
+	}
+	// While the request stays the same, `troupe volume create` can choose another host.
+	isRevised := g.Id == "" && (!g.Requested || former == nil || create.GetHost() != former.Create.GetHost() || create.GetMember() != former.Create.GetMember())
+	if isRevised && (create.GetHost() != "" || former.GetCreate().GetHost() != "") {
+		g.Host = create.GetHost()
+	}
+	if isResized || isRevised || !g.Requested {
+		g.Requested, g.Disk.SingleWriter = true, new(true)
+		m.keepVolume(g)
+	}
+}
+
+// managedVolumes returns Marathon's part of a request to the master.
+func (m *Marathon) managedVolumes() *wire.ManagedVolumes {
+	managed := m.volumes.Request()
+	for name, request := range m.volumes.requests.All() {
+		problem := request.refusal
+		if g := m.volumes.Current(name); problem == "" && g != nil && g.Id == "" { // The master knows the later problems, also without Marathon.
+			problem = m.problemOf(g)
+		}
+		if problem != "" {
+			managed.Unmet = append(managed.Unmet, &wire.UnmetVolumeRequest{Name: name, Problem: problem})
+		}
+	}
+	return managed
+}
+
+// suitsRequest reports whether a new generation on the agent of an offer is with the other volumes of its member, and apart from
+// those of the others. It is true for volumes that no framework has asked for.
+func (m *Marathon) suitsRequest(g *pb.VolumeRecord, offer *mesos.Offer) bool {
+	agentID, own := offer.GetAgentId().GetValue(), m.volumes.requests.Get(g.Name).msg
+	switch {
+	case !g.Requested:
+		return true
+	case m.versions != nil && version.Level(version.OfAgent(m.versions, agentID)) < singleWriterFeature().Level:
+		return false
+	case own == nil || g.Host != "" || own.Create.GetHost() != "":
+		return true
+	}
+	for name, request := range m.volumes.requests.All() {
+		if name == g.Name || request.msg.FrameworkId != own.FrameworkId || request.msg.DefinitionId != own.DefinitionId {
+			continue
+		}
+		if request.msg.Create.GetMember() == own.Create.GetMember() {
+			if other := m.successor(name); other.GetAgentId() != "" && !other.Lost && (other.Present || !other.Used) && other.AgentId != agentID {
+				return false
+			}
+		} else if slices.ContainsFunc([]*pb.VolumeRecord{m.volumes.Current(name), m.volumes.Restoring(name)}, func(other *pb.VolumeRecord) bool {
+			return other.GetAgentId() != "" && !other.Lost && other.Host == offer.GetHostname()
+		}) {
+			return false
+		}
+	}
+	return true
+}
+
+// refuseRequested returns an error if a framework asks for a generation. It would get an empty volume after a deletion.
+func (m *Marathon) refuseRequested(g *pb.VolumeRecord) *pb.Refused {
+	if request := m.volumes.requests.Get(g.Name).msg; request != nil && g.Requested && g.State == pb.VolumeRecord_CURRENT {
+		return refuse(conflict, "Volume %s is in use by the framework %s; remove the volume from its definitions first, or end it and its tasks with "+
+			"`troupe teardown %[2]s`", g.Name, request.FrameworkId)
+	}
+	return nil
+}
+
+// singleWriterFeature returns the upgrade gate of volumes with a single writer.
+func singleWriterFeature() version.Feature {
+	return version.Features[slices.IndexFunc(version.Features, func(f version.Feature) bool { return f.Field == "container.volumes.persistent.singleWriter=true" })]
+}

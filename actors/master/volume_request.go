@@ -1,0 +1,156 @@
+package master
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/references"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// The references of a framework can ask for new volumes. The master admits these requests, and adds them to its reports to the
+// framework that keeps the ledger. That framework publishes the volumes like all others, or the reason why a request is unmet.
+
+// These limits also bound the size of a report.
+const (
+	// maxVolumeRequests applies to all confined frameworks of a top-level group together.
+	maxVolumeRequests = 1000
+	maxRequestText    = 255
+	// maxRequestedSize is the largest size in MB that resources represent exactly.
+	maxRequestedSize = 1 << 40
+)
+
+// volumesIn iterates over the volumes of definitions.
+func volumesIn(lists iter.Seq[[]*references.Definition]) iter.Seq2[*references.Definition, *references.Volume] {
+	return func(yield func(*references.Definition, *references.Volume) bool) {
+		for definitions := range lists {
+			for _, definition := range definitions {
+				for _, volume := range definition.Volumes {
+					if !yield(definition, volume) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// requestedVolumes returns the names of the volumes that a framework asks for.
+func (f *framework) requestedVolumes() map[string]bool {
+	names := map[string]bool{}
+	for _, volume := range volumesIn(f.references.groups.Values()) {
+		if volume.GetCreate() != nil {
+			names[volume.Name] = true
+		}
+	}
+	return names
+}
+
+// checkVolumeRequests returns an error unless a framework may ask for the volumes in the new lists of its groups.
+func (m *Master) checkVolumeRequests(f *framework, changes []*references.Group) error {
+	var lists [][]*references.Definition
+	for _, group := range changes {
+		lists = append(lists, group.Definitions)
+	}
+	names := map[string]bool{}
+	for _, volume := range volumesIn(slices.Values(lists)) {
+		switch create := volume.GetCreate(); {
+		case create == nil:
+			continue
+		case f.group() == "" && !m.isService(f):
+			return errors.New("a framework can ask for volumes only if it belongs to a group, or if its principal is in --service_principals of the masters")
+		case create.Size < 0 || create.Size > maxRequestedSize:
+			return fmt.Errorf("volume %.200q: expected a size in MB from 0 to %d, not %d", volume.Name, maxRequestedSize, create.Size)
+		case len(create.Host) > maxRequestText:
+			return fmt.Errorf("volume %.200q: expected the name or ID of an agent as the host, not a text of %d bytes", volume.Name, len(create.Host))
+		}
+		if err := namedvolume.CheckName(volume.Name); err != nil {
+			return err
+		}
+		names[volume.Name] = true
+	}
+	if len(names) == 0 || !f.isConfined() {
+		return nil
+	}
+	count := len(names)
+	for _, other := range m.confinedNeighbors(f.group()) {
+		if other != f {
+			count += len(other.requestedVolumes())
+		}
+	}
+	if count > maxVolumeRequests {
+		return fmt.Errorf("the confined frameworks of the top-level group would ask for %d volumes, over the limit of %d; remove some definitions", count, maxVolumeRequests)
+	}
+	return nil
+}
+
+// createsVolumes reports whether a framework receives the requests. Several could create the same name otherwise.
+func (m *Master) createsVolumes(f *framework) bool {
+	return f.info.GetName() == volumes.DefaultManager && m.isService(f)
+}
+
+// volumeRequests returns the first request for each name.
+func (m *Master) volumeRequests() []*wire.VolumeRequest {
+	var requests ordered.Map[string, *wire.VolumeRequest]
+	for _, f := range m.frameworks.All() {
+		for definition, volume := range volumesIn(f.references.groups.Values()) {
+			if volume.GetCreate() != nil && !requests.Has(volume.Name) {
+				requests.Set(volume.Name, &wire.VolumeRequest{
+					Name: volume.Name, Create: volume.Create, FrameworkId: f.id, DefinitionId: shortened(definition.Id, maxRequestText), Confined: f.isConfined(),
+				})
+			}
+		}
+	}
+	if requests.Len() == 0 {
+		return nil
+	}
+	for _, f := range m.frameworks.All() {
+		for definition, volume := range volumesIn(f.references.groups.Values()) {
+			if r := requests.Get(volume.GetName()); r != nil && r.FrameworkId != f.id && volume.Create == nil && (volume.Writable || definition.HostAccess != "") {
+				r.Contested = true
+			}
+		}
+	}
+	return slices.Collect(requests.Values())
+}
+
+// locateVolumesFor is like locateVolumes. A volume that the framework asks for has no location until it has a single writer.
+func (m *Master) locateVolumesFor(f *framework, claims []*wire.VolumeClaim) []*wire.VolumeLocation {
+	locations, requested := m.locateVolumes(claims), f.requestedVolumes()
+	if len(requested) == 0 {
+		return locations
+	}
+	var manager *framework
+	for _, other := range m.frameworks.All() {
+		if other.volumes != nil && m.createsVolumes(other) && (manager == nil || other.connected()) {
+			manager = other
+		}
+	}
+	problems := map[string]string{} // An empty text stands for a request that is met.
+	if manager != nil {
+		for _, wanted := range manager.volumes.managed.GetWanted() {
+			if wanted.SingleWriter {
+				problems[wanted.Name] = ""
+			}
+		}
+		for _, unmet := range manager.volumes.managed.GetUnmet() {
+			problems[unmet.Name] = unmet.Problem
+		}
+	}
+	for i, location := range locations {
+		problem, isHandled := problems[location.Name]
+		if !isHandled {
+			problem = fmt.Sprintf("volume %s is waiting for Marathon; if this lasts, check that `troupe frameworks` lists %s, with version 0.3.0 or later",
+				location.Name, volumes.DefaultManager)
+		}
+		if requested[location.Name] && problem != "" {
+			locations[i] = &wire.VolumeLocation{Name: location.Name, Problem: problem}
+		}
+	}
+	return locations
+}
