@@ -65,7 +65,9 @@ func linkToMaster(runtime *live.Node, options Options) (link, error) {
 // connected, since anybody could claim to be one.
 var rules = []transport.Rule{{
 	From: "master", Dialled: true, To: []string{frameworkName},
-	Messages: []string{"troupe.wire.SchedulerCallRefused", "troupe.wire.ReferencesPublished", "troupe.wire.StopsDecided", "mesos.v1.scheduler.Event"},
+	Messages: []string{
+		"troupe.wire.SchedulerCallRefused", "troupe.wire.ReferencesPublished", "troupe.wire.StopsDecided", "troupe.wire.VolumesSynced", "mesos.v1.scheduler.Event",
+	},
 }}
 
 // dialOut adds a transport to a runtime that opens connections but accepts none.
