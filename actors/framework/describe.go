@@ -3,6 +3,7 @@ package framework
 import (
 	"fmt"
 	"maps"
+	"math"
 	"net/url"
 	"path"
 	"slices"
@@ -53,12 +54,48 @@ type Task struct {
 	Env, SecretEnv map[string]string
 	// Files contains the text of configuration files by their paths in the container, and SecretFiles the names of secrets.
 	Files, SecretFiles map[string]string
-	// Volumes contains the names of existing volumes by their paths in the container. A relative name is in the framework's
-	// group, and the suffix :ro makes the mount read-only. The task must run on their host; see VolumeLocator.
+	// Volumes contains the names of volumes by their paths in the container. A relative name is in the framework's group, and
+	// the suffix :ro makes the mount read-only. The task must run on their host; VolumeLocator finds it, and shows how to ask
+	// for new volumes.
 	Volumes map[string]string
 	// Set makes the task the member with this number, from 0, of a set; see package sets. A member needs a health check.
 	Set    string
 	Member int
+	// Hostname is the host name in the container. It needs an Image or a NetworkName, and doesn't resolve for other tasks.
+	Hostname string
+	// Ports contains TCP ports of the container by the ports of the host that lead to them, such as {31080: 80}. The ports of
+	// the host are added to the resources, so an offer must have them. Other tasks reach a NetworkName without these.
+	Ports map[uint16]uint16
+	// HealthCheck sets the field Healthy in the task's updates. The zero value means no check.
+	HealthCheck HealthCheck
+}
+
+// HealthCheck is a check that the agent runs in the container every five seconds, with a timeout of 20 seconds. It never kills the
+// task, and failures before the first success don't count for a minute. For other settings, change the result of Task.Info.
+type HealthCheck struct {
+	// Command is for a shell, and must exit with 0. It has precedence over Port.
+	Command string
+	// Port is a port of the container that must accept a connection. With a Path, a GET over HTTP must return a status from
+	// 200 to 399.
+	Port uint16
+	Path string
+}
+
+func (h HealthCheck) info() *mesos.HealthCheck {
+	info := &mesos.HealthCheck{
+		DelaySeconds: new(0.0), IntervalSeconds: new(5.0), TimeoutSeconds: new(20.0), GracePeriodSeconds: new(60.0), ConsecutiveFailures: new(uint32(math.MaxUint32)),
+	}
+	switch {
+	case h == HealthCheck{}:
+		return nil
+	case h.Command != "":
+		info.Type, info.Command = mesos.HealthCheck_COMMAND.Enum(), &mesos.CommandInfo{Value: &h.Command}
+	case h.Path != "":
+		info.Type, info.Http = mesos.HealthCheck_HTTP.Enum(), &mesos.HealthCheck_HTTPCheckInfo{Port: new(uint32(h.Port)), Path: &h.Path}
+	default:
+		info.Type, info.Tcp = mesos.HealthCheck_TCP.Enum(), &mesos.HealthCheck_TCPCheckInfo{Port: new(uint32(h.Port))}
+	}
+	return info
 }
 
 // Info returns the task in the fields of Mesos' API. It panics if the resources can't be parsed.
@@ -83,17 +120,34 @@ func (t Task) Info() *mesos.TaskInfo {
 	if t.Set != "" {
 		task.Labels = sets.WithMember(task.Labels, t.Set, t.Member)
 	}
-	if mounts := t.mounts(); t.Image != "" || t.NetworkName != "" || mounts != nil {
+	if mounts := t.mounts(); t.Image != "" || t.NetworkName != "" || t.Hostname != "" || mounts != nil {
 		task.Container = t.container()
 		task.Container.Volumes = mounts
 	}
+	for _, port := range slices.Sorted(maps.Keys(t.Ports)) {
+		publish(task, uint32(port), uint32(t.Ports[port]))
+	}
+	task.HealthCheck = t.HealthCheck.info()
 	return task
+}
+
+// publish gives a task a port of its host. A task on the network of its host needs no mapping.
+func publish(task *mesos.TaskInfo, host, container uint32) {
+	task.Resources = resources.New(task.Resources...).Add(MustParse(fmt.Sprintf("ports:[%d-%[1]d]", host))).Protos()
+	if docker := task.Container.GetDocker(); docker != nil {
+		docker.PortMappings = append(docker.PortMappings, &mesos.ContainerInfo_DockerInfo_PortMapping{HostPort: &host, ContainerPort: &container, Protocol: new("tcp")})
+	} else if networks := task.Container.GetNetworkInfos(); networks != nil {
+		networks[0].PortMappings = append(networks[0].PortMappings, &mesos.NetworkInfo_PortMapping{HostPort: &host, ContainerPort: &container, Protocol: new("tcp")})
+	}
 }
 
 func (t Task) container() *mesos.ContainerInfo {
 	container, mode := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}, mesos.ContainerInfo_DockerInfo_BRIDGE
 	if t.NetworkName != "" {
 		container.NetworkInfos, mode = []*mesos.NetworkInfo{{Name: new(routing.Name)}}, mesos.ContainerInfo_DockerInfo_USER
+	}
+	if t.Hostname != "" {
+		container.Hostname = &t.Hostname
 	}
 	if t.Image != "" {
 		container.Type, container.Docker = mesos.ContainerInfo_DOCKER.Enum(), &mesos.ContainerInfo_DockerInfo{Image: &t.Image, Network: &mode}

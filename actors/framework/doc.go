@@ -44,7 +44,8 @@
 //   - Durable state (Storing). Launches, responses and acknowledgments are sent after the state is durable.
 //   - HTTP requests of clients to the scheduler (Requesting).
 //
-// Task describes a task with an image, secrets, files, volumes and a name on the network; cmd/examples/gang uses it.
+// Task describes a task with an image, secrets, files, volumes, ports, a health check and a name on the network. cmd/examples/gang
+// uses it, and cmd/examples/members adds new volumes and a set.
 //
 // Schedulers can include HeldOffers, Demands, Deadlines, VolumeLocator, and the Journal of package journal in their state.
 package framework
