@@ -30,6 +30,8 @@ type Cluster struct {
 	storm        *storm
 	memberApp    *memberWorkload // nil without Options.Members
 	sets         *setChecker
+	guests       *guestWatch
+	hasMarathon  bool
 	apps         *apps.Client       // nil without Marathon
 	jobs         *jobs.Client       // nil without Chronos
 	volumes      *volumeWorkload    // nil without Options.Volumes
@@ -46,8 +48,8 @@ func New(options Options) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{coordination: coordination.New(0)}
-	c.sets = newSetChecker(c)
-	options.Recorders = append(slices.Clone(options.Recorders), c.sets)
+	c.sets, c.guests = newSetChecker(c), &guestWatch{cluster: c}
+	options.Recorders = slices.Concat([]actors.Recorder{c.guests}, options.Recorders, []actors.Recorder{c.sets}) // A refusal explains other failures.
 	if options.Marathon {
 		c.apps = apps.NewClient()
 		c.apps.Network = options.Network
@@ -122,6 +124,9 @@ func New(options Options) (*Cluster, error) {
 	}
 	if c.memberApp != nil {
 		c.memberApp.start()
+	}
+	if len(options.NamedVolumes) > 0 {
+		c.requireMarathon()
 	}
 	if options.Faults.Has(Operators) {
 		c.operators = c.addOperators()

@@ -18,6 +18,7 @@
 //	options.go    options of a run, and their validation
 //	cluster.go    the nodes
 //	master.go, agent.go, framework.go   the contents of each kind of node
+//	guest.go      the frameworks of the caller
 //	fault.go      the kinds of faults
 //	storm.go      time, target and duration of faults
 //	faults_*.go   the effects of each fault

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -128,4 +129,68 @@ func (l *lifeOf) Record(life actors.Life) actors.Tape {
 		l.config = life.Config
 	}
 	return nil
+}
+
+// A run in which a framework can't subscribe fails with the reason.
+func TestRefusedSubscription(t *testing.T) {
+	for want, info := range map[string]*mesos.FrameworkInfo{
+		"incomplete FrameworkInfo":              {},
+		"can have only the role lab":            framework.SetGroup(&mesos.FrameworkInfo{Name: new("mine"), Role: new("shop")}, "/lab"),
+		"the name 'chronos' is reserved":        framework.SetGroup(&mesos.FrameworkInfo{Name: new("chronos")}, "/lab"),
+		"Framework has been removed; to return": {Name: new("mine")},
+	} {
+		c, err := cluster.New(cluster.Options{Seed: 1, Masters: 1, Agents: 1, Storm: 3 * time.Minute, Recorders: []actors.Recorder{checks.New()}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		mine := c.AddFramework(info, func() framework.Scheduler { return batch.New([]string{"sleep 900"}, "cpus:1;mem:32", 1) })
+		c.World.After(time.Minute, mine.Crash)
+		c.World.After(2*time.Minute, mine.Restart)
+		if err := c.Run(t.Context(), nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+// server runs one task on the volume data, and finishes when the task is healthy.
+type server struct {
+	framework.HeldOffers
+	data     framework.VolumeLocator
+	launched bool
+}
+
+func (v *server) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscribed) {
+	v.data.Locate(s, "data")
+}
+
+func (v *server) Receive(s *framework.Session, msg actors.Message) { v.data.Receive(s, msg) }
+
+func (v *server) Offers(s *framework.Session, offers []*mesos.Offer) {
+	task := framework.Task{
+		ID: "web", Resources: "cpus:1;mem:32", Image: "web", Command: "sleep infinity", Volumes: map[string]string{"/data": "data"},
+		Hostname: "web", Ports: map[uint16]uint16{31080: 80, 31081: 81}, HealthCheck: framework.HealthCheck{Port: 80, Path: "/health"},
+	}
+	v.Add(offers...)
+	v.launched = v.launched || v.Place(task.Info(), v.data.Suits) != nil
+	v.Settle(s)
+}
+
+func (v *server) Update(s *framework.Session, status *mesos.TaskStatus) {
+	if status.GetHealthy() || status.GetState().IsTerminal() {
+		s.Finish(status.GetState().String()+status.GetMessage(), nil)
+	}
+}
+
+// The framework of a group needs no user, and finds the volumes of the options. Its task passes the admission.
+func TestExistingVolume(t *testing.T) {
+	c, err := cluster.New(cluster.Options{
+		Seed: 1, Masters: 1, Agents: 2, Storm: 2 * time.Minute, NamedVolumes: []string{"lab/other", "lab/data"}, Recorders: []actors.Recorder{checks.New()},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	mine := c.AddFramework(framework.SetGroup(&mesos.FrameworkInfo{Name: new("mine")}, "/lab"), func() framework.Scheduler { return &server{} })
+	if err := c.Run(t.Context(), nil); err != nil || mine.Outcome().GetMessage() != "TASK_RUNNING" {
+		t.Errorf("got %v and the outcome %v", err, mine.Outcome())
+	}
 }

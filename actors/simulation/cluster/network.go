@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -135,7 +136,7 @@ func (n *networkChecker) Err() error { return n.err }
 // that the routers agreed a moment ago.
 func (n *networkChecker) Finish(now time.Time) error {
 	if now.Sub(n.converged) > time.Minute {
-		n.fail("the tables have not converged: %s", n.difference)
+		n.fail("the tables have not converged: %s", cmp.Or(n.difference, "they are compared after the storm, so set Options.Calm"))
 	}
 	return n.err
 }

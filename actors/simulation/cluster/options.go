@@ -48,6 +48,9 @@ type Options struct {
 	Members bool
 	// Secrets contains the names of the secrets that exist, such as lab/token. A task fails if it uses another one.
 	Secrets []string
+	// NamedVolumes contains the names of volumes, such as lab/data, that an operator creates on the host agent-0. It adds Marathon
+	// without apps. Volumes that a framework asks for need no entry.
+	NamedVolumes []string
 	// Storm is the duration of the phase with faults. Calm is the time to converge afterwards.
 	Storm, Calm time.Duration
 	// Faults contains the kinds of faults during the storm. It can be empty.
@@ -117,6 +120,8 @@ func (o Options) validateSizes() error {
 	case o.Members && (o.Agents < 4 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Operations || o.Sets || o.Snapshotter ||
 		o.Frameworks > 0):
 		return errors.New("the checks of members require at least four agents, and no other frameworks")
+	case len(o.NamedVolumes) > 0 && (o.Agents == 0 || o.Marathon || o.Volumes || o.Alerts != nil || o.Operations || o.Snapshotter || o.Members):
+		return errors.New("named volumes require at least one agent, and can't be combined with another workload of Marathon or the snapshotter")
 	case o.Snapshots && !o.Volumes:
 		return errors.New("snapshots require the operator of volumes")
 	case o.Frameworks > 0 && o.Agents == 0:

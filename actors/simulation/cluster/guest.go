@@ -1,0 +1,245 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon"
+	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/actors/simulation"
+	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/local"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/references"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
+	simulationpb "github.com/troupe-project/troupe/messages/simulation"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// guestKind is the same kind that cmd/driver derives from this name, so that a test can replay recordings of both. A
+// framework.Configured has its own kind.
+const guestKind actors.Kind = "framework " + frameworkName
+
+// Guest is a framework of the caller in a simulated cluster, and its node.
+type Guest struct {
+	*simulation.Node
+	outcome *local.FrameworkFinished
+}
+
+// Outcome returns the framework's result; nil if it has not finished, or was restarted.
+func (g *Guest) Outcome() *local.FrameworkFinished { return g.outcome }
+
+// AddFramework adds a framework on its own node, where it is affected by faults like the others. After a crash, it
+// restarts with its ID and a new scheduler, like a supervised process. It also restarts one second after its master or
+// its store has ended it. Data that the scheduler needs after a restart must be stored (framework.Storing) or kept by
+// newScheduler. The store has latency, and fails like a disk. A caller that crashes the node must also restart it: Run
+// only ends its own faults. A framework that belongs to a group (framework.SetGroup) is confined, like that of a deployer.
+//
+// The default for the User in info is root. Run fails with the master's reason if the framework can't subscribe. The cluster gets
+// Marathon when the framework asks for a volume.
+func (c *Cluster) AddFramework(info *mesos.FrameworkInfo, newScheduler func() framework.Scheduler) *Guest {
+	info = guestInfo(info)
+	if err := codec.CheckRequired(info); err != nil {
+		c.World.Fail(fmt.Errorf("incomplete FrameworkInfo: %w", err))
+	}
+	c.guests.byAddress.Set(address(200, len(c.frameworks), frameworkPort), &watchedGuest{name: info.GetName()})
+	g := &Guest{}
+	// The first scheduler determines the kind and configuration for all lives, and is used in the first one.
+	first := newScheduler()
+	kind, config := guestKind, ""
+	if configured, ok := first.(framework.Configured); ok {
+		kind, config = configured.Kind(), configured.Config()
+	}
+	spec := framework.Spec(func() framework.Scheduler {
+		scheduler := first
+		first = nil
+		if scheduler == nil {
+			scheduler = newScheduler()
+		}
+		return scheduler
+	})
+	spec.OnPanic = actors.EndProcess
+	h := &frameworkHost{ended: func(last *local.FrameworkFinished) {
+		g.outcome = last
+		g.End(last.GetMessage())
+	}}
+	c.host(len(c.frameworks), h, map[actors.Kind]actors.Spec{kind: spec}, func(n *simulation.Node) actors.PID {
+		if g.outcome != nil && !g.outcome.GetInterrupted() {
+			return actors.PID{} // A finished framework is not restarted.
+		}
+		g.outcome = nil
+		return n.Spawn(frameworkName, kind, frameworkConfig(n, info, config))
+	})
+	g.Node = h.Node
+	c.frameworks = append(c.frameworks, h)
+	return g
+}
+
+// guestInfo returns the description with which a master would see the framework of cmd/driver.
+func guestInfo(info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
+	info = proto.CloneOf(cmp.Or(info, &mesos.FrameworkInfo{}))
+	if info.GetUser() == "" {
+		info.User = new("root")
+	}
+	if secrets.FrameworkGroup(info) != "" {
+		info.Labels.Labels = append(info.Labels.Labels, &mesos.Label{Key: new(rights.ConfinedLabel), Value: new("true")})
+	}
+	return info
+}
+
+// Drain drains the agent of a host, such as agent-0, like `troupe drain`, and reactivates it after the duration. The drain waits for the
+// members of sets. Call it during the run, with World.After. The run fails if the host doesn't exist.
+func (c *Cluster) Drain(host string, duration time.Duration) {
+	at := slices.IndexFunc(c.agents, func(h *agentHost) bool { return h.hostname == host })
+	if at < 0 {
+		c.World.Fail(fmt.Errorf("drain: unknown host %q; the %d hosts are named agent-0, agent-1 and so on", host, len(c.agents)))
+		return
+	}
+	id := c.agents[at].agentID()
+	if id == nil {
+		c.World.After(time.Second, func() { c.Drain(host, duration) })
+		return
+	}
+	if c.operators == nil {
+		c.operators = c.addOperators()
+	}
+	c.operators.insist(&masterv1.Call{Type: masterv1.Call_DRAIN_AGENT.Enum(), DrainAgent: &masterv1.Call_DrainAgent{AgentId: id}}, func() {
+		c.World.After(duration, func() { c.storm.reactivate(id) })
+	})
+}
+
+// creatorKind creates the volumes of Options.NamedVolumes in each life of Marathon.
+const creatorKind actors.Kind = "volume-creator"
+
+// requireMarathon adds Marathon without apps, unless the cluster has one. It keeps the ledger of the guests' volumes.
+func (c *Cluster) requireMarathon() {
+	if c.hasMarathon {
+		return
+	}
+	kinds := map[actors.Kind]actors.Spec{
+		marathon.Kind: marathon.Spec(),
+		creatorKind:   {New: func(actors.Message) actors.Actor { return &volumeCreator{c, c.Options.NamedVolumes} }},
+	}
+	c.addService(&frameworkHost{}, kinds, marathonRole, marathon.New(marathon.Config{Role: marathonRole}), func(n *simulation.Node) {
+		n.Spawn(string(creatorKind), creatorKind, nil)
+	})
+}
+
+// volumeCreator sends one request at a time.
+type volumeCreator struct {
+	cluster *Cluster
+	missing []string
+}
+
+// Receive implements actors.Actor.
+func (v *volumeCreator) Receive(ctx actors.Context, msg actors.Message) {
+	switch msg := msg.(type) {
+	case *pb.VolumeStatus:
+		v.missing = v.missing[1:]
+	case *pb.Refused:
+		if msg.GetStatus() != http.StatusServiceUnavailable {
+			v.cluster.World.Fail(fmt.Errorf("create the volume %s of Options.NamedVolumes: %s", v.missing[0], msg.GetMessage()))
+		}
+	case *simulationpb.WorkloadDue:
+		ctx.Send(schedulerOf(ctx), &pb.ChangeVolume{Kind: pb.ChangeVolume_CREATE, Id: v.missing[0], Host: v.cluster.agents[0].hostname})
+		return
+	}
+	if len(v.missing) > 0 {
+		ctx.After(100*time.Millisecond, &simulationpb.WorkloadDue{})
+	}
+}
+
+// guestWatch follows the frameworks of the caller. It fails a run in which one can't subscribe, and adds Marathon when one asks for a volume.
+type guestWatch struct {
+	cluster   *Cluster
+	byAddress ordered.Map[string, *watchedGuest]
+	err       error
+}
+
+type watchedGuest struct {
+	name string
+	// refusal is the master's reason, until a subscription succeeds.
+	refusal string
+	// wasSubscribed and wasTornDown refer to all lives.
+	wasSubscribed, wasTornDown bool
+}
+
+func (g *watchedGuest) refused() error {
+	return fmt.Errorf("the master refuses the subscription of the framework %s: %s", g.name, g.refusal)
+}
+
+// Err implements simulation.Checker.
+func (w *guestWatch) Err() error { return w.err }
+
+// Finish implements simulation.Checker.
+func (w *guestWatch) Finish(time.Time) error {
+	for g := range w.byAddress.Values() {
+		if g.refusal != "" && !g.wasTornDown {
+			return fmt.Errorf("%w; to return after a disconnection, it needs a longer FailoverTimeout, or must implement framework.Outliving", g.refused())
+		}
+	}
+	return nil
+}
+
+// Record implements actors.Recorder.
+func (w *guestWatch) Record(life actors.Life) actors.Tape {
+	if g := w.byAddress.Get(life.Self.Address); g != nil && life.Self.Name == frameworkName {
+		return &guestTape{watch: w, guest: g}
+	}
+	return actors.Silence{}
+}
+
+// guestTape follows one life of a guest.
+type guestTape struct {
+	actors.Silence
+	watch      *guestWatch
+	guest      *watchedGuest
+	subscribed bool
+}
+
+// Received implements actors.Tape.
+func (t *guestTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg actors.Message) {
+	g := t.guest
+	switch msg := msg.(type) {
+	case *schedulerv1.Event:
+		if msg.Subscribed != nil {
+			t.subscribed, g.wasSubscribed, g.refusal = true, true, ""
+		} else if msg.Error != nil && !t.subscribed {
+			g.refusal = msg.Error.GetMessage()
+		}
+	case *wire.SchedulerCallRefused:
+		if msg.GetType() == schedulerv1.Call_SUBSCRIBE && msg.GetStatus() != http.StatusServiceUnavailable {
+			g.refusal = msg.GetMessage()
+		}
+	}
+	if g.refusal != "" && !g.wasSubscribed && t.watch.err == nil { // No fault explains this.
+		t.watch.err = g.refused()
+	}
+}
+
+// Sent implements actors.Tape.
+func (t *guestTape) Sent(_ actors.PID, msg actors.Message) {
+	switch msg := msg.(type) {
+	case *schedulerv1.Call:
+		t.guest.wasTornDown = t.guest.wasTornDown || msg.GetType() == schedulerv1.Call_TEARDOWN
+	case *wire.PublishReferences:
+		for _, group := range msg.Groups {
+			for _, definition := range group.GetDefinitions() {
+				if c := t.watch.cluster; slices.ContainsFunc(definition.GetVolumes(), func(v *references.Volume) bool { return v.GetCreate() != nil }) {
+					c.World.After(0, c.requireMarathon)
+				}
+			}
+		}
+	}
+}
