@@ -12,7 +12,7 @@ func TestGoInDocs(t *testing.T) {
 	for page, files := range map[string][]string{
 		"README.md":                {"cmd/examples/greeter/main.go", "cmd/examples/greeter/main_test.go"},
 		"docs/frameworks.md":       {"cmd/examples/greeter/main.go"},
-		"docs/group-frameworks.md": {"cmd/examples/gang/main.go"},
+		"docs/group-frameworks.md": {"cmd/examples/gang/main.go", "cmd/examples/members/main.go"},
 		"docs/executors.md":        {"cmd/examples/job.go"},
 		"docs/extending.md":        {"cmd/examples/extended/main.go"},
 		"docs/simulation.md":       {"actors/simulation/cluster/example_test.go"},
