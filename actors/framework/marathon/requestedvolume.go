@@ -108,33 +108,48 @@ func (m *Marathon) managedVolumes() *wire.ManagedVolumes {
 	return managed
 }
 
+// relatedRequests returns the other volumes that the definition of a request asks for: for the same member, and for the others. A
+// request with a host has none.
+func (m *Marathon) relatedRequests(name string) (together, apart []string) {
+	own := m.volumes.requests.Get(name).msg
+	if own == nil || own.Create.GetHost() != "" {
+		return nil, nil
+	}
+	for other, request := range m.volumes.requests.All() {
+		switch {
+		case other == name || request.refusal != "" || request.msg.FrameworkId != own.FrameworkId || request.msg.DefinitionId != own.DefinitionId:
+		case request.msg.Create.GetMember() == own.Create.GetMember():
+			together = append(together, other)
+		default:
+			apart = append(apart, other)
+		}
+	}
+	return together, apart
+}
+
+// isOnHost reports whether one of some volumes is on a host, or is being restored or moved there.
+func (m *Marathon) isOnHost(names []string, host string) bool {
+	isThere := func(g *pb.VolumeRecord) bool { return g.GetAgentId() != "" && !g.Lost && g.Host == host }
+	return slices.ContainsFunc(names, func(name string) bool { return isThere(m.volumes.Current(name)) || isThere(m.volumes.Restoring(name)) })
+}
+
 // suitsRequest reports whether a new generation on the agent of an offer is with the other volumes of its member, and apart from
 // those of the others. It is true for volumes that no framework has asked for.
 func (m *Marathon) suitsRequest(g *pb.VolumeRecord, offer *mesos.Offer) bool {
-	agentID, own := offer.GetAgentId().GetValue(), m.volumes.requests.Get(g.Name).msg
+	agentID := offer.GetAgentId().GetValue()
 	switch {
 	case !g.Requested:
 		return true
 	case m.versions != nil && version.Level(version.OfAgent(m.versions, agentID)) < singleWriterFeature().Level:
 		return false
-	case own == nil || g.Host != "" || own.Create.GetHost() != "":
+	case g.Host != "":
 		return true
 	}
-	for name, request := range m.volumes.requests.All() {
-		if name == g.Name || request.msg.FrameworkId != own.FrameworkId || request.msg.DefinitionId != own.DefinitionId {
-			continue
-		}
-		if request.msg.Create.GetMember() == own.Create.GetMember() {
-			if other := m.successor(name); other.GetAgentId() != "" && !other.Lost && (other.Present || !other.Used) && other.AgentId != agentID {
-				return false
-			}
-		} else if slices.ContainsFunc([]*pb.VolumeRecord{m.volumes.Current(name), m.volumes.Restoring(name)}, func(other *pb.VolumeRecord) bool {
-			return other.GetAgentId() != "" && !other.Lost && other.Host == offer.GetHostname()
-		}) {
-			return false
-		}
-	}
-	return true
+	together, apart := m.relatedRequests(g.Name)
+	return !m.isOnHost(apart, offer.GetHostname()) && !slices.ContainsFunc(together, func(name string) bool {
+		other := m.successor(name)
+		return other.GetAgentId() != "" && !other.Lost && (other.Present || !other.Used) && other.AgentId != agentID
+	})
 }
 
 // refuseRequested returns an error if a framework asks for a generation. It would get an empty volume after a deletion.

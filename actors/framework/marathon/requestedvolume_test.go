@@ -27,7 +27,7 @@ func (w *world) runRequests(t *testing.T, d *datadriven.TestData) bool {
 		if err := prototext.Unmarshal([]byte(d.Input), report); err != nil {
 			t.Fatal(err)
 		}
-		w.requested.requests = report.Requests
+		w.requested.requests, w.members.hosts = report.Requests, report.Hosts
 		w.reports++
 		w.receive(client, &local.SyncVolumesDue{})
 	case "managed":

@@ -30,14 +30,15 @@ type movingGroup struct {
 	definitions []*pb.App
 }
 
-// movingGroup returns some volumes, and all that share an app or a job with one of the result.
+// movingGroup returns some volumes, and all that share an app, a job or a member of a framework with one of the result.
 func (m *Marathon) movingGroup(names []string, users map[string][]*app) (group movingGroup) {
 	for names = slices.Clone(names); len(names) > 0; names = names[1:] {
 		g := m.volumes.Current(names[0])
 		if g == nil || slices.Contains(group.volumes, g) {
 			continue
 		}
-		group.volumes = append(group.volumes, g)
+		together, _ := m.relatedRequests(g.Name)
+		group.volumes, names = append(group.volumes, g), append(names, together...)
 		apps, definitions := companions(g.Name, users)
 		for n, a := range apps {
 			if !slices.Contains(group.apps, a) {
@@ -275,6 +276,9 @@ func (m *Marathon) fitGroup(group movingGroup, volumes []*pb.VolumeRecord, host 
 	for _, g := range group.volumes {
 		if set, _ := memberOn(g.Name, group.apps); !m.spreadsMembers(g, group.apps, at) {
 			return room, "has another member of " + set.GetId() + ", or its constraints allow no further one there"
+		}
+		if _, apart := m.relatedRequests(g.Name); m.isOnHost(apart, host.Host) {
+			return room, "has another member of the framework that has asked for " + g.Name
 		}
 	}
 	return room, ""
