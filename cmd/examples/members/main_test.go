@@ -115,16 +115,16 @@ func TestMembersRecoverFromFaults(t *testing.T) {
 	}
 }
 
-// An operator drains all hosts at once, and the scheduler is then started with another image. Both stop one member at a time.
+// An operator drains all hosts within seconds, and the scheduler is then started with another image. Both stop one member at a time.
 func TestDrainsAndUpdateKeepTheMajority(t *testing.T) {
 	c, h := newCluster(t, cluster.Options{Seed: 1, Masters: 1, Agents: 3, Storm: 12 * time.Minute, Calm: time.Minute})
 	config := simulated
 	scheduler := c.AddFramework(info(config), func() framework.Scheduler { return newDatabase(config) })
-	c.World.After(time.Minute, func() {
-		for number := range size {
+	for number := range size {
+		c.World.After(time.Minute+time.Duration(number)*time.Second, func() {
 			c.Drain(fmt.Sprint("agent-", number), time.Duration(1+2*number)*time.Minute)
-		}
-	})
+		})
+	}
 	c.World.After(10*time.Minute, func() {
 		config.image = "db:4"
 		scheduler.Crash()
