@@ -471,8 +471,11 @@ func TestVolumeIsFilledFromImage(t *testing.T) {
 		c.succeeds("", "volume", "restore", "other", "--empty", "--host=host2")
 		c.succeeds("", "app", "scale", "db", "1")
 		files("db", "ixxx")
+		c.succeeds("/other: ready on host1", "volume", "move", "db")
+		files("db", "ixxxx")
+		c.succeeds(`db\.pull-\S+ .*host1`, "tasks", "--all")
 		c.succeeds("", "app", "scale", "db", "0")
-		c.succeeds("generation 3", "volume", "restore", "db", "--empty")
+		c.succeeds("generation 4", "volume", "restore", "db", "--empty")
 		c.succeeds("", "app", "scale", "db", "1")
 		files("db", "ix")
 

@@ -47,3 +47,20 @@ func TestVersionsNoticeHiddenChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestReceivedNamesStayInside(t *testing.T) {
+	list := func(names ...string) (entries []entry) {
+		for _, name := range names {
+			entries = append(entries, entry{name: name, mode: unix.S_IFREG})
+		}
+		return append(entries, entry{name: "link", mode: unix.S_IFLNK}, entry{name: "folder", mode: unix.S_IFDIR}, entry{name: ".", mode: unix.S_IFDIR})
+	}
+	if err := checkTree(list("file", "folder/file")); err != nil {
+		t.Error(err)
+	}
+	for _, name := range []string{"", ".", "..", "/file", "../file", "link", "link/file", "folder/../file", "missing/file"} {
+		if checkTree(list(name)) == nil {
+			t.Errorf("the name %q is accepted", name)
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/sets"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -29,6 +30,7 @@ type members struct {
 // runMembers runs the commands of scripts for members; false if this is another command:
 //
 //	hosts HOST[=ZONE]…    sets the agents in the master's reports, which have routers. Refusals are then printed in full.
+//	room HOST…            sets the unused resources of these agents to the input
 //	offers [HOST…]        offers these agents or all of them, first for volumes and then for tasks. It prints only launches.
 //	grant N…              grants the stops of these tasks. Other stops wait for member 0.
 //	member N              prints what makes the Nth task a member
@@ -42,6 +44,13 @@ func (w *world) runMembers(d *datadriven.TestData) bool {
 		}
 		w.reports++
 		w.receive(client, &local.SyncVolumesDue{})
+	case "room":
+		w.members.hosts = slices.Clone(w.members.hosts) // Earlier reports have the list.
+		for i, host := range w.members.hosts {
+			if room, _ := resources.Parse(d.Input, "*"); d.HasArg(host.Host) {
+				w.members.hosts[i] = &wire.VolumeHost{AgentId: host.AgentId, Host: host.Host, Domain: host.Domain, Room: room.Protos()}
+			}
+		}
 	case "offers":
 		w.offerHosts(d)
 	case "grant":

@@ -115,6 +115,9 @@ func (w *world) showVolumes(volumes ...*pb.VolumeStatus) {
 		if v.Behind {
 			w.out.WriteString(", behind")
 		}
+		if v.Move != nil {
+			fmt.Fprintf(&w.out, "; move to %s: %s", v.Move.Host, v.Move.State)
+		}
 		if v.Problem != "" {
 			fmt.Fprintf(&w.out, "; %s", v.Problem)
 		}
