@@ -47,6 +47,7 @@ var operatorActions = []operatorAction{
 		from := choose(o, o.stored[volume])
 		o.restoreRows(volume, from.rows, "--snapshot="+from.file, choose(o, o.hosts))
 	}},
+	{"move a volume", (*operator).moveVolume},
 	{"use a copy", func(o *operator, volume string) {
 		o.whileStopped(volume, func() { o.withAnyEntry(volume, func(e entry) { o.use(e, e.ID+" --host="+e.Host) }) })
 	}},
@@ -200,6 +201,12 @@ func (o *operator) restoreRows(volume string, rows []int, source string, to *hos
 			o.named[at] = true
 		}
 	}
+}
+
+// moveVolume must lose no row, whatever happens to the command or the move. A move that fails deletes only its own generation, before that
+// has files.
+func (o *operator) moveVolume(volume string) {
+	o.troupe("volume move %s --timeout=15secs %s", volume, choose(o, []string{"", "--host=" + choose(o, o.hosts).address}))
 }
 
 func (o *operator) withAnyEntry(volume string, do func(entry)) {

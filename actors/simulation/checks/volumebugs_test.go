@@ -56,6 +56,10 @@ var volumeBugs = []*bug{
 		},
 	},
 	{
+		name: "switches to the files of the first pass", kind: marathon.Kind, checker: "move", says: "lacks the last rows",
+		plant: skipLastPass,
+	},
+	{
 		name: "gives advice that doesn't help", kind: marathon.Kind, checker: "recovery", says: "doesn't run",
 		plant: func() mistake {
 			return mistake{received: change(func(call *pb.ChangeVolume) []actors.Message {
@@ -106,6 +110,30 @@ func ignoreCounters() mistake {
 				}
 			}
 			return as(request)
+		}),
+	}
+}
+
+// skipLastPass makes the first pass of a move count as the last one, too.
+func skipLastPass() mistake {
+	first, last := map[string]string{}, map[string]string{} // by target
+	return mistake{
+		sent: change(func(request *wire.SyncVolumes) []actors.Message {
+			for _, pass := range request.GetManaged().GetTransfers() {
+				if !pass.Last {
+					first[pass.Target] = pass.Id
+				}
+				last[pass.Target], pass.Id, pass.Last = pass.Id, first[pass.Target], true
+			}
+			return as(request)
+		}),
+		received: change(func(report *wire.VolumesSynced) []actors.Message {
+			for _, c := range report.Copies {
+				if status := c.GetFound().GetTransfer(); status != nil && last[status.Volume] != "" {
+					status.Id = last[status.Volume]
+				}
+			}
+			return as(report)
 		}),
 	}
 }

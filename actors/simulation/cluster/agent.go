@@ -46,6 +46,7 @@ type agentHost struct {
 func (c *Cluster) addAgent(i int) *agentHost {
 	h := &agentHost{machine: machine.New(workDir, c.World.Now), hostname: fmt.Sprintf("agent-%d", i)}
 	h.machine.Secrets, h.machine.HasRouter = c.Options.Secrets, c.Options.Network
+	h.machine.Disk().Connect(c.diskAt)
 	if c.jobs != nil || c.alerts != nil {
 		h.machine.Pace.Forget = time.Minute // Chronos runs a job again if its result was forgotten.
 	}

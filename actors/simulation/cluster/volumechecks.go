@@ -18,6 +18,7 @@ import (
 //	writers   two apps never write to one copy, and two copies aren't written for long while both agents are connected
 //	files     a volume with files disappears only after a request that names it, or its app if it has no name
 //	restore   after a restore has deleted the current generation, no writer starts on an empty one
+//	move      see volumemoves.go
 //	recovery  after the faults, each app runs, if necessary because the operator has followed the advice in a problem
 
 // settleTime is the time for which a volume must be listed as ready after a row was written, until the row counts as acknowledged.
@@ -85,6 +86,11 @@ func (w *volumeWorkload) permit(request actors.Message) (undo func()) {
 	d, target := w.data[name], w.find(change.GetId())
 	if d != nil && (!change.Online || change.Kind == pb.ChangeVolume_COMMIT) {
 		d.awaited = false
+	}
+	for _, v := range w.listed {
+		if v.Name == name && (change.Kind == pb.ChangeVolume_USE || change.Kind == pb.ChangeVolume_COMMIT && target == v) {
+			w.entered[v.PersistenceId] = true
+		}
 	}
 	discards := change.GetKind() == pb.ChangeVolume_DELETE && change.Online
 	if discards {
@@ -171,6 +177,7 @@ func (w *volumeWorkload) watch() {
 				w.started[user.Task] = true
 				w.checkRows(h, user, v.Rows)
 			}
+			w.checkMove(h, user, v)
 			delete(w.unchosen, user.Volume)
 			w.lastRow++
 			v.Rows, v.LastWrite = append(v.Rows, w.lastRow), h.Now().Unix()
@@ -231,6 +238,9 @@ func (w *volumeWorkload) checkFiles(h *agentHost) {
 	for id, v := range volumes { // any order: the result is sorted
 		if v.HasFiles {
 			existing = append(existing, id)
+		}
+		if v.Origin != "" && !w.received[id] { // A failed move may delete it.
+			w.received[id], w.unchosen[id] = true, !w.entered[id]
 		}
 	}
 	slices.Sort(existing)

@@ -47,6 +47,7 @@ type volumeWorkload struct {
 	volumeFaults
 	volumeChecks
 	volumeSnapshots
+	volumeMoves
 }
 
 const (
@@ -66,6 +67,7 @@ func (c *Cluster) addVolumeWorkload() *volumeWorkload {
 	add(w.marathon, marathonRole, marathon.New(marathon.Config{Role: marathonRole}), dataOperatorKind, func() actors.Actor { return &dataOperator{volumeWorkload: w} })
 	add(&frameworkHost{}, "*", chronos.New(chronos.Config{}), jobOperatorKind, func() actors.Actor { return jobOperator{w} })
 	w.saved, w.unchosen = map[string][][]int{}, map[string]bool{}
+	w.volumeMoves = volumeMoves{map[string]bool{}, map[string]bool{}, map[string]bool{}}
 	w.watch()
 	w.nextFault()
 	return w
@@ -109,13 +111,15 @@ type dataOperator struct {
 	undo func()
 	// online is the last request if it belongs to the restore of a snapshot.
 	online *pb.ChangeVolume
+	// isMoving means that the last request was a move, whose response lists only some volumes.
+	isMoving bool
 }
 
 // Receive implements actors.Actor.
 func (o *dataOperator) Receive(ctx actors.Context, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *simulationpb.WorkloadDue:
-		o.undo, o.online = nil, nil
+		o.undo, o.online, o.isMoving = nil, nil, false
 		ctx.Send(schedulerOf(ctx), &pb.FindApps{})
 		return
 	case *pb.AppsFound:
@@ -123,10 +127,14 @@ func (o *dataOperator) Receive(ctx actors.Context, msg actors.Message) {
 		ctx.Send(schedulerOf(ctx), &pb.FindVolumes{})
 		return
 	case *pb.VolumesFound:
+		if o.isMoving {
+			break
+		}
 		o.look(msg.Volumes)
 		if request := o.draw(); request != nil {
 			o.undo = o.permit(request)
-			if change, _ := request.(*pb.ChangeVolume); change.GetOnline() {
+			change, _ := request.(*pb.ChangeVolume)
+			if o.isMoving = change.GetKind() == pb.ChangeVolume_MOVE; change.GetOnline() {
 				o.online = change
 			}
 			ctx.Send(schedulerOf(ctx), request)
@@ -226,6 +234,8 @@ func (w *volumeWorkload) draw() actors.Message {
 		return &pb.ChangeVolume{Kind: pb.ChangeVolume_RESTORE, Id: name, Empty: true, Host: w.cluster.storm.anyAgent().hostname}
 	case n < 60 && filled != nil:
 		return &pb.ChangeVolume{Kind: pb.ChangeVolume_COMMIT, Id: filled.Id}
+	case n == 62:
+		return w.cluster.drawMove(name, w.dice.Intn(2) == 0)
 	case n == 60 || n == 61 || app.GetInstances() == 0 && n < 30:
 		if v := w.anyVolume(func(v *pb.VolumeStatus) bool { return v.Name == name }); v != nil && n%2 == 0 {
 			return &pb.ChangeVolume{Kind: pb.ChangeVolume_DELETE, Id: v.Id}

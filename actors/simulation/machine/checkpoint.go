@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/simulation"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // checkpoint is the adapter for the disk; see messages/local/checkpoint.proto for the protocol. Like the real one, it
@@ -16,6 +17,8 @@ type checkpoint struct {
 	dice    *actors.Dice
 	queue   []request
 	batch   []request
+	// agent receives the progress of transfers.
+	agent actors.PID
 }
 
 type request struct {
@@ -37,6 +40,10 @@ func (c *checkpoint) Receive(ctx actors.Context, msg actors.Message) {
 		ctx.Reply(c.syncRecords(msg))
 	case *local.FindLastWrite:
 		ctx.Reply(&local.LastWriteFound{Id: msg.Id, LastWrite: c.machine.disk.volumes[msg.Id].LastWrite})
+	case *wire.TransferVolume:
+		c.transfer(ctx, msg)
+	case *wire.TransferStatus:
+		c.fetch(ctx, msg)
 	case *local.Started:
 		c.started(ctx)
 	case *simulation.SyncDue:
@@ -57,7 +64,8 @@ func (c *checkpoint) Receive(ctx actors.Context, msg actors.Message) {
 
 // started restores the disk after a crash.
 func (c *checkpoint) started(ctx actors.Context) {
-	c.dice = actors.NewDice(ctx.NewID())
+	id := ctx.NewID()
+	c.dice, c.machine.transfers = actors.NewDice(id), transfers{map[string]*wire.VolumeTransfer{}, []byte(id)}
 	d := c.machine.disk
 	if c.machine.Faults.Tears && len(d.writing) > 0 {
 		d.tear(c.dice, d.writing)

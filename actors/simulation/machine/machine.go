@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/simulation/internal/volumedisk"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -51,6 +52,8 @@ type Machine struct {
 	containers map[string]*container
 	reported   []*container // containers whose end was reported recently
 	disk       *disk
+	transfers  transfers
+	peer       func(address string) volumedisk.Disk
 }
 
 // Pace contains the durations of operations.

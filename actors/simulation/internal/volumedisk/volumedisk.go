@@ -16,6 +16,9 @@ type Volume struct {
 	Rows []int
 	// LastWrite is the time of the last row by the machine's clock, in seconds since 1970.
 	LastWrite int64
+	// Origin is the persistence ID of the first generation with these rows, if a move has brought them. SentTo is the generation that
+	// has last received them.
+	Origin, SentTo string
 }
 
 // Volumes is the file system with the directories, by persistence ID.
@@ -50,4 +53,6 @@ type Disk interface {
 	Save() Image
 	Load(Image)
 	Users() []User
+	// Connect lets the agent fetch volumes from others. peer returns nil unless an agent runs at the address.
+	Connect(peer func(address string) Disk)
 }

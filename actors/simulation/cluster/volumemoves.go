@@ -1,0 +1,44 @@
+package cluster
+
+import (
+	"github.com/troupe-project/troupe/actors/simulation/internal/volumedisk"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// The operators of volumes and of members also move volumes. The check "move" is stricter than "rows": the first writer of the new
+// generation starts with all rows of the former one, acknowledged or not, unless a request has chosen the copy.
+
+type volumeMoves struct {
+	// outdated contains the persistence IDs of the generations whose source was written after their last pass. entered contains those that
+	// have had a writer or that a request may have chosen, and received those that a move has filled.
+	outdated, entered, received map[string]bool
+}
+
+// diskAt returns the disk of the running agent with an address; nil if there is none.
+func (c *Cluster) diskAt(address string) volumedisk.Disk {
+	for _, h := range c.agents {
+		if h.Running() && h.Address() == address {
+			return h.machine.Disk()
+		}
+	}
+	return nil
+}
+
+// drawMove returns the request of `troupe volume move`, with or without a host.
+func (c *Cluster) drawMove(name string, withHost bool) *pb.ChangeVolume {
+	request := &pb.ChangeVolume{Kind: pb.ChangeVolume_MOVE, Id: name}
+	if withHost {
+		request.Host = c.storm.anyAgent().hostname
+	}
+	return request
+}
+
+// checkMove is called before a writer appends a row.
+func (w *volumeWorkload) checkMove(h *agentHost, user volumedisk.User, v volumedisk.Volume) {
+	if w.outdated[user.Volume] && !w.entered[user.Volume] {
+		w.fail("move", "%s starts on %s at %s, which lacks the last rows of the former generation", user.Task, user.Volume, h.hostname)
+	}
+	if w.entered[user.Volume] = true; v.SentTo != "" {
+		w.outdated[v.SentTo] = true
+	}
+}
