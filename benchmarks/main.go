@@ -39,6 +39,7 @@ var benchmarks = []benchmark{
 	{"network", "connections between apps, changes of their routes, and the router's memory (root)", measureNetwork},
 	{"peers", "everyday operations on containers, compared with Docker Swarm and a former version (root)", measurePeers},
 	{"snapshot", "the pause of an app while its volume is copied, and the time of a snapshot next to restic alone (root)", measureSnapshot},
+	{"move", "the time and the downtime of moving PostgreSQL to another agent, next to two passes of rsync (root)", measureMove},
 	{"offers", "offers per second that frameworks receive and decode", measureOffers},
 	{"allocation", "one cycle of the allocator over all agents", measureAllocation},
 	{"tasks", "tasks per second from offer to acknowledged final status", measureTasks},
@@ -71,7 +72,7 @@ type comparison struct {
 
 // size is the size of the measured clusters, and the length of measurements.
 type size struct {
-	agents, tasks, imageSize int
+	agents, tasks, imageSize, volumeSize int
 	// brief shortens what lasts for a fixed time or is repeated.
 	brief bool
 }
@@ -93,7 +94,7 @@ func (s size) times(usual int) int {
 }
 
 // standard is the size that the goals refer to.
-var standard = size{agents: 10_000, tasks: 100_000, imageSize: 327}
+var standard = size{agents: 10_000, tasks: 100_000, imageSize: 327, volumeSize: 2048}
 
 func main() {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -125,6 +126,7 @@ func newCommand() *cobra.Command {
 	flags.IntVar(&o.agents, "agents", standard.agents, "number of agents in allocation, state and reregister; platform has a tenth and a half of them")
 	flags.IntVar(&o.tasks, "tasks", standard.tasks, "number of running tasks in state, reregister, marathon and teams, and of waiting jobs in batch")
 	flags.IntVar(&o.imageSize, "image_size", standard.imageSize, "size of the unpacked image in pull and push, in MB")
+	flags.IntVar(&o.volumeSize, "volume_size", standard.volumeSize, "size of the tables in move, in MB")
 	flags.BoolVar(&o.brief, "brief", false, "shorten offers, tasks, state, failover, platform, batch and webui, for many runs with --former")
 	flags.StringVar(&o.former, "former", "", "troupe binary to compare with, in alternating runs")
 	flags.IntVar(&o.rounds, "rounds", 0, "number of alternating runs (default: 10 with --former; in peers, 3 to 9)")
