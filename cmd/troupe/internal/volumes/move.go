@@ -60,6 +60,7 @@ continue on their former host. The former copy is kept as NAME@GENERATION.`,
 				return err
 			}
 		}
+		c.NoteLostAddresses(ctx, warnings, leavingApps(volumes))
 		var before beforeRestore
 		if !*check {
 			if before, err = c.readBeforeRestore(ctx); err != nil {
@@ -91,6 +92,18 @@ func describeMove(volume marathonapi.Volume) string {
 		return "moving to " + volume.Move.Host
 	}
 	return "moving from " + volume.Host + " to " + volume.Move.Host
+}
+
+// leavingApps returns each app of the planned moves once for each host that it leaves.
+func leavingApps(planned []marathonapi.Volume) (moves []marathonapi.Move) {
+	for _, volume := range planned {
+		for _, id := range volume.Apps {
+			if one := (marathonapi.Move{AppID: id, Host: volume.Host}); volume.Move != nil && volume.Move.State == "possible" && !slices.Contains(moves, one) {
+				moves = append(moves, one)
+			}
+		}
+	}
+	return moves
 }
 
 // warnOfLeftFiles names the paths of the host to which the apps of a planned move write, and reports whether there are any.
@@ -147,7 +160,7 @@ func (c client) awaitMove(ctx context.Context, volume marathonapi.Volume) (marat
 			doing.Store(&move.Text)
 			err = cli.NotRunning(errors.New(cli.Printable(cmp.Or(move.Text, now.Problem))))
 		default:
-			if progressed = time.Now(); move.Bytes > 0 {
+			if progressed = time.Now(); move.Bytes > 0 && move.State == "copying" {
 				move.Text += fmt.Sprintf(", %s of %s", units.FormatSize(int64(move.Bytes)), units.FormatSize(int64(move.TotalBytes)))
 			}
 			doing.Store(&move.Text)
