@@ -396,7 +396,7 @@ func TestMembersAreRestoredFromSnapshots(t *testing.T) {
   healthChecks: [{protocol: COMMAND, command: {value: "test -s data/rows"}, intervalSeconds: 1}]}`)
 	c.run(0, "", "apply --yes db.yaml")
 	c.run(0, "", "snapshot setup --kit=recovery.kit --to="+filepath.Join(c.dir, "repository"), "of /shop/db-0", "of /shop/db-1")
-	c.run(5, "", "volume restore shop/db-0 --snapshot=latest", "add --whole_set")
+	c.run(1, "", "volume restore shop/db-0 --snapshot=latest", "add --whole_set")
 	c.run(0, "", "volume restore shop/db-0 --snapshot=latest --whole_set", "/shop/db-1@1 on", "2 of 2 instances")
 	c.awaitMatch("exec shop/db-0 -- cat data/rows", "^0 new,0 restored,$")
 	c.awaitMatch("exec shop/db-1 -- cat data/rows", "^1 join,$")
