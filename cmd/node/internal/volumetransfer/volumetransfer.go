@@ -21,6 +21,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -205,6 +206,8 @@ func (w *Worker) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 		return
 	}
 	web.Long(out, r)
+	http.NewResponseController(out).SetWriteDeadline(time.Time{}) // A pass can take hours, and the target's disk can delay its reads.
+	defer transport.AllowPauses(r.Context())()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.Context(), cancel)()
