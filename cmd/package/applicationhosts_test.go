@@ -56,7 +56,7 @@ func (a *application) createCluster(l laptop) {
 // upgradeHosts installs a package with another version and an additional file.
 func (a *application) upgradeHosts(l laptop) {
 	l.must(`dpkg-deb --raw-extract dist/*.deb next && sed -i 's/^Version: .*/Version: 1.0.1/' next/DEBIAN/control && echo next > next/usr/share/doc/troupe/build &&
-		rm dist/* && dpkg-deb --root-owner-group -Znone --build next dist && rm -r next`)
+		rm -f dist/* && dpkg-deb --root-owner-group -Znone --build next dist && rm -r next`)
 	l.interrupt(8*time.Second, "troupe host upgrade")
 	for _, h := range a.hosts {
 		h.MustRun("grep next /usr/share/doc/troupe/build")

@@ -33,7 +33,7 @@ func (s *site) addLaptop() laptop {
 	h.Put(s.deb, "/root/troupe.deb")
 	h.MustRun(`set -e; useradd --create-home --shell=/bin/bash eve
 		dpkg-deb --fsys-tarfile troupe.deb | tar --extract --directory=/ ./usr/bin/troupe
-		mkdir /home/eve/dist; mv troupe.deb /home/eve/dist/troupe_1.0.0_$(dpkg --print-architecture).deb`)
+		install --directory --owner=eve /home/eve/dist; mv troupe.deb /home/eve/dist/troupe_1.0.0_$(dpkg --print-architecture).deb`)
 	return laptop{h, s}
 }
 
