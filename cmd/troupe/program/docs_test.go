@@ -36,7 +36,7 @@ func TestCommandsAreDocumented(t *testing.T) {
 		}
 	}
 	for _, command := range newRootCommand(nil).Commands() {
-		if command.GroupID != "" { // unlike `troupe version`
+		if name := command.Name(); name != "version" && name != "man" {
 			check(command)
 		}
 	}

@@ -11,17 +11,19 @@ var foreignCommands = []struct {
 	names    []string
 	commands []string
 }{
-	{[]string{"run", "create", "start", "deploy"}, []string{"app run", "execute"}},
-	{[]string{"get", "ls", "status", "services"}, []string{"app list", "tasks", "agents"}},
+	{[]string{"deploy"}, []string{"apply", "app run"}},
+	{[]string{"run", "create", "start"}, []string{"app run", "execute"}},
+	{[]string{"domain", "domains", "routes", "ingress"}, []string{"app show", "app update --domain"}},
+	{[]string{"get", "ls", "list", "status", "services"}, []string{"app list", "tasks", "agents"}},
 	{[]string{"scale"}, []string{"app scale"}},
 	{[]string{"restart"}, []string{"app restart"}},
 	{[]string{"stop", "delete", "rm"}, []string{"app delete", "job delete", "kill"}},
 	{[]string{"describe", "inspect"}, []string{"app show", "why"}},
-	{[]string{"node", "nodes"}, []string{"agents"}},
+	{[]string{"node", "nodes", "servers"}, []string{"host list", "agents"}},
 	{[]string{"cordon"}, []string{"deactivate"}},
 	{[]string{"uncordon"}, []string{"reactivate"}},
 	{[]string{"pods", "alloc", "containers"}, []string{"tasks"}},
-	{[]string{"rollout", "revert", "undo"}, []string{"app rollback", "app versions"}},
+	{[]string{"rollback", "rollout", "revert", "undo"}, []string{"app rollback", "app versions"}},
 	{[]string{"cronjob", "periodic"}, []string{"job list", "job add"}},
 	{[]string{"up"}, []string{"apply", "local"}},
 	{[]string{"down"}, []string{"app delete"}},

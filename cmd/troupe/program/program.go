@@ -71,9 +71,7 @@ func simplifyError(err error) error {
 	return errors.New(strings.Replace(err.Error(), number.Error(), number.Err.Error(), 1))
 }
 
-const daemonsTitle = "Run daemons:"
-
-// services are the commands of that family that run permanently.
+// services are the commands that run permanently.
 var services = []string{"master", "agent", "slave", "marathon", "chronos", "batch-queue", "dns", "lb"}
 
 // newRootCommand returns the root command with the command selected by the command line, or with all commands and flags
@@ -82,7 +80,7 @@ func newRootCommand(line []string) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "troupe",
 		Short:         "Cluster manager, compatible with Apache Mesos",
-		Long:          "Troupe is a cluster manager that is compatible with Apache Mesos. It pools the resources of many machines and offers them to frameworks.",
+		Long:          "Troupe runs your apps, databases and jobs on a cluster of servers. It is compatible with Apache Mesos.",
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
@@ -108,40 +106,35 @@ func newRootCommand(line []string) *cobra.Command {
 		return cli.UsageError{Err: listUnknownFlags(command, os.Args[1:], simplifyError(err))}
 	})
 	root.AddCommand(cli.NewVersionCommand())
-	for _, family := range []struct {
-		title    string
-		commands func() []*cobra.Command
-	}{
-		{"Run and inspect tasks:", tasks.Commands},
-		{"Manage a cluster:", func() []*cobra.Command {
-			snapshots := snapshot.NewCommand(snapshot.DataKeys{Read: secret.DataKey, MarkExported: secret.MarkExported})
-			return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{hosts.NewCommand(), alert.NewCommand(), snapshots, newMigrateCommand()})
-		}},
-		{"Run apps and scheduled jobs:", func() []*cobra.Command {
-			batch := []*cobra.Command{batchjobs.NewCommand(slurm.Commands()...)}
-			return slices.Concat(apply.Commands(), apps.Commands(), []*cobra.Command{volumes.NewCommand()}, jobs.Commands(), batch, images.Commands(), secret.Commands())
-		}},
-		{daemonsTitle, func() []*cobra.Command { return daemonCommands(line) }},
-		{"Debug and simulate:", func() []*cobra.Command {
-			return []*cobra.Command{trace.NewCommand(), simulate.NewCommand(), newBenchmarkCommand()}
-		}},
-	} {
+	root.SetHelpCommand(newHelpCommand())
+	daemons := func() []*cobra.Command { return daemonCommands(line) }
+	families := []func() []*cobra.Command{tasks.Commands, clusterCommands, appCommands, daemons, authorCommands}
+	if len(line) > 0 && slices.Contains(services, line[0]) { // A daemon would keep the other commands in its memory, about 1 MB.
+		families = []func() []*cobra.Command{daemons}
+	}
+	for _, family := range families {
 		if named, _, _ := root.Find(line); named != root {
 			break // The others can't run, and creating them takes a fifteenth of the start time.
 		}
-		if family.title != daemonsTitle && len(line) > 0 && slices.Contains(services, line[0]) {
-			continue // A daemon would keep the other commands in its memory, about 1 MB.
-		}
-		root.AddGroup(&cobra.Group{ID: family.title, Title: family.title})
-		commands := family.commands()
-		for _, command := range commands {
-			command.GroupID = family.title
-		}
-		root.AddCommand(commands...)
+		root.AddCommand(family()...)
 	}
 	root.AddCommand(newManCommand())
 	requireSubcommand(root)
 	return root
+}
+
+func clusterCommands() []*cobra.Command {
+	snapshots := snapshot.NewCommand(snapshot.DataKeys{Read: secret.DataKey, MarkExported: secret.MarkExported})
+	return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{hosts.NewCommand(), alert.NewCommand(), snapshots, newMigrateCommand()})
+}
+
+func appCommands() []*cobra.Command {
+	single := []*cobra.Command{volumes.NewCommand(), batchjobs.NewCommand(slurm.Commands()...)}
+	return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands(), images.Commands(), secret.Commands(), single)
+}
+
+func authorCommands() []*cobra.Command {
+	return []*cobra.Command{trace.NewCommand(), simulate.NewCommand(), newBenchmarkCommand()}
 }
 
 // requireSubcommand rejects other arguments for commands that have subcommands.

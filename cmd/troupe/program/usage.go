@@ -15,6 +15,10 @@ import (
 const helpWidth = 100
 
 func printHelp(command *cobra.Command, _ []string) {
+	if !command.HasParent() {
+		printOverview(command.OutOrStdout(), command)
+		return
+	}
 	about := cmp.Or(command.Long, command.Short)
 	fmt.Fprintf(command.OutOrStdout(), "%s\n\n%s", wrap(about), command.UsageString())
 }
@@ -53,20 +57,12 @@ func printUsage(command *cobra.Command) error {
 	if command.HasExample() {
 		fmt.Fprintf(&text, "\nExamples:\n%s\n", command.Example)
 	}
-	groups := command.Groups()
-	if !command.AllChildCommandsHaveGroup() {
-		title := "Commands:"
-		if len(groups) > 0 {
-			title = "Other commands:"
-		}
-		groups = append(groups[:len(groups):len(groups)], &cobra.Group{Title: title})
+	if command.HasAvailableSubCommands() {
+		text.WriteString("\nCommands:\n")
 	}
-	for _, group := range groups {
-		fmt.Fprintf(&text, "\n%s\n", group.Title)
-		for _, child := range command.Commands() {
-			if child.GroupID == group.ID && (child.IsAvailableCommand() || child.Name() == "help") {
-				fmt.Fprintf(&text, "  %-*s %s\n", child.NamePadding(), child.Name(), child.Short)
-			}
+	for _, child := range command.Commands() {
+		if child.IsAvailableCommand() {
+			fmt.Fprintf(&text, "  %-*s %s\n", child.NamePadding(), child.Name(), child.Short)
 		}
 	}
 	for _, section := range flags.Sections(command.LocalFlags()) {

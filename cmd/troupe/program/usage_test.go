@@ -1,6 +1,7 @@
 package program
 
 import (
+	"strings"
 	"testing"
 	"unicode/utf8"
 
@@ -39,5 +40,37 @@ func TestWrap(t *testing.T) {
 	want := "A paragraph that is longer than one line is filled up to the maximum length of a line, whatever its\nline breaks are.\n\nA list:\n  indented lines stay\n  as they are"
 	if got := wrap(long); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+// The first help fits on a screen of 24 lines, and `troupe help all` has each command once.
+func TestOverviewAndTopics(t *testing.T) {
+	help := func(args ...string) (*cobra.Command, string) {
+		var output strings.Builder
+		root := newRootCommand(args)
+		root.SetOut(&output)
+		root.SetArgs(args)
+		if err := root.Execute(); err != nil {
+			t.Fatal(err)
+		}
+		return root, output.String()
+	}
+	root, overview := help("--help")
+	if lines := strings.Count(overview, "\n"); lines > 22 {
+		t.Errorf("%d lines:\n%s", lines, overview)
+	}
+	for _, first := range firstCommands {
+		if found, _, _ := root.Find(strings.Fields(first[0])); found.CommandPath() != "troupe "+first[0] {
+			t.Errorf("troupe %s does not exist", first[0])
+		}
+	}
+	_, all := help("help", "all")
+	for _, command := range root.Commands() {
+		if count := strings.Count(all, "\n  "+command.Name()+" "); count != 1 && !command.Hidden {
+			t.Errorf("troupe %s is in %d topics", command.Name(), count)
+		}
+	}
+	if _, text := help("help", "app", "logs"); !strings.Contains(text, "troupe app logs") {
+		t.Errorf("troupe help app logs:\n%s", text)
 	}
 }
