@@ -191,7 +191,7 @@ func TestDrainWithMovesAndRebalance(t *testing.T) {
 	port := fmt.Sprint(settled(t, marathon, "/web", 2).Tasks[0].Ports[0])
 	expect(0, "", "app", "delete", "web")
 	startIn(t, master, ownPorts(t), "--hostname=localhost")
-	master.awaitAgents(3)
+	master.awaitAgents(2) // The first one is drained.
 	file := writeTemporary(t, []byte(`{"id": "mqtt", "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32, "requirePorts": true, "portDefinitions": [{"port": `+port+`}]}`))
 	expect(0, `to keep it on this host, add constraints: [["@hostname", "IS", "127.0.0.1"]]`, "apply", file)
 	expect(0, "note: /mqtt leaves the address 127.0.0.1:"+port, "drain", b)
