@@ -172,6 +172,7 @@ func (p *Project) Translate(existing Existing) error {
 	}
 	p.checkAddresses()
 	p.checkSharedNames()
+	p.checkGeneratedNames()
 	p.checkOtherProjects()
 	p.allowGPUAgents()
 	if len(p.mistakes) > 0 {

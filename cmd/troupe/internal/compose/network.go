@@ -13,6 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -137,6 +138,42 @@ func (p *Project) checkSharedNames() {
 		}
 	}
 }
+
+// checkGeneratedNames warns of values with a name that Docker generates for a container, such as shop-db-1. An alias would make it
+// resolve, but would also restart the services that earlier versions have deployed.
+func (p *Project) checkGeneratedNames() {
+	generated := map[string]string{} // the services, by name
+	for name, service := range p.model.Services {
+		generated["tasks."+strings.ToLower(name)] = name
+		for number := range max(service.GetScale(), 1) {
+			for _, separator := range []string{"-", "_"} {
+				generated[strings.ToLower(strings.Join([]string{p.model.Name, name, strconv.Itoa(number + 1)}, separator))] = name
+			}
+		}
+	}
+	for _, service := range p.model.Services {
+		for network := range service.Networks {
+			for _, name := range p.namesOf(service, network) {
+				delete(generated, strings.ToLower(name))
+			}
+		}
+	}
+	for _, name := range sortedKeys(p.model.Services) {
+		service := p.model.Services[name]
+		values := slices.Concat[[]string](service.Entrypoint, service.Command, cmp.Or(service.HealthCheck, &types.HealthCheckConfig{}).Test)
+		for _, variable := range sortedKeys(service.Environment) {
+			values = append(values, *cmp.Or(service.Environment[variable], new("")))
+		}
+		for _, word := range hostNames().FindAllString(strings.ToLower(strings.Join(values, " ")), -1) {
+			if target := generated[word]; target != "" {
+				p.warnOnce(fmt.Sprintf("%s: service %s uses the name %s, which only Docker resolves; write %s, or add it to the aliases of %[4]s",
+					p.place("services."+name), name, word, target))
+			}
+		}
+	}
+}
+
+var hostNames = pattern.Of(`[a-z0-9_.-]+`)
 
 // DescribeSharedNames continues the note for an existing app that isn't in the project, if it has names of a service.
 func (p *Project) DescribeSharedNames(id string) string {

@@ -16,7 +16,6 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // unsetVariable lists the variables of the image that the agent omits.
@@ -492,47 +491,6 @@ func (s *composeService) setStrategy() {
 		s.app["upgradeStrategy"] = object{"minimumHealthCapacity": math.Floor((1-share)*1000) / 1000, "maximumOverCapacity": 0}
 	case update.Parallelism != nil:
 		s.app["upgradeStrategy"] = object{"minimumHealthCapacity": 1, "maximumOverCapacity": math.Ceil(share*1000) / 1000}
-	}
-}
-
-// setExtension sets the fields of the app that x-troupe contains, such as autoscale. null removes a field. Labels and
-// variables are added to those of the service.
-func (s *composeService) setExtension() {
-	given, isSet := s.Extensions["x-troupe"]
-	fields, isObject := given.(object)
-	if _, renames := fields["id"]; isSet && !isObject || renames {
-		s.invalid("x-troupe", "expected fields of an app other than id, such as {priority: 10}")
-		return
-	}
-	isNull := func(_ string, value any) bool { return value == nil }
-	for name, value := range fields {
-		own, _ := s.app[name].(object)
-		if added, isMap := value.(object); isMap && own != nil && (name == "labels" || name == "env") {
-			maps.Copy(own, added)
-			maps.DeleteFunc(own, isNull)
-		} else {
-			s.app[name] = value
-		}
-	}
-	maps.DeleteFunc(s.app, isNull)
-}
-
-// setMembers completes a service whose extension has members. Their number replaces that of the replicas.
-func (s *composeService) setMembers() {
-	if s.app["members"] == nil {
-		return
-	}
-	if s.GetScale() > 1 {
-		s.invalid("x-troupe", "members replace replicas and scale; remove these")
-	} else if field(s.Extensions["x-troupe"], "instances") == nil && s.app["instances"] == 1 {
-		delete(s.app, "instances")
-	}
-	for _, volume := range listAt(s.container, "volumes") {
-		name, isNamed := field(volume, "persistent", "name").(string)
-		if folder := s.folders[appid.Under(s.Group, name)]; isNamed && folder != "" {
-			s.invalid("volumes", "each member starts with its own empty volume, which can't be filled from %s; put these files into the image, "+
-				"or mount each of them read-only", s.relative(folder))
-		}
 	}
 }
 

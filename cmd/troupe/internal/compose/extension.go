@@ -1,0 +1,91 @@
+package compose
+
+import (
+	"maps"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// This file converts x-troupe, which contains fields of the app and short forms for the most common ones.
+
+// setExtension sets the fields of the app that x-troupe contains, such as autoscale. null removes a field. Labels and
+// variables are added to those of the service.
+func (s *composeService) setExtension() {
+	given, isSet := s.Extensions["x-troupe"]
+	fields, isObject := given.(object)
+	if _, renames := fields["id"]; isSet && !isObject || renames {
+		s.invalid("x-troupe", "expected fields of an app other than id, such as {priority: 10}")
+		return
+	}
+	isNull := func(_ string, value any) bool { return value == nil }
+	for name, value := range fields {
+		own, _ := s.app[name].(object)
+		if added, isMap := value.(object); isMap && own != nil && (name == "labels" || name == "env") {
+			maps.Copy(own, added)
+			maps.DeleteFunc(own, isNull)
+		} else {
+			s.app[name] = value
+		}
+	}
+	maps.DeleteFunc(s.app, isNull)
+	s.expandShortForms()
+}
+
+// expandShortForms replaces domain, canaries, and a release that is a text.
+func (s *composeService) expandShortForms() {
+	if command, isText := s.app["release"].(string); isText {
+		s.app["release"] = object{"cmd": command}
+	}
+	if given := s.app["domain"]; given != nil {
+		list, isList := given.([]any)
+		if !isList {
+			list = []any{given}
+		}
+		var domains []string
+		for _, entry := range list {
+			domain, _ := entry.(string)
+			if domains = append(domains, domain); domain == "" {
+				s.invalid("x-troupe.domain", "expected a domain such as shop.example.com, or a list of them")
+			}
+		}
+		s.app["labels"] = with(s.app["labels"], marathon.DomainLabel, strings.Join(domains, ","))
+	}
+	if given := s.app["canaries"]; given != nil {
+		if count, isNumber := given.(int); !isNumber || count < 1 {
+			s.invalid("x-troupe.canaries", "expected the number of instances that get a new version first, such as 1")
+		}
+		s.app["upgradeStrategy"] = with(s.app["upgradeStrategy"], "canary", object{"instances": given})
+	}
+	delete(s.app, "domain")
+	delete(s.app, "canaries")
+}
+
+// with returns a copy of an object, which can be nil, with one more field.
+func with(fields any, name string, value any) object {
+	former, _ := fields.(object)
+	extended := object{}
+	maps.Copy(extended, former)
+	extended[name] = value
+	return extended
+}
+
+// setMembers completes a service whose extension has members. Their number replaces that of the replicas.
+func (s *composeService) setMembers() {
+	if s.app["members"] == nil {
+		return
+	}
+	if s.GetScale() > 1 {
+		s.invalid("x-troupe", "members replace replicas and scale; remove these")
+	} else if field(s.Extensions["x-troupe"], "instances") == nil && s.app["instances"] == 1 {
+		delete(s.app, "instances")
+	}
+	for _, volume := range listAt(s.container, "volumes") {
+		name, isNamed := field(volume, "persistent", "name").(string)
+		if folder := s.folders[appid.Under(s.Group, name)]; isNamed && folder != "" {
+			s.invalid("volumes", "each member starts with its own empty volume, which can't be filled from %s; put these files into the image, "+
+				"or mount each of them read-only", s.relative(folder))
+		}
+	}
+}
