@@ -272,6 +272,19 @@ func TestBuildAndDeploy(t *testing.T) {
 	c.run(0, "", "image push blog/web:1 --from=troupe.internal/shop/web")
 	c.run(1, "", "image push blog/web:1 --from=troupe.internal/shop/web --platform=linux/s390x", "not for linux/s390x")
 
+	c.run(0, "a secret", "secret set cron/token")
+	c.run(0, "", "app run cron/one --build=shop/src --cpus=0.1 --network=host --env=A=1 --env_secret=TOKEN=cron/token")
+	c.run(0, "", "app update cron/one --env_secret=LEVEL=cron/token")
+	c.run(0, "", "exec -i=false cron/one -- env", "A=1", "TOKEN=a secret", "LEVEL=a secret")
+	c.run(0, "", "app delete --group cron")
+	const addJob = "job add nightly --group=cron --schedule=@yearly --command=true --env_secret=TOKEN=cron/token "
+	c.run(0, "", addJob+"--image=troupe.internal/cron/one", "deployers of /cron can no longer push its image", "--network=troupe")
+	if output := c.run(0, "", addJob+"--build=shop/src --no_cache"); strings.Contains(output, "--network") || strings.Contains(output, "Using cache") {
+		t.Errorf("a built job uses the host's network, or the build its cache: %s", output)
+	}
+	c.run(0, "", "job list -o json", "troupe.internal/cron/nightly_job@sha256:", `"cron/token"`)
+	c.run(0, "", "job delete nightly")
+
 	c.write("shop/shop.yaml", builtShop)
 	stored := c.run(0, "", "image list -o name")
 	if output := c.run(0, "", "plan shop", "image troupe.internal/shop/report_job", "is built from shop/src", "3 to build, 2 to create"); strings.Contains(output, "failed") {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -18,9 +17,9 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -49,7 +48,7 @@ func (d definition) imageSlots() (all []imageSlot) {
 	case app:
 		add(field(d.fields, "container", "docker"), "image", "/container/docker", d.id)
 	case job:
-		add(d.fields["container"], "image", "/container", path.Join(groupOfJob(d.fields), compose.ValidName(d.id)+"_job"))
+		add(d.fields["container"], "image", "/container", jobs.Repository(d.fields))
 	case pod:
 		for i, container := range listAt(d.fields, "containers") { // IDs have no underscores, so no app has this repository.
 			add(field(container, "image"), "id", fmt.Sprintf("/containers(%d)/image", i), fmt.Sprint(d.id, "_", field(container, "name")))
@@ -140,6 +139,7 @@ type builder struct {
 	// always means that `build` takes precedence over the name of an image.
 	always   bool
 	platform string
+	noCache  *bool // nil for commands that can't build
 	// dryRun means that nothing is built. planned then lists the builds.
 	dryRun  bool
 	planned []change
@@ -148,6 +148,7 @@ type builder struct {
 func (b *builder) define(set *flags.Set) {
 	set.BoolVar(&b.always, "build", "also build the images that have both a name and the field build")
 	images.DefinePlatform(set, &b.platform)
+	b.noCache = images.DefineNoCache(set)
 }
 
 // pendingBuild is the build for one slot.
@@ -183,6 +184,7 @@ func (b *builder) take(all []definition) (builds []pendingBuild, wrong error) {
 			}
 			settings, err := parseBuild(one.source, value)
 			settings.Platform, settings.Environment = cmp.Or(b.platform, settings.Platform), one.buildEnvironment
+			settings.NoCache = b.noCache != nil && *b.noCache
 			all[i].buildContexts = append(all[i].buildContexts, realContext(settings))
 			pending := pendingBuild{slot, one, settings}
 			if err := cmp.Or(err, settings.Check(slot.repository)); err != nil {

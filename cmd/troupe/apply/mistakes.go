@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
@@ -22,21 +23,11 @@ func (d definition) likelyMistakes() (warnings []string) {
 	return warnings
 }
 
-// groupOfJob returns the group in the fields of a job, as Chronos determines it.
-func groupOfJob(fields map[string]any) string {
-	for _, variable := range listAt(fields, "environmentVariables") {
-		if value, _ := field(variable, "value").(string); field(variable, "name") == groupVariable {
-			return path.Clean("/" + value)
-		}
-	}
-	return "/"
-}
-
 // formerGroup returns the group from which the change takes a job; empty if there is none. The names of jobs are unique in
 // the whole cluster, so one file for two groups would otherwise replace the job of the first.
 func (c change) formerGroup() string {
-	former := groupOfJob(c.before)
-	if c.Kind != job || former == "/" || former == groupOfJob(c.definition.fields) || former == path.Clean("/"+rights.HiddenValue) {
+	former := jobs.GroupOf(c.before)
+	if c.Kind != job || former == "/" || former == jobs.GroupOf(c.definition.fields) || former == path.Clean("/"+rights.HiddenValue) {
 		return ""
 	}
 	return former
@@ -49,7 +40,7 @@ func refuseTakeovers(changes []change) error {
 		if former := c.formerGroup(); former != "" {
 			all = append(all, fmt.Errorf("%s belongs to the group %s, and the names of jobs are unique in the cluster. "+
 				"Put a variable into its name, such as `name: %s-${var.env}`, or use --force to move it to %s",
-				c.title(), cli.Printable(former), cli.Printable(c.ID), cli.Printable(groupOfJob(c.definition.fields))))
+				c.title(), cli.Printable(former), cli.Printable(c.ID), cli.Printable(jobs.GroupOf(c.definition.fields))))
 		}
 	}
 	if all == nil {

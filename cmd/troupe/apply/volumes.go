@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 )
 
@@ -143,7 +144,7 @@ func warnOfJobWriters(changes []change, declared []definition, stored map[string
 		if lacksCommand(after) && !lacksCommand(before) {
 			before = nil // Another program writes from now on.
 		}
-		for _, name := range sortedKeys(addedVolumes(definition{id: path.Join(groupOfJob(after), "job"), fields: after}, before)) {
+		for _, name := range sortedKeys(addedVolumes(definition{id: path.Join(jobs.GroupOf(after), "job"), fields: after}, before)) {
 			for _, id := range sortedKeys(others) {
 				switch shared, writes := document.WrittenVolumes(id, others[id])[name]; {
 				case !writes || shared:

@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/secretflag"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -59,7 +60,7 @@ type executeFlags struct {
 	app             *string
 	marathon        cli.Service
 	group, image    *string
-	secretVariables *[]string
+	secretVariables secretflag.Flag
 
 	upload upload
 }
@@ -125,7 +126,7 @@ the output and exits with the status of the command. The command gets standard i
 	flags.MessageVar(set, &f.taskGroup, "task_group", "TaskGroupInfo in JSON, or a file with it", "agent_id")
 	set.JSONFunc("env", "environment variables, as a JSON object", flags.Into(&f.environment, flags.Variables))
 	set.JSONFunc("labels", "labels of the task, as a JSON object", flags.Into(&f.labels, flags.Variables))
-	f.secretVariables = command.Flags().StringArray("env_secret", nil, "variable with the value of a secret: VARIABLE=NAME; repeatable")
+	f.secretVariables = secretflag.Define(set)
 	f.group = set.Text("group", "", "group to which the task belongs, such as /lab (default: the only group of a deployer)")
 	f.app = set.Text("app", "", "app of Marathon whose settings the command uses")
 	f.marathon = builtin.Marathon.DefineAddress(set)
@@ -463,12 +464,12 @@ func (f *executeFlags) commandTask() (*mesos.TaskInfo, error) {
 	for _, name := range slices.Sorted(maps.Keys(f.environment)) {
 		variables = append(variables, &mesos.Environment_Variable{Name: &name, Value: new(f.environment[name])})
 	}
-	for _, pair := range *f.secretVariables {
-		name, source, _ := strings.Cut(pair, "=")
-		if name == "" || source == "" {
-			return nil, fmt.Errorf("flag --env_secret=%s: expected VARIABLE=NAME, such as TOKEN=lab/token", pair)
-		}
-		variables = append(variables, &mesos.Environment_Variable{Name: &name, Type: mesos.Environment_Variable_SECRET.Enum(), Secret: secrets.Reference(secrets.Name(source))})
+	secretVariables, err := f.secretVariables.Read()
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range secretVariables {
+		variables = append(variables, &mesos.Environment_Variable{Name: &v.Name, Type: mesos.Environment_Variable_SECRET.Enum(), Secret: secrets.Reference(v.Secret)})
 	}
 	if variables != nil {
 		task.Command.Environment = &mesos.Environment{Variables: variables}

@@ -127,7 +127,7 @@ func newAppUpdateCommand() *cobra.Command {
 			return err
 		}
 		if len(app) == 1 {
-			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --image, --build, --volume, --network, --domain, --port or --health")}
+			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --env_secret, --image, --build, --volume, --network, --domain, --port or --health")}
 		}
 		if err := way.confirmFlags(command, given, id, app); err != nil {
 			return err

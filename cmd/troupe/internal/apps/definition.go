@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/secretflag"
 )
 
 // appFlags defines an app by a file, by flags, which take precedence, or by both.
@@ -21,6 +22,7 @@ type appFlags struct {
 	file    *string
 	values  map[string]any // by flag name
 	env     *[]string
+	secrets secretflag.Flag
 	image   *string
 	build   images.BuildFlags
 	volumes *[]string
@@ -44,6 +46,7 @@ func defineApp(set *flags.Set, instances uint32, cpus, mem float64) appFlags {
 		"cpus":      set.Float64("cpus", cpus, "CPUs per instance"),
 		"mem":       set.Float64("mem", mem, "memory per instance, in MB"),
 	}, env: set.FlagSet.StringArray("env", nil, "environment variable, NAME=VALUE; can be repeated"),
+		secrets: secretflag.Define(set),
 		domains: defineDomains(set),
 		network: defineNetwork(set), hasNetwork: new(bool),
 		image:   set.Text("image", "", "Docker image for the instances"),
@@ -78,7 +81,7 @@ func (f appFlags) read(command *cobra.Command, args []string, marathon marathonA
 		return "", nil, err
 	}
 	*f.hasNetwork = f.network.changed() || app["networks"] != nil
-	if err := f.addCurrent(command.Context(), app, marathon, append(kept, "networks", "labels")); err != nil {
+	if err := f.addCurrent(command.Context(), app, marathon, append(kept, "networks", "labels", "secrets")); err != nil {
 		return "", nil, err
 	}
 	if err := f.addParts(app); err != nil {
@@ -119,7 +122,8 @@ func (f appFlags) addImageDefaults(command *cobra.Command, app map[string]any, m
 func (f appFlags) addCurrent(ctx context.Context, app map[string]any, marathon marathonAddress, fields []string) error {
 	changed := map[string]bool{"env": len(*f.env) > 0, "container": *f.image != "" || *f.port != 0 || len(*f.volumes) > 0}
 	changed["networks"] = *f.port != 0 || f.network.changed()
-	changed["labels"] = f.domains.changed()
+	changed["labels"], changed["secrets"] = f.domains.changed(), f.set.Changed("env_secret")
+	changed["env"] = changed["env"] || changed["secrets"]
 	fields = slices.DeleteFunc(fields, func(name string) bool { return !changed[name] || app[name] != nil })
 	if len(fields) == 0 {
 		return nil
@@ -162,6 +166,9 @@ func (f appFlags) addParts(app map[string]any) error {
 			variables[name] = value
 		}
 	}
+	if err := f.addSecrets(app); err != nil {
+		return err
+	}
 	if *f.image != "" {
 		container := object(app, "container")
 		if container["type"] == nil {
@@ -189,4 +196,14 @@ func (f appFlags) addParts(app map[string]any) error {
 		app["healthChecks"] = []any{map[string]any{"protocol": "MESOS_HTTP", "path": *f.health, "portIndex": 0, "delaySeconds": 0, "intervalSeconds": 5}}
 	}
 	return nil
+}
+
+// addSecrets implements --env_secret. The entry in the app's secrets has the name of the variable.
+func (f appFlags) addSecrets(app map[string]any) error {
+	variables, err := f.secrets.Read()
+	for _, v := range variables {
+		object(app, "secrets")[v.Name] = map[string]any{"source": v.Secret}
+		object(app, "env")[v.Name] = map[string]any{"secret": v.Name}
+	}
+	return err
 }

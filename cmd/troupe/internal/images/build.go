@@ -37,6 +37,7 @@ type Build struct {
 	Dockerfile, DockerfileInline string
 	Target, Platform             string
 	Args                         map[string]string
+	NoCache                      bool
 	// Options are further flags.
 	Options []string
 	// Environment contains additional variables for the secrets in Options, as NAME=VALUE.
@@ -217,11 +218,17 @@ func DefinePlatform(set *flags.Set, platform *string) {
 	})
 }
 
+// DefineNoCache defines the flag --no_cache.
+func DefineNoCache(set *flags.Set) *bool {
+	return set.Bool("no_cache", false, "build all steps again, instead of using the cache of Docker or Podman")
+}
+
 // BuildFlags are the flags of a command that can build one image.
 type BuildFlags struct {
 	set                           *flags.Set
 	context, dockerfile, platform *string
 	args                          *[]string
+	noCache                       *bool
 }
 
 // DefineBuild defines --build and its settings.
@@ -232,6 +239,7 @@ func DefineBuild(set *flags.Set) BuildFlags {
 		context:    set.Path("build", "", "folder to build the image from, with Docker or Podman on this computer"),
 		dockerfile: set.Path("dockerfile", "", "path of the Dockerfile, relative to the folder of --build"),
 		args:       set.FlagSet.StringArray("build_arg", nil, "value for an ARG of the Dockerfile, NAME=VALUE; can be repeated"),
+		noCache:    DefineNoCache(set),
 	}
 	DefinePlatform(set, f.platform)
 	return f
@@ -245,10 +253,12 @@ func (f BuildFlags) Read(repository string) (*Build, error) {
 		return nil, cli.UsageError{Err: errors.New("flag --build: expected the folder with the Dockerfile")}
 	case *f.dockerfile != "" || len(*f.args) > 0:
 		return nil, cli.UsageError{Err: errors.New("flags --dockerfile and --build_arg require --build")}
+	case *f.noCache:
+		return nil, cli.UsageError{Err: errors.New("flag --no_cache requires --build")}
 	default:
 		return nil, nil
 	}
-	b := &Build{Context: *f.context, Dockerfile: *f.dockerfile, Platform: *f.platform, Args: map[string]string{}}
+	b := &Build{NoCache: *f.noCache, Context: *f.context, Dockerfile: *f.dockerfile, Platform: *f.platform, Args: map[string]string{}}
 	for _, arg := range *f.args {
 		name, value, found := strings.Cut(arg, "=")
 		if !found || name == "" {

@@ -56,6 +56,9 @@ func (e engine) build(ctx context.Context, b Build, log io.Writer, tags ...strin
 			args = append(args, flag[0]+flag[1])
 		}
 	}
+	if b.NoCache {
+		args = append(args, "--no-cache")
+	}
 	for _, name := range slices.Sorted(maps.Keys(b.Args)) {
 		args = append(args, "--build-arg="+name+"="+b.Args[name])
 	}

@@ -14,7 +14,9 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/tasklogs"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/logsearch"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/secretflag"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -119,7 +121,7 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 		"retries":          set.Uint("retries", 2, "number of retries after a failure"),
 		"runAsUser":        set.Text("user", "", "user to run the command as"),
 	}
-	network := defineNetwork(set)
+	network, secrets, build := defineNetwork(set), secretflag.Define(set), images.DefineBuild(set)
 	named := map[string]string{"scheduleTimeZone": "zone", "runAsUser": "user"}
 	command.RunE = func(command *cobra.Command, args []string) error {
 		job := map[string]any{}
@@ -144,7 +146,7 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 		if *group != "" {
 			setGroup(job, *group)
 		}
-		if err := addContainer(job, *image, *volumes); err != nil {
+		if err := cmp.Or(addSecrets(job, secrets), addContainer(job, *image, *volumes)); err != nil {
 			return cli.UsageError{Err: err}
 		}
 		kind := "iso8601"
@@ -158,17 +160,27 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 		case job["schedule"] == nil:
 			return cli.UsageError{Err: errors.New("flag --schedule or --after is required")}
 		}
-		if err := network.apply(command.Context(), job, *group, way.chronosAddress); err != nil {
+		built, err := way.buildImage(command, build, job)
+		if err != nil {
+			return err
+		}
+		if err := network.apply(command.Context(), job, *group, built != nil, way.chronosAddress); err != nil {
 			return err
 		}
 		if _, err := way.send(command.Context(), "POST", kind, job); err != nil {
 			return cli.ForScripts(err)
+		}
+		if built != nil {
+			if err := built.MoveTag(command.Context()); err != nil {
+				return err
+			}
 		}
 		name := fmt.Sprint(job["name"])
 		added, err := way.job(command.Context(), name)
 		if err != nil {
 			return way.report(command, name, "added") // The Chronos of another program doesn't show the next run.
 		}
+		noteHostNetwork(command.ErrOrStderr(), added.Job)
 		return way.report(command, name, strings.TrimPrefix(strings.TrimSuffix(nextRun(added), "."), "It "))
 	}
 	return command
@@ -176,12 +188,25 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 
 // setGroup replaces the variable that has the group of a job.
 func setGroup(job map[string]any, group string) {
+	setVariable(job, map[string]any{"name": pb.GroupVariable, "value": appid.Absolute(group)})
+}
+
+// addSecrets implements --env_secret.
+func addSecrets(job map[string]any, flag secretflag.Flag) error {
+	variables, err := flag.Read()
+	for _, v := range variables {
+		setVariable(job, map[string]any{"name": v.Name, "secret": v.Secret})
+	}
+	return err
+}
+
+// setVariable adds a variable to a job, or replaces the one with its name.
+func setVariable(job, variable map[string]any) {
 	variables, _ := job["environmentVariables"].([]any)
-	variables = slices.DeleteFunc(variables, func(variable any) bool {
-		fields, _ := variable.(map[string]any)
-		return fields["name"] == pb.GroupVariable
-	})
-	job["environmentVariables"] = append(variables, map[string]any{"name": pb.GroupVariable, "value": appid.Absolute(group)})
+	job["environmentVariables"] = append(slices.DeleteFunc(variables, func(other any) bool {
+		fields, _ := other.(map[string]any)
+		return fields["name"] == variable["name"]
+	}), variable)
 }
 
 func newLogsCommand() *cobra.Command {

@@ -3,10 +3,13 @@ package jobs
 import (
 	"context"
 	"fmt"
+	"io"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	pb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/routing"
 )
@@ -33,13 +36,22 @@ func (p chronosAddress) confines(ctx context.Context, job map[string]any, group 
 	return err == nil && existing.Job.GetConfined()
 }
 
-// apply also chooses a network for the image of a confined job, which can't use that of the host.
-func (f networkFlags) apply(ctx context.Context, job map[string]any, group string, way chronosAddress) error {
+// noteHostNetwork reports that a job keeps the deployers of its group from pushing its image.
+func noteHostNetwork(out io.Writer, job *pb.Job) {
+	container := job.GetContainer()
+	if network := container.GetNetwork(); images.IsPushed(container.GetImage()) && job.Group() != "/" && (network == "" || network == "HOST") {
+		fmt.Fprintf(out, "note: the job uses the network of its host, so the deployers of %s can no longer push its image; to avoid that, add --network=%s\n",
+			cli.Printable(job.Group()), routing.Name)
+	}
+}
+
+// apply also chooses a network for a built image, and for that of a confined job, which can't use the network of the host.
+func (f networkFlags) apply(ctx context.Context, job map[string]any, group string, isBuilt bool, way chronosAddress) error {
 	chronos := way.configured
 	container, _ := job["container"].(map[string]any)
 	switch {
 	case *f.name == "" && *f.groups == "":
-		if container["image"] == nil || container["network"] != nil || group == "" || !way.confines(ctx, job, group) {
+		if container["image"] == nil || container["network"] != nil || !isBuilt && (group == "" || !way.confines(ctx, job, group)) {
 			return nil
 		}
 		if preflight.CheckNetwork(ctx, chronos) != nil {
