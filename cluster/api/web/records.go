@@ -22,7 +22,9 @@ const ApplicationRecordIO MediaType = "application/recordio"
 // Long disables the timeouts for requests whose duration the client determines.
 func Long(w http.ResponseWriter, r *http.Request) {
 	transport.Subscribed(r.Context())
-	http.NewResponseController(w).SetReadDeadline(time.Time{})
+	control := http.NewResponseController(w)
+	control.SetReadDeadline(time.Time{})
+	control.SetWriteDeadline(time.Time{}) // The transport still closes the connection of a client that stops reading.
 }
 
 // ReadRecords returns a function that reads the messages in a request's body one by one. ok is false if the body is a

@@ -206,8 +206,7 @@ func (w *Worker) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 		return
 	}
 	web.Long(out, r)
-	http.NewResponseController(out).SetWriteDeadline(time.Time{}) // A pass can take hours, and the target's disk can delay its reads.
-	defer transport.AllowPauses(r.Context())()
+	defer transport.AllowPauses(r.Context())() // The target's disk can delay its reads.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.Context(), cancel)()
