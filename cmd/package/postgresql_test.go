@@ -45,6 +45,7 @@ func TestPostgreSQLWithPatroni(t *testing.T) {
 	d.step("replace its members", func() { d.replace(lost) })
 	d.step("switch all hosts off and on", d.failPower)
 	d.step("restore from the kit on new hosts", d.restoreFromKit)
+	d.step("return the set to a snapshot", d.restoreSet)
 }
 
 // patroniImage stands for the result of the Dockerfile, which needs a mirror of Debian. .ci/setup reads its packages.
@@ -61,6 +62,8 @@ func patroniImage(t *testing.T) v1.Image {
 type database struct {
 	*site
 	ledger *ledger
+	// saved is the time before the snapshots.
+	saved time.Time
 }
 
 // step runs a part of the test. Afterwards, the primary must have a synchronous standby and all acknowledged rows. It returns the longest
@@ -270,7 +273,7 @@ func (d *database) failPower() {
 }
 
 func (d *database) restoreFromKit() {
-	saved := time.Now()
+	d.saved = time.Now()
 	d.t.Log(d.hosts[0].MustRun(asUser("sudo troupe snapshot setup --to=" + repository + " --kit=recovery.kit")))
 	kit := d.hosts[0].MustRun("cat /home/eve/recovery.kit")
 	for _, h := range d.hosts {
@@ -278,9 +281,19 @@ func (d *database) restoreFromKit() {
 	}
 	d.hosts = nil
 	d.installCluster()
-	d.ledger.forget(saved)
+	d.ledger.forget(d.saved)
 	d.hosts[0].MustRun(asUser("cat > recovery.kit <<'END'\n" + kit + "END"))
 	d.t.Log(d.hosts[0].enter("snapshots", "sudo troupe restore --kit=recovery.kit"))
+}
+
+func (d *database) restoreSet() {
+	d.query("CREATE TABLE later ()")
+	d.t.Log(d.hosts[0].enter("members", "troupe snapshot list shop/db-0"))
+	d.t.Log(d.hosts[0].enter("members", "troupe volume restore shop/db-0 --snapshot=latest --whole_set"))
+	d.ledger.forget(d.saved)
+	if found := d.query("SELECT count(*) FROM pg_tables WHERE tablename = 'later'"); found != "0\n" {
+		d.t.Errorf("the database still has the table that was created after the snapshot: %s", found)
+	}
 }
 
 // The single instance of docs/volumes.md gets a new major version, and can return to the former one.
