@@ -46,7 +46,7 @@ func (g *Guest) Outcome() *local.FrameworkFinished { return g.outcome }
 // newScheduler. The store has latency, and fails like a disk. A caller that crashes the node must also restart it: Run
 // only ends its own faults. A framework that belongs to a group (framework.SetGroup) is confined, like that of a deployer.
 //
-// The default for the User in info is root. Run fails with the master's reason if the framework can't subscribe. The cluster gets
+// The default for the User in info is root. Run fails with the master's reason if it refuses the first subscription. The cluster gets
 // Marathon when the framework asks for a volume.
 func (c *Cluster) AddFramework(info *mesos.FrameworkInfo, newScheduler func() framework.Scheduler) *Guest {
 	info = guestInfo(info)
@@ -169,28 +169,15 @@ type guestWatch struct {
 
 type watchedGuest struct {
 	name string
-	// refusal is the master's reason, until a subscription succeeds.
-	refusal string
-	// wasSubscribed and wasTornDown refer to all lives.
-	wasSubscribed, wasTornDown bool
-}
-
-func (g *watchedGuest) refused() error {
-	return fmt.Errorf("the master refuses the subscription of the framework %s: %s", g.name, g.refusal)
+	// wasSubscribed refers to all lives. Later refusals can be due to faults, and end only the framework.
+	wasSubscribed bool
 }
 
 // Err implements simulation.Checker.
 func (w *guestWatch) Err() error { return w.err }
 
 // Finish implements simulation.Checker.
-func (w *guestWatch) Finish(time.Time) error {
-	for g := range w.byAddress.Values() {
-		if g.refusal != "" && !g.wasTornDown {
-			return fmt.Errorf("%w; to return after a disconnection, it needs a longer FailoverTimeout, or must implement framework.Outliving", g.refused())
-		}
-	}
-	return nil
-}
+func (w *guestWatch) Finish(time.Time) error { return nil }
 
 // Record implements actors.Recorder.
 func (w *guestWatch) Record(life actors.Life) actors.Tape {
@@ -203,42 +190,33 @@ func (w *guestWatch) Record(life actors.Life) actors.Tape {
 // guestTape follows one life of a guest.
 type guestTape struct {
 	actors.Silence
-	watch      *guestWatch
-	guest      *watchedGuest
-	subscribed bool
+	watch *guestWatch
+	guest *watchedGuest
 }
 
 // Received implements actors.Tape.
 func (t *guestTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg actors.Message) {
-	g := t.guest
+	g, refusal := t.guest, ""
 	switch msg := msg.(type) {
 	case *schedulerv1.Event:
-		if msg.Subscribed != nil {
-			t.subscribed, g.wasSubscribed, g.refusal = true, true, ""
-		} else if msg.Error != nil && !t.subscribed {
-			g.refusal = msg.Error.GetMessage()
-		}
+		g.wasSubscribed, refusal = g.wasSubscribed || msg.Subscribed != nil, msg.Error.GetMessage()
 	case *wire.SchedulerCallRefused:
 		if msg.GetType() == schedulerv1.Call_SUBSCRIBE && msg.GetStatus() != http.StatusServiceUnavailable {
-			g.refusal = msg.GetMessage()
+			refusal = msg.GetMessage()
 		}
 	}
-	if g.refusal != "" && !g.wasSubscribed && t.watch.err == nil { // No fault explains this.
-		t.watch.err = g.refused()
+	if refusal != "" && !g.wasSubscribed && t.watch.err == nil {
+		t.watch.err = fmt.Errorf("the master refuses the subscription of the framework %s: %s", g.name, refusal)
 	}
 }
 
 // Sent implements actors.Tape.
 func (t *guestTape) Sent(_ actors.PID, msg actors.Message) {
-	switch msg := msg.(type) {
-	case *schedulerv1.Call:
-		t.guest.wasTornDown = t.guest.wasTornDown || msg.GetType() == schedulerv1.Call_TEARDOWN
-	case *wire.PublishReferences:
-		for _, group := range msg.Groups {
-			for _, definition := range group.GetDefinitions() {
-				if c := t.watch.cluster; slices.ContainsFunc(definition.GetVolumes(), func(v *references.Volume) bool { return v.GetCreate() != nil }) {
-					c.World.After(0, c.requireMarathon)
-				}
+	published, _ := msg.(*wire.PublishReferences)
+	for _, group := range published.GetGroups() {
+		for _, definition := range group.GetDefinitions() {
+			if c := t.watch.cluster; slices.ContainsFunc(definition.GetVolumes(), func(v *references.Volume) bool { return v.GetCreate() != nil }) {
+				c.World.After(0, c.requireMarathon)
 			}
 		}
 	}

@@ -134,21 +134,32 @@ func (l *lifeOf) Record(life actors.Life) actors.Tape {
 // A run in which a framework can't subscribe fails with the reason.
 func TestRefusedSubscription(t *testing.T) {
 	for want, info := range map[string]*mesos.FrameworkInfo{
-		"incomplete FrameworkInfo":              {},
-		"can have only the role lab":            framework.SetGroup(&mesos.FrameworkInfo{Name: new("mine"), Role: new("shop")}, "/lab"),
-		"the name 'chronos' is reserved":        framework.SetGroup(&mesos.FrameworkInfo{Name: new("chronos")}, "/lab"),
-		"Framework has been removed; to return": {Name: new("mine")},
+		"incomplete FrameworkInfo":       {},
+		"can have only the role lab":     framework.SetGroup(&mesos.FrameworkInfo{Name: new("mine"), Role: new("shop")}, "/lab"),
+		"the name 'chronos' is reserved": framework.SetGroup(&mesos.FrameworkInfo{Name: new("chronos")}, "/lab"),
 	} {
 		c, err := cluster.New(cluster.Options{Seed: 1, Masters: 1, Agents: 1, Storm: 3 * time.Minute, Recorders: []actors.Recorder{checks.New()}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		mine := c.AddFramework(info, func() framework.Scheduler { return batch.New([]string{"sleep 900"}, "cpus:1;mem:32", 1) })
-		c.World.After(time.Minute, mine.Crash)
-		c.World.After(2*time.Minute, mine.Restart)
+		c.AddFramework(info, func() framework.Scheduler { return batch.New([]string{"sleep 900"}, "cpus:1;mem:32", 1) })
 		if err := c.Run(t.Context(), nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
+	}
+}
+
+// A framework that returns after its failover timeout has the reason in its outcome, and the run succeeds.
+func TestRemovedFramework(t *testing.T) {
+	c, err := cluster.New(cluster.Options{Seed: 1, Masters: 1, Agents: 1, Storm: 3 * time.Minute, Recorders: []actors.Recorder{checks.New()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	mine := c.AddFramework(&mesos.FrameworkInfo{Name: new("mine")}, func() framework.Scheduler { return batch.New([]string{"sleep 900"}, "cpus:1;mem:32", 1) })
+	c.World.After(time.Minute, mine.Crash)
+	c.World.After(2*time.Minute, mine.Restart)
+	if err := c.Run(t.Context(), nil); err != nil || !strings.Contains(mine.Outcome().GetMessage(), "Framework has been removed") {
+		t.Errorf("got %v, and the outcome %v", err, mine.Outcome())
 	}
 }
 
