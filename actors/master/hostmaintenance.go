@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/image"
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
@@ -59,6 +60,7 @@ func (m *Master) beginHostMaintenance(ctx actors.Context, msg *local.HandleHostM
 		names[host.Name] = true
 		begun.Hosts = append(begun.Hosts, &local.MaintainedHost{Name: host.Name, AgentId: host.AgentId})
 	}
+	removed := ordered.First(begun.Hosts, func(host *local.MaintainedHost) bool { return m.gone.Has(host.AgentId) })
 	switch {
 	case wanted.Action < local.HostMaintenance_UPGRADE || wanted.Action > local.HostMaintenance_REMOVE:
 		return maintenanceOutcome(local.HostMaintenanceDecided_INVALID, "expected the action UPGRADE, REBOOT or REMOVE")
@@ -66,6 +68,8 @@ func (m *Master) beginHostMaintenance(ctx actors.Context, msg *local.HandleHostM
 		return maintenanceOutcome(local.HostMaintenanceDecided_INVALID, "expected at least one host, each with its own name")
 	case proto.Size(begun) > largestInfo/2:
 		return maintenanceOutcome(local.HostMaintenanceDecided_INVALID, "the list of hosts exceeds %d bytes; name fewer hosts", largestInfo/2)
+	case ongoing == nil && removed != nil && wanted.Action != local.HostMaintenance_REMOVE:
+		return maintenanceOutcome(local.HostMaintenanceDecided_INVALID, "%s has left the cluster; repeat the command without it", removed.Name)
 	case ongoing == nil && msg.Outdated != "":
 		return maintenanceOutcome(local.HostMaintenanceDecided_OUTDATED, "%s", msg.Outdated)
 	case ongoing == nil:
