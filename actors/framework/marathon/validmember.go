@@ -94,8 +94,23 @@ func (m *Marathon) checkMembers(p *problems, c change) {
 	case c.before != nil && max(before-after, after-before) > 1:
 		p.add("/members", "can change only by one at a time, because the database must be informed of each member; %s has %d, so expected %d or %d, not %d",
 			c.id, before, max(before-1, 1), before+1, after)
+	case after < before && instances > 0 && m.apps.Get(c.id) != nil:
+		m.checkRemovedMember(p, c.id, after)
 	default:
 		m.checkMemberHosts(p, c)
+	}
+}
+
+// checkRemovedMember rejects the removal of a healthy member while one that stays is missing. The limit of the smaller set wouldn't
+// protect it.
+func (m *Marathon) checkRemovedMember(p *problems, id string, removed int32) {
+	healthy := healthyMembers(m.apps.Get(id))
+	for number := range removed {
+		if slices.Contains(healthy, removed) && !slices.Contains(healthy, number) {
+			p.add("/members", "%s isn't healthy, so the database may fail without %s; repair or replace it first, or stop the app",
+				memberName(id, number), memberName(id, removed))
+			return
+		}
 	}
 }
 

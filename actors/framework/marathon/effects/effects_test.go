@@ -95,6 +95,7 @@ func TestFormerApps(t *testing.T) {
 		"no volume":             {[]*pb.App{db}, app(t, "/pg", "store", ""), "starts without the data of /db, because it lacks the volume /db", ""},
 		"unrelated":             {[]*pb.App{db}, app(t, "/web", "web", ""), "", ""},
 		"host name":             {[]*pb.App{db}, app(t, "/pg", "other", bridge, "db:/data"), "gets another host name than /db", ""},
+		"members":               {[]*pb.App{app(t, "/db", "store", `"members": 3,`, "db:/data")}, app(t, "/pg", "other", `"members": 3,`, "db:/data"), "replaces all members of /db", ""},
 		"network of the host":   {[]*pb.App{db}, app(t, "/pg", "other", "", "db:/data"), "", ""},
 		"path of the host":      {[]*pb.App{files}, app(t, "/pg", "store:2", "", "/srv/db/:/data"), "writes to /srv/db at the same time as /db", "writes to /srv/db at"},
 		"reader of such a path": {[]*pb.App{files}, app(t, "/pg", "store", "", "/srv/db:/data:RO"), "", ""},

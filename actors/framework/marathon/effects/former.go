@@ -66,7 +66,12 @@ func takeoverWarnings(created *pb.App, formers []former) (warnings []*pb.VolumeE
 				warnings = append(warnings, warning(at, "writes to "+at+" at the same time as "+f.Id+"; if that is its former name, delete that app first"))
 			}
 		}
-		if taken := commonVolume(created, f.app); f.removed && taken != "" && hasStableHostname(f.app) && hasStableHostname(created) && !setsHostname(created) {
+		switch taken := commonVolume(created, f.app); {
+		case !f.removed || taken == "":
+		case f.app.GetMembers() > 0:
+			warnings = append(warnings, warning(taken, "replaces all members of "+f.Id+" at once, under other names; a database that stores the names "+
+				"of its members, as Patroni and etcd do, then stays down. Keep the former name"))
+		case hasStableHostname(f.app) && hasStableHostname(created) && !setsHostname(created):
 			warnings = append(warnings, warning(taken, fmt.Sprintf("gets another host name than %s; if it finds its files by that name, "+
 				"as RabbitMQ does, set hostname to the output of `troupe exec %[1]s -- hostname`", f.Id)))
 		}
