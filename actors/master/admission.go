@@ -1,6 +1,7 @@
 package master
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -152,23 +153,32 @@ func (acc *acceptance) checkExposure(info *mesos.TaskInfo) error {
 	if !acc.framework.isConfined() {
 		return nil
 	}
-	names := acc.volumeNames(info)
 	var writes []exposure.Change
-	for _, volume := range info.GetContainer().GetVolumes() {
-		if mount, isMount := namedvolume.MountOf(volume); isMount && volume.GetMode() != mesos.Volume_RO {
-			writes = append(writes, exposure.Change{Input: exposure.Input{Kind: exposure.Volume, Name: names[mount.ID]}})
-		}
+	for _, name := range acc.writtenVolumes(info) {
+		writes = append(writes, exposure.Change{Input: exposure.Input{Kind: exposure.Volume, Name: name}})
 	}
 	if len(writes) == 0 {
 		return nil
 	}
 	var workloads []exposure.Workload
+	names := acc.volumeNames(info)
 	for _, t := range acc.agent.tasks.list {
 		if !t.proto.GetState().IsTerminal() {
 			workloads = append(workloads, exposure.OfTask("task "+t.proto.TaskId.GetValue(), t.proto, names))
 		}
 	}
 	return exposure.Check(writes, workloads)
+}
+
+// writtenVolumes returns the names of the volumes that a task mounts as writable.
+func (acc *acceptance) writtenVolumes(info *mesos.TaskInfo) (written []string) {
+	names := acc.volumeNames(info)
+	for _, volume := range info.GetContainer().GetVolumes() {
+		if mount, isMount := namedvolume.MountOf(volume); isMount && volume.GetMode() != mesos.Volume_RO {
+			written = append(written, names[mount.ID])
+		}
+	}
+	return written
 }
 
 // volumeNames returns the names of the agent's volumes by their persistence IDs, if a task mounts any.
@@ -206,7 +216,7 @@ func (acc *acceptance) resolveVolumes(info *mesos.TaskInfo) error {
 		info.Container = proto.CloneOf(info.Container)
 		info.Container.Volumes[i] = volumes.MountAt(found).At(volume.GetContainerPath(), volume.GetMode() == mesos.Volume_RO)
 	}
-	return acc.checkExposure(info)
+	return cmp.Or(acc.checkExposure(info), acc.checkOwners(info))
 }
 
 // limitByQuota lowers the memory limit of a confined task to the limit in the quota of its role. The quota counts only

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -74,7 +75,13 @@ func (m *Master) checkVolumeRequests(f *framework, changes []*references.Group) 
 		}
 		names[volume.Name] = true
 	}
-	if len(names) == 0 || !f.isConfined() {
+	if len(names) == 0 {
+		return nil
+	}
+	if name, owner := m.otherRequester(f, names); owner != nil {
+		return errOwned(name, owner)
+	}
+	if !f.isConfined() {
 		return nil
 	}
 	count := len(names)
@@ -85,6 +92,41 @@ func (m *Master) checkVolumeRequests(f *framework, changes []*references.Group) 
 	}
 	if count > maxVolumeRequests {
 		return fmt.Errorf("the confined frameworks of the top-level group would ask for %d volumes, over the limit of %d; remove some definitions", count, maxVolumeRequests)
+	}
+	return nil
+}
+
+// otherRequester returns one of some names that a framework other than f asks for, and that framework; nil if there is none.
+func (m *Master) otherRequester(f *framework, names map[string]bool) (string, *framework) {
+	for _, other := range m.frameworks.All() {
+		if other == f || m.createsVolumes(other) {
+			continue
+		}
+		for _, volume := range volumesIn(other.references.groups.Values()) {
+			if volume.GetCreate() != nil && names[volume.Name] {
+				return volume.Name, other
+			}
+		}
+	}
+	return "", nil
+}
+
+func errOwned(name string, owner *framework) error {
+	return fmt.Errorf("volume %s belongs to the framework %s; choose another name, or end that framework and its tasks with `troupe teardown %[2]s`", name, owner.id)
+}
+
+// checkOwners keeps a task from writing to a volume that was created for another framework, whose own task may be between two lives.
+// Marathon refuses such definitions instead. The task's volumes must be resolved.
+func (acc *acceptance) checkOwners(info *mesos.TaskInfo) error {
+	if acc.m.createsVolumes(acc.framework) {
+		return nil
+	}
+	for _, name := range acc.writtenVolumes(info) {
+		if _, owner := acc.m.otherRequester(acc.framework, map[string]bool{name: true}); owner != nil {
+			if problem, isHandled := acc.m.requestProblems()[name]; isHandled && problem == "" {
+				return errOwned(name, owner)
+			}
+		}
 	}
 	return nil
 }
@@ -119,19 +161,15 @@ func (m *Master) volumeRequests() []*wire.VolumeRequest {
 	return slices.Collect(requests.Values())
 }
 
-// locateVolumesFor is like locateVolumes. A volume that the framework asks for has no location until it has a single writer.
-func (m *Master) locateVolumesFor(f *framework, claims []*wire.VolumeClaim) []*wire.VolumeLocation {
-	locations, requested := m.locateVolumes(claims), f.requestedVolumes()
-	if len(requested) == 0 {
-		return locations
-	}
+// requestProblems returns Marathon's reasons for unmet requests, by volume. An empty text stands for a request that is met.
+func (m *Master) requestProblems() map[string]string {
 	var manager *framework
 	for _, other := range m.frameworks.All() {
 		if other.volumes != nil && m.createsVolumes(other) && (manager == nil || other.connected()) {
 			manager = other
 		}
 	}
-	problems := map[string]string{} // An empty text stands for a request that is met.
+	problems := map[string]string{}
 	if manager != nil {
 		for _, wanted := range manager.volumes.managed.GetWanted() {
 			if wanted.SingleWriter {
@@ -142,6 +180,21 @@ func (m *Master) locateVolumesFor(f *framework, claims []*wire.VolumeClaim) []*w
 			problems[unmet.Name] = unmet.Problem
 		}
 	}
+	return problems
+}
+
+// locateVolumesFor is like locateVolumes. A volume that the framework asks for has no location until it has a single writer.
+func (m *Master) locateVolumesFor(f *framework, claims []*wire.VolumeClaim) []*wire.VolumeLocation {
+	locations, requested := m.locateVolumes(claims), f.requestedVolumes()
+	for i, location := range locations {
+		if rejection := f.references.rejection; rejection != "" && location.Problem != "" { // They may have asked for the volume.
+			locations[i] = &wire.VolumeLocation{Name: location.Name, Problem: "the master has rejected the framework's references: " + rejection}
+		}
+	}
+	if len(requested) == 0 {
+		return locations
+	}
+	problems := m.requestProblems()
 	for i, location := range locations {
 		problem, isHandled := problems[location.Name]
 		if !isHandled {

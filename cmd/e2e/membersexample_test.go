@@ -93,7 +93,7 @@ func TestMembersExample(t *testing.T) {
 		}
 		return "--task=" + string(text)
 	}
-	if got := c.troupe(t, ann, "execute", task("writer", "db-2")); got.status == 0 || !strings.Contains(got.stdout+got.stderr, "single writer") {
+	if got := c.troupe(t, ann, "execute", task("writer", "db-2")); got.status == 0 || !strings.Contains(got.stdout+got.stderr, "belongs to the framework") {
 		t.Errorf("a second writer: %v", got)
 	}
 	c.must(t, ann, "execute", "--detach", task("reader", "db-2:ro"))

@@ -152,11 +152,16 @@ func (m *Marathon) suitsRequest(g *pb.VolumeRecord, offer *mesos.Offer) bool {
 	})
 }
 
+// ownerOf returns the ID of the framework that asks for a generation, which can be nil; empty if there is none.
+func (m *Marathon) ownerOf(g *pb.VolumeRecord) string {
+	return ifText(g.GetRequested() && g.State == pb.VolumeRecord_CURRENT, m.volumes.requests.Get(g.GetName()).msg.GetFrameworkId())
+}
+
 // refuseRequested returns an error if a framework asks for a generation. It would get an empty volume after a deletion.
 func (m *Marathon) refuseRequested(g *pb.VolumeRecord) *pb.Refused {
-	if request := m.volumes.requests.Get(g.Name).msg; request != nil && g.Requested && g.State == pb.VolumeRecord_CURRENT {
+	if owner := m.ownerOf(g); owner != "" {
 		return refuse(conflict, "Volume %s is in use by the framework %s; remove the volume from its definitions first, or end it and its tasks with "+
-			"`troupe teardown %[2]s`", g.Name, request.FrameworkId)
+			"`troupe teardown %[2]s`", g.Name, owner)
 	}
 	return nil
 }

@@ -103,6 +103,13 @@ func (m *Marathon) checkSingleWriters(p *problems, changes []change) {
 				p.add(fmt.Sprintf("/container/volumes(%d)/persistent/name", mount.Index),
 					"the volume %s allows a single writer, and %s also writes to it; give one of the two apps the mode RO, or delete it first", mount.Name, other.GetId())
 			}
+			if _, wrote := appdata.MountOf(c.before, mount.Name); !wrote && m.rights().Level(appid.Parent(mount.Name)) >= rights.Deployer {
+				if owner := m.ownerOf(m.volumes.Current(mount.Name)); owner != "" {
+					p.at = c.at
+					p.add(fmt.Sprintf("/container/volumes(%d)/persistent/name", mount.Index),
+						"the volume %s belongs to the framework %s; use the mode RO, or choose another name", mount.Name, owner)
+				}
+			}
 			requested[mount.Name] = append(requested[mount.Name], c.after)
 		}
 	}
