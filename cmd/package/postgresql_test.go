@@ -45,7 +45,7 @@ func TestPostgreSQLWithPatroni(t *testing.T) {
 	d.step("replace its members", func() { d.replace(lost) })
 	d.step("switch all hosts off and on", d.failPower)
 	d.step("restore from the kit on new hosts", d.restoreFromKit)
-	d.step("return the set to a snapshot", d.restoreSet)
+	d.step("return the set to a snapshot, and undo that", d.restoreSet)
 }
 
 // patroniImage stands for the result of the Dockerfile, which needs a mirror of Debian. .ci/setup reads its packages.
@@ -288,12 +288,31 @@ func (d *database) restoreFromKit() {
 
 func (d *database) restoreSet() {
 	d.query("CREATE TABLE later ()")
+	var volumes []struct {
+		ID, Name, Host string
+		Generation     int
+	}
+	if err := json.Unmarshal([]byte(d.hosts[0].MustRun("troupe volume list -o json")), &volumes); err != nil {
+		d.t.Fatal(err)
+	}
 	d.t.Log(d.hosts[0].enter("members", "troupe snapshot list shop/db-0"))
 	d.t.Log(d.hosts[0].enter("members", "troupe volume restore shop/db-0 --snapshot=latest --whole_set"))
 	d.ledger.forget(d.saved)
 	if found := d.query("SELECT count(*) FROM pg_tables WHERE tablename = 'later'"); found != "0\n" {
 		d.t.Errorf("the database still has the table that was created after the snapshot: %s", found)
 	}
+
+	d.hosts[0].enter(postgreSQLPage, "troupe app stop shop/db")
+	d.hosts[0].enter(postgreSQLPage, "troupe exec shop/etcd-0 -- etcdctl del --prefix /service/db/")
+	for _, v := range volumes {
+		if v.ID == v.Name && strings.HasPrefix(v.Name, "/shop/db-") {
+			former := strings.NewReplacer("shop/db-0", v.Name, "10.0.0.2", v.Host, "generation=1", fmt.Sprint("generation=", v.Generation))
+			d.t.Log(d.hosts[0].MustRun(former.Replace(shown(d.t, postgreSQLPage, "troupe volume use shop/db-0 --host=10.0.0.2 --generation=1"))))
+		}
+	}
+	d.ledger.forget(d.saved)
+	d.hosts[0].enter(postgreSQLPage, "troupe app start shop/db")
+	d.query("SELECT FROM later")
 }
 
 // The single instance of docs/volumes.md gets a new major version, and can return to the former one.

@@ -47,6 +47,7 @@ const concurrentCopies = 4
 
 // prepare copies the packages. The target consists of their digests, because builds can share a version.
 func (u *upgrade) prepare(ctx context.Context, r *rolling) (string, error) {
+	r.report("copying the package to %s", names(r.hosts))
 	var copies errgroup.Group
 	copies.SetLimit(concurrentCopies)
 	copied := make([]*remote.Package, len(r.hosts))

@@ -155,7 +155,7 @@ func (c client) awaitMove(ctx context.Context, volume marathonapi.Volume) (marat
 		case move == nil:
 			return now, cli.Refused(errors.New(cli.Printable("the move of " + now.Name + " was canceled; the volume is on " + now.Host)))
 		case move.State == "failed":
-			return now, errors.New(cli.Printable(move.Text + "\n" + now.Name + " stays on " + now.Host))
+			return now, errors.New(cli.Printable(move.Text) + "\n" + cli.Printable(now.Name+" stays on "+now.Host))
 		case move.State == "switching":
 			doing.Store(&move.Text)
 			err = cli.NotRunning(errors.New(cli.Printable(cmp.Or(move.Text, now.Problem))))
