@@ -331,6 +331,30 @@ func (failed *failures) recovered(f *view.Framework, now time.Time) bool {
 	})
 }
 
+// unhealthyTasks returns running tasks whose last health check has failed, of frameworks that don't report troubles themselves.
+func unhealthyTasks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
+	for _, f := range s.registered {
+		if f.Fact.Reports {
+			continue
+		}
+		var unhealthy []*view.Task
+		for _, task := range f.Tasks {
+			if status := currentStatus(task); task.GetState() == mesos.TaskState_TASK_RUNNING && status.SpeaksOfHealth() && !status.GetHealthy() {
+				unhealthy = append(unhealthy, task)
+			}
+		}
+		if len(unhealthy) == 0 {
+			continue
+		}
+		first := unhealthy[0]
+		found = append(found, newAffected(unhealthy, f).addAffectedTasks(&trouble.Trouble{
+			Kind: "task_unhealthy", Key: nameOfFramework(f) + ": ", Group: secrets.FrameworkGroup(f.Fact.Framework), Next: command("why", first.GetTaskId().GetValue()),
+			Text: fmt.Sprintf("task %s of %s fails its health check", first.GetName(), nameOfFramework(f)),
+		}))
+	}
+	return found
+}
+
 // usualStart is the time within which most tasks start to run.
 const usualStart = 8 * time.Second
 

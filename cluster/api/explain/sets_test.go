@@ -36,3 +36,15 @@ func TestReasonsNameTheMember(t *testing.T) {
 		t.Errorf("a viewer of another group gets %q", got)
 	}
 }
+
+// A framework can keep an unhealthy member running, so no task fails.
+func TestUnhealthyTasksAreReported(t *testing.T) {
+	for healthy, want := range map[bool]bool{false: true, true: false} {
+		task := taskFact("F", "t1", "db", mesos.TaskState_TASK_RUNNING, mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED, "")
+		task.Task.Statuses[0].Healthy = &healthy
+		got := newWorld(t, agentFact("S1"), frameworkFact("F", "shop"), task).troubles(led)
+		if strings.Contains(got, "task db of shop fails its health check") != want {
+			t.Errorf("healthy %t: got %q", healthy, got)
+		}
+	}
+}

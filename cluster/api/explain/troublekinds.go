@@ -40,6 +40,7 @@ var finders = []func(s *snapshot, now time.Time) []*trouble.Trouble{
 	tasksOutsideQuota,
 	reportedByFrameworks,
 	failingTasks,
+	unhealthyTasks,
 	slowTasks,
 }
 

@@ -123,7 +123,7 @@ func (s *snapshot) everyTrouble(now time.Time) []*trouble.Trouble {
 	var all []*trouble.Trouble
 	visible := finders
 	if s.who.SeesOnlyGroups() { // The problems of hosts can name the tasks and volumes of other groups.
-		visible = []func(*snapshot, time.Time) []*trouble.Trouble{leaderlessCluster, reportedForGroups, missingFrameworks, missingReferences, reportedByFrameworks, failingTasks, slowTasks}
+		visible = []func(*snapshot, time.Time) []*trouble.Trouble{leaderlessCluster, reportedForGroups, missingFrameworks, missingReferences, reportedByFrameworks, failingTasks, unhealthyTasks, slowTasks}
 	}
 	for _, find := range visible {
 		all = append(all, find(s, now)...)

@@ -133,6 +133,7 @@ var table = []Kind{
 	{"batch_failed", notice, notice, Work, Separate, usual, "A batch job has failed in the last hour."},
 	{"task_failing", warning, critical, Work, Separate, 10 * time.Minute, "A task of a framework that reports no problems itself has failed twice within ten minutes."},
 	{"tasks_failing", warning, critical, Work, Separate, 10 * time.Minute, "All recent tasks of such a framework have failed."},
+	{"task_unhealthy", warning, warning, Work, Separate, usual, "A task of such a framework fails its health check."},
 	{"task_slow", notice, notice, Work, Separate, usual, "A task of such a framework starts slowly."},
 	{"task_unknown", warning, warning, Work, Separate, usual, "A task belongs to no app or job, and still runs a minute after it was killed."},
 	{"definition_outdated", notice, critical, Work, Separate, usual, "A stored app, pod or job breaks a rule of the installed version."},
