@@ -257,7 +257,7 @@ func (m *Marathon) memberNotes(s *framework.Session, a *app) []*pb.ScalingNote {
 		case i.record.GetKilling():
 			return note("the member "+name+", which is being stopped", "")
 		case !i.ready() && !i.stale(current):
-			return note("the member "+name+", which isn't healthy yet", "If the new version is the cause, apply a corrected definition, or roll back.")
+			return note("the member "+name+", which isn't healthy yet", "If the new version is the cause, apply a corrected definition with --force, or roll back.")
 		}
 	}
 	return nil

@@ -65,9 +65,15 @@ func (m *Marathon) memberState(set *pb.App, number int32) string {
 	return memberJoins
 }
 
-// isFounded reports whether a volume of a set, in any generation, may contain a database.
+// isFounded reports whether a volume of a set or of its present instances, in any generation, may contain a database.
 func (m *Marathon) isFounded(set *pb.App) bool {
-	return slices.ContainsFunc(volumeNames(set), func(name string) bool {
+	names := volumeNames(set)
+	if a := m.apps.Get(set.GetId()); a != nil {
+		for _, i := range a.instances { // An update can have changed the names.
+			names = slices.Concat(names, volumeNames(i.definition()))
+		}
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
 		return slices.ContainsFunc(m.volumes.Of(name), func(g *pb.VolumeRecord) bool {
 			return g.Used && g.Origin != pb.VolumeRecord_FOUNDING && g.State != pb.VolumeRecord_DELETING && g.State != pb.VolumeRecord_DELETED
 		})
