@@ -40,7 +40,7 @@ func (c client) restoreChosen(ctx context.Context, out io.Writer, name string, s
 	if err != nil {
 		return nil, err
 	}
-	one, err := snapshot.Choose(status, appid.Absolute(name), o.choice)
+	one, err := o.choose(status, appid.Absolute(name))
 	if err != nil {
 		return nil, err
 	}
@@ -55,9 +55,6 @@ func (c client) restoreChosen(ctx context.Context, out io.Writer, name string, s
 	}
 	for _, r := range restores {
 		fmt.Fprintln(out, "restoring the", snapshot.Describe(r.Snapshot))
-	}
-	if one.Behind {
-		fmt.Fprintln(out, "warning: its member wasn't healthy then, so it may lack data; the snapshots of another member may be complete")
 	}
 	warnOfSecrets(ctx, out, leader, users, restores)
 	if err := c.confirmDrop(ctx, out, name, settings.Host, o.yes); err != nil {
@@ -86,6 +83,19 @@ func (c client) restoreChosen(ctx context.Context, out io.Writer, name string, s
 		}
 	}
 	return c.restoreSnapshots(ctx, restores, o.discard)
+}
+
+// choose passes over the snapshots of a member that wasn't healthy, because it may have been copying its data.
+func (o snapshotOptions) choose(status *snapshots.Status, name string) (*snapshots.Snapshot, error) {
+	complete := slices.DeleteFunc(slices.Clone(status.Snapshots), func(one *snapshots.Snapshot) bool { return one.Behind })
+	if one, err := snapshot.Choose(&snapshots.Status{Settings: status.Settings, Snapshots: complete}, name, o.choice); err == nil {
+		return one, nil
+	}
+	one, err := snapshot.Choose(status, name, o.choice)
+	if err == nil && one.Behind && !o.yes {
+		return nil, cli.Refused(fmt.Errorf("the %s may lack data, because its member wasn't healthy then; restore that of another member, or add --yes", snapshot.Describe(one)))
+	}
+	return one, err
 }
 
 // restores returns the requested restore, followed by those of the other volumes of its apps. Only the user knows whether they must fit
