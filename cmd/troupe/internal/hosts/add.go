@@ -111,10 +111,17 @@ func (a *addition) prepare(ctx context.Context, destinations []string, isNew boo
 	if err != nil {
 		return cli.Refused(err)
 	}
+	required := "" // An older host could get a master later, and downgrade the cluster.
+	if a.inviter != nil {
+		required = a.inviter.machine.facts["version"]
+	}
 	return onEach(empty, func(m *machine) error {
 		copied, err := m.CopyPackage(ctx, files[m])
+		if err != nil {
+			return err
+		}
 		a.packages.Store(m, copied)
-		return err
+		return copied.RequireVersion(ctx, required)
 	})
 }
 

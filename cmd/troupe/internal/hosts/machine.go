@@ -53,6 +53,7 @@ fact bridges sh -c 'cd /sys/class/net && ls -d */bridge'
 fact tcp awk '$4 == "0A" { print $2 }' /proc/net/tcp /proc/net/tcp6
 fact udp awk '{ print $2 }' /proc/net/udp /proc/net/udp6
 for daemon in $daemons; do fact "$daemon.yaml" cat "/etc/troupe/$daemon.yaml"; done
+fact version ` + remote.InstalledVersion + `
 fact time date +%s`
 
 // inspect connects to a destination. It waits for the steps of an interrupted command.

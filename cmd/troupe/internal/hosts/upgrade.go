@@ -57,6 +57,9 @@ func (u *upgrade) prepare(ctx context.Context, r *rolling) (string, error) {
 			if err == nil {
 				copied[i], err = h.ssh.CopyPackage(ctx, path)
 			}
+			if err == nil {
+				err = copied[i].RequireVersion(ctx, "")
+			}
 			return err
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -80,6 +81,10 @@ type Package struct {
 // CacheDir is the folder on hosts with the copied package, and with a record of the installed one.
 const CacheDir = "/var/cache/troupe"
 
+// InstalledVersion is a command that prints the version of the installed package, or nothing.
+const InstalledVersion = `sh -c 'command -v troupe > /dev/null || exit 0
+dpkg-query --show troupe 2> /dev/null | cut -f 2 | grep . || rpm --query --queryformat=%{VERSION} troupe 2> /dev/null | grep "^[0-9]" || true'`
+
 const (
 	// installation prints the record of an installed package.
 	installation = `echo "$digest $(sha256sum 2> /dev/null < /usr/bin/troupe)"`
@@ -101,6 +106,17 @@ esac
 [ "$content" = "troupe $architecture" ] || { echo "$name isn't a .$format package of Troupe for $architecture; choose another one with --package" >&2; exit 1; }
 chmod 644 "$part"
 mv "$part" "$file"`
+
+	// checkVersion compares only the numbers, because builds have no order.
+	checkVersion = `
+if [ ! -e "$file" ]; then given=$(` + InstalledVersion + `)
+elif [ "$format" = deb ]; then given=$(dpkg-deb --field "$file" Version)
+else given=$(rpm --query --package --queryformat='%{VERSION}' "$file"); fi
+for required in $required $(` + InstalledVersion + `); do
+	given=${given%%[!0-9.]*} required=${required%%[!0-9.]*}
+	[ "$(printf '%s\n' "$given" "$required" | sort -V | head -n 1)" = "$required" ] ||
+		{ echo "$name has version $given, but the cluster or this server already has $required; choose that one with --package" >&2; exit 1; }
+done`
 
 	// The package recommends restic, which only snapshots need. A host without access to its distribution works without it.
 	install = `
@@ -142,6 +158,14 @@ func (h *Host) CopyPackage(ctx context.Context, path string) (*Package, error) {
 	}
 	p.IsInstalled = state == "installed\n"
 	return p, err
+}
+
+// RequireVersion returns an error if the package is older than a version, which can be empty, or than the installed one.
+func (p *Package) RequireVersion(ctx context.Context, required string) error {
+	values := maps.Clone(p.values)
+	values["required"] = required
+	_, err := p.host.Run(ctx, checkVersion, values)
+	return err
 }
 
 // Digest returns the SHA-256 of the file, in hexadecimal.
