@@ -36,6 +36,9 @@ const (
 	// acknowledgmentTicks is the time after which an update without an acknowledgment makes a member's health unknown. The agent
 	// holds back later updates meanwhile.
 	acknowledgmentTicks = 3
+	// recoveryTicks is the time in which a member that was available may recover. Its check can fail because another member has
+	// stopped, as that of a standby does without its primary.
+	recoveryTicks = 30
 	// reportDelay allows for the time that an update takes from the agent.
 	reportDelay = time.Second
 )
@@ -67,6 +70,8 @@ type setMember struct {
 	passing     bool
 	passingTick int
 	passingTime time.Time
+	// recoveryTick is the end of recoveryTicks.
+	recoveryTick int
 	// knownTick is when the master can rely on this result again after reports were delayed.
 	knownTick int
 	// unacknowledged means that an update has waited for its framework since updateTick.
@@ -106,6 +111,10 @@ func (m *Master) memberUpdated(ctx actors.Context, t *task, status *mesos.TaskSt
 		return
 	}
 	if status.Healthy != nil && status.GetHealthy() != member.passing {
+		if member.passing && m.sets.clock-member.passingTick >= stableTicks {
+			member.recoveryTick = m.sets.clock + recoveryTicks
+			m.sets.keepTicking(recoveryTicks)
+		}
 		member.passing, member.passingTick, member.passingTime = status.GetHealthy(), m.sets.clock, ctx.Now()
 	}
 	if repeated {
@@ -160,9 +169,9 @@ func (m *Master) availabilityOf(ctx actors.Context, t *task) disruption.Task {
 	case !t.agent.responds() || m.mayBeDown(t.agent) || clock < member.knownTick || member.isHeldBack(clock):
 		state.Unavailable, state.Uncertain = sets.Obstacle_UNKNOWN, true
 	case !member.passing:
-		state.Unavailable = sets.Obstacle_UNHEALTHY
+		state.Unavailable, state.Uncertain = sets.Obstacle_UNHEALTHY, clock < member.recoveryTick
 	case clock-member.passingTick < stableTicks:
-		state.Unavailable, state.Uncertain = sets.Obstacle_STARTING, ctx.Now().Sub(member.passingTime) >= sets.StableTime-reportDelay
+		state.Unavailable, state.Uncertain = sets.Obstacle_STARTING, clock < member.recoveryTick || ctx.Now().Sub(member.passingTime) >= sets.StableTime-reportDelay
 	}
 	return state
 }
