@@ -66,7 +66,7 @@ func TestConfinedFrameworkCannotWriteToVolumeOfHostTask(t *testing.T) {
 		return &mesos.ContainerInfo{Volumes: []*mesos.Volume{namedvolume.Mount{ID: "v"}.At("data", readOnly)}}
 	}
 	confined := &mesos.Labels{Labels: []*mesos.Label{{Key: new(rights.ConfinedLabel), Value: new("true")}}}
-	acc := &acceptance{framework: &framework{info: &mesos.FrameworkInfo{Labels: confined}}, agent: &agent{machine: &machine{}}}
+	acc := &acceptance{m: &Master{}, framework: &framework{info: &mesos.FrameworkInfo{Labels: confined}}, agent: &agent{machine: &machine{}}}
 	acc.agent.checkpointed = resources.New(&mesos.Resource{
 		Name: new("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(1.0)},
 		Disk: &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new("v")}},
