@@ -339,7 +339,7 @@ func unhealthyTasks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		}
 		var unhealthy []*view.Task
 		for _, task := range f.Tasks {
-			if status := currentStatus(task); task.GetState() == mesos.TaskState_TASK_RUNNING && status.SpeaksOfHealth() && !status.GetHealthy() {
+			if status := currentStatus(task); task.GetState() == mesos.TaskState_TASK_RUNNING && status.Healthy != nil && !status.GetHealthy() {
 				unhealthy = append(unhealthy, task)
 			}
 		}
