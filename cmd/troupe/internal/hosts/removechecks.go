@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
@@ -42,11 +43,11 @@ func (r *removal) check(ctx context.Context) (leavesSomething bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	defined, err := marathon.Apps(ctx, marathonapi.EmbedDomains, marathonapi.EmbedTasks)
+	defined, err := marathon.Apps(ctx, marathonapi.EmbedTasks)
 	if err != nil {
 		return false, err
 	}
-	warnings := r.domainWarnings(ctx, defined)
+	warnings := r.domainWarnings(ctx, marathon, defined)
 	if r.lost {
 		left, err := r.onlyCopies(ctx)
 		for _, volume := range left {
@@ -199,7 +200,7 @@ func withoutRoom(demands []demand, free []preflight.Demand) []demand {
 }
 
 // domainWarnings names the domains of apps that this computer resolves to the leaving host.
-func (r *removal) domainWarnings(ctx context.Context, defined []marathonapi.App) (warnings []string) {
+func (r *removal) domainWarnings(ctx context.Context, marathon marathonapi.Client, defined []marathonapi.App) (warnings []string) {
 	ctx, cancel := context.WithTimeout(ctx, 2*cli.ToolTimeout)
 	defer cancel()
 	own := []string{r.leaving.address}
@@ -212,6 +213,9 @@ func (r *removal) domainWarnings(ctx context.Context, defined []marathonapi.App)
 		own = append(own, public...)
 	}
 	for _, app := range defined {
+		if app.Labels[pb.DomainLabel] != "" { // A list of apps lacks their domains.
+			app, _ = marathon.App(ctx, app.ID, marathonapi.EmbedDomains) // It may have been deleted.
+		}
 		for _, domain := range app.Domains {
 			addresses, _ := net.DefaultResolver.LookupHost(ctx, domain.Name) // It may not be in DNS yet.
 			if i := slices.IndexFunc(addresses, func(address string) bool { return slices.Contains(own, address) }); i >= 0 {
