@@ -65,7 +65,10 @@ func (m *Marathon) volumesToEmpty(s *framework.Session, pending []*pb.VolumeReco
 	replaced := map[string]int32{} // numbers by set
 	for _, g := range pending {
 		set, number := m.writerOf(g.Name)
-		if set == nil {
+		if set == nil && g.Restored && g.Confirmed { // Its set could return, with the former files of the other members.
+			m.volumes.Abandon(volumeEffects{m, s}, g)
+			return nil, refuse(conflict, "The restore of %s was abandoned, because its member was removed meanwhile; apply the app again, and repeat the restore", g.Name)
+		} else if set == nil {
 			continue
 		}
 		if refused := m.refuseMemberRestore(g.Name, g.Restored, g.Confirmed); refused != nil {
