@@ -63,7 +63,8 @@ task before the network stops: up saved
 // parser, the agent can't prevent that, and reports it.
 func TestAppArmor(t *testing.T) {
 	got := checkInGuest(t, "apparmor", "/usr/local/lib/troupe-apparmor/sbin/apparmor_parser")
-	const want = `image without the parser: AppArmor host-busybox denied
+	const want = `profiles: host-busybox (enforce)
+image without the parser: AppArmor host-busybox denied
 image: troupe-image written
 program of the host: host-busybox
 joined command: troupe-image written
