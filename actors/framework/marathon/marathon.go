@@ -335,6 +335,7 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 	case *pb.PreemptionDue:
 		m.preemptionDue(s)
 	case *pb.TroublesDue:
+		m.reviveSilentRoles()
 		m.troubles.Report(s, append(m.findTroubles(s), m.troubles.recentDeployments(s.Now())...))
 	case *pb.KillDue:
 		m.killDue(s, msg)

@@ -54,6 +54,9 @@ func (m *Marathon) take(s *framework.Session, offer *mesos.Offer) *openOffer {
 	m.renameAgent(offer)
 	all := resources.New(offer.GetResources()...).Unallocate().Filter(resources.NonRevocable)
 	one := &openOffer{offer: offer, to: m.offeredTo(offer)}
+	if one.to != nil {
+		one.to.silentChecks = 0
+	}
 	one.zone, _ = placeOf(offer).get(fieldZone)
 	one.operations, one.room = m.useReservations(s, offer, all, all.Filter(free))
 	// Other resources only matter if they are free, and room contains those.

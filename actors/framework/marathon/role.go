@@ -23,6 +23,8 @@ type role struct {
 	more       bool                      // more apps are waiting than at the last request for offers
 	suppressed bool
 	watched    bool // The inventory needs its offers.
+	// silentChecks counts the checks for problems since its last offer or request for offers.
+	silentChecks int
 	// ranks contains the waiting apps whose rank is not 0. ranked contains their IDs, highest rank first; nil after a change.
 	ranks  ordered.Map[string, int32]
 	ranked []string
@@ -255,11 +257,25 @@ func (m *Marathon) wantOffers(s *framework.Session) {
 		case waiting && r.more: // Offers that were declined for other apps may suit this one.
 			m.count("mesos.calls.revive.counter")
 			s.Revive(name)
+			r.silentChecks = 0
 		case !waiting && !r.suppressed:
 			m.count("mesos.calls.suppress.counter")
 			s.Suppress(name)
 		}
 		r.more, r.suppressed = false, !waiting
+	}
+}
+
+// checksPerRevive is about a minute.
+const checksPerRevive = 20
+
+// reviveSilentRoles requests offers again for apps that get none. An earlier SUPPRESS can have reached the master after the REVIVE.
+func (m *Marathon) reviveSilentRoles() {
+	for _, r := range m.roles.All() {
+		if r.waiting.Len() > 0 {
+			r.silentChecks++
+			r.more = r.more || r.silentChecks >= checksPerRevive
+		}
 	}
 }
 
