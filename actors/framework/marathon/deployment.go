@@ -343,7 +343,7 @@ func (m *Marathon) isIncomplete(d *deployment, action *pb.Action) bool {
 	switch {
 	case current.GetEveryAgent():
 		return !m.covers(a)
-	case slices.ContainsFunc(count, func(i *instance) bool { return i.stale(current) }):
+	case slices.ContainsFunc(count, func(i *instance) bool { return i.stale(current) }) || a.awaitsStaleMember():
 		return true
 	case action.GetAction() == scaleApplication && m.precedesGate(d, action): // Its earlier definition is already scaled.
 		return isScaling(count, current, 0)

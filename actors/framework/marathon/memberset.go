@@ -124,6 +124,13 @@ func (m *Marathon) nextVersion(a *app, number int32) *pb.App {
 	return former
 }
 
+// awaitsStaleMember reports whether a member is about to return with its former version. The deployment must still update it.
+func (a *app) awaitsStaleMember() bool {
+	return a.set != nil && slices.ContainsFunc(a.set.queues, func(q *demand) bool {
+		return q.missing > 0 && configurationOf(q.version) != configurationOf(a.current())
+	})
+}
+
 // restartsTogether reports whether the deployment of an app stops all its members before it starts any.
 func (m *Marathon) restartsTogether(a *app) bool {
 	return m.isDeploying(a.id()) && slices.Contains(m.locks[a.id()].record.Together, a.id())
