@@ -166,6 +166,7 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 			setsid troupe agent --master=127.0.0.1:5050 --work_dir=/var/lib/troupe/agent$n --hostname=host$n --port=505$n > /run/agent$n.log 2>&1 &
 		done
 		serve troupe marathon --master=127.0.0.1:5050
+		until troupe volume create shop/data --host=host1; do sleep 0.2; done # The page moves it to host2.
 		troupe app run shop/db --command='echo row >> files/rows; exec sleep 1000' --cpus=0.1 --mem=32 --volume=data:files`,
 	"dns":    startMaster,
 	"docker": startDocker + startMaster,
