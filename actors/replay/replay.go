@@ -15,7 +15,7 @@
 // Rerecord repeats a recording and records the actor's current effects. Cut and Shrink create smaller recordings of one
 // actor. A recording is any value with the methods of Source: a *trace.Reader, a *text.Reader, or Records.
 //
-// Tests use package replaytest, and users `troupe trace replay`. See docs/traces.md.
+// Tests use package replaytest, and users `troupe trace replay`. See docs/frameworks/traces.md.
 package replay
 
 import (

@@ -227,7 +227,7 @@ func TestOldestVersion(t *testing.T) {
 
 // The manual documents all labels.
 func TestLabelsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/balancer.md")
+	page, err := os.ReadFile("../../docs/mesos/balancer.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -57,7 +57,7 @@ func needsHost(s *service) string {
 	return fmt.Sprintf("HAPROXY_%d_VHOST", s.index)
 }
 
-// labels contains all labels for ports, in the order of docs/balancer.md.
+// labels contains all labels for ports, in the order of docs/mesos/balancer.md.
 var labels = []label{
 	{name: "GROUP", ifInvalid: ignore, take: func(s *service, value string) error { s.groups = list(value); return nil }},
 	{name: "ENABLED", ifInvalid: ignore, take: func(s *service, value string) error { return parseSwitch(value, &s.isOn) }},

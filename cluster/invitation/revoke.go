@@ -24,7 +24,7 @@ type Outcome struct {
 
 // sharedAccess describes what a revocation leaves to the former host of a master.
 const sharedAccess = "root there still has all permissions, through the masters' credential and the authority's key. " +
-	"Delete /etc/troupe/credential and /etc/troupe/ssl/ca.key on that host; if you can't trust it, see `Revoke the host of a master` in docs/security.md"
+	"Delete /etc/troupe/credential and /etc/troupe/ssl/ca.key on that host; if you can't trust it, see `Revoke the host of a master` in docs/operations/security.md"
 
 // ErrUnknownHost means that no host or client has a name.
 var ErrUnknownHost = errors.New("unknown host")

@@ -6,5 +6,5 @@
 // of the package must open a new session.
 //
 // Formats, timeouts and rules are those of Mesos (src/zookeeper/{url,group,authentication}.cpp,
-// docs/zookeeper.md).
+// docs/mesos/zookeeper.md).
 package zookeeper

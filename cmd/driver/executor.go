@@ -21,7 +21,7 @@ import (
 )
 
 // ExecutorOptions configure an executor. The agent provides its own address and the executor's IDs in environment
-// variables (docs/executors.md).
+// variables (docs/frameworks/executors.md).
 type ExecutorOptions struct {
 	// Work runs a task. If it is nil, the Executor reports all task states itself.
 	Work Work
@@ -102,7 +102,7 @@ func RunExecutor(ctx context.Context, options ExecutorOptions, executor custom.E
 	}
 }
 
-// executorEnvironment reads the variables set by the agent, as documented in docs/executors.md.
+// executorEnvironment reads the variables set by the agent, as documented in docs/frameworks/executors.md.
 func executorEnvironment(get func(name string) string) (*local.CustomExecutorConfig, client.ExecutorConfig, error) {
 	var wrong []error
 	demand := func(name string) string {

@@ -395,7 +395,7 @@ func TestEdit(t *testing.T) {
 	}
 }
 
-// The defaults in `troupe explain` and docs/definitions.md are those that Marathon and Chronos use.
+// The defaults in `troupe explain` and docs/reference/definitions.md are those that Marathon and Chronos use.
 func TestDocumentedDefaults(t *testing.T) {
 	t.Parallel()
 	a := startApplied(t)

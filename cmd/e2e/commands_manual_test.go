@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-const manual = "../../docs/cli.md"
+const manual = "../../docs/reference/cli.md"
 
 // The commands in the manual have the documented output, when they are run in order on one cluster. -rewrite updates
 // the manual.

@@ -150,7 +150,7 @@ func (p *identityProvider) configure(t *testing.T) {
 	}
 }
 
-// publicClient returns the registration of a client with the redirect addresses of docs/security.md.
+// publicClient returns the registration of a client with the redirect addresses of docs/operations/security.md.
 func publicClient(id, address string) map[string]any {
 	return map[string]any{
 		"client_id": id, "confidential": false, "enabled": true, "scope": []string{},

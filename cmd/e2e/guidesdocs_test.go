@@ -18,7 +18,7 @@ var longPages = []string{"README", "extending", "frameworks", "isolation", "meso
 // Every command in the documentation works as described, on separate machines for each page.
 func TestCommandsInTheDocs(t *testing.T) {
 	t.Parallel()
-	paths, err := filepath.Glob("../../docs/*.md")
+	paths, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no docs: %v", err)
 	}
@@ -150,7 +150,7 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 		serve troupe marathon --master=127.0.0.1:5050`,
 	"configuration": `mkdir -p /etc/troupe /usr/share/troupe
 		echo 'work_dir: /var/lib/mesos' > /usr/share/troupe/master.yaml
-		sed -n '/^` + "```yaml/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/configuration.md > /etc/troupe/master.yaml`,
+		sed -n '/^` + "```yaml/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/reference/configuration.md > /etc/troupe/master.yaml`,
 	"deployments": startMaster + `
 		for n in 1 2; do
 			setsid troupe agent --master=127.0.0.1:5050 --work_dir=/var/lib/troupe/agent$n --hostname=host$n --port=505$n > /run/agent$n.log 2>&1 &
@@ -199,7 +199,7 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 	"quotas":   "serve troupe local",
 	"platform": installHAProxy,
 	"python": `serve troupe local
-		sed -n '/^` + "```python/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/python.md > scheduler.py`,
+		sed -n '/^` + "```python/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/frameworks/python.md > scheduler.py`,
 	"traces": "troupe local --trace=DIR -- sh -c 'echo hello'",
 	"why": startMaster + `
 		serve troupe agent --master=MASTER:5050 --work_dir=/var/lib/troupe/agent --hostname=host1

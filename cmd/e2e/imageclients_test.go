@@ -117,7 +117,7 @@ func TestDistributionConformance(t *testing.T) {
 	got := run(t, suite, []string{
 		"OCI_REGISTRY=" + master.address, "SSL_CERT_FILE=" + ca, "OCI_USERNAME=token", "OCI_PASSWORD=" + token,
 		"OCI_REPO1=shop/one/web", "OCI_REPO2=shop/two/web", "OCI_RESULTS_DIR=" + t.TempDir(), "OCI_API_BLOBS_UPLOAD_CANCEL=true",
-		// docs/images.md lists these optional parts as unsupported.
+		// docs/reference/images.md lists these optional parts as unsupported.
 		"OCI_API_REFERRER=false", "OCI_API_BLOBS_DELETE=false", "OCI_DATA_SHA512=false", "OCI_DATA_NONDISTRIBUTABLE=false",
 	})
 	if t.Log(got); got.status != 0 || !strings.Contains(got.stdout, "OCI Conformance Result: Pass") {

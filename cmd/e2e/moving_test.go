@@ -92,7 +92,7 @@ func (m *mover) must(args ...string) {
 	}
 }
 
-// move follows the steps in docs/zookeeper.md.
+// move follows the steps in docs/mesos/zookeeper.md.
 func (m *mover) move(to *site) {
 	m.t.Helper()
 	file := m.backUp()

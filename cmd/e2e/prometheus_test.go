@@ -150,7 +150,7 @@ func inDocs(t *testing.T, page, text string) string {
 	return ""
 }
 
-// TestServiceMetrics reads the usage and the own metrics of an app with two instances, as docs/monitoring.md describes.
+// TestServiceMetrics reads the usage and the own metrics of an app with two instances, as docs/operations/monitoring.md describes.
 func TestServiceMetrics(t *testing.T) {
 	t.Parallel()
 	hosttest.NeedRoot(t, "to make cgroups")
@@ -161,7 +161,7 @@ func TestServiceMetrics(t *testing.T) {
 		"cmd": "echo 'orders_total 3' > metrics; echo welcome; exec python3 -m http.server $PORT0"}`, http.StatusCreated, nil)
 	app := settled(t, marathon, "/shop/web", 2)
 	p := startPrometheus(t, strings.NewReplacer("agent1:5051, agent2:5051", agents[0].address, "http://marathon1:8080", "http://"+marathon.address).
-		Replace(inDocs(t, "monitoring.md", "  - job_name: tasks")))
+		Replace(inDocs(t, "operations/monitoring.md", "  - job_name: tasks")))
 
 	p.checkDashboard("services.json")
 	if n := p.value(`count(container_memory_working_set_bytes{app="/shop/web",framework="marathon"}) == 2`); n != 2 {

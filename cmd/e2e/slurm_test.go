@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
-// slurmDifferences contains the results that differ on purpose. docs/slurm.md lists them for users.
+// slurmDifferences contains the results that differ on purpose. docs/reference/slurm.md lists them for users.
 var slurmDifferences = map[string]struct{ slurm, troupe, reason string }{
 	"nodelist":     {"host[1-2]", "host1,host2", "hosts are in the order of their ranks, and are often addresses; both forms are valid lists"},
 	"account":      {"SLURM_JOB_ACCOUNT=root", "", "the queue chooses the default group after the variables are set"},

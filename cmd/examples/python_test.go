@@ -14,15 +14,15 @@ import (
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
-// The scheduler in docs/python.md runs on a cluster exactly as documented, and has 40 lines.
+// The scheduler in docs/frameworks/python.md runs on a cluster exactly as documented, and has 40 lines.
 func TestPythonInDocs(t *testing.T) {
 	python, err := exec.LookPath("python3")
 	if err != nil {
 		hosttest.Need(t, "python3")
 	}
-	block := regexp.MustCompile("(?s)```python\n(.*?)```").FindStringSubmatch(read(t, "docs/python.md"))
+	block := regexp.MustCompile("(?s)```python\n(.*?)```").FindStringSubmatch(read(t, "docs/frameworks/python.md"))
 	if block == nil {
-		t.Fatal("docs/python.md has no Python code")
+		t.Fatal("docs/frameworks/python.md has no Python code")
 	}
 	lines := slices.DeleteFunc(strings.Split(block[1], "\n"), func(line string) bool { return strings.TrimSpace(line) == "" })
 	if len(lines) > 40 {

@@ -11,11 +11,11 @@ import (
 func TestGoInDocs(t *testing.T) {
 	for page, files := range map[string][]string{
 		"README.md":                {"cmd/examples/greeter/main.go", "cmd/examples/greeter/main_test.go"},
-		"docs/frameworks.md":       {"cmd/examples/greeter/main.go"},
-		"docs/group-frameworks.md": {"cmd/examples/gang/main.go", "cmd/examples/members/main.go"},
-		"docs/executors.md":        {"cmd/examples/job.go"},
-		"docs/extending.md":        {"cmd/examples/extended/main.go"},
-		"docs/simulation.md":       {"actors/simulation/cluster/example_test.go"},
+		"docs/frameworks/frameworks.md":       {"cmd/examples/greeter/main.go"},
+		"docs/frameworks/group-frameworks.md": {"cmd/examples/gang/main.go", "cmd/examples/members/main.go"},
+		"docs/frameworks/executors.md":        {"cmd/examples/job.go"},
+		"docs/frameworks/extending.md":        {"cmd/examples/extended/main.go"},
+		"docs/frameworks/simulation.md":       {"actors/simulation/cluster/example_test.go"},
 	} {
 		var compiled string
 		for _, file := range files {
@@ -35,21 +35,21 @@ func TestGoInDocs(t *testing.T) {
 	}
 }
 
-// docs/executors.md lists all environment variables that the agent sets for executors.
+// docs/frameworks/executors.md lists all environment variables that the agent sets for executors.
 func TestExecutorEnvironmentIsDocumented(t *testing.T) {
-	page := read(t, "docs/executors.md")
+	page := read(t, "docs/frameworks/executors.md")
 	set := regexp.MustCompile(`set\("([A-Z_]+)"`).FindAllStringSubmatch(read(t, "actors/agent/launch.go"), -1)
 	if len(set) < 10 {
 		t.Errorf("found only %d variables: is the pattern outdated?", len(set))
 	}
 	for _, variable := range set {
 		if !strings.Contains(page, "`"+variable[1]+"`") {
-			t.Errorf("docs/executors.md does not document %s", variable[1])
+			t.Errorf("docs/frameworks/executors.md does not document %s", variable[1])
 		}
 	}
 }
 
-// docs/frameworks.md contains the number of lines of the queue example.
+// docs/frameworks/frameworks.md contains the number of lines of the queue example.
 func TestQueueLength(t *testing.T) {
 	lines := 0
 	for _, file := range []string{"actors/framework/examples/queue/queue.go", "actors/framework/examples/queue/job.go", "cmd/examples/job.go"} {

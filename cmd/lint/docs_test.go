@@ -16,12 +16,12 @@ var braces = regexp.MustCompile(`\{[^}]*\}`)
 
 // Files and directories that the documentation mentions must exist.
 func TestFilesInDocsExist(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatal(err, pages)
 	}
 	named := 0
-	for _, page := range append(pages, "../../README.md", "../../CONTRIBUTING.md", "../../benchmarks/README.md") {
+	for _, page := range append(pages, "../../README.md", "../../docs/README.md", "../../CONTRIBUTING.md", "../../benchmarks/README.md") {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -56,7 +56,7 @@ func TestTestsInDocsExist(t *testing.T) {
 	if err != nil || len(tests) == 0 {
 		t.Fatal(err, len(tests))
 	}
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}

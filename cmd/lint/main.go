@@ -1,7 +1,7 @@
 // Command lint checks rules that are specific to this repository:
 //
 //	channels  only listed files of daemons call other nodes outside the actors
-//	imports   allowed dependencies between packages (docs/architecture.md)
+//	imports   allowed dependencies between packages (docs/frameworks/architecture.md)
 //	purity    domain actors don't use clocks, random numbers, goroutines, I/O or the order of maps
 //
 // Run it as `go run ./cmd/lint ./...`. Each message contains the reason for the rule.

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,59 +11,47 @@ import (
 	"testing"
 )
 
-// manualPages returns the text of the pages in docs by their file names.
+// manualPages returns the text of the pages in the folders of docs by their paths, such as docs/guide/start.md.
 func manualPages(t *testing.T) map[string]string {
 	t.Helper()
-	paths, err := filepath.Glob("../../docs/*.md")
+	paths, err := fs.Glob(os.DirFS("../.."), "docs/*/*.md")
 	if err != nil || len(paths) == 0 {
 		t.Fatal("no pages", err)
 	}
 	pages := map[string]string{}
 	for _, path := range paths {
-		pages[filepath.Base(path)] = read(t, "docs/"+filepath.Base(path))
+		pages[path] = read(t, path)
 	}
 	return pages
 }
 
-// indexed returns the pages that the index lists in the sections whose headings begin with the given text.
-func indexed(t *testing.T, heading string) []string {
-	t.Helper()
-	var names []string
-	for _, section := range strings.Split(read(t, "docs/README.md"), "\n## ")[1:] {
-		if strings.HasPrefix(section, heading) {
-			for _, found := range regexp.MustCompile(`\]\(([a-z-]+\.md)\)`).FindAllStringSubmatch(section, -1) {
-				names = append(names, found[1])
-			}
-		}
-	}
-	if len(names) == 0 {
-		t.Fatalf("docs/README.md has no section %q with pages", heading)
-	}
-	return names
-}
-
+// The index lists all pages. Their names are unique, because other tests find them by name.
 func TestIndexListsAllPages(t *testing.T) {
-	listed := append(indexed(t, ""), "README.md")
-	for name := range manualPages(t) {
-		if !slices.Contains(listed, name) {
-			t.Errorf("docs/README.md doesn't list %s", name)
+	index, byName := read(t, "docs/README.md"), map[string]string{}
+	for path := range manualPages(t) {
+		if !strings.Contains(index, "]("+strings.TrimPrefix(path, "docs/")+")") {
+			t.Errorf("docs/README.md doesn't list %s", path)
 		}
+		if other, exists := byName[filepath.Base(path)]; exists {
+			t.Errorf("%s and %s have the same name", path, other)
+		}
+		byName[filepath.Base(path)] = path
 	}
 }
 
 // Starting a mesos-* unit stops the authenticated troupe-* unit, so only pages for Mesos users may name one.
 func TestMesosUnitsStayInTheirSection(t *testing.T) {
 	unit := regexp.MustCompile(`mesos-(master|slave|agent|dns|init-wrapper|\*)|(systemctl [a-z -]+ |--unit=)(marathon|chronos)\b`)
-	allowed, pages := indexed(t, "Coming from Mesos"), manualPages(t)
-	pages["../README.md"] = read(t, "README.md")
-	for name, text := range pages {
-		if found := unit.FindString(text); found != "" && !slices.Contains(allowed, name) {
-			t.Errorf("docs/%s names %s: use the troupe-* service, or move the text to a page for Mesos users", name, found)
+	pages := manualPages(t)
+	pages["README.md"] = read(t, "README.md")
+	for path, text := range pages {
+		if found := unit.FindString(text); found != "" && !strings.HasPrefix(path, "docs/mesos/") {
+			t.Errorf("%s names %s: use the troupe-* service, or move the text to docs/mesos", path, found)
 		}
 	}
 }
 
-// A test runs every command on the tutorial and the task pages. TestCommandsInTheDocs types the indented ones. Those in
+// A test runs every command of the guide and the procedures. TestCommandsInTheDocs types the indented ones. Those in
 // fenced blocks need several hosts, and must be part of a test in cmd/package.
 func TestCommandsOfTasksAreTested(t *testing.T) {
 	paths, err := filepath.Glob("../package/*_test.go")
@@ -77,18 +67,21 @@ func TestCommandsOfTasksAreTested(t *testing.T) {
 	block := regexp.MustCompile("(?ms)^```(?:text|sh)?\n(.*?)^```|^```\\w+\n.*?^```")
 	// The tests use their own addresses and the lines that `troupe invite` prints, and restart their machines themselves.
 	command := regexp.MustCompile(`(?m)^(?:\w*\$ )?(?:sudo |(.*\btroupe ))(.*?)(?:[0-9.:,]*:5050|)$`)
-	for _, name := range slices.Concat(indexed(t, "Tutorial"), indexed(t, "Tasks")) {
-		if strings.Contains(longPages, `"`+strings.TrimSuffix(name, ".md")+`"`) {
-			t.Errorf("the commands of docs/%s are only typed with PAGES=all", name)
+	for path, text := range manualPages(t) {
+		if !strings.HasPrefix(path, "docs/guide/") && !strings.HasPrefix(path, "docs/operations/") {
+			continue
 		}
-		for _, fenced := range block.FindAllStringSubmatch(read(t, "docs/"+name), -1) {
+		if strings.Contains(longPages, `"`+strings.TrimSuffix(filepath.Base(path), ".md")+`"`) {
+			t.Errorf("the commands of %s are only typed with PAGES=all", path)
+		}
+		for _, fenced := range block.FindAllStringSubmatch(text, -1) {
 			for _, found := range command.FindAllStringSubmatch(fenced[1], -1) {
 				line := found[1] + found[2]
 				if strings.HasSuffix(line, "--token=…") || line == "systemctl reboot" {
 					continue
 				}
 				if !strings.Contains(tests, line) {
-					t.Errorf("no test runs this command of docs/%s; indent it, or use it in cmd/package: %s", name, line)
+					t.Errorf("no test runs this command of %s; indent it, or use it in cmd/package: %s", path, line)
 				}
 			}
 		}
@@ -98,22 +91,50 @@ func TestCommandsOfTasksAreTested(t *testing.T) {
 // Links between pages lead to files and headings that exist.
 func TestLinksInDocs(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#:\s]*)(?:#([^)\s]*))?\)`)
-	paths := []string{"README.md", "CONTRIBUTING.md", "benchmarks/README.md"}
-	for name := range manualPages(t) {
-		paths = append(paths, "docs/"+name)
-	}
+	paths := slices.AppendSeq([]string{"README.md", "CONTRIBUTING.md", "benchmarks/README.md", "docs/README.md"}, maps.Keys(manualPages(t)))
 	for _, path := range paths {
 		for _, found := range link.FindAllStringSubmatch(read(t, path), -1) {
 			target := path
 			if found[1] != "" {
 				target = filepath.Join(filepath.Dir(path), found[1])
 			}
-			if _, err := os.Stat("../../" + target); err != nil {
-				t.Errorf("%s links to %s, which doesn't exist", path, target)
-			} else if found[2] != "" && !slices.Contains(anchors(read(t, target)), found[2]) {
-				t.Errorf("%s links to %s, which has no heading #%s", path, target, found[2])
+			checkLink(t, path, target, found[2])
+		}
+	}
+}
+
+// The pages that messages, help, comments and the web UI name exist, and have the named headings.
+func TestLinksInSources(t *testing.T) {
+	link := regexp.MustCompile(`\b(docs/[a-z/-]+\.md)(?:#([\w-]+))?`)
+	// These are pages of Mesos, which comments name as their source.
+	ofMesos := regexp.MustCompile(`docs/(\w+-http-api|attributes-resources|task-state-reasons|roles)\.md`)
+	sources := []string{".go", ".proto", ".js", ".html", ".yaml", ".yml", ".service", ".py"}
+	links := 0
+	err := fs.WalkDir(os.DirFS("../.."), ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || !slices.Contains(sources, filepath.Ext(path)) {
+			return err
+		}
+		if strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/released/") { // Some name pages of earlier releases.
+			return nil
+		}
+		for _, found := range link.FindAllStringSubmatch(read(t, path), -1) {
+			if links++; !ofMesos.MatchString(found[1]) {
+				checkLink(t, path, found[1], found[2])
 			}
 		}
+		return nil
+	})
+	if err != nil || links < 20 {
+		t.Errorf("found only %d links: %v", links, err)
+	}
+}
+
+func checkLink(t *testing.T, source, target, heading string) {
+	t.Helper()
+	if _, err := os.Stat("../../" + target); err != nil {
+		t.Errorf("%s links to %s, which doesn't exist", source, target)
+	} else if heading != "" && !slices.Contains(anchors(read(t, target)), heading) {
+		t.Errorf("%s links to %s, which has no heading #%s", source, target, heading)
 	}
 }
 

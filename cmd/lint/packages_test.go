@@ -69,7 +69,7 @@ func TestImportablePackages(t *testing.T) {
 	found := importablePackages(t)
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		if !slices.Contains(listed, name) {
-			t.Errorf("%s can be imported: move it into an internal folder, or add it to cmd/lint/testdata/importable.txt and docs/packages.md", name)
+			t.Errorf("%s can be imported: move it into an internal folder, or add it to cmd/lint/testdata/importable.txt and docs/frameworks/packages.md", name)
 		}
 	}
 	for _, name := range listed {
@@ -81,11 +81,11 @@ func TestImportablePackages(t *testing.T) {
 
 var packageRow = regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\|.*\\| \\[.*\\]\\(\\.\\./(.*)\\) \\|$")
 
-// A package is either in docs/packages.md with an example that uses it, or its documentation warns users.
+// A package is either in docs/frameworks/packages.md with an example that uses it, or its documentation warns users.
 func TestPackagesForUsers(t *testing.T) {
 	const warning = "It is not meant for use outside Troupe."
 	forUsers := map[string]bool{}
-	for _, row := range packageRow.FindAllStringSubmatch(read(t, "docs/packages.md"), -1) {
+	for _, row := range packageRow.FindAllStringSubmatch(read(t, "docs/frameworks/packages.md"), -1) {
 		name, example := row[1], row[2]
 		forUsers[name] = true
 		if !strings.Contains(read(t, example), `/troupe/`+name+`"`) {
@@ -94,7 +94,7 @@ func TestPackagesForUsers(t *testing.T) {
 	}
 	for name, paragraph := range importablePackages(t) {
 		if strings.Contains(paragraph, warning) == forUsers[name] {
-			t.Errorf("%s must either be in docs/packages.md, or have %q in the first paragraph of its documentation", name, warning)
+			t.Errorf("%s must either be in docs/frameworks/packages.md, or have %q in the first paragraph of its documentation", name, warning)
 		}
 	}
 }

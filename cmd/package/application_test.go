@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
-// A team runs an application on three hosts, with the commands of docs/tutorial.md and docs/application.md. A client writes
+// A team runs an application on three hosts, with the commands of docs/guide/tutorial.md and docs/guide/application.md. A client writes
 // rows all the time, and none that was acknowledged may be missing after any step. To add a scenario, write a step that
 // leaves all hosts running. With INSPECT=1, the machines of a failed test keep running.
 func TestApplication(t *testing.T) {

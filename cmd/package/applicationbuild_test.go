@@ -69,7 +69,7 @@ func (h *host) writeSource(version string) {
 		printf '%s\n' 'FROM python' 'COPY shop /usr/bin/' 'CMD ["shop"]' > Dockerfile`)
 }
 
-// manageImages types the commands of docs/images.md.
+// manageImages types the commands of docs/reference/images.md.
 func (a *application) manageImages() {
 	const page = "images"
 	h := a.hosts[0]

@@ -32,7 +32,7 @@ for peer in peers:
 print("rank", os.environ["RANK"], "of", os.environ["WORLD_SIZE"], "has met all")
 `
 
-// runFramework runs the example of docs/frameworks.md with the token of a deployer. Each of its tasks needs a port that every host
+// runFramework runs the example of docs/frameworks/frameworks.md with the token of a deployer. Each of its tasks needs a port that every host
 // has only once, so they run on all three hosts.
 func (a *application) runFramework() {
 	h := a.hosts[2]

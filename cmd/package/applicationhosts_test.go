@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A team runs the application of TestApplication on servers that have only sshd. It types the commands of docs/hosts.md on a laptop.
+// A team runs the application of TestApplication on servers that have only sshd. It types the commands of docs/guide/hosts.md on a laptop.
 func TestApplicationFromLaptop(t *testing.T) {
 	a := &application{site: newSite(t)}
 	a.serveImages(applicationImages(t))

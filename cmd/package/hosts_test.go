@@ -21,9 +21,14 @@ import (
 // documentation is an absolute path, because tests that build packages change the directory.
 var documentation, _ = filepath.Abs("../../docs")
 
+// readPage returns the text of a page, whose name is unique among the folders of the manual.
 func readPage(t *testing.T, page string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(documentation, page+".md"))
+	paths, _ := filepath.Glob(filepath.Join(documentation, "*", page+".md")) // The pattern is valid.
+	if len(paths) != 1 {
+		t.Fatalf("the manual has %d pages named %s.md", len(paths), page)
+	}
+	text, err := os.ReadFile(paths[0])
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -315,7 +315,7 @@ func (d *database) restoreSet() {
 	d.query("SELECT FROM later")
 }
 
-// The single instance of docs/volumes.md gets a new major version, and can return to the former one.
+// The single instance of docs/guide/volumes.md gets a new major version, and can return to the former one.
 func TestPostgreSQLMajorUpgrade(t *testing.T) {
 	if !*releaseCheck {
 		t.Skip("runs only with -release")

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The procedures of docs/recovery.md work as they are written, and no task restarts during them.
+// The procedures of docs/operations/recovery.md work as they are written, and no task restarts during them.
 func TestRecoveryProcedures(t *testing.T) {
 	if !*releaseCheck {
 		t.Skip("runs only with -release")

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/package/machine"
 )
 
-// The application of TestApplication runs on the last release, and is upgraded in the order of docs/upgrading.md. No request
+// The application of TestApplication runs on the last release, and is upgraded in the order of docs/operations/upgrading.md. No request
 // fails, and no task restarts. Afterwards, it survives a reboot of all hosts, and its job runs.
 func upgradeApplication(t *testing.T, released, current string, images map[string]v1.Image) {
 	a := &application{site: &site{Network: machine.NewNetwork(t, "10.0.0.254"), t: t, deb: released}, image: "shop:1"}

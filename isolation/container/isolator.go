@@ -22,7 +22,7 @@ import (
 // of this definition, except that Update and Usage can be called at any time between Isolate and Cleanup. Embed
 // Defaults and implement only the methods that are needed.
 //
-// An isolator that configures the launch of containers also implements Shaper. docs/extending.md describes how to add
+// An isolator that configures the launch of containers also implements Shaper. docs/frameworks/extending.md describes how to add
 // an isolator.
 type Isolator interface {
 	// Name returns the name of the isolator for --isolation, for example "posix/cpu".

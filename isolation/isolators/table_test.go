@@ -24,9 +24,9 @@ func TestUnknownIsolatorListsAlternatives(t *testing.T) {
 	}
 }
 
-// The table appears in --help, and docs/isolation.md has more details.
+// The table appears in --help, and docs/reference/isolation.md has more details.
 func TestIsolatorsAreDocumented(t *testing.T) {
-	const page = "../../docs/isolation.md"
+	const page = "../../docs/reference/isolation.md"
 	manual, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

@@ -8,13 +8,13 @@ import (
 )
 
 // labelsPage is the reference of the labels of apps.
-const labelsPage = "docs/labels.md"
+const labelsPage = "docs/reference/labels.md"
 
 const labelsIntroduction = `# Labels of apps
 
 <!-- ` + "`task generate`" + ` makes this page from messages/marathon/labels.go. -->
 
-These labels have an effect in Troupe. The guides to [domains](https.md), [routing](routing.md) and [Compose](compose.md) show how to use them.
+These labels have an effect in Troupe. The guides to [domains](../guide/https.md), [routing](routing.md) and [Compose](compose.md) show how to use them.
 
 | label | meaning | set by |
 |---|---|---|

@@ -8,15 +8,15 @@ import (
 )
 
 // problemsPage is the reference of the kinds of problems.
-const problemsPage = "docs/problems.md"
+const problemsPage = "docs/reference/problems.md"
 
 const problemsIntroduction = `# Kinds of problems
 
 <!-- ` + "`task generate`" + ` makes this page from messages/trouble/kinds/table.go. -->
 
-These are the values of ` + "`kind` in [`troupe trouble -o json`](troubleshooting.md), and of `alertname`" + ` in [webhooks](alerts.md#webhooks).
-If a kind has a range of [severities](troubleshooting.md#severities), the effect on users decides. The last column is the time that
-the observer of a problem gets after a restart to find it again, before [it counts as resolved](alerts.md#when-messages-are-sent).
+These are the values of ` + "`kind` in [`troupe trouble -o json`](../operations/troubleshooting.md), and of `alertname`" + ` in [webhooks](../guide/alerts.md#webhooks).
+If a kind has a range of [severities](../operations/troubleshooting.md#severities), the effect on users decides. The last column is the time that
+the observer of a problem gets after a restart to find it again, before [it counts as resolved](../guide/alerts.md#when-messages-are-sent).
 `
 
 func writeProblems() string {

@@ -11,7 +11,7 @@ import (
 
 // The beginning of referencePage is handwritten. Everything after the mark is generated from the .proto files.
 const (
-	referencePage = "docs/api.md"
+	referencePage = "docs/reference/api.md"
 	referenceMark = "<!-- From here on, `task generate` makes this page of messages/mesos/v1. -->\n"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-project/troupe/messages/text"
 )
 
-// schemaFile is the JSON Schema for the files of `troupe apply`. `troupe explain` and docs/definitions.md have the same
+// schemaFile is the JSON Schema for the files of `troupe apply`. `troupe explain` and docs/reference/definitions.md have the same
 // texts.
 const schemaFile = "cmd/troupe/apply/schema.json"
 

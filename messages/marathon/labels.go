@@ -37,7 +37,7 @@ const (
 	byCompose       = "the translation of Compose"
 )
 
-// AppLabels returns all labels of apps that have an effect in Troupe. The check for typing errors and docs/labels.md
+// AppLabels returns all labels of apps that have an effect in Troupe. The check for typing errors and docs/reference/labels.md
 // are made from this table.
 func AppLabels() []AppLabel {
 	return []AppLabel{

@@ -124,7 +124,7 @@ func (x *Troubles) GetTroubles() []*Trouble {
 
 type Trouble struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Identifier for programs, which doesn't change, such as "agent_unreachable". docs/problems.md lists the built-in kinds.
+	// Identifier for programs, which doesn't change, such as "agent_unreachable". docs/reference/problems.md lists the built-in kinds.
 	Kind     string   `protobuf:"bytes,1,opt,name=kind" json:"kind,omitempty"`
 	Severity Severity `protobuf:"varint,2,opt,name=severity,enum=troupe.trouble.Severity" json:"severity,omitempty"`
 	// The problem and its cause in one sentence, for display.

@@ -381,7 +381,7 @@ func TestStateCanBeAnImage(t *testing.T) {
 
 // The queue gets nothing that the framework of a user can't get.
 func TestImportsOnlyPublicPackages(t *testing.T) {
-	page, pageErr := os.ReadFile("../../../docs/packages.md")
+	page, pageErr := os.ReadFile("../../../docs/frameworks/packages.md")
 	own, err := build.ImportDir(".", 0)
 	if err := cmp.Or(pageErr, err); err != nil {
 		t.Fatal(err)
@@ -389,7 +389,7 @@ func TestImportsOnlyPublicPackages(t *testing.T) {
 	for _, imported := range own.Imports {
 		name, isOurs := strings.CutPrefix(imported, "github.com/troupe-project/troupe/")
 		if isOurs && name != "messages/batch" && !strings.Contains(string(page), "\n| `"+name+"` |") {
-			t.Errorf("docs/packages.md doesn't list %s", name)
+			t.Errorf("docs/frameworks/packages.md doesn't list %s", name)
 		}
 	}
 }

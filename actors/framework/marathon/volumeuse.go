@@ -84,7 +84,7 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 					effect.Warning = true
 					add(effect, "doesn't get the data of the %s volume %s on %s, unless `troupe volume use` chooses it", m.volumes.State(kept), m.volumes.ID(kept), kept.Host)
 				case isAnonymousMount(c.after, mount) && c.before.GetInstances() > 0:
-					add(effect, "gets the new, empty volume %s instead of its files in %s; docs/compose.md shows how to copy them first", mount.Name, mount.Path)
+					add(effect, "gets the new, empty volume %s instead of its files in %s; docs/reference/compose.md shows how to copy them first", mount.Name, mount.Path)
 				default:
 					add(effect, "gets the new, empty volume %s", mount.Name)
 				}

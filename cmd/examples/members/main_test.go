@@ -156,7 +156,7 @@ func TestStateCanBeAnImage(t *testing.T) {
 
 // The example and this test can be copied to another module.
 func TestImportsOnlyPublicPackages(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/packages.md")
+	page, err := os.ReadFile("../../../docs/frameworks/packages.md")
 	if err != nil {
 		t.Skip("this is not Troupe's repository")
 	}
@@ -166,7 +166,7 @@ func TestImportsOnlyPublicPackages(t *testing.T) {
 	}
 	for _, imported := range append(own.Imports, own.TestImports...) {
 		if name, isOurs := strings.CutPrefix(imported, "github.com/troupe-project/troupe/"); isOurs && !strings.Contains(string(page), "\n| `"+name+"` |") {
-			t.Errorf("docs/packages.md doesn't list %s", name)
+			t.Errorf("docs/frameworks/packages.md doesn't list %s", name)
 		}
 	}
 }

@@ -4,7 +4,7 @@
 //	promise.Check(t, "flags", []string{"troupe agent --port has the default 5051"})
 //
 // The released lines are in released/KIND.txt. `task promise` adds the current ones when a release is made. The file
-// exceptions.txt lists the deliberate incompatible changes, each with its step in docs/changes.md. The command in
+// exceptions.txt lists the deliberate incompatible changes, each with its step in docs/reference/changes.md. The command in
 // apidiff does the same for the Go API.
 package promise
 
@@ -74,10 +74,10 @@ func verify(kind string, broken []string, exceptions []exception) error {
 	if len(problems) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w\nrestore the released behavior, or update cmd/internal/promise/exceptions.txt and docs/changes.md", errors.Join(problems...))
+	return fmt.Errorf("%w\nrestore the released behavior, or update cmd/internal/promise/exceptions.txt and docs/reference/changes.md", errors.Join(problems...))
 }
 
-// exception is a released line that no longer holds. step is a phrase of the step in docs/changes.md that describes it.
+// exception is a released line that no longer holds. step is a phrase of the step in docs/reference/changes.md that describes it.
 type exception struct{ kind, line, step string }
 
 func parseExceptions(file string) (exceptions []exception) {

@@ -7,14 +7,14 @@ import (
 )
 
 func TestExceptionsHaveUpgradeSteps(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/changes.md")
+	page, err := os.ReadFile("../../../docs/reference/changes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	text := strings.Join(strings.Fields(string(page)), " ")
 	for _, e := range parseExceptions(exceptionsFile) {
 		if e.step == "" || !strings.Contains(text, e.step) {
-			t.Errorf("%s: docs/changes.md doesn't contain the step %q", e.line, e.step)
+			t.Errorf("%s: docs/reference/changes.md doesn't contain the step %q", e.line, e.step)
 		}
 		if _, err := os.Stat("released/" + e.kind + ".txt"); err != nil && e.kind != "api" {
 			t.Errorf("%s: unknown kind %q", e.line, e.kind)

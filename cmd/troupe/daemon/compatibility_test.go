@@ -15,10 +15,10 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 )
 
-// generatedHead is the beginning of the table in docs/compatibility.md that this test generates.
+// generatedHead is the beginning of the table in docs/mesos/compatibility.md that this test generates.
 const generatedHead = "| program | flags or calls | in Troupe |\n|---|---|---|\n"
 
-// docs/compatibility.md lists all flags and calls that differ from those of the original programs. All flags of Mesos are
+// docs/mesos/compatibility.md lists all flags and calls that differ from those of the original programs. All flags of Mesos are
 // defined, so that none is rejected without a reason.
 func TestCompatibilityPage(t *testing.T) {
 	var rows []string
@@ -72,7 +72,7 @@ func TestCompatibilityPage(t *testing.T) {
 	}
 	row("agent", "rejected with status 501", "storage resource providers are not supported", operator.UnsupportedAgentCalls())
 
-	const path = "../../../docs/compatibility.md"
+	const path = "../../../docs/mesos/compatibility.md"
 	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

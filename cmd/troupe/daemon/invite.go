@@ -155,7 +155,7 @@ func checkMaster() error {
 		return errors.New("the service troupe-master isn't running; start it with `sudo systemctl enable --now troupe-master`")
 	}
 	if _, err := access.ReadCredential(cli.HostCredentialFile, zerolog.Nop()); err != nil {
-		return fmt.Errorf("%w; list other principals in a separate file, as docs/security.md describes", err)
+		return fmt.Errorf("%w; list other principals in a separate file, as docs/operations/security.md describes", err)
 	}
 	return nil
 }
@@ -166,7 +166,7 @@ func openCluster(ctx context.Context, address, listen string, isFixed bool) erro
 	certificate := filepath.Join(sslDir, "host.crt")
 	set := serviceMaster()
 	if present := set.Lookup("ssl_cert_file").Value.String(); present != "" && present != certificate {
-		return errors.New("this master has its own TLS configuration; add hosts as docs/security.md describes")
+		return errors.New("this master has its own TLS configuration; add hosts as docs/operations/security.md describes")
 	}
 	isOpen := set.Lookup("invitations").Value.String() == sslDir &&
 		(!isFixed || set.Lookup("advertise_ip").Value.String() == address && set.Lookup("ip").Value.String() == listen)

@@ -103,7 +103,7 @@ With --again and without a master and a token, a host whose agent was marked as 
 		}
 		if _, err := os.Stat(filepath.Join(sslDir, "ca.key")); err == nil && len(member.AuthorityKey) == 0 {
 			fmt.Fprintf(command.ErrOrStderr(), "warning: this host ran a master, and root here keeps all permissions through %s/ca.key. Unless it is "+
-				"the last copy, delete it, and each file with the masters' credential; see `Revoke the host of a master` in docs/security.md\n", sslDir)
+				"the last copy, delete it, and each file with the masters' credential; see `Revoke the host of a master` in docs/operations/security.md\n", sslDir)
 		}
 		warnOfNames(command.Context(), command.ErrOrStderr(), net.DefaultResolver, agents)
 		warnOfFlags(command.ErrOrStderr(), master, member.Daemons)

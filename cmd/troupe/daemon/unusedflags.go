@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/isolators"
 )
 
-// The following tables contain all flags of the original programs that Troupe doesn't use. docs/compatibility.md lists
+// The following tables contain all flags of the original programs that Troupe doesn't use. docs/mesos/compatibility.md lists
 // them; update it with `task rewrite`. When a feature is implemented, move its flags from here to the daemon's
 // definitions. Security-related flags must be listed even without a default, since unknown environment variables are
 // ignored.

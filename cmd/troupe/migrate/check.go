@@ -109,7 +109,7 @@ func NewCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "migrate",
 		Short: "Migrate a Mesos cluster to Troupe",
-		Long:  "Check and migrate a running Mesos cluster. See docs/migration.md for the procedure.",
+		Long:  "Check and migrate a running Mesos cluster. See docs/mesos/migration.md for the procedure.",
 	}
 	command.AddCommand(newCheckCommand(), newRegistryCommand(), newBackCommand())
 	return command
@@ -318,7 +318,7 @@ func (f *found) judgeFrameworks() (findings []finding) {
 	return findings
 }
 
-// steps returns the remaining migration steps from docs/migration.md.
+// steps returns the remaining migration steps from docs/mesos/migration.md.
 func (f *found) steps() (steps []step) {
 	if !isTroupe(f.Flags) {
 		steps = f.stepsOfMasters()

@@ -11,7 +11,7 @@ import (
 
 // Every command must be described in the documentation.
 func TestCommandsAreDocumented(t *testing.T) {
-	pages, err := filepath.Glob("../../../docs/*.md")
+	pages, err := filepath.Glob("../../../docs/*/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatal("no docs", err)
 	}
@@ -29,7 +29,7 @@ func TestCommandsAreDocumented(t *testing.T) {
 			return
 		}
 		if !regexp.MustCompile(`\b` + regexp.QuoteMeta(command.CommandPath()) + `\b`).Match(docs) {
-			t.Errorf("`%s` is missing in docs; most commands are in docs/cli.md", command.CommandPath())
+			t.Errorf("`%s` is missing in docs; most commands are in docs/reference/cli.md", command.CommandPath())
 		}
 		for _, below := range command.Commands() {
 			check(below)

@@ -1,5 +1,5 @@
 // Package program contains the complete command troupe. A custom program that imports it and calls Main is troupe with
-// additional extensions: authenticators, authorizers, secret resolvers, hooks and container loggers. docs/extending.md
+// additional extensions: authenticators, authorizers, secret resolvers, hooks and container loggers. docs/frameworks/extending.md
 // contains an example.
 package program
 

@@ -119,7 +119,7 @@ var table = []Kind{
 	{"deployment_waits", notice, critical, Work, Outage, usual, "A deployment waits for instances, a release or the promotion of canaries."},
 	{"deployment_stuck", warning, critical, Work, Outage, 6 * time.Minute, "A deployment has made no progress for five minutes."},
 	{"app_held", notice, notice, Work, Separate, usual, "An app waits for an operator after a recovery drill."},
-	{"domain_unserved", notice, critical, Work, FollowsOutage, 3 * time.Minute, "A domain hasn't been served for a minute, or [nearly all of its requests fail](troubleshooting.md#apps-that-fail-behind-their-health-check)."},
+	{"domain_unserved", notice, critical, Work, FollowsOutage, 3 * time.Minute, "A domain hasn't been served for a minute, or [nearly all of its requests fail](../operations/troubleshooting.md#apps-that-fail-behind-their-health-check)."},
 	{"domain_unreachable", critical, critical, Work, Separate, usual, "An app in a group has a domain, but no load balancer is reachable."},
 	{"port_unserved", warning, warning, Work, Separate, usual, "No load balancer has served a [published port](compose.md#ports) for a minute."},
 	{"autoscale_no_data", warning, warning, Work, FollowsOutage, 5 * time.Minute, "The load of an app can't be measured."},

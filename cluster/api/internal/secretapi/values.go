@@ -109,7 +109,7 @@ func (s *Server) activeTask(ctx context.Context, request secretstore.TaskRequest
 // sendValue sends the value of a secret, unless it would cross a network unencrypted.
 func sendValue(w http.ResponseWriter, r *http.Request, value []byte) error {
 	if !handler.IsConfidential(r) {
-		return handler.Forbid(errors.New("the masters send secrets to other hosts only over TLS; see docs/security.md"))
+		return handler.Forbid(errors.New("the masters send secrets to other hosts only over TLS; see docs/operations/security.md"))
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("X-Content-Type-Options", "nosniff")

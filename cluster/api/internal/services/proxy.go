@@ -118,7 +118,7 @@ func (d *Directory) forward(w http.ResponseWriter, r *http.Request, to Service, 
 	defer answer.Body.Close()
 	switch {
 	case answer.StatusCode == http.StatusUnauthorized: // The browser must not ask for the password of the service.
-		web.Refuse(http.StatusBadGateway, "The service "+to.Name+" rejected the master's token. It needs a credential that the masters know, as docs/security.md describes.").Send(w)
+		web.Refuse(http.StatusBadGateway, "The service "+to.Name+" rejected the master's token. It needs a credential that the masters know, as docs/operations/security.md describes.").Send(w)
 		return
 	case answer.StatusCode >= http.StatusMultipleChoices && answer.StatusCode < http.StatusBadRequest && answer.StatusCode != http.StatusNotModified:
 		web.Refuse(http.StatusBadGateway, "The service "+to.Name+" redirects to another address. Try again when its leader has registered.").Send(w)

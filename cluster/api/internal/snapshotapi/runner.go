@@ -227,7 +227,7 @@ func (s *Server) renew(report *snapshots.JobReport, isSecure bool) (order *snaps
 	case l.canceled || report.Claim && l.order == nil:
 		return nil, gone
 	case report.Claim && l.order.Target != nil && !isSecure:
-		return nil, handler.Forbid(errors.New("the masters send the repository's credentials to other hosts only over TLS; see docs/security.md"))
+		return nil, handler.Forbid(errors.New("the masters send the repository's credentials to other hosts only over TLS; see docs/operations/security.md"))
 	case report.Claim:
 		order, l.order = l.order, nil
 	}

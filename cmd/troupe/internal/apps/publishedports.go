@@ -13,7 +13,7 @@ import (
 
 // unservedAdvice contains the ways to make a published port of several instances reachable.
 const unservedAdvice = "To serve it, give the service the label HAPROXY_GROUP=external, and set `proxy: haproxy` in /etc/troupe/lb.yaml. " +
-	"For other ways, see docs/compose.md."
+	"For other ways, see docs/reference/compose.md."
 
 // unservedPorts describes the published ports of a running app that no balancer serves; empty if there are none. It needs EmbedDomains.
 func unservedPorts(a marathonapi.App) string {

@@ -34,7 +34,7 @@ func (p *Project) Adapt(ctx context.Context, cluster Cluster, agents Agents, pen
 	for _, one := range p.Apps {
 		if before := p.existing.Apps[one.ID]; before != nil && field(before, "labels", marathon.ComposeLabel) == nil {
 			keepFormer(one.Fields, before)
-			p.note(one.place(), "%s keeps its volumes, role, network and ports, because an earlier version has created it; see docs/compose.md", one.ID)
+			p.note(one.place(), "%s keeps its volumes, role, network and ports, because an earlier version has created it; see docs/reference/compose.md", one.ID)
 			staysOnBridge = staysOnBridge || !joinsNetwork(before)
 		}
 	}

@@ -199,7 +199,7 @@ func checkWithMarathon(t *testing.T, all []App) error {
 
 // No key is dropped silently: each one is converted, refused by its name, or documented as having no effect.
 func TestEveryComposeKeyIsClassified(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/compose.md")
+	page, err := os.ReadFile("../../../../docs/reference/compose.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +218,7 @@ func TestEveryComposeKeyIsClassified(t *testing.T) {
 	for _, entry := range strings.Fields(ineffectiveKeys) {
 		parts := strings.Split(strings.TrimSuffix(strings.TrimPrefix(entry, "~"), ".**"), ".")
 		if !strings.Contains(ineffective, "`"+parts[len(parts)-1]+"`") {
-			t.Errorf("docs/compose.md doesn't say that %s has no effect", entry)
+			t.Errorf("docs/reference/compose.md doesn't say that %s has no effect", entry)
 		}
 	}
 }

@@ -45,7 +45,7 @@ const mappedKeys = `
 	secrets secrets.*.name secrets.*.external.** secrets.*.file secrets.*.environment secrets.*.content
 	configs configs.*.name configs.*.file configs.*.environment configs.*.content`
 
-// ineffectiveKeys are accepted and have no effect. docs/compose.md lists them.
+// ineffectiveKeys are accepted and have no effect. docs/reference/compose.md lists them.
 const ineffectiveKeys = `
 	version ~build.isolation ~build.provenance ~build.sbom ~develop.** ~annotations.** ~attach ~stdin_open ~isolation ~logging.** ~pull_refresh_after
 	~cpu_count ~cpu_percent ~cpu_shares ~memswap_limit ~mem_swappiness ~oom_score_adj ~domainname ~external_links

@@ -88,7 +88,7 @@ func (p *Project) checkReplicas(hosts int) (err error) {
 			useServicePorts(one.Fields)
 		default:
 			err = errors.Join(err, fmt.Errorf("%s: each of the %d replicas of %s needs port %s of its host, but %s; use fewer replicas, publish a web app "+
-				"with `expose` and the label TROUPE_DOMAIN, or let HAProxy serve the port with the label HAPROXY_GROUP=external (docs/compose.md)",
+				"with `expose` and the label TROUPE_DOMAIN, or let HAProxy serve the port with the label HAPROXY_GROUP=external (docs/reference/compose.md)",
 				one.place(), replicas, one.ID, strings.Join(ports, " and "), obstacle))
 		}
 	}

@@ -104,7 +104,7 @@ func TestHonoredOptionsAreTheFlags(t *testing.T) {
 }
 
 func TestReferenceIsGenerated(t *testing.T) {
-	const page = "../../../../docs/slurm-options.md"
+	const page = "../../../../docs/reference/slurm-options.md"
 	content, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

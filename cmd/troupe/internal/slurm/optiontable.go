@@ -11,7 +11,7 @@ const (
 	refused
 )
 
-// optionTable contains all options in Slurm's manual for these commands. docs/slurm-options.md is generated from it.
+// optionTable contains all options in Slurm's manual for these commands. docs/reference/slurm-options.md is generated from it.
 //
 // An entry has the form [LETTER/]NAME[=|[=]][@COMMANDS][:VALUES]. The value is required with =, and optional with [=]. COMMANDS has b
 // for sbatch, r for srun and a for salloc; the default is all. The VALUES of an ignored option describe what Troupe does anyway, so they
