@@ -40,7 +40,13 @@ const user = byID('user');
 
 /** @returns {import('./menu.js').Menu} */
 const menu = () => ({
-  entries: [['', 'Overview'], apps, jobs, ...servicesOf('troupe-batch').length > 0 || isIn(['batch']) ? [['batch', 'Batch']] : [], ['agents', 'Agents']],
+  entries: [
+    ['', 'Overview', 'home', 'problems'],
+    apps,
+    jobs,
+    ...servicesOf('troupe-batch').length > 0 || isIn(['batch']) ? [['batch', 'Batch']] : [],
+    ['agents', 'Hosts', 'hosts', 'slaves'],
+  ],
   more: [
     ['Security', [['secrets', 'Secrets'], ...user.hidden ? [] : [['access', 'Access']]]],
     ['Scheduling', [['tasks', 'Tasks', 'logs', 'logsearch'], ['frameworks', 'Frameworks'], ['roles', 'Roles'], ...operates() ? [['offers', 'Offers']] : []]],
@@ -75,7 +81,7 @@ const isIn = (entry) => entry.includes(place().parts[0]);
  * @returns {Page}
  */
 function find(path, query) {
-  const [first, id, ...rest] = path[0] === 'slaves' ? ['agents', ...path.slice(1)] : path;
+  const [first, id, ...rest] = ['hosts', 'slaves'].includes(path[0]) ? ['agents', ...path.slice(1)] : path;
   switch (first ?? '') {
     case '': case 'home': return overview;
     case 'search': return search(query.get('for') ?? '');
