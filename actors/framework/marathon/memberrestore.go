@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // A restore of a member's volume concerns the whole database. An empty generation replaces one member, which then copies the data from
@@ -79,9 +82,9 @@ func (m *Marathon) volumesToEmpty(s *framework.Session, pending []*pb.VolumeReco
 			return nil, refuse(conflict, "The members %s and %s can't be restored together; restore one", memberName(set.GetId(), other), memberName(set.GetId(), number))
 		}
 		replaced[set.GetId()] = number
-		for _, mount := range appdata.Mounts(set) {
-			if g.Restored && !slices.Contains(memberVolumes(set, number), mount.Name) && !slices.Contains(names, mount.Name) {
-				names = append(names, mount.Name)
+		for _, name := range m.databaseVolumes(set) {
+			if g.Restored && !slices.Contains(memberVolumes(set, number), name) && !slices.Contains(names, name) {
+				names = append(names, name)
 			}
 		}
 	}
@@ -91,6 +94,23 @@ func (m *Marathon) volumesToEmpty(s *framework.Session, pending []*pb.VolumeReco
 		}
 	}
 	return names, nil
+}
+
+// databaseVolumes returns the writable volumes of a set's members. It includes those that removed members have left, because they are
+// used again when the set grows, unless another app, a job or a framework has taken them over.
+func (m *Marathon) databaseVolumes(set *pb.App) (names []string) {
+	largest := proto.CloneOf(set)
+	largest.Members = new(int32(appid.MaxMembers))
+	users := m.usersByVolume()
+	for _, mount := range appdata.Mounts(largest) {
+		g := m.volumes.Current(mount.Name)
+		isLeft := g.GetUsed() && g.Disk.GetSingleWriter() && !g.Requested && len(g.Claims) == 0 &&
+			!slices.ContainsFunc(users[mount.Name], func(a *app) bool { return a.id() != set.GetId() })
+		if _, isMounted := appdata.MountOf(set, mount.Name); isMounted || isLeft {
+			names = append(names, mount.Name)
+		}
+	}
+	return names
 }
 
 // emptyVolumes gives the volumes of members new current generations. Each is created on its present host, unless that is lost.
