@@ -126,9 +126,22 @@ func (m *Marathon) nextVersion(a *app, number int32) *pb.App {
 
 // awaitsStaleMember reports whether a member is about to return with its former version. The deployment must still update it.
 func (a *app) awaitsStaleMember() bool {
-	return a.set != nil && slices.ContainsFunc(a.set.queues, func(q *demand) bool {
-		return q.missing > 0 && configurationOf(q.version) != configurationOf(a.current())
-	})
+	return a.set != nil && slices.ContainsFunc(a.set.queues, func(q *demand) bool { return q.missing > 0 && q.isStale() })
+}
+
+// correctsMembers reports whether a change replaces a version that a member has, or is about to get, and with which it isn't ready.
+func (m *Marathon) correctsMembers(c change) bool {
+	a := m.apps.Get(c.id)
+	if !hasMembers(c.after) || a == nil || a.set == nil || c.after.GetMembers() != c.before.GetMembers() || sameConfiguration(c.before, c.after) {
+		return false
+	}
+	return slices.ContainsFunc(a.instances, func(i *instance) bool { return !i.stale(a.current()) && !i.ready() }) ||
+		slices.ContainsFunc(a.set.queues, func(q *demand) bool { return q.missing > 0 && !q.isStale() })
+}
+
+// isStale is instance.stale for the task that a member's demand would launch.
+func (d *demand) isStale() bool {
+	return configurationOf(d.version) != configurationOf(d.app.current())
 }
 
 // restartsTogether reports whether the deployment of an app stops all its members before it starts any.
@@ -264,7 +277,7 @@ func (m *Marathon) memberNotes(s *framework.Session, a *app) []*pb.ScalingNote {
 		case i.record.GetKilling():
 			return note("the member "+name+", which is being stopped", "")
 		case !i.ready() && !i.stale(current):
-			return note("the member "+name+", which isn't healthy yet", "If the new version is the cause, apply a corrected definition with --force, or roll back.")
+			return note("the member "+name+", which isn't healthy yet", "If the new version is the cause, apply a corrected definition, or roll back.")
 		}
 	}
 	return nil
