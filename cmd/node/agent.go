@@ -294,7 +294,14 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		fillingDisks(usage.Largest, dataDirectories(options, config)...), fullTemporary(os.TempDir()), deadProxy, options.Network.Guard.Troubles, n.unreachableAddress(options.Place),
 		compareWithLeader(toMaster, func() (string, error) { return options.pageOf(handler.Master()) })}
 	if !options.Attended {
-		finders = append(finders, frequentStarts(config.WorkDir, time.Now()))
+		find, forget := frequentStarts(config.WorkDir, time.Now())
+		finders = append(finders, find)
+		n.atStop(func() error {
+			if n.failure() == nil { // An operator has stopped the agent, as for an upgrade.
+				forget()
+			}
+			return nil
+		})
 		if os.Getenv("INVOCATION_ID") != "" { // systemd has started the agent.
 			finders = append(finders, new(serviceWatch).find)
 		}

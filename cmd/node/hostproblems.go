@@ -67,14 +67,14 @@ func deadProxy(ctx context.Context) []*trouble.Trouble {
 }
 
 const (
-	// manyStarts is the number of starts within startsCounted that no operator causes.
+	// manyStarts is the number of starts within startsCounted that is reported.
 	manyStarts    = 5
 	startsCounted = 10 * time.Minute
 )
 
 // frequentStarts records the start of an agent, and reports an agent that starts again and again, because it crashes or
-// its host reboots.
-func frequentStarts(workDir string, now time.Time) finder {
+// its host resets. After forget, this start doesn't count.
+func frequentStarts(workDir string, now time.Time) (find finder, forget func()) {
 	file := filepath.Join(workDir, "starts") // seconds since 1970, one per line
 	content, _ := text.ReadFile(file)        // Without the file, this is the first start.
 	var starts []string
@@ -84,7 +84,10 @@ func frequentStarts(workDir string, now time.Time) finder {
 		}
 	}
 	starts = starts[max(0, len(starts)-manyStarts):]
-	_ = os.WriteFile(file, []byte(strings.Join(starts, "\n")+"\n"), 0o644) // Other finders report the disk.
+	write := func(starts []string) {
+		_ = os.WriteFile(file, []byte(strings.Join(starts, "\n")+"\n"), 0o644) // Other finders report the disk.
+	}
+	write(starts)
 	return func(context.Context) []*trouble.Trouble {
 		if len(starts) < manyStarts || time.Since(now) > startsCounted {
 			return nil
@@ -94,5 +97,5 @@ func frequentStarts(workDir string, now time.Time) finder {
 			Kind: "agent_restarts", Since: float64(first), Next: "journalctl --unit=" + units.Of("agent") + " --lines=50" + trouble.OnThatHost,
 			Text: fmt.Sprintf("it has started %d times within %v; it crashes, or its host reboots", len(starts), time.Duration(now.Unix()-first)*time.Second),
 		}}
-	}
+	}, func() { write(starts[:len(starts)-1]) }
 }

@@ -51,13 +51,18 @@ func TestFrequentStartsAreReported(t *testing.T) {
 	now := time.Now()
 	for _, is := range []struct {
 		interval time.Duration
+		stopped  bool
 		want     string
-	}{{time.Minute, "it has started 5 times within 4m0s"}, {5 * time.Minute, ""}} {
+	}{{time.Minute, false, "it has started 5 times within 4m0s"}, {5 * time.Minute, false, ""}, {time.Minute, true, ""}} {
 		workDir := t.TempDir()
 		for i := range manyStarts - 1 {
-			frequentStarts(workDir, now.Add(time.Duration(i+1-manyStarts)*is.interval)).expect(t, "")
+			find, forget := frequentStarts(workDir, now.Add(time.Duration(i+1-manyStarts)*is.interval))
+			if find.expect(t, ""); is.stopped {
+				forget()
+			}
 		}
-		frequentStarts(workDir, now).expect(t, is.want)
+		find, _ := frequentStarts(workDir, now)
+		find.expect(t, is.want)
 	}
 }
 

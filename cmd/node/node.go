@@ -208,6 +208,16 @@ func (n *Node) Wait(ctx context.Context) error {
 	}
 }
 
+// failure returns the cause with which the node has ended; nil while it runs, and after a regular end.
+func (n *Node) failure() error {
+	select {
+	case <-n.ended:
+		return n.reason
+	default:
+		return nil
+	}
+}
+
 // Stop stops the node gracefully: sent messages are delivered, and promised writes are on disk.
 func (n *Node) Stop() {
 	n.stop.Do(func() {
