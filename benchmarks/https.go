@@ -42,15 +42,9 @@ type entryHost struct {
 	paths         []string // of the requests
 }
 
-// measureHTTPS compares the built-in proxy with HAProxy. Both serve the same instances with the same certificate.
+// measureHTTPS compares the built-in proxy with HAProxy and Traefik. All serve the same instances with the same certificate.
 func measureHTTPS(ctx context.Context, e *environment) []report.Measurement {
-	haproxy, err := exec.LookPath("haproxy")
-	if err != nil {
-		haproxy, err = exec.LookPath("/usr/local/lib/troupe-haproxy/usr/sbin/haproxy") // from `task setup`
-	}
-	if err != nil {
-		check(errors.New("install haproxy"))
-	}
+	haproxy, traefik := peerProgram("haproxy", "usr/sbin"), peerProgram("traefik", "bin")
 	master, _, stop := e.startCluster(ctx)
 	defer stop()
 	m := marathon{e.start(ctx, "marathon", "--conf_dir=", "--master="+master.address, "--work_dir="+e.folder("marathon"), "--acme_directory=")}
@@ -76,9 +70,11 @@ func measureHTTPS(ctx context.Context, e *environment) []report.Measurement {
 				defer serveApp(ctx, m, fmt.Sprint("paths-", n), site.paths[n*pathsPerApp:][:pathsPerApp], backends).Close()
 			}
 		}
-		builtin, other := e.startBalancer(ctx, m, site.paths, flags...), e.startHAProxy(ctx, haproxy, pem, backends, site.paths, site.logged)
-		measured = append(measured, compareRates(ctx, builtin, other, site.name)...)
-		if other.stop(); site.logged {
+		builtin := e.startBalancer(ctx, m, site.paths, flags...)
+		first, second := e.startHAProxy(ctx, haproxy, pem, backends, site.paths, site.logged), e.startTraefik(ctx, traefik, pem, backends, site.paths, site.logged)
+		measured = append(measured, compareRates(ctx, builtin, first, second, site.name)...)
+		first.stop()
+		if second.stop(); site.logged {
 			measured = append(measured, builtin.measureRouteChanges(ctx, m), report.Measurement{Name: "the proxy after that, RSS", Unit: "MB", Value: rss(builtin.pid())})
 		}
 		builtin.stop()
@@ -86,11 +82,23 @@ func measureHTTPS(ctx context.Context, e *environment) []report.Measurement {
 	return measured
 }
 
-// compareRates loads the two proxies in turn.
-func compareRates(ctx context.Context, builtin, haproxy entryHost, variant string) []report.Measurement {
-	var rates, costs [2]report.Sample
+// peerProgram finds a program in PATH, or in a folder of its installation by `task setup`.
+func peerProgram(name, folder string) string {
+	path, err := exec.LookPath(name)
+	if err != nil {
+		path, err = exec.LookPath(filepath.Join("/usr/local/lib/troupe-"+name, folder, name))
+	}
+	if err != nil {
+		check(fmt.Errorf("install %s, or run `task setup`", name))
+	}
+	return path
+}
+
+// compareRates loads the proxies in turn.
+func compareRates(ctx context.Context, builtin, haproxy, traefik entryHost, variant string) []report.Measurement {
+	var rates, costs [3]report.Sample
 	for range loadRounds {
-		for i, host := range []entryHost{builtin, haproxy} {
+		for i, host := range []entryHost{builtin, haproxy, traefik} {
 			before, began, stop := cpuTime(host.pid()), time.Now(), host.load(tlsConnections, 0)
 			check(pause(ctx, loadDuration))
 			rate := stop()
@@ -98,11 +106,13 @@ func compareRates(ctx context.Context, builtin, haproxy entryHost, variant strin
 			costs[i] = append(costs[i], float64((cpuTime(host.pid())-before).Microseconds())/(rate*time.Since(began).Seconds()))
 		}
 	}
-	baseline := rates[1].Percentile(100)
-	return []report.Measurement{
-		report.Best(fmt.Sprintf("requests over TLS on %d connections%s", tlsConnections, variant), "requests/s", rates[0]).Over("HAProxy", baseline).Within(baseline),
-		report.Median("CPU time of the proxy for one of them", "µs", costs[0]).Over("HAProxy", costs[1].Median()),
+	var measured []report.Measurement
+	for i, peer := range []string{"HAProxy", "Traefik"} {
+		name, baseline := fmt.Sprintf("requests over TLS on %d connections%s, beside %s", tlsConnections, variant, peer), rates[i+1].Percentile(100)
+		measured = append(measured, report.Best(name, "requests/s", rates[0]).Over(peer, baseline).Within(baseline),
+			report.Median("CPU time of the proxy for one of them", "µs", costs[0]).Over(peer, costs[i+1].Median()))
 	}
+	return measured
 }
 
 func paths() (all []string) {
@@ -187,6 +197,32 @@ func (e *environment) startHAProxy(ctx context.Context, program, pem string, bac
 	}
 	check(errors.Join(routes.Close(), config.Close()))
 	return e.startProxy(ctx, port, paths, exec.CommandContext(ctx, program, "-db", "-f", config.Name()))
+}
+
+// traefikConfig keeps a connection to the instances for each client, as the other proxies do, and turns off all calls to the internet.
+const traefikConfig = `global: {checkNewVersion: false, sendAnonymousUsage: false}
+entryPoints: {https: {address: "127.0.0.1:%d", http: {tls: {}}}}
+serversTransport: {maxIdleConnsPerHost: 1000}
+providers: {file: {filename: %q}}
+`
+
+func (e *environment) startTraefik(ctx context.Context, program, pem string, backends map[string]string, paths []string, logged bool) entryHost {
+	port, routes, config := must(loopback.FreePorts(2)), must(os.CreateTemp(e.dir, "routes-*.yaml")), must(os.CreateTemp(e.dir, "traefik-*.yaml"))
+	if fmt.Fprintf(config, traefikConfig, port+1, routes.Name()); logged {
+		io.WriteString(config, "accessLog: {format: json, bufferingSize: 100}\n")
+	}
+	byAddress := map[string][]string{}
+	for _, path := range slices.Sorted(maps.Keys(backends)) {
+		byAddress[backends[path]] = append(byAddress[backends[path]], "`"+path+"`")
+	}
+	var routers, services strings.Builder
+	for n, address := range slices.Sorted(maps.Keys(byAddress)) {
+		fmt.Fprintf(&routers, "    app%d: {service: app%[1]d, rule: \"Host(`%s`) && PathPrefix(%s)\"}\n", n, shopDomain, strings.Join(byAddress[address], ","))
+		fmt.Fprintf(&services, "    app%d: {loadBalancer: {servers: [{url: \"http://%s\"}]}}\n", n, address)
+	}
+	fmt.Fprintf(routes, "tls: {certificates: [{certFile: %q, keyFile: %[1]q}]}\nhttp:\n  routers:\n%s  services:\n%s", pem, &routers, &services)
+	check(errors.Join(routes.Close(), config.Close()))
+	return e.startProxy(ctx, port, paths, exec.CommandContext(ctx, program, "--configFile="+config.Name()))
 }
 
 // startProxy runs a command that serves HTTPS at the port after this one.
