@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// The limits for clients, which docs/guide/https.md lists.
+// The limits for clients, which docs/reference/load-balancer.md lists.
 const (
 	// headerTimeout applies to the TLS handshake, and to the header of each request.
 	headerTimeout = 10 * time.Second

@@ -43,6 +43,9 @@ func TestCommandsInTheDocs(t *testing.T) {
 			} else {
 				machine.EnterNetwork(t)
 			}
+			if name == "ci" {
+				p.first = storeLogin
+			}
 			if isPackaged {
 				p.run(t, func(host string) *machine.Machine { return withPackage(t, repository, host, before) })
 				return
@@ -68,20 +71,25 @@ func TestCommandsInTheDocs(t *testing.T) {
 var packaged = map[string]string{
 	"access": imageArchives + services("marathon") +
 		"echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml",
-	"backups":          services(),
-	"batch":            imageArchives + services() + "echo sesame | troupe secret set lab/token; troupe image push lab/train:3 --from=/srv/images/shop.tar",
-	"compose":          imageArchives + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
+	"backups": services(),
+	"batch":   imageArchives + services() + "echo sesame | troupe secret set lab/token; troupe image push lab/train:3 --from=/srv/images/shop.tar",
+	"compose": imageArchives + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
+	"ci":      shopProject + services("marathon", "chronos") + "troupe invite > /dev/null; " + awaitFrameworks,
+	"deploy": shopProject + services("marathon") + `sed -i /report:/d compose.yaml; troupe apply compose.yaml
+		echo MAIL_PASSWORD=first >> .env; echo second > password.txt`,
+	// The host can't reach any ACME server.
+	"domains": shopProject + "echo 'acme_directory: https://127.0.0.1:1/directory' > /etc/troupe/marathon.yaml\n" + services("marathon") +
+		`systemctl start troupe-lb; sed -i /report:/d compose.yaml; install -D /srv/images/shop.tar /srv/images/example/api.tar
+		echo "ann:$(openssl passwd -apr1 sesame)" | troupe secret set shop/users
+		troupe cert --dir=. shop.example.com; mv shop.example.com.crt fullchain.pem; mv shop.example.com.key key.pem`,
+	"jobs":             shopProject + services("marathon", "chronos") + "echo '*/5 * * * * echo still here' > crontab",
 	"getting-started":  "",
 	"group-frameworks": imageArchives + services("marathon") + "echo sesame | troupe secret set lab/token",
-	// The host can't reach any ACME server.
-	"https": imageArchives + "echo 'acme_directory: https://127.0.0.1:1/directory' > /etc/troupe/marathon.yaml\n" + services("marathon") +
-		"troupe cert --dir=. shop.example.com; mv shop.example.com.crt fullchain.pem; mv shop.example.com.key key.pem",
-	"mesos":          "",
-	"mesos-security": "apt-get install -y ./dist/*.deb && systemctl start mesos-master mesos-slave",
+	"mesos":            "",
+	"mesos-security":   "apt-get install -y ./dist/*.deb && systemctl start mesos-master mesos-slave",
 	"network": imageArchives + services("marathon", "chronos") +
 		"troupe app run /shop/api --image=shop:1 --network=bridge --cpus=0.1 --detach",
 	"operating":       services("marathon"),
-	"secrets":         services("marathon") + "echo first | troupe secret set shop/db; echo second | tee password > token",
 	"slurm":           services() + "systemctl start troupe-batch; until troupe batch list; do sleep 0.1; done",
 	"troubleshooting": services(),
 	"upgrading":       services(),
@@ -114,6 +122,21 @@ const imageArchives = `mkdir -p /etc/troupe /srv/images /srv/image/bin
 	done)
 	`
 
+// shopProject provides the compose.yaml of the guide, without a database and with an image instead of the build.
+const shopProject = `mkdir -p /srv/image/bin; printf '#!/bin/sh\necho "$1: done"' > /srv/image/bin/shop; chmod +x /srv/image/bin/shop
+	` + imageArchives + `echo COMPOSE_FILE=compose.yaml > .env
+	printf '%s\n' 'name: shop' 'services:' \
+		'  web: {image: shop, expose: [8000], x-troupe: {healthChecks: [{protocol: TCP, intervalSeconds: 1}]}}' \
+		'  report: {image: shop, command: shop report, x-troupe: {schedule: 30 2 * * *, scheduleTimeZone: Europe/Berlin}}' > compose.yaml
+	`
+
+// awaitFrameworks waits until Marathon and Chronos respond after a restart.
+const awaitFrameworks = "until troupe app list && troupe job list; do sleep 0.1; done"
+
+// storeLogin takes the place of the reader, who stores the output of `sudo troupe invite` in a variable of the pipeline.
+const storeLogin = `sudo() { command sudo "$@" > login && cat login; }; [ ! -e login ] || TROUPE_LOGIN=$(cat login)
+`
+
 // withPackage starts a new machine on which the package can be installed, after running a script.
 func withPackage(t *testing.T, repository aptRepository, host, before string) *machine.Machine {
 	m := machine.Boot(t, host)
@@ -124,7 +147,7 @@ func withPackage(t *testing.T, repository aptRepository, host, before string) *m
 	m.Put("/bin/busybox", "/root/busybox")
 	m.MustRun(before)
 	if before != "" {
-		m.Await("curl -sf 127.0.0.1:5050/slaves | jq -e '.slaves[0].active'")
+		m.Await("troupe agents | grep -w active")
 	}
 	return m
 }
@@ -151,16 +174,6 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 	"configuration": `mkdir -p /etc/troupe /usr/share/troupe
 		echo 'work_dir: /var/lib/mesos' > /usr/share/troupe/master.yaml
 		sed -n '/^` + "```yaml/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/reference/configuration.md > /etc/troupe/master.yaml`,
-	"deployments": startMaster + `
-		for n in 1 2; do
-			setsid troupe agent --master=127.0.0.1:5050 --work_dir=/var/lib/troupe/agent$n --hostname=host$n --port=505$n > /run/agent$n.log 2>&1 &
-		done
-		serve troupe marathon --master=127.0.0.1:5050
-		for version in 1 2; do
-			echo "{id: /shop/web, cmd: exec sleep ${version}000, instances: 2, cpus: 0.1, mem: 32, env: {DATABASE_URL: db},
-				labels: {TROUPE_MIN_RUNNING_TIME: 1s}, upgradeStrategy: {canary: {}}}" > web.yaml
-			troupe apply web.yaml
-		done`,
 	"volumes": startMaster + `
 		for n in 1 2; do
 			setsid troupe agent --master=127.0.0.1:5050 --work_dir=/var/lib/troupe/agent$n --hostname=host$n --port=505$n > /run/agent$n.log 2>&1 &
@@ -188,7 +201,6 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 		troupe job run backup`,
 	"marathon": `serve troupe local --marathon --agents=2
 		mkdir -p /etc/troupe; echo troupe secret > /etc/troupe/credential`,
-	"chronos": "serve troupe local --chronos",
 	"mesos-marathon": `echo 127.0.0.2 old >> /etc/hosts
 		serve troupe marathon --master=127.0.0.1:5050 --http_address=127.0.0.1
 		setsid troupe marathon --master=127.0.0.1:5050 --http_address=127.0.0.2 --framework_name=old --work_dir=/var/lib/old > /run/old.log 2>&1 &

@@ -23,6 +23,8 @@ import (
 // HTML comments after a block contain instructions for this test: <!-- fails --> means that the last command must fail, while all others must succeed. <!-- varies: 4711 | host1 --> lists parts of the output that differ each time.
 //
 // A block without a prompt runs as a script, and all commands in it must succeed. Fenced blocks contain other text.
+//
+// <!-- extends compose.yaml --> follows a fenced block with a part of a Compose file. Later commands read both files.
 type page struct {
 	path     string
 	first    string // shell code to run before each command, such as cd
@@ -46,6 +48,12 @@ var (
 	blank  = regexp.MustCompile(`\s+`)
 )
 
+// extendCompose saves a part of a Compose file under the number of its line, and adds it to the list in .env.
+const extendCompose = `cat > part%d.yaml <<'END'
+%s
+END
+sed -i '/^COMPOSE_FILE=/s/$/:part%[1]d.yaml/' .env`
+
 func readPage(t *testing.T, path string) page {
 	t.Helper()
 	content, err := os.ReadFile(path)
@@ -55,7 +63,9 @@ func readPage(t *testing.T, path string) page {
 	p := page{path: path}
 	inSession, fenced := false, false
 	block := 0 // the first command of the last block
-	for i, line := range strings.Split(string(content), "\n") {
+	fence := 0 // the first line of the last fenced block
+	lines := strings.Split(string(content), "\n")
+	for i, line := range lines {
 		text, indented := strings.CutPrefix(line, "    ")
 		fenced = fenced != strings.HasPrefix(line, "```")
 		prompted, remarked := prompt.FindStringSubmatch(line), remark.FindStringSubmatch(line)
@@ -63,6 +73,10 @@ func readPage(t *testing.T, path string) page {
 			block = len(p.commands)
 		}
 		switch {
+		case line == "```yaml":
+			fence, inSession = i+1, false
+		case line == "<!-- extends compose.yaml -->":
+			p.commands = append(p.commands, command{line: fence, script: fmt.Sprintf(extendCompose, fence, strings.Join(lines[fence:i-1], "\n"))})
 		case remarked != nil && len(p.commands) == 0:
 			t.Fatalf("%s:%d: there is no command before this comment", path, i+1)
 		case remarked != nil && remarked[1] == "fails":

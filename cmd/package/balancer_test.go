@@ -29,13 +29,13 @@ func TestBalancerService(t *testing.T) {
 	first.MustRun(`echo 'acme_directory: ""' >> /etc/troupe/marathon.yaml`)
 	first.enter("getting-started", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon")
 	first.MustRun("echo 'access_log: /var/log/troupe-lb/access.log' >> /etc/troupe/lb.yaml")
-	first.enter("https", "sudo systemctl enable --now troupe-lb")
+	first.enter("load-balancer", "sudo systemctl enable --now troupe-lb")
 	first.Await(`troupe app run /shop/web --cpus=0.1 --mem=32 --health=/ ` +
 		`--command='exec perl -MIO::Socket::INET -e '\''$s = IO::Socket::INET->new(LocalPort => $ENV{PORT0}, Listen => 9);` +
 		` while ($c = $s->accept) { while (<$c>) { last if /^\r/ } print $c "HTTP/1.0 200 OK\r\n\r\nhello\n"; close $c }'\'''`)
 	first.MustRun("cd /home/eve; sed '/END CERTIFICATE/q' /root/shop.pem > fullchain.pem; sed '1,/END CERTIFICATE/d' /root/shop.pem > key.pem")
-	first.enter("https", "cat fullchain.pem key.pem | troupe secret set shop/tls")
-	first.enter("https", "troupe app update /shop/web --domain=shop.example.com --certificate=shop/tls")
+	first.enter("domains", "cat fullchain.pem key.pem | troupe secret set shop/tls")
+	first.enter("routing", "troupe app update /shop/web --domain=shop.example.com --certificate=shop/tls")
 	const served = "curl -sfL --cacert /root/shop.pem --connect-to ::127.0.0.1: http://shop.example.com | grep hello"
 	first.Await(served)
 	first.Await(`jq -es 'any(.status == 200 and .app == "/shop/web" and .version)' /var/log/troupe-lb/access.log`)
@@ -43,7 +43,7 @@ func TestBalancerService(t *testing.T) {
 	first.Await(served)
 
 	second.MustRun(strings.TrimPrefix(strings.TrimSpace(first.MustRun("troupe invite")), "sudo "))
-	second.enter("https", "sudo systemctl enable --now troupe-lb")
+	second.enter("load-balancer", "sudo systemctl enable --now troupe-lb")
 	for _, m := range s.hosts {
 		m.Await(served)
 		m.Await("curl -sf 127.0.0.1:9090/metrics | grep '^troupe_lb_marathon_contact_seconds [1-9]'")

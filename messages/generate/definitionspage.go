@@ -14,7 +14,7 @@ const definitionsIntroduction = `# Fields of apps, pods and jobs
 
 <!-- ` + "`task generate`" + ` makes this page of the comments in messages/marathon and messages/chronos. -->
 
-These are the fields of [files for ` + "`troupe apply`](../guide/apply.md)" + `, of Marathon's API and of Chronos' API. ` + "`troupe explain app.cmd`" + `
+These are the fields of [files for ` + "`troupe apply`](apply.md)" + `, of Marathon's API and of Chronos' API. ` + "`troupe explain app.cmd`" + `
 prints the same, and ` + "`troupe schema`" + ` prints a JSON Schema for editors.
 `
 

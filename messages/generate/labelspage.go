@@ -14,7 +14,7 @@ const labelsIntroduction = `# Labels of apps
 
 <!-- ` + "`task generate`" + ` makes this page from messages/marathon/labels.go. -->
 
-These labels have an effect in Troupe. The guides to [domains](../guide/https.md), [routing](routing.md) and [Compose](compose.md) show how to use them.
+These labels have an effect in Troupe. The guides to [domains](../guide/domains.md), [routing](routing.md) and [Compose](compose.md) show how to use them.
 
 | label | meaning | set by |
 |---|---|---|
