@@ -12,10 +12,12 @@ const definitionsPage = "docs/reference/definitions.md"
 
 const definitionsIntroduction = `# Fields of apps, pods and jobs
 
-<!-- ` + "`task generate`" + ` makes this page of the comments in messages/marathon and messages/chronos. -->
+<!-- ` + "`task generate`" + ` makes this page from the comments in messages/marathon and messages/chronos. -->
 
-These are the fields of [files for ` + "`troupe apply`](apply.md)" + `, of Marathon's API and of Chronos' API. ` + "`troupe explain app.cmd`" + `
-prints the same, and ` + "`troupe schema`" + ` prints a JSON Schema for editors.
+A definition describes an [app](#app), a [pod](#pod), a [job](#job) or a [group](#group). You can write it as a YAML or JSON file for
+` + "[`troupe apply`](apply.md)" + `, or send it to the API of Marathon or Chronos. A [Compose file](compose.md) is converted to these fields.
+
+To look up a field in the terminal, run ` + "`troupe explain app.cmd`. For completion in an editor, `troupe schema`" + ` prints a JSON Schema.
 `
 
 // writeDefinitions returns the page: the definitions that people write, each followed by those of its fields.

@@ -14,7 +14,9 @@ const labelsIntroduction = `# Labels of apps
 
 <!-- ` + "`task generate`" + ` makes this page from messages/marathon/labels.go. -->
 
-These labels have an effect in Troupe. The guides to [domains](../guide/domains.md), [routing](routing.md) and [Compose](compose.md) show how to use them.
+A label is a name with a value in the field ` + "`labels`" + ` of an [app](definitions.md#app). The following labels change how Troupe treats
+the app. ` + "`troupe apply`" + ` sets some of them when it translates a [Compose file](compose.md).
+[HAProxy's labels](../mesos/balancer.md#labels) have their own table.
 
 | label | meaning | set by |
 |---|---|---|

@@ -14,9 +14,11 @@ const problemsIntroduction = `# Kinds of problems
 
 <!-- ` + "`task generate`" + ` makes this page from messages/trouble/kinds/table.go. -->
 
-These are the values of ` + "`kind` in [`troupe trouble -o json`](../operations/troubleshooting.md), and of `alertname`" + ` in [webhooks](../guide/alerts.md#webhooks).
-If a kind has a range of [severities](../operations/troubleshooting.md#severities), the effect on users decides. The last column is the time that
-the observer of a problem gets after a restart to find it again, before [it counts as resolved](../guide/alerts.md#when-messages-are-sent).
+Each problem that ` + "[`troupe trouble`](../operations/troubleshooting.md)" + ` reports has a kind. Use it to select problems in a script or in
+the receiver of [alerts](../guide/alerts.md). It is the field ` + "`kind` of `troupe trouble -o json`, and the label `alertname`" + ` of a webhook.
+
+Where a kind has a range of severities, the effect on your users decides. After a restart, a daemon needs time to detect a problem again. The
+column *minutes* shows how long Troupe waits for this before it resolves the alert.
 `
 
 func writeProblems() string {

@@ -12,7 +12,7 @@ import (
 // The beginning of referencePage is handwritten. Everything after the mark is generated from the .proto files.
 const (
 	referencePage = "docs/reference/api.md"
-	referenceMark = "<!-- From here on, `task generate` makes this page of messages/mesos/v1. -->\n"
+	referenceMark = "<!-- `task generate` writes the rest of this page from messages/mesos/v1. -->\n"
 )
 
 // apis are the documented APIs, each with its request and response messages.
@@ -58,7 +58,7 @@ func writeCalls(out *strings.Builder, ask, answer protoreflect.MessageDescriptor
 	if answer == nil {
 		columns = func(r callRow) []string { return []string{r.name, r.members, r.about} }
 	}
-	head := columns(callRow{"type", "members", "members of the answer", "about it"})
+	head := columns(callRow{"type", "fields", "fields of the response", "notes"})
 	fmt.Fprintf(out, "\n| %s |\n|%s\n", strings.Join(head, " | "), strings.Repeat("---|", len(head)))
 	for _, group := range groupsOf(ask.Enums().ByName("Type").Values()) {
 		rows := make([]callRow, 0, len(group.types)+1)
