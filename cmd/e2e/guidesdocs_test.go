@@ -37,6 +37,9 @@ func TestCommandsInTheDocs(t *testing.T) {
 			var repository aptRepository
 			if isPackaged {
 				repository = packages(t) // building it may require downloads
+				for file, source := range savedFiles[name] {
+					before += "\ncat > " + file + " <<'END'\n" + inDocs(t, source, file+"\n") + "\nEND"
+				}
 			}
 			if name == "zookeeper" {
 				enterHostsOfGuides(t)
@@ -69,8 +72,6 @@ func TestCommandsInTheDocs(t *testing.T) {
 // packaged contains the pages for hosts with the installed package or before its installation, with the services that
 // are already running there.
 var packaged = map[string]string{
-	"access": imageArchives + services("marathon") +
-		"echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml",
 	"backups": services(),
 	"batch":   imageArchives + services() + "echo sesame | troupe secret set lab/token; troupe image push lab/train:3 --from=/srv/images/shop.tar",
 	"compose": imageArchives + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
@@ -85,12 +86,18 @@ var packaged = map[string]string{
 	"jobs":             shopProject + services("marathon", "chronos") + "echo '*/5 * * * * echo still here' > crontab",
 	"getting-started":  "",
 	"group-frameworks": imageArchives + services("marathon") + "echo sesame | troupe secret set lab/token",
-	"mesos":            "",
-	"mesos-security":   "apt-get install -y ./dist/*.deb && systemctl start mesos-master mesos-slave",
+	"logging": imageArchives + shipperImage + services("marathon", "chronos") + `
+		troupe app run shop/web --command='echo ERROR; exec sleep 1000' --cpus=0.1 --mem=32
+		troupe job add backup --schedule='30 2 * * *' --command='echo denied'
+		troupe job run backup`,
+	"mesos":          "",
+	"mesos-security": "apt-get install -y ./dist/*.deb && systemctl start mesos-master mesos-slave",
 	"network": imageArchives + services("marathon", "chronos") +
 		"troupe app run /shop/api --image=shop:1 --network=bridge --cpus=0.1 --detach",
-	"operating":       services("marathon"),
-	"slurm":           services() + "systemctl start troupe-batch; until troupe batch list; do sleep 0.1; done",
+	"operating": services("marathon"),
+	"slurm":     services() + "systemctl start troupe-batch; until troupe batch list; do sleep 0.1; done",
+	"teams": imageArchives + services("marathon") +
+		"echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml",
 	"troubleshooting": services(),
 	"upgrading":       services(),
 }
@@ -136,6 +143,19 @@ const awaitFrameworks = "until troupe app list && troupe job list; do sleep 0.1;
 // storeLogin takes the place of the reader, who stores the output of `sudo troupe invite` in a variable of the pipeline.
 const storeLogin = `sudo() { command sudo "$@" > login && cat login; }; [ ! -e login ] || TROUPE_LOGIN=$(cat login)
 `
+
+// shipperImage follows imageArchives. Its program fails unless it can read its configuration and the output of an app, and save its position.
+const shipperImage = `(cd /srv/image; mkdir /srv/images/fluent
+	script='/bin/busybox grep tail ${0#*=} && /bin/busybox grep ERROR /var/log/troupe/tasks/shop_web/*/stdout.log &&'
+	script+=' echo > /var/lib/fluent-bit/troupe.db && exec /bin/busybox sleep 1000'
+	jq --arg script "$script" '.config = {Entrypoint: ["/bin/sh", "-c", $script]}' config.json > shipper.json; mv shipper.json config.json
+	tar -cf /srv/images/fluent/fluent-bit.tar manifest.json config.json layer.tar)
+	`
+
+// savedFiles contains the files that the reader of a page saves. Each is the code block of a page that begins with a comment with its name.
+var savedFiles = map[string]map[string]string{
+	"logging": {"logs.yaml": "operations/logging.md", "fluent-bit.yaml": "reference/telemetry.md"},
+}
 
 // withPackage starts a new machine on which the package can be installed, after running a script.
 func withPackage(t *testing.T, repository aptRepository, host, before string) *machine.Machine {
@@ -195,10 +215,6 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 		mknod /dev/nvidia0 c 1 3; mknod /dev/nvidiactl c 1 3
 		printf '#!/bin/sh\necho one GPU' > /usr/bin/nvidia-smi; chmod +x /usr/bin/nvidia-smi
 		echo '{"cniVersion": "0.4.0", "name": "blue", "type": "bridge", "ipam": {"type": "host-local", "subnet": "10.1.0.0/24"}}' > /etc/cni/net.d/blue.conf`,
-	"logging": `serve troupe local --marathon --chronos
-		troupe app run shop/web --command='echo ERROR; exec sleep 1000' --cpus=0.1 --mem=32
-		troupe job add backup --schedule='30 2 * * *' --command='echo denied'
-		troupe job run backup`,
 	"marathon": `serve troupe local --marathon --agents=2
 		mkdir -p /etc/troupe; echo troupe secret > /etc/troupe/credential`,
 	"mesos-marathon": `echo 127.0.0.2 old >> /etc/hosts
@@ -208,7 +224,7 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 		mkdir -p /etc/marathon; echo secret > /etc/marathon/password
 		troupe cert --dir=keys old
 		openssl pkcs12 -export -in keys/old.crt -inkey keys/old.key -passout pass:secret -out /etc/marathon/keystore.p12`,
-	"quotas":   "serve troupe local",
+	"quotas":   "serve troupe local --marathon",
 	"platform": installHAProxy,
 	"python": `serve troupe local
 		sed -n '/^` + "```python/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/frameworks/python.md > scheduler.py`,

@@ -24,6 +24,8 @@ import (
 //
 // A block without a prompt runs as a script, and all commands in it must succeed. Fenced blocks contain other text.
 //
+// In the steps of a numbered list, blocks are indented by three more spaces.
+//
 // <!-- extends compose.yaml --> follows a fenced block with a part of a Compose file. Later commands read both files.
 type page struct {
 	path     string
@@ -45,6 +47,7 @@ type command struct {
 var (
 	prompt = regexp.MustCompile(`^ {4}([a-z][a-z0-9]*)?\$ (.*)`)
 	remark = regexp.MustCompile(`^<!-- (fails|varies: (.*)) -->$`)
+	step   = regexp.MustCompile(`^\d\. `)
 	blank  = regexp.MustCompile(`\s+`)
 )
 
@@ -61,11 +64,16 @@ func readPage(t *testing.T, path string) page {
 		t.Fatal(err)
 	}
 	p := page{path: path}
-	inSession, fenced := false, false
+	inSession, inStep, fenced := false, false, false
 	block := 0 // the first command of the last block
 	fence := 0 // the first line of the last fenced block
 	lines := strings.Split(string(content), "\n")
 	for i, line := range lines {
+		if line != "" && line[0] != ' ' {
+			inStep = !fenced && step.MatchString(line)
+		} else if inStep {
+			line = strings.TrimPrefix(line, "   ")
+		}
 		text, indented := strings.CutPrefix(line, "    ")
 		fenced = fenced != strings.HasPrefix(line, "```")
 		prompted, remarked := prompt.FindStringSubmatch(line), remark.FindStringSubmatch(line)
