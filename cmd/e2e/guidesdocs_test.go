@@ -72,7 +72,6 @@ func TestCommandsInTheDocs(t *testing.T) {
 // packaged contains the pages for hosts with the installed package or before its installation, with the services that
 // are already running there.
 var packaged = map[string]string{
-	"backups": services(),
 	"batch":   imageArchives + services() + "echo sesame | troupe secret set lab/token; troupe image push lab/train:3 --from=/srv/images/shop.tar",
 	"compose": imageArchives + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
 	"ci":      shopProject + services("marathon", "chronos") + "troupe invite > /dev/null; " + awaitFrameworks,
@@ -95,6 +94,7 @@ var packaged = map[string]string{
 	"network": imageArchives + services("marathon", "chronos") +
 		"troupe app run /shop/api --image=shop:1 --network=bridge --cpus=0.1 --detach",
 	"operating": services("marathon"),
+	"restore":   services(),
 	"slurm":     services() + "systemctl start troupe-batch; until troupe batch list; do sleep 0.1; done",
 	"teams": imageArchives + services("marathon") +
 		"echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml",
@@ -194,7 +194,7 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 	"configuration": `mkdir -p /etc/troupe /usr/share/troupe
 		echo 'work_dir: /var/lib/mesos' > /usr/share/troupe/master.yaml
 		sed -n '/^` + "```yaml/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/reference/configuration.md > /etc/troupe/master.yaml`,
-	"volumes": startMaster + `
+	"data": startMaster + `
 		for n in 1 2; do
 			setsid troupe agent --master=127.0.0.1:5050 --work_dir=/var/lib/troupe/agent$n --hostname=host$n --port=505$n > /run/agent$n.log 2>&1 &
 		done

@@ -21,16 +21,15 @@ func TestSparkAsTwoApps(t *testing.T) {
 		return
 	}
 	homes, _ := filepath.Glob(prefix + "/lib/python3*/site-packages/pyspark")
-	page, err := os.ReadFile("../../docs/guide/batch.md")
+	page, err := os.ReadFile("../../docs/reference/spark.md")
 	if err != nil || len(homes) == 0 {
 		t.Fatalf("can't find the page, or pyspark in %s: %v", prefix, err)
 	}
-	_, example, _ := strings.Cut(string(page), "## Run Spark")
 	variables := "JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1 SPARK_LOCAL_IP=127.0.0.1 SPARK_HOME=" + homes[0] + " PATH=" + prefix + "/bin:/usr/bin:/bin"
-	example = strings.NewReplacer(
+	example := strings.NewReplacer(
 		"/opt/spark/bin", "env "+variables+" "+homes[0]+"/bin", "/opt/spark", homes[0],
 		"host1", "127.0.0.1", "user: spark", "user: "+hosttest.User(),
-	).Replace(example)
+	).Replace(string(page))
 	blocks := regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(example, 2)
 	apply, submit, _ := strings.Cut(blocks[1][1], "\n")
 	sh, _ := batchShell(t, "--marathon", "--marathon_port=0", "--resources=cpus:4;mem:8192")

@@ -63,7 +63,7 @@ func (a *application) scheduleSnapshots() string {
 	for _, h := range a.hosts {
 		h.installRestic()
 	}
-	setup := shown(a.t, "snapshots", "sudo troupe snapshot setup --to=s3:https://s3.example.com/shop --env_file=s3.env --kit=recovery.kit")
+	setup := shown(a.t, "backups", "sudo troupe snapshot setup --to=s3:https://s3.example.com/shop --env_file=s3.env --kit=recovery.kit")
 	h.MustRun(asUser(strings.Replace(setup, "s3:https://s3.example.com/shop --env_file=s3.env", repository+" --schedule='* * * * *'", 1)))
 	pause(100 * time.Second) // Nothing is scheduled in the first two minutes.
 	h.Await("test $(troupe snapshot list prod/data | grep -c automatic) -ge 2")
@@ -83,7 +83,7 @@ func (a *application) installCluster(hosts int, kit string) {
 			h.enter(tutorial, "sudo systemctl enable --now troupe-lb")
 			continue
 		}
-		h.enter("snapshots", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
+		h.enter("restore", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
 		if hosts > 1 {
 			h.await("getting-started", "troupe app list", "^")
 			join = h.MustRun(asUser("sudo troupe invite --master"))
@@ -95,8 +95,8 @@ func (a *application) installCluster(hosts int, kit string) {
 func (a *application) rehearse(kit string) {
 	a.installCluster(1, kit)
 	h := a.hosts[3]
-	a.t.Log(h.enter("snapshots", "sudo troupe restore --kit=recovery.kit --drill"))
-	h.enter("snapshots", "troupe app restart prod/db")
+	a.t.Log(h.enter("restore", "sudo troupe restore --kit=recovery.kit --drill"))
+	h.MustRun(asUser(forProd(a.t, "restore", "troupe app restart shop/db")))
 	h.Await("troupe exec prod/db -- psql --username=postgres --tuples-only --command='SELECT count(*) > 0 FROM rows' | grep -w t")
 	if tasks := strings.Fields(h.MustRun("troupe tasks -o name")); len(tasks) != 1 {
 		a.t.Errorf("the drill runs the tasks %v, want only that of the database", tasks)
@@ -114,12 +114,12 @@ func (a *application) noteSnapshot() {
 func (a *application) restoreDatabase() {
 	h := a.hosts[1]
 	a.noteSnapshot()
-	id := savedSnapshot.FindStringSubmatch(h.enter("snapshots", "troupe snapshot create prod/data"))[1]
-	h.await("snapshots", "troupe snapshot list", "^"+id+" +/prod/data .* requested")
-	h.enter("snapshots", "troupe volume restore prod/data --snapshot=latest")
+	id := savedSnapshot.FindStringSubmatch(h.MustRun(asUser(forProd(a.t, "backups", "troupe snapshot create shop/data"))))[1]
+	h.await("backups", "troupe snapshot list", "^"+id+" +/prod/data .* requested")
+	h.MustRun(asUser(forProd(a.t, "backups", "troupe volume restore shop/data --snapshot=latest")))
 	a.lostUntil = time.Now()
-	for _, command := range []string{"troupe volume restore prod/old --snapshot=1a2b3c4d", "troupe snapshot delete 1a2b3c4d"} {
-		h.MustRun(asUser(strings.Replace(shown(a.t, "snapshots", command), "1a2b3c4d", id, 1)))
+	for _, command := range []string{"troupe volume restore shop/old --snapshot=1a2b3c4d", "troupe snapshot delete 1a2b3c4d"} {
+		h.MustRun(asUser(strings.Replace(forProd(a.t, "backups", command), "1a2b3c4d", id, 1)))
 	}
 	h.MustRun("troupe volume delete prod/old --yes")
 }
@@ -136,7 +136,7 @@ func (a *application) restoreFrom(kit string) {
 	a.installCluster(3, kit)
 	a.hosts = a.hosts[len(lost):]
 	first := a.hosts[0]
-	a.t.Log(first.enter("snapshots", "sudo troupe restore --kit=recovery.kit"))
+	a.t.Log(first.enter("restore", "sudo troupe restore --kit=recovery.kit"))
 
 	a.client.mu.Lock()
 	a.client.entries = []string{first.address, a.hosts[1].address, a.hosts[2].address}
@@ -156,4 +156,10 @@ func (a *application) restoreFrom(kit string) {
 	if output := first.MustRun("troupe snapshot create"); !strings.Contains(output, "of /prod/data") {
 		a.t.Errorf("the restored cluster saves %s", output)
 	}
+}
+
+// forProd returns a command of a page, with the group of this test instead of that of the guide.
+func forProd(t *testing.T, page, command string) string {
+	t.Helper()
+	return strings.ReplaceAll(shown(t, page, command), "shop/", "prod/")
 }

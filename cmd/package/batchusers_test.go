@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A deployer's job on the hosts' file system runs as the user of the grant, with the limits that batch-users.md lists.
+// A deployer's job on the hosts' file system runs as the user of the grant, with the limits that docs/reference/batch-queue.md lists.
 func TestBatchUsers(t *testing.T) {
 	if !*releaseCheck {
 		t.Skip("runs only with -release")

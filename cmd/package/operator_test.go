@@ -256,7 +256,7 @@ func (o *operator) checkFiles() {
 	}
 }
 
-// updateWitnesses applies the limit that docs/guide/volumes.md states: restored masters don't know the volumes of a missing disk.
+// updateWitnesses applies the limit that docs/reference/volumes.md states: restored masters don't know the volumes of a missing disk.
 func (o *operator) updateWitnesses() {
 	o.model.locked(func() { o.model.unwitnessed = o.hasFault && o.hasRestored })
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
-const postgreSQLPage = "postgresql"
+const databaseGuide, databaseProcedures = "databases", "database-recovery"
 
 // writerFiles is an absolute path, because tests that build packages change the directory.
 var writerFiles, _ = filepath.Abs("testdata/postgresql")
@@ -179,13 +179,13 @@ func (d *database) join(hosts int) {
 // inProject runs a command of the page in the copy of the example, on the first host.
 func (d *database) inProject(command string) string {
 	d.t.Helper()
-	return d.hosts[0].MustRun(asUser("cd shop && export PATRONI_IMAGE=patroni && " + shown(d.t, postgreSQLPage, command)))
+	return d.hosts[0].MustRun(asUser("cd shop && export PATRONI_IMAGE=patroni && " + shown(d.t, databaseGuide, command)))
 }
 
 // withHost runs a command of the page that names a host, with the address of another one.
 func (d *database) withHost(h *host, command string) string {
 	d.t.Helper()
-	return d.hosts[0].MustRun(asUser(strings.Replace(shown(d.t, postgreSQLPage, command), "10.0.0.2", h.address, 1)))
+	return d.hosts[0].MustRun(asUser(strings.Replace(shown(d.t, databaseProcedures, command), "10.0.0.2", h.address, 1)))
 }
 
 func (d *database) deploy() {
@@ -199,7 +199,7 @@ func (d *database) deploy() {
 	for _, name := range []string{"compose.override.yaml", "writer.py"} {
 		h.Put(filepath.Join(writerFiles, name), "/home/eve/shop/"+name)
 	}
-	h.MustRun("sed 's/^/    /' >> /home/eve/shop/compose.override.yaml <<'END'\n" + firstYAML(d.t, postgreSQLPage) + "END")
+	h.MustRun("sed 's/^/    /' >> /home/eve/shop/compose.override.yaml <<'END'\n" + firstYAML(d.t, databaseGuide) + "END")
 	d.inProject("troupe apply compose.yaml")
 }
 
@@ -249,7 +249,7 @@ func (d *database) replace(lost *host) {
 	d.join(1)
 	h.MustRun("troupe masters remove " + lost.address + ":5050")
 	h.await("getting-started", "troupe agents", "^"+lost.address+" +unreachable ")
-	volumes := h.enter(postgreSQLPage, "troupe volume list")
+	volumes := h.enter(databaseProcedures, "troupe volume list")
 	for app, command := range map[string]string{
 		"etcd": "troupe volume restore shop/etcd-1 --empty --host=10.0.0.4",
 		"db":   "troupe volume restore shop/db-1 --empty --host=10.0.0.4",
@@ -258,9 +258,9 @@ func (d *database) replace(lost *host) {
 		if found == nil {
 			d.t.Fatalf("%s has no volume of %s:\n%s", lost.address, app, volumes)
 		}
-		d.t.Log(h.MustRun(asUser(strings.Replace(shown(d.t, postgreSQLPage, command), app+"-1", found[1], 1))))
+		d.t.Log(h.MustRun(asUser(strings.Replace(shown(d.t, databaseProcedures, command), app+"-1", found[1], 1))))
 	}
-	d.t.Log(d.withHost(lost, "troupe drain 10.0.0.2 --mark_gone"))
+	d.t.Log(h.MustRun(asUser("troupe drain " + lost.address + " --mark_gone")))
 }
 
 func (d *database) failPower() {
@@ -283,7 +283,7 @@ func (d *database) restoreFromKit() {
 	d.installCluster()
 	d.ledger.forget(d.saved)
 	d.hosts[0].MustRun(asUser("cat > recovery.kit <<'END'\n" + kit + "END"))
-	d.t.Log(d.hosts[0].enter("snapshots", "sudo troupe restore --kit=recovery.kit"))
+	d.t.Log(d.hosts[0].enter("restore", "sudo troupe restore --kit=recovery.kit"))
 }
 
 func (d *database) restoreSet() {
@@ -295,27 +295,27 @@ func (d *database) restoreSet() {
 	if err := json.Unmarshal([]byte(d.hosts[0].MustRun("troupe volume list -o json")), &volumes); err != nil {
 		d.t.Fatal(err)
 	}
-	d.t.Log(d.hosts[0].enter("members", "troupe snapshot list shop/db-0"))
-	d.t.Log(d.hosts[0].enter("members", "troupe volume restore shop/db-0 --snapshot=latest --whole_set"))
+	d.t.Log(d.hosts[0].enter(databaseProcedures, "troupe snapshot list shop/db-0"))
+	d.t.Log(d.hosts[0].enter(databaseProcedures, "troupe volume restore shop/db-0 --snapshot=latest --whole_set"))
 	d.ledger.forget(d.saved)
 	if found := d.query("SELECT count(*) FROM pg_tables WHERE tablename = 'later'"); found != "0\n" {
 		d.t.Errorf("the database still has the table that was created after the snapshot: %s", found)
 	}
 
-	d.hosts[0].enter(postgreSQLPage, "troupe app stop shop/db")
-	d.hosts[0].enter(postgreSQLPage, "troupe exec shop/etcd-0 -- etcdctl del --prefix /service/db/")
+	d.hosts[0].enter(databaseProcedures, "troupe app stop shop/db")
+	d.hosts[0].enter(databaseProcedures, "troupe exec shop/etcd-0 -- etcdctl del --prefix /service/db/")
 	for _, v := range volumes {
 		if v.ID == v.Name && strings.HasPrefix(v.Name, "/shop/db-") {
 			former := strings.NewReplacer("shop/db-0", v.Name, "10.0.0.2", v.Host, "generation=1", fmt.Sprint("generation=", v.Generation))
-			d.t.Log(d.hosts[0].MustRun(former.Replace(shown(d.t, postgreSQLPage, "troupe volume use shop/db-0 --host=10.0.0.2 --generation=1"))))
+			d.t.Log(d.hosts[0].MustRun(former.Replace(shown(d.t, databaseProcedures, "troupe volume use shop/db-0 --host=10.0.0.2 --generation=1"))))
 		}
 	}
 	d.ledger.forget(d.saved)
-	d.hosts[0].enter(postgreSQLPage, "troupe app start shop/db")
+	d.hosts[0].enter(databaseProcedures, "troupe app start shop/db")
 	d.query("SELECT FROM later")
 }
 
-// The single instance of docs/guide/volumes.md gets a new major version, and can return to the former one.
+// The single instance of docs/guide/data.md gets a new major version, and can return to the former one.
 func TestPostgreSQLMajorUpgrade(t *testing.T) {
 	if !*releaseCheck {
 		t.Skip("runs only with -release")
@@ -328,10 +328,10 @@ func TestPostgreSQLMajorUpgrade(t *testing.T) {
 	h := s.addHost()
 	h.MustRun("systemctl enable --now troupe-master troupe-agent troupe-marathon")
 	h.await("getting-started", "troupe app list", "^")
-	h.MustRun(asUser("echo sesame | troupe secret set shop/db; sed s/postgres:17/postgres:15/ > db.yaml <<'END'\n" + firstYAML(t, "volumes") + "END"))
+	h.MustRun(asUser("echo DB_PASSWORD=sesame > .env; sed s/postgres:17/postgres:15/ > compose.yaml <<'END'\n" + firstYAML(t, "data") + "END"))
 	apply := func() {
-		h.enter(postgreSQLPage, "troupe apply db.yaml")
-		h.enter(postgreSQLPage, "until troupe exec shop/db -- pg_isready --host=localhost; do sleep 1; done")
+		h.enter(databaseProcedures, "troupe apply compose.yaml")
+		h.enter(databaseProcedures, "until troupe exec shop/db -- pg_isready --host=localhost; do sleep 1; done")
 	}
 	check := func(version string) {
 		const query = "SELECT split_part(current_setting('server_version'), '.', 1), count(*) FROM rows"
@@ -344,13 +344,13 @@ func TestPostgreSQLMajorUpgrade(t *testing.T) {
 		troupe exec shop/db -- psql --username=shop --command='CREATE TABLE rows AS SELECT generate_series(1, 1000)'`)
 	check("15")
 
-	h.enter(postgreSQLPage, "troupe exec shop/db -- pg_dumpall --username=postgres > all.sql")
-	h.MustRun(asUser("sed --in-place=.former 's/postgres:15/postgres:17/; s/name: data,/name: data17,/' db.yaml"))
+	h.enter(databaseProcedures, "troupe exec shop/db -- pg_dumpall --username=postgres > all.sql")
+	h.MustRun(asUser("sed --in-place=.former 's/postgres:15/postgres:17/; s/data:/data17:/' compose.yaml"))
 	apply()
-	h.enter(postgreSQLPage, "grep -vx 'CREATE ROLE postgres;' all.sql | troupe exec -i shop/db -- psql --username=postgres --set=ON_ERROR_STOP=1")
+	h.enter(databaseProcedures, "grep -vx 'CREATE ROLE postgres;' all.sql | troupe exec -i shop/db -- psql --username=postgres --set=ON_ERROR_STOP=1")
 	check("17")
 
-	h.MustRun(asUser("mv db.yaml.former db.yaml"))
+	h.MustRun(asUser("mv compose.yaml.former compose.yaml"))
 	apply()
 	check("15")
 }

@@ -1,4 +1,4 @@
-# PostgreSQL on three hosts, with Patroni and its etcd. See docs/guide/postgresql.md.
+# PostgreSQL on three hosts, with Patroni and its etcd. See docs/guide/databases.md.
 name: shop
 
 x-member: &member
