@@ -83,7 +83,7 @@ var packaged = map[string]string{
 		echo "ann:$(openssl passwd -apr1 sesame)" | troupe secret set shop/users
 		troupe cert --dir=. shop.example.com; mv shop.example.com.crt fullchain.pem; mv shop.example.com.key key.pem`,
 	"jobs":             shopProject + services("marathon", "chronos") + "echo '*/5 * * * * echo still here' > crontab",
-	"getting-started":  "",
+	"installation":     "",
 	"group-frameworks": imageArchives + services("marathon") + "echo sesame | troupe secret set lab/token",
 	"logging": imageArchives + shipperImage + services("marathon", "chronos") + `
 		troupe app run shop/web --command='echo ERROR; exec sleep 1000' --cpus=0.1 --mem=32
@@ -224,8 +224,8 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 		mkdir -p /etc/marathon; echo secret > /etc/marathon/password
 		troupe cert --dir=keys old
 		openssl pkcs12 -export -in keys/old.crt -inkey keys/old.key -passout pass:secret -out /etc/marathon/keystore.p12`,
-	"quotas":   "serve troupe local --marathon",
-	"platform": installHAProxy,
+	"quotas": "serve troupe local --marathon",
+	"local":  installHAProxy,
 	"python": `serve troupe local
 		sed -n '/^` + "```python/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/frameworks/python.md > scheduler.py`,
 	"traces": "troupe local --trace=DIR -- sh -c 'echo hello'",

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +14,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
-// A team runs an application on three hosts, with the commands of docs/guide/tutorial.md and docs/guide/application.md. A client writes
+// A team runs an application on three hosts, with the definitions in testdata/application and the procedures of the manual. A client writes
 // rows all the time, and none that was acknowledged may be missing after any step. To add a scenario, write a step that
 // leaves all hosts running. With INSPECT=1, the machines of a failed test keep running.
 func TestApplication(t *testing.T) {
@@ -42,15 +43,12 @@ func TestApplication(t *testing.T) {
 	a.step("lose the host of the database and the pushes, load the dump, and add a host", anyFails, a.loseDatabase)
 }
 
-// The pages that the test follows.
-const tutorial, guide = "tutorial", "application"
-
 type application struct {
 	*site
 	client *client
 	acme   *authority
 	join   string // the command for new hosts
-	// image is the program in the registry. If it is empty, the team builds the program, as in the tutorial.
+	// image is the program in the registry. If it is empty, the team builds the program.
 	image string
 	// expectedProblems is a condition of jq for the lasting problems that the test causes on purpose.
 	expectedProblems string
@@ -187,11 +185,15 @@ func onHosts(hosts ...*host) func([]instance) bool {
 	}
 }
 
-// save writes the YAML of a page to a file in eve's folder on a host.
-func (a *application) save(h *host, page, name string) {
-	_, file, _ := strings.Cut(readPage(a.t, page), "`"+name+"`")
-	_, file, _ = strings.Cut(file, "```yaml\n")
-	file, _, _ = strings.Cut(file, "```")
+// inProd returns a command that a page shows for the group shop, for the group prod.
+func inProd(t *testing.T, page, command string) string {
+	t.Helper()
+	return strings.ReplaceAll(shown(t, page, command), "shop/", "prod/")
+}
+
+// save copies a file of testdata/application to eve's folder shop on a host.
+func (a *application) save(h *host, name string) {
+	file := readFile(a.t, filepath.Join(filepath.Dir(shopSource), filepath.Base(name)))
 	if a.image != "" {
 		image := `image: "` + a.image + `"`
 		file = strings.NewReplacer("build: ../src", image, "image: troupe.internal/prod/web", image).Replace(file)

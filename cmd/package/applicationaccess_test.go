@@ -10,8 +10,8 @@ func (a *application) useToken() {
 	h := a.hosts[2]
 	h.installDocker()
 	h.writeSource("2")
-	h.enter(guide, "(umask 077; troupe token create ci --deployer=/staging > ci.credential)")
-	h.enter(guide, "troupe app run staging/web --build=src --port=8000 --cpus=0.1 --credential=ci.credential")
+	h.do("(umask 077; troupe token create ci --deployer=/staging > ci.credential)")
+	h.do("troupe app run staging/web --build=src --port=8000 --cpus=0.1 --credential=ci.credential")
 	database := a.awaitInstances(h, "prod/db", "run", func(all []instance) bool { return len(all) == 1 })[0]
 	asToken := func(command string) (output string, status int) {
 		before, after, _ := strings.Cut(command, " -- ")

@@ -35,9 +35,8 @@ func TestApplicationAlerts(t *testing.T) {
 	a.deploy()
 	a.step("invite hosts", anyFails, a.invite)
 	a.step("add two hosts", anyFails, a.grow)
-	add := shown(t, tutorial, "troupe alert add oncall --email=oncall@example.com --smtp=smtp://mail.example.com")
-	a.hosts[0].Await(strings.Replace(add, "mail.example.com", "10.0.0.254:2525", 1))
-	a.hosts[0].enter(tutorial, "troupe alert test oncall")
+	a.hosts[0].Await("troupe alert add oncall --email=oncall@example.com --smtp=smtp://10.0.0.254:2525")
+	a.hosts[0].do("troupe alert test oncall")
 	a.hosts[0].MustRun("troupe alert add pager --webhook=http://10.0.0.254:9000/")
 	a.step("update the application, and upgrade the hosts", anyFails, o.doPlannedWork)
 	a.step("crash an app, fail a job and fill a disk", anyFails, o.breakWork)
@@ -193,8 +192,8 @@ func (o *onCall) doPlannedWork() {
 	o.release()
 	for _, h := range o.hosts {
 		h.MustRun("apt-get install -y --reinstall /home/eve/dist/troupe_*.deb")
-		h.await(guide, "troupe masters", "^"+h.address+":5050 +(follows|leads) ")
-		h.await("getting-started", "troupe agents", "^"+h.address+" +active ")
+		h.awaitOutput("troupe masters", "^"+h.address+":5050 +(follows|leads) ")
+		h.await(installation, "troupe agents", "^"+h.address+" +active ")
 	}
 	ended := time.Now()
 	hosttest.Eventually(o.t, "the time in which a message would arrive", func() error {

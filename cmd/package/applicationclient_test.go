@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// domain is that of the application in the tutorial.
+// domain is that of the application in the manual.
 const domain = "shop.example.com"
 
 // client uses the web app from outside the cluster, by HTTPS. Like a browser with several A records, it tries another host

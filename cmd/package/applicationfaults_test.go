@@ -11,7 +11,7 @@ import (
 
 // leader returns the host of the leading master.
 func (a *application) leader(from *host) *host {
-	line := from.await(guide, "troupe masters", " leads ")
+	line := from.awaitOutput("troupe masters", " leads ")
 	return a.hosts[slices.IndexFunc(a.hosts, func(h *host) bool { return strings.HasPrefix(line, h.address+":") })]
 }
 
@@ -21,10 +21,10 @@ func (a *application) other(h *host) *host { return a.hosts[(slices.Index(a.host
 func (a *application) failOver() {
 	h := a.leader(a.hosts[0])
 	h.MustRun("systemctl kill --signal=KILL troupe-master")
-	a.other(h).await(guide, "troupe masters", "^"+h.address+":5050 +follows ")
+	a.other(h).awaitOutput("troupe masters", "^"+h.address+":5050 +follows ")
 	for _, h := range a.hosts { // One of them leads.
 		h.MustRun("systemctl restart troupe-marathon")
-		h.await("getting-started", "troupe app list", "^/prod/web ")
+		h.await(installation, "troupe app list", "^/prod/web ")
 	}
 	a.awaitHealth(h)
 }
@@ -44,28 +44,28 @@ func (a *application) reloadFirewalls() {
 	a.awaitRequests("continue", func(all []request) bool { return len(all) >= 15 })
 }
 
-// maintain drains and reboots a host. The commands name host2, and are typed on another host.
+// maintain drains and reboots a host. The commands name host1, and are typed on another host.
 func (a *application) maintain(h *host) {
 	other := a.other(h)
 	command := func(documented string) string {
-		return strings.Replace(shown(a.t, guide, documented), "10.0.0.2", h.address, 1)
+		return strings.Replace(shown(a.t, "operating", documented), "host1", h.address, 1)
 	}
-	if move := command("troupe drain 10.0.0.2 --move"); h == a.hosts[0] {
+	if move := command("troupe drain host1 --move"); h == a.hosts[0] {
 		other.refused(move, 6, "/prod/db")
-		other.enter(guide, "troupe drain 10.0.0.1")
+		other.do(command("troupe drain host1"))
 	} else {
 		other.MustRun(asUser(move))
 	}
 	h.ShutDown()
-	a.awaitReturn(h, func() { other.MustRun(asUser(command("troupe reactivate 10.0.0.2"))) })
+	a.awaitReturn(h, func() { other.MustRun(asUser(command("troupe reactivate host1"))) })
 }
 
 // awaitReturn boots a host, and waits until it takes part in the cluster again.
 func (a *application) awaitReturn(h *host, booted func()) {
 	h.PowerOn()
-	h.await(guide, "troupe masters", "^"+h.address+":5050 +(follows|leads) ")
+	h.awaitOutput("troupe masters", "^"+h.address+":5050 +(follows|leads) ")
 	booted()
-	h.await("getting-started", "troupe agents", "^"+h.address+" +active ")
+	h.await(installation, "troupe agents", "^"+h.address+" +active ")
 	a.awaitInstances(h, "prod/logs", "run on all hosts", onHosts(a.hosts...))
 	a.awaitHealth(h)
 }
@@ -88,7 +88,7 @@ func (a *application) loseWebHost() {
 	if _, failed := a.client.since(began.Add(15 * time.Second)); len(failed) > 0 {
 		a.t.Errorf("requests still fail 15 s after the loss of %s: %v", h.name, failed)
 	}
-	other.await(guide, "troupe trouble", "agent "+h.address+" is (unreachable|disconnected)")
+	other.awaitOutput("troupe trouble", "agent "+h.address+" is (unreachable|disconnected)")
 	a.awaitReturn(h, func() {})
 }
 
@@ -99,24 +99,24 @@ func (a *application) loseDatabase() {
 	if acknowledged, _ := a.client.since(time.Time{}); len(acknowledged) > 0 {
 		a.lostFrom = acknowledged[len(acknowledged)-1].began
 	}
-	h.enter(guide, "troupe job run dump")
-	h.await("getting-started", "troupe job list", "^dump .* succeeded")
+	h.do("troupe job run dump")
+	h.awaitOutput("troupe job list", "^dump .* succeeded")
 
 	lost.PowerOff()
-	h.await("getting-started", "troupe job list", "^dump ")
-	h.enter(guide, "troupe job run dump")
-	h.await(guide, "troupe trouble", "job dump has failed")
+	h.awaitOutput("troupe job list", "^dump ")
+	h.do("troupe job run dump")
+	h.awaitOutput("troupe trouble", "job dump has failed")
 	h.Await("troupe why prod/db | grep 'troupe volume restore'")
-	h.await("getting-started", "troupe agents", "^"+lost.address+" +unreachable ")
-	h.enter(guide, "troupe volume backup prod/dumps dumps.tar")
-	h.enter(guide, "troupe app scale prod/web 0")
-	h.enter(guide, "troupe volume restore prod/data --empty --host=10.0.0.3")
-	h.enter(guide, "until troupe exec prod/db -- pg_isready --host=localhost; do sleep 1; done")
+	h.await(installation, "troupe agents", "^"+lost.address+" +unreachable ")
+	h.do(inProd(a.t, "dumps", "troupe volume backup shop/dumps dumps.tar"))
+	h.do(inProd(a.t, "dumps", "troupe app scale shop/web 0"))
+	h.do(inProd(a.t, "dumps", "troupe volume restore shop/data --empty --host=10.0.0.3"))
+	h.do(inProd(a.t, "dumps", "until troupe exec shop/db -- pg_isready --host=localhost; do sleep 1; done"))
 	// The job becomes due at the worst time. It fails until the database is healthy.
 	h.Await("troupe job list | grep '^dump .* succeeded' || { troupe job list | grep '^dump .* idle' && troupe job run dump; false; }")
-	h.enter(guide, "tar -xf dumps.tar ./db.sql && troupe exec -i prod/db -- psql --username=postgres --set=ON_ERROR_STOP=1 --single-transaction --file=- < db.sql")
+	h.do(inProd(a.t, "dumps", "tar -xf dumps.tar ./db.sql && troupe exec -i shop/db -- psql --username=postgres --set=ON_ERROR_STOP=1 --single-transaction --file=- < db.sql"))
 	a.lostUntil = time.Now()
-	h.enter(guide, "troupe app scale prod/web 3")
+	h.do(inProd(a.t, "dumps", "troupe app scale shop/web 3"))
 	a.startImageOnNewHost(h)
 
 	lost.PowerOn()

@@ -1,56 +1,163 @@
 package main
 
 import (
+	"io"
+	"net"
+	"net/http"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 )
 
-// A team runs the application of TestApplication on servers that have only sshd. It types the commands of docs/guide/hosts.md on a laptop.
+// A team starts with servers that have only sshd. On a laptop, it types the file and the commands of the README, the further commands of
+// docs/guide/start.md, and then those of docs/guide/hosts.md.
 func TestApplicationFromLaptop(t *testing.T) {
 	a := &application{site: newSite(t)}
 	a.serveImages(applicationImages(t))
+	a.serveRepository()
 	a.acme = newAuthority(a.site)
 	a.client = newClient(a.site, a.acme.Roots)
+	chat := a.serveChat()
 	l := a.addLaptop()
-	a.createCluster(l)
+	a.followReadme(l)
+	a.step("run the job, test the alerts and deploy a new version", noneFails, func() { a.followStart(l, chat) })
 	a.step("upgrade to another build", noneFails, func() { a.upgradeHosts(l) })
 	a.step("reboot all hosts", storageFails, func() { l.interrupt(20*time.Second, "troupe host reboot") })
 	a.step("add a fourth host", noneFails, func() { a.addFourthHost(l) })
-	a.step("remove the first host with the database", storageFails, func() { a.removeFirstHost(l) })
+	a.step("remove the host of the database", storageFails, func() { a.removeDatabaseHost(l) })
 }
 
+const (
+	startPage   = "start"
+	chatAddress = "10.0.0.254:9000"
+)
+
+// firstCommands lead from empty servers to a running application. The README shows exactly these.
+var firstCommands = []string{
+	"troupe host add root@10.0.0.1 root@10.0.0.2 root@10.0.0.3",
+	`echo "DB_PASSWORD=$(openssl rand -hex 16)" >> .env`,
+	"troupe apply compose.yaml",
+	"troupe alert add team --slack=https://chat.example.com/hooks/TOKEN",
+	"ssh root@10.0.0.1 troupe snapshot setup --to=s3:https://s3.example.com/shop --env_file=/dev/stdin --kit=recovery.kit < ~/s3.env",
+	"scp root@10.0.0.1:recovery.kit ~",
+	"troupe trouble",
+}
+
+// atSite replaces the services on the internet by those of the test.
+var atSite = strings.NewReplacer(
+	"root@10.0.0.3", "root@10.0.0.3 --set=agent.docker_registry=http://10.0.0.254:5000"+
+		" --set=marathon.acme_directory=https://"+authorityAddress+"/dir --set=marathon.acme_ca_file=/etc/troupe/acme.pem",
+	"https://chat.example.com", "http://"+chatAddress,
+	"s3:https://s3.example.com/shop", repository,
+)
+
+// composeFile returns the first block of YAML in a page.
+func composeFile(page string) string {
+	_, file, _ := strings.Cut(page, "```yaml\n")
+	file, _, _ = strings.Cut(file, "```")
+	return file
+}
+
+// TestApplicationFromLaptop is slow, so this test notices when the pages no longer show what that one types.
+func TestReadmeAndGuideShowFirstCommands(t *testing.T) {
+	readme := readFile(t, documentation+"/../README.md")
+	if block := "```sh\n" + strings.Join(firstCommands, "\n") + "\n```"; !strings.Contains(readme, block) {
+		t.Errorf("the README doesn't contain\n%s", block)
+	}
+	for _, command := range firstCommands {
+		shown(t, startPage, command)
+	}
+	if file := composeFile(readme); file == "" || file != composeFile(readPage(t, startPage)) {
+		t.Error("the README and start.md don't show the same compose.yaml")
+	}
+}
+
+// serveChat starts a receiver of webhooks, and returns a channel for its first message.
+func (s *site) serveChat() <-chan string {
+	listener, err := net.Listen("tcp", chatAddress)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	messages := make(chan string, 1)
+	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body) // The test checks the content.
+		select {
+		case messages <- string(body):
+		default:
+		}
+	})}
+	s.t.Cleanup(func() { server.Close() })
+	go server.Serve(listener)
+	return messages
+}
+
+// addPreparedServer adds a server that trusts the authority. It gets restic from the test, because it has no mirror of Debian.
 func (a *application) addPreparedServer() *host {
 	h := a.addServer()
 	a.acme.introduce(h)
+	restic, _ := exec.LookPath("restic") // serveRepository has found it.
+	h.Put(restic, "/usr/bin/restic")
 	return h
 }
 
-// createCluster starts the application on three servers, and the client.
-func (a *application) createCluster(l laptop) {
+// inProject runs a command of start.md in the folder of the application.
+func (l laptop) inProject(command string) string {
+	l.t.Helper()
+	began := time.Now()
+	output := l.must("cd src; " + atSite.Replace(shown(l.t, startPage, command)))
+	l.t.Logf("%s: %.0f s\n%s", command, time.Since(began).Seconds(), output)
+	return output
+}
+
+// followReadme starts the application on three servers, and the client.
+func (a *application) followReadme(l laptop) {
 	for range 3 {
 		a.addPreparedServer()
 	}
-	began := time.Now()
-	output := l.must(shown(a.t, hostsPage, "troupe host add root@10.0.0.1 root@10.0.0.2 root@10.0.0.3") + " --set=agent.docker_registry=http://10.0.0.254:5000" +
-		" --set=marathon.acme_directory=https://" + authorityAddress + "/dir --set=marathon.acme_ca_file=/etc/troupe/acme.pem")
-	a.t.Logf("troupe host add: %.0f s\n%s", time.Since(began).Seconds(), output)
-	l.wantHosts("host1* host2* host3*")
-
 	a.startBuilder()
 	l.installDocker()
 	l.writeSource("1")
-	a.save(l.host, tutorial, "shop/prod.yaml")
-	l.must("troupe volume create prod/data --host=host1")
-	l.enter(tutorial, "head -c 24 /dev/urandom | base64 | troupe secret set prod/db")
-	l.enter(tutorial, "troupe apply shop")
+	l.MustRun("chown -R eve /home/eve/src; cp /home/eve/dist/*.deb /usr/bin") // The README builds the package next to the program.
+	l.must("printf '%s\\n' AWS_ACCESS_KEY_ID=shop AWS_SECRET_ACCESS_KEY=sesame > s3.env; echo .env > src/.dockerignore")
+	l.must("cat > src/compose.yaml <<'END'\n" + composeFile(readPage(a.t, startPage)) + "END")
+	for _, command := range firstCommands {
+		if output := l.inProject(command); strings.Contains(output, "warning") {
+			a.t.Errorf("%s prints a warning", command)
+		}
+	}
+	l.must("grep AWS_SECRET_ACCESS_KEY=sesame recovery.kit && troupe snapshot list | grep /shop/data")
+	l.wantHosts("host1* host2* host3*")
 	for _, h := range a.hosts {
 		a.acme.awaitCertificate(h)
 		a.client.addEntry(h.address)
 	}
 	a.client.start(a.t)
 	a.awaitVersions("1")
+}
+
+func (a *application) followStart(l laptop, chat <-chan string) {
+	l.await(startPage, "troupe app list", "^/shop/db +1/1 +1/1 +running")
+	l.await(startPage, "troupe app list", "^/shop/web +2/2 +2/2 +running")
+	l.inProject("troupe app logs shop/web")
+	l.inProject("troupe job run shop_report")
+	l.await(startPage, "troupe job logs shop_report", "^[1-9][0-9]* rows$")
+
+	l.inProject("troupe alert test team")
+	select {
+	case message := <-chat:
+		if !strings.Contains(strings.ToLower(message), "test") {
+			a.t.Errorf("the chat's first message is %s", message)
+		}
+	default:
+		a.t.Error("the chat has got no message")
+	}
+
+	l.writeSource("2")
+	l.inProject("troupe apply compose.yaml")
+	a.awaitVersions("2")
+	a.awaitHealth(a.hosts[0])
 }
 
 // upgradeHosts installs a package with another version and an additional file.
@@ -69,25 +176,29 @@ func (a *application) addFourthHost(l laptop) {
 	l.wantHosts("host1* host2* host3* host4")
 	a.acme.awaitCertificate(h)
 	a.client.addEntry(h.address)
+	l.enter(hostsPage, "troupe app rebalance")
 }
 
-func (a *application) removeFirstHost(l laptop) {
-	first := a.hosts[0]
-	l.must(`troupe apply - <<< '- {id: /prod/notes, cmd: sleep 1000, instances: 0, container: {volumes: [{containerPath: notes, hostPath: /srv/notes, mode: RW}]}}'`)
-	first.MustRun("mkdir /srv/notes; touch /srv/notes/today")
-	l.MustRun("echo " + first.address + " " + domain + " >> /etc/hosts")
-	question := l.must(`echo n | script --quiet --command='troupe host remove host1' /dev/null`)
-	for _, warning := range []string{"the domain " + domain + " points to host1", "the data in /srv/notes on host1", "nothing was changed"} {
+func (a *application) removeDatabaseHost(l laptop) {
+	database := a.awaitInstances(a.hosts[0], "shop/db", "run", func(all []instance) bool { return len(all) == 1 })
+	at := slices.IndexFunc(a.hosts, func(h *host) bool { return onHosts(h)(database) })
+	h := a.hosts[at]
+	remove := strings.Replace(shown(a.t, hostsPage, "troupe host remove host1"), "host1", h.name, 1)
+	l.must(`troupe apply - <<< '- {id: /shop/notes, cmd: sleep 1000, instances: 0, container: {volumes: [{containerPath: notes, hostPath: /srv/notes, mode: RW}]}}'`)
+	h.MustRun("mkdir /srv/notes; touch /srv/notes/today")
+	l.MustRun("echo " + h.address + " " + domain + " >> /etc/hosts")
+	question := l.must(`echo n | script --quiet --command='` + remove + `' /dev/null`)
+	for _, warning := range []string{"the domain " + domain + " points to " + h.name, "the data in /srv/notes on " + h.name, "nothing was changed"} {
 		if !strings.Contains(question, warning) {
 			a.t.Errorf("the output lacks %q:\n%s", warning, question)
 		}
 	}
-	a.client.removeEntry(first.address)
+	a.client.removeEntry(h.address)
 
-	l.interrupt(4*time.Second, shown(a.t, hostsPage, "troupe host remove host1"))
-	a.hosts = slices.Delete(a.hosts, 0, 1)
-	l.wantHosts("host2* host3* host4*")
-	first.wantUninstalled()
-	first.MustRun("find /var/lib/mesos/volumes -name PG_VERSION | grep .")
+	l.interrupt(4*time.Second, remove)
+	a.hosts = slices.Delete(a.hosts, at, at+1)
+	l.wantHosts(strings.Replace("host1* host2* host3* host4*", h.name+"* ", "", 1))
+	h.wantUninstalled()
+	h.MustRun("find /var/lib/mesos/volumes -name PG_VERSION | grep .")
 	a.awaitHealth(a.hosts[0])
 }

@@ -50,7 +50,7 @@ func postgresImage(t *testing.T, folders string, more ...v1.Layer) v1.Image {
 	}, append([]v1.Layer{storedLayer(t, "postgres"), postgresUser(t), imagetest.Layer(t, applicationFile(t, "postgres-entrypoint"))}, more...)...)
 }
 
-// applicationImages returns the images of docs/guide/tutorial.md by their names.
+// applicationImages returns the images of the application by their names.
 func applicationImages(t *testing.T) map[string]v1.Image {
 	const path = "PATH=/usr/bin:/bin"
 	var folders []string

@@ -80,12 +80,12 @@ func (a *application) installCluster(hosts int, kit string) {
 		a.acme.configure(h)
 		if join != "" {
 			h.MustRun(asUser(join))
-			h.enter(tutorial, "sudo systemctl enable --now troupe-lb")
+			h.enter(installation, "sudo systemctl enable --now troupe-lb")
 			continue
 		}
 		h.enter("restore", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
 		if hosts > 1 {
-			h.await("getting-started", "troupe app list", "^")
+			h.await(installation, "troupe app list", "^")
 			join = h.MustRun(asUser("sudo troupe invite --master"))
 		}
 		h.MustRun(asUser("cat > recovery.kit <<'END'\n" + kit + "END"))
@@ -147,8 +147,8 @@ func (a *application) restoreFrom(kit string) {
 	a.awaitVersions("1")
 	a.lostUntil = time.Now()
 	a.awaitInstances(first, "prod/logs", "run on all hosts", onHosts(a.hosts...))
-	first.enter(guide, "troupe job run dump")
-	first.await("getting-started", "troupe job list", "^dump .* succeeded")
+	first.do("troupe job run dump")
+	first.awaitOutput("troupe job list", "^dump .* succeeded")
 	a.awaitHealth(first)
 	if a.acme.Issued() != issued {
 		a.t.Errorf("%d certificates were issued before the restore, and %d after it", issued, a.acme.Issued())

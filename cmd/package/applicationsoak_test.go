@@ -80,7 +80,7 @@ func (a *application) doRoutineWork(version string) {
 	h := a.hosts[0]
 	job := h.MustRun("troupe batch submit --array=0-9 --cpus=0.2 --mem=32MB --image=redis -- true")
 	a.image = "shop:" + version
-	a.save(h, tutorial, "shop/prod.yaml")
+	a.save(h, "shop/prod.yaml")
 	h.MustRun(asUser("troupe apply shop && troupe app promote prod/web"))
 	a.awaitVersions(version)
 	saved := h.MustRun("troupe job run dump && troupe snapshot create prod/data && troupe batch wait " + job)

@@ -14,16 +14,16 @@ func (a *application) deploy() {
 	a.acme = newAuthority(a.site)
 	a.client = newClient(a.site, a.acme.Roots)
 	h := a.addPreparedHost()
-	h.enter(tutorial, "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
-	h.await("getting-started", "troupe app list", "^")
+	h.enter(installation, "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
+	h.await(installation, "troupe app list", "^")
 	if a.image == "" {
 		a.startBuilder()
 		h.installDocker()
 		h.writeSource("1")
 	}
-	a.save(h, tutorial, "shop/prod.yaml")
-	h.enter(tutorial, "head -c 24 /dev/urandom | base64 | troupe secret set prod/db")
-	h.enter(tutorial, "troupe apply shop")
+	a.save(h, "shop/prod.yaml")
+	h.do("head -c 24 /dev/urandom | base64 | troupe secret set prod/db")
+	h.do("troupe apply shop")
 	a.acme.awaitCertificate(h)
 	a.acme.RenewAfter(0)
 	a.client.addEntry(h.address)
@@ -43,12 +43,12 @@ func (a *application) addPreparedHost() *host {
 // invite prepares the first host for others. It restarts the services, but the tasks keep running.
 func (a *application) invite() {
 	first := a.hosts[0]
-	a.save(first, guide, "shop/support.yaml")
+	a.save(first, "shop/support.yaml")
 	first.MustRun(asUser("troupe plan --offline shop"))
 	first.MustRun(asUser(`cd shop; sed '/^jobs:/,$d' support.yaml | troupe apply -`)) // The job's volume needs host2.
 	const processes = "pgrep --full 'bin/shop$'"
 	before := first.MustRun(processes)
-	a.join = first.enter(tutorial, "sudo troupe invite --master")
+	a.join = first.enter(installation, "sudo troupe invite --master")
 	if after := first.MustRun(processes); after != before {
 		a.t.Errorf("the web app's instances were the processes %s, and are %s", before, after)
 	}
@@ -69,7 +69,7 @@ func (a *application) grow() {
 		if output := h.MustRun(asUser(a.join)); !strings.HasPrefix(output, h.address+" joined the cluster") || strings.Contains(output, "warning") {
 			a.t.Errorf("%s joins with the output %s", h.name, output)
 		}
-		h.enter(tutorial, "sudo systemctl enable --now troupe-lb")
+		h.enter(installation, "sudo systemctl enable --now troupe-lb")
 		a.acme.awaitCertificate(h)
 		a.client.addEntry(h.address)
 	}
@@ -77,13 +77,13 @@ func (a *application) grow() {
 	a.rebalance()
 	a.awaitHealth(a.hosts[2])
 
-	first.enter(guide, "troupe volume create prod/dumps --host=10.0.0.2")
+	first.do("troupe volume create prod/dumps --host=10.0.0.2")
 	first.MustRun(asUser("troupe apply shop"))
 }
 
 // rebalance waits until every host serves the domain, and has an instance that writes to the database.
 func (a *application) rebalance() {
-	a.hosts[0].enter(tutorial, "troupe app rebalance prod/web")
+	a.hosts[0].do("troupe app rebalance prod/web")
 	instances := a.awaitInstances(a.hosts[0], "prod/web", "be spread", onHosts(a.hosts...))
 	a.awaitRequests(fmt.Sprint("pass through all hosts to ", instances), func(all []request) bool {
 		entries, hosts := distinct(all, func(r request) string { return r.entry }), distinct(all, func(r request) string { return r.Host })
@@ -108,13 +108,13 @@ func (a *application) failMigration() {
 func (a *application) release() {
 	h := a.hosts[0]
 	h.writeSource("2")
-	h.enter(tutorial, "troupe apply shop")
+	h.do("troupe apply shop")
 	a.awaitVersions("1 2")
-	h.enter(tutorial, "troupe app cancel prod/web")
+	h.do("troupe app cancel prod/web")
 	a.awaitVersions("1")
-	h.enter(tutorial, "troupe apply shop")
+	h.do("troupe apply shop")
 	a.awaitVersions("1 2")
-	h.enter(tutorial, "troupe app promote prod/web")
+	h.do("troupe app promote prod/web")
 	a.awaitVersions("2")
 }
 
@@ -142,9 +142,9 @@ func (a *application) changePassword() {
 	h := a.hosts[1]
 	h.MustRun(asUser(strings.Join([]string{
 		"set -e -o pipefail",
-		shown(a.t, guide, "password=$(head -c 24 /dev/urandom | base64)"),
-		shown(a.t, guide, `echo "ALTER ROLE postgres PASSWORD '$password'" | troupe exec -i prod/db -- psql --username=postgres`),
-		shown(a.t, guide, `echo "$password" | troupe secret set prod/db`),
+		inProd(a.t, "passwords", "password=$(openssl rand -hex 16)"),
+		inProd(a.t, "passwords", `echo "ALTER ROLE postgres PASSWORD '$password'" | troupe exec -i shop/db -- psql --username=postgres`),
+		inProd(a.t, "passwords", `echo "$password" | troupe secret set shop/db`),
 		`echo "$password" > password`,
 	}, "\n")))
 	// Apart from the file that was just written, the password is only in the memory of the tasks.

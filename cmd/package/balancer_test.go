@@ -27,7 +27,7 @@ func TestBalancerService(t *testing.T) {
 		m.Put(pem, "/root/shop.pem")
 	}
 	first.MustRun(`echo 'acme_directory: ""' >> /etc/troupe/marathon.yaml`)
-	first.enter("getting-started", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon")
+	first.enter(installation, "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon")
 	first.MustRun("echo 'access_log: /var/log/troupe-lb/access.log' >> /etc/troupe/lb.yaml")
 	first.enter("load-balancer", "sudo systemctl enable --now troupe-lb")
 	first.Await(`troupe app run /shop/web --cpus=0.1 --mem=32 --health=/ ` +

@@ -117,8 +117,8 @@ func TestStacksUnderTroupe(t *testing.T) {
 	s.serveImages(stackImages(t))
 	first, second := s.addHost(), s.addHost()
 	first.MustRun("systemctl enable --now troupe-master troupe-agent troupe-marathon")
-	first.await("getting-started", "troupe app list", "^")
-	first.await("getting-started", "troupe agents", " active ")
+	first.await(installation, "troupe app list", "^")
+	first.await(installation, "troupe agents", " active ")
 	for _, mode := range []string{"", "bridge"} {
 		publishPorts(s, first, mode)
 	}

@@ -99,7 +99,7 @@ func TestHostCommands(t *testing.T) {
 	second.PowerOff()
 	l.refused("troupe host remove host2", 1, "add --lost")
 	l.await(hostsPage, "troupe host list", "^host2 .* is missing +unreachable")
-	if output := l.must(shown(t, hostsPage, "troupe host remove host2 --lost")); !strings.Contains(output, "root there still has all permissions") {
+	if output := l.must(shown(t, "operating", "troupe host remove host2 --lost")); !strings.Contains(output, "root there still has all permissions") {
 		t.Errorf("the removal doesn't name what stays valid:\n%s", output)
 	}
 	l.wantHosts("host1* host3* host4*")

@@ -21,6 +21,9 @@ import (
 // documentation is an absolute path, because tests that build packages change the directory.
 var documentation, _ = filepath.Abs("../../docs")
 
+// installation is the page that sets up hosts without `troupe host`.
+const installation = "installation"
+
 // readPage returns the text of a page, whose name is unique among the folders of the manual.
 func readPage(t *testing.T, page string) string {
 	t.Helper()
@@ -28,7 +31,12 @@ func readPage(t *testing.T, page string) string {
 	if len(paths) != 1 {
 		t.Fatalf("the manual has %d pages named %s.md", len(paths), page)
 	}
-	text, err := os.ReadFile(paths[0])
+	return readFile(t, paths[0])
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,9 +147,9 @@ func (s *site) addHost() *host {
 	s.t.Helper()
 	h := s.bootHost()
 	h.Put(s.deb, "/home/eve/dist/troupe_1.0.0.deb")
-	h.enter(tutorial, "sudo apt-get install -y ./dist/troupe_*.deb")
-	h.enter(tutorial, "sudo usermod --append --groups=troupe $USER")
-	h.enter(tutorial, "echo 'docker_registry: http://10.0.0.254:5000' | sudo tee --append /etc/troupe/agent.yaml")
+	h.enter(installation, "sudo apt-get install -y ./dist/troupe_*.deb")
+	h.enter(installation, "sudo usermod --append --groups=troupe $USER")
+	h.do("echo 'docker_registry: http://10.0.0.254:5000' | sudo tee --append /etc/troupe/agent.yaml")
 	if s.recorded {
 		h.MustRun("for node in master agent marathon chronos batch; do echo trace: " + recordings + "/$node >> /etc/troupe/$node.yaml; done")
 		s.t.Cleanup(h.replay)
@@ -172,14 +180,26 @@ func asUser(command string) string {
 	return "su - eve -c '" + strings.ReplaceAll(command, "'", `'\''`) + "'"
 }
 
-// enter runs a command that a page of the documentation shows, as eve, and returns its output.
-func (h *host) enter(page, command string) string {
+// do runs a command as eve, and returns its output.
+func (h *host) do(command string) string {
 	h.t.Helper()
-	return h.MustRun(asUser(shown(h.t, page, command)))
+	return h.MustRun(asUser(command))
 }
 
-// await repeats a command of the documentation until its output has a line that matches a regular expression.
+// enter is like do, for a command that a page of the documentation shows.
+func (h *host) enter(page, command string) string {
+	h.t.Helper()
+	return h.do(shown(h.t, page, command))
+}
+
+// await is like awaitOutput, for a command that a page of the documentation shows.
 func (h *host) await(page, command, expression string) string {
 	h.t.Helper()
-	return h.Await("output=$(" + asUser(shown(h.t, page, command)) + ` 2>&1) && grep -E '` + expression + `' <<< "$output" || ! echo "$output"`)
+	return h.awaitOutput(shown(h.t, page, command), expression)
+}
+
+// awaitOutput repeats a command as eve until its output has a line that matches a regular expression.
+func (h *host) awaitOutput(command, expression string) string {
+	h.t.Helper()
+	return h.Await("output=$(" + asUser(command) + ` 2>&1) && grep -E '` + expression + `' <<< "$output" || ! echo "$output"`)
 }

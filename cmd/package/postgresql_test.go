@@ -162,7 +162,7 @@ func (d *database) installCluster() {
 	first := d.addHost()
 	first.installRestic()
 	first.MustRun("systemctl enable --now troupe-master troupe-agent troupe-marathon")
-	first.await("getting-started", "troupe app list", "^")
+	first.await(installation, "troupe app list", "^")
 	d.join(2)
 }
 
@@ -172,7 +172,7 @@ func (d *database) join(hosts int) {
 		h := d.addHost()
 		h.installRestic()
 		h.MustRun(asUser(command))
-		h.await("getting-started", "troupe agents", "^"+h.address+" +active ")
+		h.await(installation, "troupe agents", "^"+h.address+" +active ")
 	}
 }
 
@@ -248,7 +248,7 @@ func (d *database) replace(lost *host) {
 	h := d.hosts[0]
 	d.join(1)
 	h.MustRun("troupe masters remove " + lost.address + ":5050")
-	h.await("getting-started", "troupe agents", "^"+lost.address+" +unreachable ")
+	h.await(installation, "troupe agents", "^"+lost.address+" +unreachable ")
 	volumes := h.enter(databaseProcedures, "troupe volume list")
 	for app, command := range map[string]string{
 		"etcd": "troupe volume restore shop/etcd-1 --empty --host=10.0.0.4",
@@ -327,7 +327,7 @@ func TestPostgreSQLMajorUpgrade(t *testing.T) {
 	})
 	h := s.addHost()
 	h.MustRun("systemctl enable --now troupe-master troupe-agent troupe-marathon")
-	h.await("getting-started", "troupe app list", "^")
+	h.await(installation, "troupe app list", "^")
 	h.MustRun(asUser("echo DB_PASSWORD=sesame > .env; sed s/postgres:17/postgres:15/ > compose.yaml <<'END'\n" + firstYAML(t, "data") + "END"))
 	apply := func() {
 		h.enter(databaseProcedures, "troupe apply compose.yaml")

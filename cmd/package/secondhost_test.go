@@ -22,7 +22,7 @@ func TestSecondHost(t *testing.T) {
 	for _, m := range s.hosts {
 		m.MustRun("echo resources: cpus:4 >> /etc/troupe/agent.yaml")
 	}
-	first.enter("getting-started", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon")
+	first.enter(installation, "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon")
 	first.Await("troupe app run clock --command='while date; do sleep 0.1; done' --cpus=0.1 --mem=32")
 	if open := first.MustRun(`awk '$4 == "0A" && $2 !~ /^0100007F:/' /proc/net/tcp; awk '$4 == "0A"' /proc/net/tcp6`); open != "" {
 		t.Errorf("open to other hosts: %s", open)
@@ -98,7 +98,7 @@ func TestSecondHost(t *testing.T) {
 	}
 
 	// One instance of an image runs on each host. A bad version leaves them running.
-	first.enter("getting-started", "troupe app run web --image=nginx --port=80 --instances=2 --cpus=0.1")
+	first.do("troupe app run web --image=nginx --port=80 --instances=2 --cpus=0.1")
 	places := strings.Fields(first.MustRun("curl -s 127.0.0.1:8080/v2/apps/web" + asHost + ` | jq -r '.app.tasks[] | "\(.host):\(.ports[0])"' | sort`))
 	serves := func(run func(script string) string) {
 		t.Helper()
@@ -112,7 +112,7 @@ func TestSecondHost(t *testing.T) {
 		t.Fatalf("the instances are at %v", places)
 	}
 	serves(second.Await)
-	if output, status, _ := first.Run(asUser(shown(t, "getting-started", "troupe app update web --image=nginx:1.29"))); status != 6 || !strings.Contains(output, "The 2 old instances still serve.") {
+	if output, status, _ := first.Run(asUser("troupe app update web --image=nginx:1.29")); status != 6 || !strings.Contains(output, "The 2 old instances still serve.") {
 		t.Errorf("a bad update: status %d, %s", status, output)
 	}
 	serves(second.MustRun)

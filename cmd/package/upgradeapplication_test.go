@@ -20,7 +20,7 @@ func upgradeApplication(t *testing.T, released, current string, images map[strin
 	first, runs := a.hosts[0], 0
 	runJob := func() {
 		runs++
-		first.enter(guide, "troupe job run dump")
+		first.do("troupe job run dump")
 		first.Await(fmt.Sprintf("test $(troupe job history dump | grep --count finished) -ge %d", runs))
 	}
 	runJob()

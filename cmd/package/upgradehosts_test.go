@@ -159,7 +159,7 @@ func rebootAll(s *site, l laptop) {
 	_, busy := startBatchJob(s)
 	output, status = l.run("troupe host reboot --timeout=2secs " + busy.name)
 	expectOutput(t, output, status, 6, "--ignore_batch", "troupe host cancel")
-	l.must(shown(t, "hosts", "troupe host cancel"))
+	l.must(shown(t, "operating", "troupe host cancel"))
 	l.Await(asUser("troupe trouble") + " | grep -x 'all is well'")
 }
 
