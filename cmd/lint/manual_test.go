@@ -39,6 +39,17 @@ func TestIndexListsAllPages(t *testing.T) {
 	}
 }
 
+// A person with a problem starts at one page, which must lead to all others with procedures.
+func TestTroubleshootingLinksAllProcedures(t *testing.T) {
+	const entry = "docs/operations/troubleshooting.md"
+	pages := manualPages(t)
+	for path := range pages {
+		if name, isProcedure := strings.CutPrefix(path, "docs/operations/"); isProcedure && path != entry && !strings.Contains(pages[entry], "]("+name) {
+			t.Errorf("%s has no symptom or goal that leads to %s", entry, name)
+		}
+	}
+}
+
 // Starting a mesos-* unit stops the authenticated troupe-* unit, so only pages for Mesos users may name one.
 func TestMesosUnitsStayInTheirSection(t *testing.T) {
 	unit := regexp.MustCompile(`mesos-(master|slave|agent|dns|init-wrapper|\*)|(systemctl [a-z -]+ |--unit=)(marathon|chronos)\b`)
