@@ -44,7 +44,7 @@ func (m *Master) endpoints() endpoints {
 	all.own = append(all.own, m.imageEndpoints()...)
 	// The response contains the machines, weights and quotas of all roles.
 	all.shared = append(all.shared, endpoint{"/registrar(1)/registry", access.Within(rights.ViewRole, rights.GetQuota, rights.GetMaintenanceSchedule).In(access.ReadOnly),
-		"The registry, which the next leading master will read.", m.registry})
+		"The masters' state, which the next leading master will read.", m.registry})
 	all.own = append(all.own, []endpoint{
 		{"/redirect", access.Rule{}, "Redirects to the leading master.", m.redirect},
 		{"/api/v1", changes.ByGroup(), "The v1 operator API: one call in a POST, in JSON or protobuf.", m.calls.ServeHTTP},
@@ -105,7 +105,7 @@ func (m *Master) endpoints() endpoints {
 		{"/quorum/init", access.Needs(rights.StartMaintenance, rights.StopMaintenance).In(access.ReadWrite),
 			"POST creates a cluster although some masters can't be started: without, a list of their host:port.", m.initQuorum},
 		{"/quorum/restore", access.Needs(rights.StartMaintenance, rights.StopMaintenance, rights.UpdateQuota, rights.UpdateWeight).In(access.ReadWrite),
-			"POST restores a backup into this master's log. force=true replaces an existing registry and requires id, a new UUID that is the same for all masters. Each member names one of the masters.",
+			"POST restores a backup into this master's log. force=true replaces an existing state and requires id, a new UUID that is the same for all masters. Each member names one of the masters.",
 			m.restoreQuorum},
 		{"/release-framework", stored.In(access.ReadWrite),
 			"POST allows another principal to take over the name and stored data of a framework, or deletes the data: framework and delete_entries.",
@@ -121,7 +121,7 @@ func (m *Master) endpoints() endpoints {
 		{"/host-names", access.Within(rights.ViewRole).In(access.ReadOnly).ByGroup(),
 			"The other names and addresses of hosts, each with the hostname under which its agent is listed.", m.troubles.Handler.ServeHostNames},
 		{"/registry/backup", stored.And(rights.ViewFlags, rights.ViewRole, rights.GetQuota, rights.GetMaintenanceSchedule).In(access.ReadWrite),
-			"The registry as a file for `troupe restore`.", m.backup},
+			"The masters' state as a file for `troupe restore`.", m.backup},
 		// Files of agents, which check the permissions themselves.
 		{"/agent-files", access.Within(rights.AccessSandbox).In(access.ReadOnly).ByGroup(),
 			"/agent-files/{browse,read,download}: forwards requests to /files/… of the agent with agent=ID.", m.agentFiles},

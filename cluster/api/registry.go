@@ -28,7 +28,7 @@ func askRegistrar[Response interface{ GetError() string }](ctx context.Context, 
 	}
 	response, ok := answer.(Response)
 	if !ok || response.GetError() != "" {
-		return response, errors.New("failed to read the registry: " + response.GetError())
+		return response, errors.New("failed to read the masters' state: " + response.GetError())
 	}
 	return response, nil
 }

@@ -30,8 +30,8 @@ func CheckAlone(workDir string) error {
 	if !begun || registry.ChangedAfter(workDir, written) {
 		return nil
 	}
-	return fmt.Errorf("the registry in %[1]s belongs to a quorum, but this master was started without --masters. To run it alone, "+
-		"save the registry with `troupe backup FILE --work_dir=%[2]s`, and restore it with `troupe restore FILE --force --work_dir=%[2]s`", filepath.Join(workDir, folderName), workDir)
+	return fmt.Errorf("the state in %[1]s belongs to a quorum, but this master was started without --masters. To run it alone, "+
+		"save the state with `troupe backup FILE --work_dir=%[2]s`, and restore it with `troupe restore FILE --force --work_dir=%[2]s`", filepath.Join(workDir, folderName), workDir)
 }
 
 // LeavesBehind reports whether a master that joins a quorum has an earlier registry without a quorum below workDir,
@@ -80,7 +80,7 @@ func stateOf(backup registry.Backup) (*local.QuorumState, error) {
 	state := &local.QuorumState{Entries: backup.Entries, Frameworks: backup.Frameworks}
 	content, err := proto.MarshalOptions{Deterministic: true}.Marshal(state)
 	if err != nil {
-		return nil, fmt.Errorf("encode the registry: %w", err)
+		return nil, fmt.Errorf("encode the masters' state: %w", err)
 	}
 	sum := sha256.Sum256(content)
 	state.Cluster = local.RestoredPrefix + hex.EncodeToString(sum[:8])

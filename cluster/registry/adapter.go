@@ -46,7 +46,7 @@ func (a *Adapter) Receive(messenger actors.Messenger, from actors.PID, msg actor
 		answer := &local.EntriesFetched{Correlation: msg.Correlation}
 		entries, err := a.store.Fetch()
 		if err != nil {
-			answer.Error = fmt.Sprintf("read registry: %v", err)
+			answer.Error = fmt.Sprintf("read the masters' state: %v", err)
 		} else {
 			answer.Entries, a.failed = entries, ""
 		}
@@ -56,7 +56,7 @@ func (a *Adapter) Receive(messenger actors.Messenger, from actors.PID, msg actor
 		answer := &local.RegistryCopied{}
 		var err error
 		if answer.Entries, err = a.store.Fetch(); err != nil {
-			answer.Error = fmt.Sprintf("read registry: %v", err)
+			answer.Error = fmt.Sprintf("read the masters' state: %v", err)
 		}
 		messenger.Send(from, answer)
 	case *local.StoreEntries:
@@ -87,7 +87,7 @@ func (a *Adapter) write(messenger actors.Messenger) {
 	a.pending, a.size = nil, 0
 	if a.failed == "" {
 		if err := a.store.Store(merged(written)); err != nil {
-			a.failed = fmt.Sprintf("write registry: %v", err)
+			a.failed = fmt.Sprintf("write the masters' state: %v", err)
 		}
 	}
 	for _, one := range written {

@@ -41,7 +41,7 @@ const largestRecord = 64 << 20
 
 var (
 	// ErrNoBackup means that the file is not a backup.
-	ErrNoBackup = errors.New("not a registry backup")
+	ErrNoBackup = errors.New("not a backup of the masters' state")
 	// ErrNewerBackup means that a later version created the file in an unsupported format.
 	ErrNewerBackup = errors.New("created by a newer version")
 	// ErrDamagedBackup means that the file is incomplete or was modified.

@@ -55,7 +55,7 @@ func OpenFile(workDir string) (*File, error) {
 		// After a panic, bbolt never unmaps the file, which would keep the lock.
 		unlock(disk)
 		disk.Close()
-		return nil, fmt.Errorf("open the registry: %w", err)
+		return nil, fmt.Errorf("open the master's state: %w", err)
 	}
 	file := &File{db: db, path: disk.Name()}
 	file.release()
@@ -88,7 +88,7 @@ func FetchCopy(workDir string) (entries []*local.Entry, err error) {
 			return entries, nil
 		}
 	}
-	return nil, errors.New("no consistent copy of the registry could be read; stop the master first")
+	return nil, errors.New("no consistent copy of the master's state could be read; stop the master first")
 }
 
 // ChangedAfter reports whether there is a registry in workDir that was written after the given time.
@@ -109,7 +109,7 @@ func take(workDir string) (*os.File, error) {
 			file, err = create(path)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("open the registry: %w", err)
+			return nil, fmt.Errorf("open the master's state: %w", err)
 		}
 		err = tryLock(file)
 		if err == nil && isAt(file, path) {
@@ -117,10 +117,10 @@ func take(workDir string) (*os.File, error) {
 		}
 		file.Close()
 		if err != nil && !errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, fmt.Errorf("lock the registry %s: %w", path, err)
+			return nil, fmt.Errorf("lock the master's state in %s: %w", path, err)
 		}
 		if time.Since(start) > lockTimeout {
-			return nil, fmt.Errorf("open the registry %s: %w", path, ErrInUse)
+			return nil, fmt.Errorf("open the master's state in %s: %w", path, ErrInUse)
 		}
 	}
 }

@@ -114,7 +114,7 @@ func RewriteFile(workDir string, write func(Store) error) error {
 	folder := filepath.Join(workDir, unfinishedFolder)
 	// A killed process may have left one.
 	if err := os.RemoveAll(folder); err != nil {
-		return fmt.Errorf("create new registry: %w", err)
+		return fmt.Errorf("create the new state: %w", err)
 	}
 	defer os.RemoveAll(folder)
 	if err := EditFile(folder, write); err != nil {
@@ -126,7 +126,7 @@ func RewriteFile(workDir string, write func(Store) error) error {
 		}
 	}
 	if err := moveOver(old, filepath.Join(folder, fileName)); err != nil {
-		return fmt.Errorf("replace old registry: %w", err)
+		return fmt.Errorf("replace the former state: %w", err)
 	}
 	return nil
 }

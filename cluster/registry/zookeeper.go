@@ -40,9 +40,9 @@ var (
 	// ErrTooLarge means that entries exceed the size of a ZooKeeper message.
 	ErrTooLarge = errors.New("too large for ZooKeeper")
 	// ErrForeignNode means that the path contains unrelated data.
-	ErrForeignNode = errors.New("not a Troupe registry")
+	ErrForeignNode = errors.New("not the state of Troupe masters")
 	// ErrDamaged means that a part of the registry was deleted.
-	ErrDamaged = errors.New("registry is incomplete")
+	ErrDamaged = errors.New("the masters' state is incomplete")
 )
 
 // ZooKeeper stores entries in an ensemble, for several masters with one leader. Every write contains the epoch of its
@@ -65,7 +65,7 @@ func TakeOver(ctx context.Context, ensemble zookeeper.Ensemble, sessionTimeout t
 ) {
 	session, err := zookeeper.Open(ctx, ensemble, sessionTimeout, log)
 	if err != nil {
-		return nil, nil, fmt.Errorf("open the registry: %w", err)
+		return nil, nil, fmt.Errorf("open the masters' state: %w", err)
 	}
 	kept, err := OpenZooKeeper(session, ensemble, epoch)
 	if err != nil {
@@ -115,10 +115,10 @@ func WasLed(session *zookeeper.Session, ensemble zookeeper.Ensemble) (led, exist
 func openZooKeeper(session *zookeeper.Session, ensemble zookeeper.Ensemble, epoch func(former uint64) (uint64, error)) (*ZooKeeper, error) {
 	z := &ZooKeeper{session: session, acl: ensemble.ACL(), root: ensemble.Join(registryNode), known: map[string]bool{}}
 	if err := z.prepare(); err != nil {
-		return nil, fmt.Errorf("open the registry at %s: %w", ensemble, zookeeper.Explain(err))
+		return nil, fmt.Errorf("open the masters' state at %s: %w", ensemble, zookeeper.Explain(err))
 	}
 	if err := z.takeOver(epoch); err != nil {
-		return nil, fmt.Errorf("take over the registry at %s: %w", ensemble, zookeeper.Explain(err))
+		return nil, fmt.Errorf("take over the masters' state at %s: %w", ensemble, zookeeper.Explain(err))
 	}
 	return z, nil
 }

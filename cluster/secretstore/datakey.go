@@ -105,7 +105,7 @@ func (s *Store) Check(ctx context.Context) error {
 func (s *Store) WrappedKey(ctx context.Context) (*local.WrappedDataKey, error) {
 	return locked(ctx, s, func() (*local.WrappedDataKey, error) {
 		if s.protection.Transient {
-			return nil, refuse(http.StatusConflict, "the master keeps its registry and its key only in memory; start it with --work_dir or --secrets_key")
+			return nil, refuse(http.StatusConflict, "the master keeps its state and its key only in memory; start it with --work_dir or --secrets_key")
 		}
 		if err := s.provideKey(ctx); err != nil {
 			return nil, err

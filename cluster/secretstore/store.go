@@ -66,7 +66,7 @@ func locked[T any](ctx context.Context, s *Store, do func() (T, error)) (result 
 func (s *Store) read(ctx context.Context) (*contents, error) {
 	listed, err := registrycache.Ask[*local.SecretsListed](ctx, s.ask, &local.ListSecrets{})
 	if err != nil {
-		return nil, refuse(http.StatusServiceUnavailable, "failed to read the registry: %v", err)
+		return nil, refuse(http.StatusServiceUnavailable, "failed to read the masters' state: %v", err)
 	}
 	read := &contents{map[string]*local.StoredSecret{}, listed.Key}
 	for _, secret := range listed.Secrets {
@@ -78,7 +78,7 @@ func (s *Store) read(ctx context.Context) (*contents, error) {
 // write stores a change, and applies it to the copy.
 func (s *Store) write(ctx context.Context, change *local.ChangeSecrets) error {
 	if err := s.cache.Write(ctx, s.ask, &local.ApplyRegistryOperation{Operation: &local.ApplyRegistryOperation_ChangeSecrets{ChangeSecrets: change}}); err != nil {
-		return refuse(http.StatusServiceUnavailable, "failed to write the registry: %v", err)
+		return refuse(http.StatusServiceUnavailable, "failed to write the masters' state: %v", err)
 	}
 	for _, name := range change.Delete {
 		delete(s.secrets, name)

@@ -254,8 +254,8 @@ func TestInvalidBackups(t *testing.T) {
 		content []byte
 		says    string
 	}{
-		"empty":   {nil, "not a registry backup"},
-		"foreign": {[]byte("#!/bin/sh\n"), "not a registry backup"},
+		"empty":   {nil, "not a backup of the masters' state"},
+		"foreign": {[]byte("#!/bin/sh\n"), "not a backup of the masters' state"},
 		"cut off": {whole[:len(whole)-10], "damaged"},
 		"changed": {append([]byte(string(whole[:100])+"?"), whole[101:]...), "damaged"},
 		"newer":   {newer, "created by a newer version"},

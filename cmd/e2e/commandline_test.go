@@ -30,7 +30,7 @@ func TestInvalidCommandLines(t *testing.T) {
 		"master --masters=a,b":                                                        `expected host:port, got "a"; list all masters`,
 		"master --work_dir=/nowhere --ip=127.0.0.1 --masters=127.0.0.1:1,127.0.0.1:2": "does not list this master",
 		"master --masters=a:1 --zk=zk://a/b --quorum=1":                               "flags --masters and --zk can't be used together",
-		"master --masters=a:1 --registry=in_memory":                                   "requires a persistent registry",
+		"master --masters=a:1 --registry=in_memory":                                   "requires a persistent state",
 		"local --masters=10":                                                          "flag --masters=10: expected 1 to 9",
 		"master --work_dir=/x --quorum=2":                                             "flag --quorum=2 requires --zk",
 		"master --work_dir=/x --quorum=2 --zk=zk://a/m,b/m":                           "write it once, after the last one, as in zk://host1:2181,host2:2181/mesos",

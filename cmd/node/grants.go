@@ -87,7 +87,7 @@ func (f *front) unprotected(ctx context.Context) []*trouble.Trouble {
 	if f.grants().AreLost(ctx) {
 		return []*trouble.Trouble{{
 			Kind: "grants_lost", Next: "troupe restore --help",
-			Text: "the registry lacks the grants that this cluster has had, so only hosts and services have permissions. Restore a backup with the grants, " +
+			Text: "the masters' state lacks the grants that this cluster has had, so only hosts and services have permissions. Restore a backup with the grants, " +
 				"or make them again with `troupe access grant`; after the first one, each credential that never had a grant has all permissions",
 		}}
 	}

@@ -90,7 +90,7 @@ func (e *Election) checkRegistry(ctx context.Context, leader *mesos.MasterInfo, 
 	state := "is empty"
 	switch {
 	case err != nil:
-		log.Warn().Err(err).Msg("can't check the registry")
+		log.Warn().Err(err).Msg("can't check the masters' state")
 		return
 	case exists && !led:
 		return
@@ -98,6 +98,6 @@ func (e *Election) checkRegistry(ctx context.Context, leader *mesos.MasterInfo, 
 		state = "is from an earlier time when Troupe was leading"
 	}
 	log.Warn().Str("leader", address).Stringer("zookeeper", e.Ensemble).Msg(
-		"the leading master is one of Mesos, and the registry for Troupe " + state + ": a master of Troupe that leads next doesn't know the agents of this cluster. " +
+		"the leading master is one of Mesos, and the state for Troupe's masters " + state + ": a master of Troupe that leads next doesn't know the agents of this cluster. " +
 			"Before you stop the leading master, run `troupe migrate registry " + address + " FILE` and `troupe restore --force --zk=URL FILE`")
 }

@@ -105,7 +105,7 @@ func (f *front) forgetService(ctx context.Context, service, host string) (found 
 	term.mu.Lock()
 	defer term.mu.Unlock()
 	if !f.readServices(ctx, term) {
-		return false, errors.New("the registry is not available")
+		return false, errors.New("the masters' state is not available")
 	}
 	isRemoved := func(one trouble.Missing) bool {
 		name := parseServiceName(one.Name)

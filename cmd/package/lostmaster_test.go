@@ -69,7 +69,7 @@ func TestQuorumNeedsRegistryFile(t *testing.T) {
 	first := newSite(t).addHost()
 	first.MustRun("echo 'registry: in_memory' >> /etc/troupe/master.yaml; systemctl enable --now troupe-master troupe-agent")
 	first.Await("troupe agents -o json | jq -e 'length == 1'")
-	if output := first.MustRun("! troupe invite --master 2>&1"); !strings.Contains(output, "doesn't store its registry in") {
+	if output := first.MustRun("! troupe invite --master 2>&1"); !strings.Contains(output, "doesn't store its state in") {
 		t.Errorf("got %q, want a refusal", output)
 	}
 	first.MustRun("systemctl is-active troupe-master && ! grep '^masters:' /etc/troupe/master.yaml")

@@ -22,7 +22,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: More than one leading master
-          description: Check that all masters have the same --zk. Only one of them can write to the registry.
+          description: Check that all masters have the same --zk. Only one of them can write the masters' state.
       - alert: TroupeTrouble
         expr: max(troupe_troubles{severity="critical"}) > 0
         for: 2m

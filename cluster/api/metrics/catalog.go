@@ -87,7 +87,7 @@ var catalog = []row{
 	{"{actor}/event_queue_longest_wait_ms", "troupe_actor_queue_longest_wait_seconds", "Longest time that a message waited in the queue of an actor, in the last ten to twenty seconds.", millisecond},
 	{"{actor}/event_queue_{kind:dispatches|http_requests}", "", "", 0}, // an actor has one queue
 	{"registrar/queued_operations", "troupe_registrar_queue_messages", "Changes in the queue of the registrar.", 0},
-	{"registrar/registry_size_bytes", "troupe_registrar_registry_bytes", "Size of the registry.", 0},
+	{"registrar/registry_size_bytes", "troupe_registrar_registry_bytes", "Size of the masters' state.", 0},
 	{"dead_letters", "troupe_dead_letters_total", "Messages within the node whose receiver didn't exist.", 0},
 
 	{"transport/connections_allowed", "troupe_connections_allowed", "Maximum number of connections.", 0},
@@ -95,7 +95,7 @@ var catalog = []row{
 	{"transport/messages_{direction:received|sent}", "troupe_wire_messages_total", "Messages exchanged with other nodes.", 0},
 	{"transport/streams_opened", "troupe_wire_streams_total", "Message streams opened to other nodes.", 0},
 
-	{"registrar/log/recovered", "troupe_registrar_recovered", "1 if the master has recovered the registry.", 0},
+	{"registrar/log/recovered", "troupe_registrar_recovered", "1 if the master has recovered its state.", 0},
 	{"registrar/log/ensemble_size", "troupe_masters", "Number of leading and standby masters, as far as this one knows.", 0},
 
 	{"slave/uptime_secs", "troupe_agent_uptime_seconds", "Time since the agent started.", 0},

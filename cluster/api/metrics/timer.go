@@ -95,8 +95,8 @@ func NewMasterTimers() *MasterTimers {
 	return &MasterTimers{
 		Allocation:     NewTimer("allocator/mesos/allocation_run_ms", "troupe_allocator_run_seconds", "Duration of an allocation run."),
 		AllocationWait: NewTimer("allocator/mesos/allocation_run_latency_ms", "troupe_allocator_run_wait_seconds", "Time that an allocation run waits in the allocator's queue."),
-		Fetch:          NewTimer("registrar/state_fetch_ms", "troupe_registrar_fetch_seconds", "Time to read the registry."),
-		Store:          NewTimer("registrar/state_store_ms", "troupe_registrar_store_seconds", "Time until a change of the registry is durable."),
+		Fetch:          NewTimer("registrar/state_fetch_ms", "troupe_registrar_fetch_seconds", "Time to read the masters' state."),
+		Store:          NewTimer("registrar/state_store_ms", "troupe_registrar_store_seconds", "Time until a change of the masters' state is durable."),
 		Takeover:       NewTimer("", "troupe_master_takeover_seconds", "Time from the election until the master is ready."),
 		Launch:         NewTimer("", "troupe_master_task_launch_seconds", "Time from accepting an offer until the task is running."),
 		Update:         NewTimer("", "troupe_master_task_update_seconds", "Time from a task's state change until the master receives it, according to the clocks of both hosts."),

@@ -71,7 +71,7 @@ func checkFormer(options node.MasterOptions) error {
 	case options.Quorum == nil:
 		return quorum.CheckAlone(options.WorkDir)
 	case quorum.LeavesBehind(options.WorkDir):
-		options.Log.Warn().Str("work_dir", options.WorkDir).Msg("ignoring the registry from when this master ran alone, including its weights and quota. To keep it, " +
+		options.Log.Warn().Str("work_dir", options.WorkDir).Msg("ignoring the state from when this master ran alone, including its weights and quota. To keep it, " +
 			"copy registry.db to the --work_dir of a temporary master without --masters, run `troupe backup` there, and restore the file with `troupe restore --masters`")
 	}
 	return nil

@@ -40,7 +40,7 @@ func defineElectionFlags(set *flags.Set) *electionFlags {
 	f := &electionFlags{}
 	defineSessionTimeout(set, &f.candidacy.SessionTimeout)
 	set.TextVar(&f.candidacy.Cluster, "cluster", "cluster name; with --zk, masters with another name are rejected at the same path")
-	set.TextVar(&f.zk, "zk", "ZooKeeper URL for leader election and the registry: zk://[user:password@]host:port,…/path, or file:///path")
+	set.TextVar(&f.zk, "zk", "ZooKeeper URL for leader election and the masters' state: zk://[user:password@]host:port,…/path, or file:///path")
 	set.TextVar(&f.masters, "masters", "host:port of all masters, comma-separated, to form a built-in quorum without ZooKeeper")
 	set.Uint32Var(&f.quorum, "quorum", "majority of the masters; required with --zk unless --registry=in_memory")
 	return f

@@ -79,7 +79,7 @@ func beginQuorum(ctx context.Context, ip string) error {
 	}
 	workDir := set.Lookup("work_dir").Value.String()
 	if set.Lookup("zk").Value.String() != "" || !registry.Exists(workDir) {
-		return fmt.Errorf("this master doesn't store its registry in %s; move it to a quorum as docs/mesos/zookeeper.md describes", workDir)
+		return fmt.Errorf("this master doesn't store its state in %s; move it to a quorum as docs/mesos/zookeeper.md describes", workDir)
 	}
 	if err := systemctl("stop", "troupe-master"); err != nil { // first, so that it acknowledges no change that the copy lacks
 		return err

@@ -37,23 +37,23 @@ func newMasterFlags(set *flags.Set) *masterFlags {
 	}
 	master, allocator, registrar := f.options.Master, f.options.Allocator, f.options.Registrar
 
-	set.TextVar(&f.options.WorkDir, "work_dir", "directory for the registry; required unless --registry=in_memory (with --masters: "+workDirOfMembers+")")
+	set.TextVar(&f.options.WorkDir, "work_dir", "directory for the masters' state; required unless --registry=in_memory (with --masters: "+workDirOfMembers+")")
 	set.BoolVar(master.RootSubmissions, "root_submissions", "allow frameworks to run tasks as root")
 	set.TextFunc("hooks", "", "names of compiled-in hooks for task launches and lost agents, comma-separated", flags.Into(&f.options.Hooks, hooks.New))
 	set.JSONFunc("domain", "fault domain of the master, in JSON: {\"fault_domain\":{\"region\":{\"name\":…},\"zone\":{\"name\":…}}}", flags.Into(&master.Info.Domain, parseDomain))
 
 	f.modules = defineModuleFlags(set, "modules of Mesos, in JSON; they are not loaded")
 
-	set.Section("Registry")
-	set.TextVar(&f.registry, "registry", "registry storage: replicated_log (a file in --work_dir) or in_memory")
-	set.Uint32Var(&f.options.DailyBackups, "daily_backups", "number of daily backups of the registry to keep in the folder backups of --work_dir")
+	set.Section("State")
+	set.TextVar(&f.registry, "registry", "storage of the masters' state: replicated_log (a file in --work_dir) or in_memory")
+	set.Uint32Var(&f.options.DailyBackups, "daily_backups", "number of daily backups of the masters' state to keep in the folder backups of --work_dir")
 	set.BytesVar(&f.options.ImageDiskReserve, "image_disk_reserve", "space that pushed images leave free on the disk of --work_dir")
 	set.BytesVar(&f.options.ImageGroupLimit, "image_group_limit", "maximum size of the images that deployers push to a top-level group; 0B: unlimited")
-	set.NanosVar(&registrar.FetchTimeoutNanos, "registry_fetch_timeout", "timeout for reading the registry at startup")
-	set.NanosVar(&registrar.StoreTimeoutNanos, "registry_store_timeout", "timeout for writing to the registry")
-	set.NanosVar(master.RegistryGcIntervalNanos, "registry_gc_interval", "interval between removals of old unreachable and gone agents from the registry")
-	set.NanosVar(master.RegistryMaxAgentAgeNanos, "registry_max_agent_age", "maximum age of unreachable and gone agents in the registry")
-	set.Uint32Var(master.RegistryMaxAgentCount, "registry_max_agent_count", "maximum number of unreachable agents, and of gone agents, in the registry")
+	set.NanosVar(&registrar.FetchTimeoutNanos, "registry_fetch_timeout", "timeout for reading the masters' state at startup")
+	set.NanosVar(&registrar.StoreTimeoutNanos, "registry_store_timeout", "timeout for writing the masters' state")
+	set.NanosVar(master.RegistryGcIntervalNanos, "registry_gc_interval", "interval between removals of old unreachable and gone agents from the masters' state")
+	set.NanosVar(master.RegistryMaxAgentAgeNanos, "registry_max_agent_age", "maximum age of unreachable and gone agents in the masters' state")
+	set.Uint32Var(master.RegistryMaxAgentCount, "registry_max_agent_count", "maximum number of unreachable agents, and of gone agents, in the masters' state")
 
 	set.Section("Roles and offers")
 	set.TextFunc("roles", "", "allowed framework roles in addition to *, comma-separated", flags.Into(&master.Roles, parseRoles))
@@ -123,7 +123,7 @@ func (f *masterFlags) check() error {
 		checkSessionTimeout(f.candidacy.SessionTimeout),
 		when(durable && f.zk != "" && f.quorum == 0, "flag --quorum (more than half of all masters) is required with --zk, unless --registry=in_memory"),
 		when(f.masters != "" && f.zk != "", "flags --masters and --zk can't be used together"),
-		when(f.masters != "" && !durable, "flag --masters requires a persistent registry, not --registry=%s", f.registry),
+		when(f.masters != "" && !durable, "flag --masters requires a persistent state, not --registry=%s", f.registry),
 		when(f.quorum > 1 && f.zk == "", "flag --quorum=%d requires --zk", f.quorum),
 		when(durable && required != nil && f.masters == "", "%w (or --registry=in_memory)", required),
 		when(ping < time.Second || ping > 15*time.Minute, "flag --agent_ping_timeout=%s: expected 1secs to 15mins", units.FormatDuration(ping)),

@@ -174,7 +174,7 @@ func defineMasterProofFlags(set *flags.Set) *masterProofFlags {
 	set.TextVar(&f.frameworkSchemes, "http_framework_authenticators", "HTTP authentication schemes for frameworks (default: --http_authenticators)")
 	flags.MessageVar(set, &f.rateLimits, "rate_limits", `API rate limits by principal, in JSON: {"limits":[{"principal":…,"qps":100,"capacity":1000}],…}`)
 	set.DurationVar(&f.timeout, "authentication_v0_timeout", "timeout for agents and frameworks to authenticate")
-	set.Section("Registry")
+	set.Section("State")
 	set.PathVar(&f.secretKeys.File, "secrets_key", "file with a random key that protects stored secrets, the same on all masters (default: the key of the authority)")
 	set.TextVar(&f.secretKeys.Authority, "secrets_authority", "directory in which a single master creates an authority to protect secrets (default: below --work_dir)")
 	return f

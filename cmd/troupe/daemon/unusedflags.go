@@ -30,7 +30,7 @@ var unusedByMaster = append(flags.AllUnused{
 		"offer_constraints_re2_max_mem": "4KB", "offer_constraints_re2_max_program_size": "100",
 	}},
 	{Reason: "masters are elected with --zk or --masters", Rejected: true, Defaults: map[string]string{"master_contender": "", "master_detector": ""}},
-	{Reason: "the registry is always created if it doesn't exist", Rejected: true, Defaults: map[string]string{"log_auto_initialize": "true"}},
+	{Reason: "the masters' state is always created if it doesn't exist", Rejected: true, Defaults: map[string]string{"log_auto_initialize": "true"}},
 	{Reason: "Mesos doesn't support it either", Rejected: true, Defaults: map[string]string{"registry_strict": "false"}},
 	{Reason: "the web UI is part of the program", Defaults: map[string]string{"webui_dir": ""}},
 }, unusedByNodes...)

@@ -172,7 +172,7 @@ func (f *found) judgeMasters() (findings []finding) {
 		}
 	}
 	if kept := describeRegistry(f.registry); kept != "" {
-		add(works, "the registry is migrated: %s", kept)
+		add(works, "their state is migrated: %s", kept)
 	}
 	return findings
 }
@@ -330,12 +330,12 @@ func (f *found) steps() (steps []step) {
 }
 
 func (f *found) stepsOfMasters() []step {
-	save := step{"Save the registry: troupe migrate registry " + f.address + " registry.backup", "nothing to undo"}
+	save := step{"Save the masters' state: troupe migrate registry " + f.address + " registry.backup", "nothing to undo"}
 	if !f.inZooKeeper() {
 		return []step{
 			save,
 			{"Stop the schedulers, then the master", "start the master, then the schedulers"},
-			{"Restore the registry, troupe restore --work_dir=DIR registry.backup, and start troupe master with that --work_dir",
+			{"Restore the masters' state, troupe restore --work_dir=DIR registry.backup, and start troupe master with that --work_dir",
 				"stop it, and start the old master"},
 			{"Restart the agents with --master=NEW:5050, then start the schedulers with it", "restart them with the old address"},
 		}
@@ -343,7 +343,7 @@ func (f *found) stepsOfMasters() []step {
 	place := zookeeper.Hide(f.Flags["zk"])
 	return []step{
 		save,
-		{"Restore the registry: troupe restore --zk=" + place + " registry.backup", "nothing to undo"},
+		{"Restore the masters' state: troupe restore --zk=" + place + " registry.backup", "nothing to undo"},
 		{"Start the new masters next to the old ones: troupe master --zk=" + place + " --quorum=" + cmp.Or(f.Flags["quorum"], "1") + " …; they are standby masters",
 			"stop them"},
 		{"Stop the old standby masters, then the old leading master: agents and frameworks connect to the new leading master",

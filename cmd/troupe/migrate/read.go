@@ -108,7 +108,7 @@ func read(ctx context.Context, master cli.Endpoint) (*found, error) {
 	if f.registry, err = readRegistry(ctx, leader); errors.Is(err, predecessor.ErrNoRegistry) {
 		f.registry = &local.Registry{}
 	} else if err != nil {
-		return nil, fmt.Errorf("read the registry: %w", err)
+		return nil, fmt.Errorf("read the masters' state: %w", err)
 	}
 	var questions errgroup.Group
 	questions.SetLimit(asked)
@@ -163,10 +163,10 @@ func (f *framework) isCalled(name string) bool {
 func newRegistryCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "registry URL|DIR FILE",
-		Short: "Save the registry of a Mesos cluster for Troupe masters",
-		Long: "Write the registry of a Mesos cluster (agents, weights, quota, maintenance) to a new file, for use with " + "`troupe restore`" + `.
+		Short: "Save the state of Mesos masters for Troupe masters",
+		Long: "Write the state of Mesos masters (agents, weights, quota, maintenance) to a new file, for use with " + "`troupe restore`" + `.
 
-The registry is read from the leading master, or from the --work_dir of a stopped master, which is not modified.`,
+Mesos calls this state its registry. It is read from the leading master, or from the --work_dir of a stopped master, which is not modified.`,
 		Example: `  troupe migrate registry http://mesos1:5050 registry.backup
   troupe migrate registry /var/lib/mesos registry.backup`,
 		Args: cli.Arguments(2, 2, "a Mesos master or its work directory, and the file to write"),

@@ -66,7 +66,7 @@ func TestCheckRecordedMesosCluster(t *testing.T) {
 	want := `Mesos 1.12.0 at ADDRESS: 1 agents, 1 frameworks, 1 tasks
 
 Compatible:
-  masters: the registry is migrated: 1 agents
+  masters: their state is migrated: 1 agents
   agent 127.0.0.1: Mesos 1.12.0 registers with the new masters and keeps its tasks
   framework golden-hold: reconnects over HTTP
 

@@ -26,8 +26,8 @@ import (
 func newBackupCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Back up the registry of a running cluster",
-		Long: "Back up the current registry of the leading master (agents, frameworks, weights, quota, maintenance, encrypted secrets) to a new file, for use with " +
+		Short: "Back up the masters' state of a running cluster",
+		Long: "Back up the current state of the leading master (agents, frameworks, weights, quota, maintenance, encrypted secrets) to a new file, for use with " +
 			"`troupe restore`. It includes the state of Marathon and Chronos. " +
 			"Tasks are not included; agents keep them. Pushed images are only in snapshots. With --work_dir, read the log of one stopped master instead.",
 		Args: cli.Arguments(1, 1, "a file to write"),
@@ -145,6 +145,6 @@ func describeBackup(header *local.BackupHeader, entries []*local.Entry) string {
 		kind, _, _ := strings.Cut(entry.Key, "/")
 		counts[kind]++
 	}
-	return fmt.Sprintf("registry of %s at %s: %d entries, including %d agents and %d frameworks",
+	return fmt.Sprintf("state of %s at %s: %d entries, including %d agents and %d frameworks",
 		header.Node, time.Unix(0, header.MadeNanos).UTC().Format(time.RFC3339), len(entries), counts["agent"], counts["framework"])
 }

@@ -125,7 +125,7 @@ func newMastersAddCommand() *cobra.Command {
 		Use:   "add HOST:PORT",
 		Short: "Add a master to the built-in quorum",
 		Long: "Add a master to the built-in quorum (troupe master --masters=…). It becomes a voting member when it runs and has " +
-			"received the registry.",
+			"received the masters' state.",
 		Example: "  troupe masters add d:5050",
 	}, func(address string) *local.ChangeMasters { return &local.ChangeMasters{Add: address} },
 		func(address string, now []string) string {
@@ -188,7 +188,7 @@ func newMastersInitCommand() *cobra.Command {
 		Short: "Create a cluster although some of its masters can't be started",
 		Long: "New masters with a built-in quorum create a cluster when all masters in --masters are running. This command creates it without some of them. " +
 			"More than half must be running. The others join when they start.\n\n" +
-			"Use it only for the first start. The new cluster is empty: if a missing master has the registry of an existing cluster, start that master instead.",
+			"Use it only for the first start. The new cluster is empty: if a missing master has the state of an existing cluster, start that master instead.",
 		Example: "  troupe masters init --without=c:5050 --master=a:5050,b:5050,c:5050",
 		Args:    cli.NoArguments,
 	}

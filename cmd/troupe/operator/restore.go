@@ -36,14 +36,14 @@ import (
 func newRestoreCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "restore (--masters=HOST:PORT,… | --work_dir=DIR | --zk=URL) FILE | restore --kit=FILE",
-		Short: "Restore a backup of the registry, or a whole cluster from its snapshots",
-		Long: "Write a backup from `troupe backup` to the registry of a cluster. The next master that leads waits for the agents and frameworks in the backup " +
+		Short: "Restore a backup of the masters' state, or a whole cluster from its snapshots",
+		Long: "Restore the masters' state from a file of `troupe backup`. The next master that leads waits for the agents and frameworks in the backup " +
 			"to re-register. With --masters, the masters must be running; they create a new cluster from the backup. Otherwise all masters must be stopped. " +
-			"A file that --force replaces is kept next to the new one, with the suffix .replaced. A registry in ZooKeeper is saved as a backup " +
+			"A file that --force replaces is kept next to the new one, with the suffix .replaced. A state in ZooKeeper is saved as a backup " +
 			"next to FILE. The command first names the tokens and grants that were revoked since the backup, and that it brings back.\n\n" +
 			"With --kit, restore apps, jobs, secrets, certificates, grants and volumes on a new, empty cluster. The command shows its plan first, " +
 			"and continues if it is repeated after an interruption.",
-		Example: "  troupe restore registry.backup --masters=a:5050,b:5050,c:5050\n  troupe restore registry.backup --work_dir=/var/lib/troupe/master\n" +
+		Example: "  troupe restore state.backup --masters=a:5050,b:5050,c:5050\n  troupe restore state.backup --work_dir=/var/lib/troupe/master\n" +
 			"  sudo troupe restore --kit=recovery.kit",
 	}
 	set := flags.On(command.Flags())
@@ -51,9 +51,9 @@ func newRestoreCommand() *cobra.Command {
 		masters: set.Text("masters", "", "comma-separated host:port of all running masters of a built-in quorum"),
 		quorum:  set.Bool("quorum", false, "restore a master of a built-in quorum (--masters); run this on each master's host with the same backup"),
 		workDir: set.Text("work_dir", "", "work directory of the only master, or of a quorum member"),
-		zk:      set.Text("zk", "", "ZooKeeper URL of the registry: zk://[user:password@]host:port,…/path, or file:///path"),
+		zk:      set.Text("zk", "", "ZooKeeper URL of the masters' state: zk://[user:password@]host:port,…/path, or file:///path"),
 		dataKey: set.Path("data_key", "", "file from `troupe secret export-key`, with which new --masters decrypt the secrets"),
-		force:   set.Bool("force", false, "replace all existing data in the registry"),
+		force:   set.Bool("force", false, "replace the existing state of the masters"),
 		dryRun:  set.Bool("dry_run", false, "only name what the backup would bring back or erase; with --kit, only show the plan"),
 	}
 	way := cli.DefineAccessFlags(set)
@@ -157,13 +157,13 @@ func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 			}
 			if *r.force {
 				if saved, err = saveReplaced(store, path); err != nil {
-					return fmt.Errorf("save the current registry: %w; nothing was changed", err)
+					return fmt.Errorf("save the masters' current state: %w; nothing was changed", err)
 				}
 			}
 			return put(store)
 		})
 		if saved != "" {
-			defer fmt.Fprintln(out, "the former registry is saved as", saved)
+			defer fmt.Fprintln(out, "the former state is saved as", saved)
 		}
 	}
 	if err != nil || *r.dryRun {
@@ -300,7 +300,7 @@ func (r restore) checkMasters(all []surveyed, listed int) error {
 			return fmt.Errorf("%s doesn't respond like a master with a built-in quorum: %v\nAll masters must be running, and a restore requires "+
 				"the level admin in /. While none of them leads, or if they require TLS, run this command as root on a host of the cluster", one.address, one.err)
 		case one.shown.Id != "" && !*r.force:
-			return fmt.Errorf("%s has the registry of cluster %s; to replace it with the backup, use --force", one.address, one.shown.Id)
+			return fmt.Errorf("%s has the state of cluster %s; to replace it with the backup, use --force", one.address, one.shown.Id)
 		case i >= listed && !slices.ContainsFunc(all[:listed], func(alias surveyed) bool {
 			return alias.shown.Member == one.shown.Member // The same master can have several addresses.
 		}):
@@ -339,13 +339,13 @@ func sendBackup(ctx context.Context, master cli.Endpoint, path string, backup []
 func (r restore) replace(store registry.Store, entries []*local.Entry) error {
 	present, err := store.Fetch()
 	if err != nil {
-		return fmt.Errorf("read the current registry: %w", err)
+		return fmt.Errorf("read the masters' current state: %w", err)
 	}
 	if len(present) > 0 && !*r.force {
-		return fmt.Errorf("the registry already has %d entries; nothing was changed. Use --force to replace them", len(present))
+		return fmt.Errorf("the masters' state already has %d entries; nothing was changed. Use --force to replace them", len(present))
 	}
 	if err := registry.Replace(store, registrar.RestoreMarker(), entries); err != nil {
-		return fmt.Errorf("write registry: %w", err)
+		return fmt.Errorf("write the masters' state: %w", err)
 	}
 	return nil
 }

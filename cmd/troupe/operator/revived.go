@@ -72,11 +72,11 @@ func (r restore) nameRevived(backup registry.Backup, present []*local.Entry, unr
 	lines := revived(restored, registrar.Grantees(present), time.Now())
 	switch {
 	case unreadable != nil && len(lines) > 0:
-		fmt.Fprintf(r.warnings, "warning: can't compare the backup with the present registry: %s\n"+
+		fmt.Fprintf(r.warnings, "warning: can't compare the backup with the masters' present state: %s\n"+
 			"Tokens and grants that were revoked since the backup become valid again; check `troupe token list` and `troupe access list` afterwards\n",
 			cli.Printable(unreadable.Error()))
 	case len(lines) > 0:
-		fmt.Fprintln(r.warnings, "warning: the backup brings back permissions that the present registry doesn't have:")
+		fmt.Fprintln(r.warnings, "warning: the backup brings back permissions that the cluster doesn't have now:")
 		for _, line := range lines {
 			fmt.Fprintln(r.warnings, "  "+cli.Printable(line))
 		}
@@ -103,7 +103,7 @@ func (r restore) nameRevived(backup registry.Backup, present []*local.Entry, unr
 			cli.Printable(strings.Join(names, ", ")))
 	}
 	if names := revivedSecrets(saved, current); len(names) > 0 && unreadable == nil {
-		fmt.Fprintf(r.warnings, "warning: the backup brings back secrets that the present registry doesn't have: %s\n"+
+		fmt.Fprintf(r.warnings, "warning: the backup brings back secrets that the cluster doesn't have now: %s\n"+
 			"If you deleted them after the backup, delete them again with `troupe secret delete`\n", cli.Printable(strings.Join(names, ", ")))
 	}
 	if unreadable == nil {

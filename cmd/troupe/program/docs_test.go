@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -37,6 +39,26 @@ func TestCommandsAreDocumented(t *testing.T) {
 	}
 	for _, command := range newRootCommand(nil).Commands() {
 		if name := command.Name(); name != "version" && name != "man" {
+			check(command)
+		}
+	}
+}
+
+// A registry stores images. The help for the masters uses this word only in the names of Mesos' flags.
+func TestHelpCallsTheRegistryState(t *testing.T) {
+	word := regexp.MustCompile(`(?i)(^|\s)registry\b.*`)
+	var check func(command *cobra.Command)
+	check = func(command *cobra.Command) {
+		help := strings.Join([]string{command.Short, command.Long, command.Example, command.Flags().FlagUsages()}, "\n")
+		for _, found := range word.FindAllString(help, -1) {
+			t.Errorf("the help of `%s` must call it the masters' state: %s", command.CommandPath(), found)
+		}
+		for _, below := range command.Commands() {
+			check(below)
+		}
+	}
+	for _, command := range newRootCommand(nil).Commands() {
+		if slices.Contains([]string{"master", "masters", "backup", "restore"}, command.Name()) {
 			check(command)
 		}
 	}

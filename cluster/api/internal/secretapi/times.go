@@ -73,7 +73,7 @@ func (s *Server) noticeRestored(ctx context.Context) {
 		}
 		requests.Go(func() error {
 			if err := s.compareTimes(ctx, agent, names); err != nil {
-				s.Log.Warn().Err(err).Str("agent", agent).Msg("failed to check whether tasks have later secrets than the registry")
+				s.Log.Warn().Err(err).Str("agent", agent).Msg("failed to check whether tasks have later secrets than the masters")
 				survey.failed.Store(agent, time.Now())
 			} else {
 				survey.done.Store(agent, true)

@@ -29,7 +29,7 @@ func WarnOfReceivers(out io.Writer, restored, present []*local.Entry) {
 		return false
 	})
 	if len(names) > 0 {
-		fmt.Fprintf(out, "warning: the backup brings back receivers of notifications that the present registry doesn't have: %s\n"+
+		fmt.Fprintf(out, "warning: the backup brings back receivers of notifications that the cluster doesn't have now: %s\n"+
 			"After the restore, check them with `troupe alert list`\n", cli.Printable(strings.Join(names, ", ")))
 	}
 }

@@ -44,7 +44,7 @@ func (Logs) Restore(workDir string, backup registry.Backup, force bool) error {
 	case errors.Is(err, quorum.ErrInUse):
 		return fmt.Errorf("%w; stop all masters first", err)
 	case errors.Is(err, quorum.ErrNotEmpty):
-		return fmt.Errorf("%w; nothing was changed. Use --force to replace the registry", err)
+		return fmt.Errorf("%w; nothing was changed. Use --force to replace the master's state", err)
 	}
 	return err
 }
