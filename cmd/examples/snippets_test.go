@@ -10,7 +10,7 @@ import (
 // The Go code in the documentation must match files that are compiled and tested.
 func TestGoInDocs(t *testing.T) {
 	for page, files := range map[string][]string{
-		"README.md":                {"cmd/examples/greeter/main.go", "cmd/examples/greeter/main_test.go"},
+		"README.md":                           {"cmd/examples/greeter/main.go", "cmd/examples/greeter/main_test.go"},
 		"docs/frameworks/frameworks.md":       {"cmd/examples/greeter/main.go"},
 		"docs/frameworks/group-frameworks.md": {"cmd/examples/gang/main.go", "cmd/examples/members/main.go"},
 		"docs/frameworks/executors.md":        {"cmd/examples/job.go"},

@@ -79,7 +79,7 @@ func TestImportablePackages(t *testing.T) {
 	}
 }
 
-var packageRow = regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\|.*\\| \\[.*\\]\\(\\.\\./(.*)\\) \\|$")
+var packageRow = regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\|.*\\| \\[.*\\]\\(\\.\\./\\.\\./(.*)\\) \\|$")
 
 // A package is either in docs/frameworks/packages.md with an example that uses it, or its documentation warns users.
 func TestPackagesForUsers(t *testing.T) {
