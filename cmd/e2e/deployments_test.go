@@ -39,10 +39,21 @@ func TestReleasesAndCanaries(t *testing.T) {
 			upgradeStrategy: {canary: {instances: 1}}, labels: {TROUPE_MIN_RUNNING_TIME: 1s}}`, cmd, build, release))
 	}
 	const serve, fail = "exec sleep 1000", "echo migrating $BUILD; echo no such table >&2; exit 1"
+	overview := func(want string) { // the states of the apps, and the results of the deployments
+		t.Helper()
+		var got struct {
+			Apps        []struct{ State string }
+			Deployments []struct{ Result string }
+		}
+		if err := marathon.get("/v2/overview", &got); err != nil || fmt.Sprint(got.Apps, got.Deployments) != want {
+			t.Errorf("overview: got %v (%v), want %s", got, err, want)
+		}
+	}
 
 	define("0", fail, serve)
 	expect(6, "The app was not created.", "apply", file)
 	expect(0, "it was not created, because the release of /shop/web failed: Command exited with status 1\n  > no such table", "why", "/shop/web")
+	overview("[] [{failed}]")
 	define("1", "true", serve)
 	expect(0, "app /shop/web: running", "apply", file)
 	first := settled(t, marathon, "/shop/web", 2).taskIDs()
@@ -58,6 +69,7 @@ func TestReleasesAndCanaries(t *testing.T) {
 	expect(6, "Command exited with status 1\n  > migrating 2\n  > no such table\nThe app has its previous definition.", "apply", file)
 	expect(0, "last deployment aborted", "app", "show", "/shop/web")
 	expect(0, "> no such table", "why", "/shop/web")
+	overview("[{update failed}] [{failed} {succeeded} {failed}]")
 	unchanged()
 
 	expect(3, "build 1\n", "execute", "--app=/shop/web", "--", "sh", "-c", "echo build $BUILD; exit 3")

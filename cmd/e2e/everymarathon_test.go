@@ -61,6 +61,7 @@ var marathonRequests = []marathonRequest{
 	{"POST", "/v2/operations", `{"kind": "pause"}`, http.StatusUnprocessableEntity},
 	{"POST", "/v2/operations", `{"kind": "stop", "apps": ["/applied"], "rolback": true}`, http.StatusBadRequest},
 	{"GET", "/v2/operations/none", "", http.StatusNotFound},
+	{"GET", "/v2/overview", "", ok},
 	{"GET", "/v2/moves", "", ok},
 	{"POST", "/v2/moves/rebalance", "", ok},
 	{"POST", "/v2/moves/restart", `{"apps": ["/none"]}`, http.StatusNotFound},

@@ -268,6 +268,7 @@ type embeds struct {
 	tasks, counts, deployments, lastFailure, readiness, rollout, names bool
 	scaling, images, unusedVolumes                                     bool
 	statsAt                                                            time.Time // time for task statistics; zero: not requested
+	stateAt                                                            time.Time // the same for the state
 }
 
 func (e embeds) wantsTasks() bool { return e.tasks || !e.statsAt.IsZero() }
@@ -294,6 +295,8 @@ func (g *Gateway) embedsOf(r *http.Request) embeds {
 			e.scaling = true
 		case "unusedVolumes":
 			e.unusedVolumes = true
+		case "state":
+			e.stateAt = g.config.Now()
 		case "taskStats":
 			e.statsAt = g.config.Now()
 		}

@@ -90,6 +90,9 @@ func (g *Gateway) appendApp(text []byte, status *pb.AppStatus, e embeds) []byte 
 	if e.domains && len(status.ServedPorts) > 0 {
 		rare("servedPorts", status.ServedPorts)
 	}
+	if !e.stateAt.IsZero() {
+		rare("state", stateOf(status, e.stateAt))
+	}
 	if !e.statsAt.IsZero() {
 		stats := taskStats(status, e.statsAt)
 		rare("taskStats", stats)  // used by Marathon's web UI

@@ -120,6 +120,7 @@ var resources = map[string]handler{
 	"runs":        (*Gateway).runs,
 	"moves":       (*Gateway).moves,
 	"operations":  (*Gateway).operations,
+	"overview":    gateway.ReadOnly((*Gateway).overview),
 	"plan":        (*Gateway).plan,
 	"apply":       (*Gateway).apply,
 	"volumes":     (*Gateway).volumes,
@@ -127,7 +128,7 @@ var resources = map[string]handler{
 
 // byGroup are the resources whose handlers or requests to the scheduler check the caller's levels in groups. The others
 // require a level in /.
-var byGroup = []string{"apps", "apply", "deployments", "events", "groups", "info", "moves", "operations", "plan", "plugins", "pods", "queue", "runs", "tasks", "volumes"}
+var byGroup = []string{"apps", "apply", "deployments", "events", "groups", "info", "moves", "operations", "overview", "plan", "plugins", "pods", "queue", "runs", "tasks", "volumes"}
 
 // All resources require authentication, except for those that show whether Marathon responds. Guard.Admit authorizes
 // the requests.

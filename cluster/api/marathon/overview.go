@@ -1,0 +1,204 @@
+package marathon
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/gateway"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/termination"
+)
+
+// The states of apps and pods, for embed=state and /v2/overview.
+const (
+	stateDown      = "down"
+	stateFailing   = "failing"
+	stateUnhealthy = "unhealthy"
+	stateDeploying = "deploying"
+	// stateAborted is only in the overview: the release or a canary of the app's last update has failed.
+	stateAborted = "update failed"
+)
+
+// uncertainTime is how long an app doesn't count as running after a failure, because its new instance may fail, too.
+const uncertainTime = 20 * time.Second
+
+// stateOf describes the instances of an app or pod in one word.
+func stateOf(status *pb.AppStatus, now time.Time) string {
+	app, failure := status.App, status.LastFailure
+	wanted, deploying := app.GetInstances(), len(status.Deployments) > 0
+	failed := wanted > 0 && hasFailed(status)
+	switch {
+	case wanted == 0 && !deploying && (app.GetEveryAgent() || app.Autoscale != nil):
+		return "idle"
+	case wanted == 0 && !deploying:
+		return "suspended"
+	case status.Finished >= wanted && !deploying:
+		return "finished"
+	case status.Running == 0 && (failed || !deploying):
+		return stateDown
+	// A failure before the app was scaled doesn't count for that deployment.
+	case failed && (deploying && failure.GetVersion() == app.GetVersion() || isRecent(failure, now)):
+		return stateFailing
+	case deploying:
+		return stateDeploying
+	case status.Unhealthy > 0:
+		return stateUnhealthy
+	case status.Running+status.Finished < wanted:
+		return "waiting"
+	}
+	return "running"
+}
+
+// hasFailed reports whether an instance of the current configuration has failed. A kill on request, as in a drain, is not a failure.
+func hasFailed(status *pb.AppStatus) bool {
+	failure, app := status.LastFailure, status.App
+	if failure == nil || failure.GetState() == "TASK_KILLED" && failure.Termination.GetCause() != termination.Unhealthy {
+		return false
+	}
+	return failure.GetVersion() == app.GetVersion() || failure.GetVersion() == app.GetVersionInfo().GetLastConfigChangeAt()
+}
+
+func isRecent(failure *pb.TaskFailure, now time.Time) bool {
+	at, err := time.Parse(time.RFC3339, failure.GetTimestamp())
+	return err == nil && now.Sub(at) < uncertainTime
+}
+
+const (
+	// recentDeployments is the number of deployments in the overview.
+	recentDeployments = 10
+	// maxLookups limits the apps whose versions or abort one request for the overview reads.
+	maxLookups = 20
+)
+
+// appSummary is an app or pod in the overview.
+type appSummary struct {
+	ID        string `json:"id"`
+	Pod       bool   `json:"pod,omitempty"`
+	State     string `json:"state"`
+	Running   int32  `json:"running"`
+	Instances int32  `json:"instances"`
+
+	status *pb.AppStatus
+}
+
+// deploymentSummary describes the change of all apps that have a version.
+type deploymentSummary struct {
+	Version string   `json:"version"`
+	Apps    []string `json:"apps"`
+	Author  string   `json:"author,omitempty"`
+	// Scaled means that only numbers of instances have changed.
+	Scaled bool   `json:"scaled,omitempty"`
+	Result string `json:"result"`
+}
+
+// results are those of deployments, from the best to the worst. A deployment has the worst one of its apps.
+var results = []string{"succeeded", stateDeploying, stateFailing, "failed"}
+
+// overview handles /v2/overview, which Marathon doesn't have. It returns the states of all apps and pods without their
+// definitions, and the last deployments, newest first.
+func (g *Gateway) overview(w http.ResponseWriter, r *http.Request, _ []string) {
+	apps, now := []*appSummary{}, g.config.Now()
+	byID := map[string]*appSummary{}
+	for _, pods := range []bool{false, true} {
+		found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{Pods: pods, WithoutTasks: true})
+		if !ok {
+			return
+		}
+		for _, status := range found.Apps {
+			one := &appSummary{status.App.GetId(), pods, stateOf(status, now), status.Running, status.App.GetInstances(), status}
+			apps, byID[one.ID] = append(apps, one), one
+		}
+	}
+	found, ok := gateway.Ask[*pb.DeploymentsFound](g.API, w, r, &pb.FindDeployments{Aborted: true})
+	if !ok {
+		return
+	}
+	all := deploymentsByVersion{}
+	for _, abort := range found.Aborts[max(0, len(found.Aborts)-maxLookups):] {
+		switch app := byID[abort.GetAppId()]; {
+		case abort.GetAppId() == "": // It was canceled.
+		case access.Rights(r).Level(appid.Parent(abort.GetAppId())) < rights.Viewer:
+		case app == nil: // A new app is removed with its versions.
+			all.add(abort.GetTimestamp(), abort.GetAppId(), "failed", false)
+		case app.State != stateDown && g.isAborted(r, app):
+			app.State = stateAborted
+		}
+	}
+	g.addVersions(r, all, apps)
+	web.Value(w, http.StatusOK, object{"apps": apps, "deployments": all.newest()})
+}
+
+// lookUp asks the scheduler about an app that the caller may view. It returns nil if the app was deleted in the meantime.
+func lookUp[Answer proto.Message](g *Gateway, r *http.Request, call proto.Message) Answer {
+	received, _ := gateway.AskStarted(r.Context(), g.Messenger, g.Scheduler, call, func(proto.Message) bool { return false })
+	answer, _ := received.(Answer)
+	return answer
+}
+
+// isAborted reports whether an app is unchanged since its abort. The list of aborts keeps one until all apps of its
+// deployment have changed.
+func (g *Gateway) isAborted(r *http.Request, app *appSummary) bool {
+	found := lookUp[*pb.AppsFound](g, r, &pb.FindApps{Id: app.ID, Pods: app.Pod}).GetApps()
+	return len(found) > 0 && found[0].Rollout.GetAbort().GetAppId() == app.ID
+}
+
+// addVersions adds the latest version of each app, and the earlier ones of the apps that have changed last.
+func (g *Gateway) addVersions(r *http.Request, all deploymentsByVersion, apps []*appSummary) {
+	newestFirst := func(a, b *appSummary) int { return cmp.Compare(b.status.App.GetVersion(), a.status.App.GetVersion()) }
+	for i, app := range slices.SortedStableFunc(slices.Values(apps), newestFirst) {
+		latest := app.status.App
+		history := &pb.VersionsFound{Versions: []*pb.App{latest}}
+		if i < maxLookups {
+			history = lookUp[*pb.VersionsFound](g, r, &pb.FindVersions{Id: app.ID, Pod: app.Pod})
+		} else if all[latest.GetVersion()] == nil {
+			break // Only the other apps of a large deployment are still needed.
+		}
+		for age, definition := range history.GetVersions() {
+			version, info, result := definition.GetVersion(), definition.GetVersionInfo(), "succeeded"
+			switch isLatest, deploying := version == latest.GetVersion(), len(app.status.Deployments) > 0; {
+			case info.GetLastScalingAt() != version && info.GetLastConfigChangeAt() != version:
+				continue // An abort has restored an earlier definition, which is not a deployment.
+			case slices.Contains(history.Failed, version), isLatest && app.State == stateAborted:
+				result = "failed"
+			case version > latest.GetVersion(): // It is newer than the app's state.
+				continue
+			case isLatest && (app.State == stateDown || app.State == stateFailing) && app.status.LastFailure.GetVersion() == version && hasFailed(app.status):
+				result = stateFailing
+			case isLatest && deploying:
+				result = stateDeploying
+			}
+			resized := age+1 < len(history.Versions) && history.Versions[age+1].GetInstances() != definition.GetInstances()
+			one := all.add(version, app.ID, result, resized && info.GetLastConfigChangeAt() != version)
+			one.Author = cmp.Or(one.Author, history.Authors[version])
+		}
+	}
+}
+
+// deploymentsByVersion collects deployments. Versions are times, and all apps of a deployment get the same one.
+type deploymentsByVersion map[string]*deploymentSummary
+
+func (all deploymentsByVersion) add(version, app, result string, scaled bool) *deploymentSummary {
+	one := all[version]
+	if one == nil {
+		one = &deploymentSummary{Version: version, Scaled: true}
+		all[version] = one
+	}
+	one.Apps, one.Scaled = append(one.Apps, app), one.Scaled && scaled
+	one.Result = results[max(slices.Index(results, one.Result), slices.Index(results, result))]
+	return one
+}
+
+func (all deploymentsByVersion) newest() []*deploymentSummary {
+	list := slices.AppendSeq([]*deploymentSummary{}, maps.Values(all))
+	slices.SortFunc(list, func(a, b *deploymentSummary) int { return cmp.Compare(b.Version, a.Version) })
+	return list[:min(len(list), recentDeployments)]
+}
