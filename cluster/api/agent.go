@@ -102,6 +102,7 @@ type Agent struct {
 	reads     operator.Agent
 	executors *executor.Gateway
 	usage     *usage.History
+	host      usage.Host
 	archives  *volumearchive.Server
 }
 
@@ -134,8 +135,11 @@ func (a *Agent) ID() string { return a.view.Self().GetAgent().GetId().GetValue()
 // IsRegistered reports whether the agent has a master.
 func (a *Agent) IsRegistered() bool { return a.view.Self().GetRegistered() }
 
-// SampleUsage records the resource usage of all tasks until ctx ends.
-func (a *Agent) SampleUsage(ctx context.Context) { a.usage.Run(ctx) }
+// SampleUsage records the resource usage of the host and of all tasks until ctx ends.
+func (a *Agent) SampleUsage(ctx context.Context) {
+	go a.host.Run(ctx)
+	a.usage.Run(ctx)
+}
 
 // RecentTasks returns the running tasks, and those that ended after a time. It returns false until the agent has
 // recovered its tasks.
@@ -274,7 +278,8 @@ func (a *Agent) endpoints() endpoints {
 		{"/monitor/statistics", containers, "Resource usage of the executors on this agent.", a.statistics},
 		{"/task-usage", taskUsage, taskUsageHelp, a.taskUsage},
 		{"/usage-history", taskUsage, usageHistoryHelp, a.usage.ServeHTTP},
-		{diskUsagePath, diskUsageRule, "The used and total bytes of the file system with the work directory.", a.diskUsage},
+		{diskUsagePath, hostUsageRule, "The used and total bytes of the file system with the work directory.", a.diskUsage},
+		{hostUsagePath, hostUsageRule, "The used and total CPUs and memory of the host, now and in the last hour.", a.hostUsage},
 		{tasklogs.Path, access.Within(rights.AccessSandbox).In(access.ReadOnly).ByGroup(), taskLogsHelp, a.taskLogs},
 		{"/forward", inside, "Connects a client to a port in a container, with container_id=ID&port=NUMBER and the header Upgrade: tcp.", a.reads.Forward},
 		{"/container-file", inside, "Reads or writes a file in a running container, with container_id=ID&path=PATH.", a.reads.File},

@@ -128,7 +128,8 @@ func (m *Master) endpoints() endpoints {
 		{"/task-logs", access.Within(rights.AccessSandbox).In(access.ReadOnly).ByGroup(), taskLogsHelp, m.taskLogs},
 		{"/task-usage", access.Within(rights.ViewTask).In(access.ReadOnly).ByGroup(), taskUsageHelp, m.taskUsage},
 		{"/usage-history", access.Within(rights.ViewTask).In(access.ReadOnly).ByGroup(), usageHistoryHelp, m.usageHistory},
-		{diskUsagePath, diskUsageRule, "The used and total bytes of the agents' file systems. agent_id=ID selects agents; at most 200.", m.diskUsage},
+		{diskUsagePath, hostUsageRule, "The used and total bytes of the agents' file systems. agent_id=ID selects agents; at most 200.", m.diskUsage},
+		{hostUsagePath, hostUsageRule, "The used and total CPUs and memory of each host, and their sums in the last hour. agent_id=ID selects agents; at most 200.", m.hostUsage},
 		// Services, such as Marathon, and the login of the web UI.
 		{"/services", access.Rule{Realm: access.ReadOnly, Identify: true, Within: []rights.Action{rights.GetEndpoint}}.ByGroup(),
 			"The services of --service_principals, and below /services/NAME/ the API of each.", when(m.leads, m.services.ServeHTTP)},
@@ -177,7 +178,8 @@ func (m *Master) alertEndpoints() []endpoint {
 func (m *Master) snapshotEndpoints() []endpoint {
 	return []endpoint{
 		{snapshots.Path, access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
-			"The snapshots of volumes and of the masters' state. POST /snapshots/create, /restore, /delete, /check, /prune, /accept and /setup change them. " +
+			"The snapshots of volumes and of the masters' state; latest=true selects the last one of each. " +
+				"POST /snapshots/create, /restore, /delete, /check, /prune, /accept and /setup change them. " +
 				"GET /snapshots/plan?id=ID returns the other volumes and the changed secrets that a restore concerns.", m.withSecrets(m.snapshots.ServeUser)},
 		{snapshots.JobsPath, access.Rule{}, "POST claims, renews or finishes a job of an agent, which authenticates with a token from its registration.",
 			m.withSecrets(m.snapshots.ServeAgent)},

@@ -56,6 +56,7 @@ func (m *Master) permissions() []permission {
 		{"POST", images.PrunePath, m.authenticated(inImageStore)},
 		{"GET", images.PlatformPath, filtered},
 		{"GET", diskUsagePath, filtered},
+		{"GET", hostUsagePath, filtered},
 		{"GET", "/network/state", filtered},
 		{"GET", "/network/explain", levelIn(rights.Viewer, sourceOfConnection)},
 		{"GET", routing.AppPortsPath, filtered},
@@ -66,6 +67,7 @@ func (a *Agent) permissions() []permission {
 	return []permission{
 		{"GET PUT", "/volume-archive", a.archives.Authorize},
 		{"GET", diskUsagePath, filtered},
+		{"GET", hostUsagePath, filtered},
 		{"GET", "/image-volumes", levelIn(rights.Viewer, groupOfImage)},
 		{"GET", "/image-digest", levelIn(rights.Deployer, groupOfImage)},
 	}

@@ -42,7 +42,7 @@ type routeLevels struct{ reads, changes audience }
 var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 	access.MasterEndpoints: {
 		{everybody, everybody}:           "/session /login-code /rights",
-		{groupViewers, groupViewers}:     "/api/v1 /image-platforms /kill-task /teardown /state /state-summary /state-rows /frameworks /slaves /host-names /tasks /roles /explain /trouble /agent-files /task-logs /task-usage /usage-history /disk-usage /services /terminal /network/state /network/explain /network/ports /quota /weights",
+		{groupViewers, groupViewers}:     "/api/v1 /image-platforms /kill-task /teardown /state /state-summary /state-rows /frameworks /slaves /host-names /tasks /roles /explain /trouble /agent-files /task-logs /task-usage /usage-history /disk-usage /host-usage /services /terminal /network/state /network/explain /network/ports /quota /weights",
 		{groupDeployers, groupDeployers}: "/api/v1/scheduler /framework-troubles /instances",
 		{groupViewers, groupAdmins}:      "/access /tokens /alerts /silences",
 		{groupViewers, groupDeployers}:   "/secrets /snapshots /v2 /images /prune-images",
@@ -50,7 +50,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{rootViewers, rootViewers}:       "/metrics /metrics/snapshot",
 	},
 	access.AgentEndpoints: {
-		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-logs /task-usage /usage-history /disk-usage /metrics/tasks /files/browse /files/read /files/download /forward /container-file /volume-archive /image-volumes /image-digest",
+		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-logs /task-usage /usage-history /disk-usage /host-usage /metrics/tasks /files/browse /files/read /files/download /forward /container-file /volume-archive /image-volumes /image-digest",
 		{rootViewers, rootViewers}:   "/metrics /metrics/snapshot",
 	},
 	access.MasterCalls: {
@@ -62,7 +62,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{rootViewers, rootViewers}:   "GET_METRICS",
 	},
 	access.MarathonEndpoints: {
-		{groupViewers, groupDeployers}: "/v2/apps /v2/apply /v2/deployments /v2/events /v2/groups /v2/info /v2/moves /v2/operations /v2/plan /v2/plugins /v2/pods /v2/queue /v2/runs /v2/tasks /v2/volumes",
+		{groupViewers, groupDeployers}: "/v2/apps /v2/apply /v2/deployments /v2/events /v2/groups /v2/info /v2/moves /v2/operations /v2/overview /v2/plan /v2/plugins /v2/pods /v2/queue /v2/runs /v2/tasks /v2/volumes",
 		{rootViewers, rootAdmins}:      "/config /logging /metrics /v2/artifacts /v2/balancers /v2/images /v2/leader",
 		{nobody, nobody}:               "/v2/routes",
 	},

@@ -84,6 +84,11 @@ func (s *Server) ServeUser(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
+		if web.Query(r).Get("latest") == "true" { // The report omits deleted volumes, and the snapshots of other clusters.
+			status.Snapshots = slices.DeleteFunc(slices.Clone(s.report.Load().GetLatest()), func(one *snapshots.Snapshot) bool {
+				return requireFor(who, rights.Viewer, one.Volume) != nil
+			})
+		}
 		if web.Query(r).Get("sizes") == "true" {
 			status.Sizes = s.volumeSizes(r.Context(), who)
 		}
