@@ -32,18 +32,18 @@ func measureWebUI(ctx context.Context, e *environment) []report.Measurement {
 
 	var measured []report.Measurement
 	for _, moment := range []struct {
-		name, text string
-		goal       float64
+		name, page, text string
+		goal             float64
 	}{
-		{"first page with the totals and the newest of 10,000 tasks", "10,000 tasks running", 1000},
-		{"first page with all tasks", "Active tasks 10,000", 0},
+		{"overview with the totals of 10,000 tasks", "", "10,000 tasks running", 1000},
+		{"page with all tasks", "#/tasks", "Active tasks 10,000", 0},
 	} {
 		var times, work report.Sample
 		master := cpuTime(c.master.pid())
 		for i := range e.times(opened) + 1 {
 			check(page.Call("Page.navigate", map[string]any{"url": "about:blank"}, nil))
 			before := browserTime(page)
-			check(page.Call("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/"}, nil))
+			check(page.Call("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/" + moment.page}, nil))
 			var shown struct{ Result struct{ Value float64 } }
 			check(page.Call("Runtime.evaluate", map[string]any{"expression": fmt.Sprintf(awaitText, moment.text), "awaitPromise": true, "returnByValue": true}, &shown))
 			if i > 0 {

@@ -21,7 +21,10 @@ func TestWebUI(t *testing.T) {
 	b := openBrowser(t)
 	master, agents := cluster(t, 1)
 	b.must("Page.navigate", map[string]any{"url": "http://" + master.address + "/"}, nil)
-	b.awaitText("Overview", "1 agent active", "No running tasks.", "Live")
+	b.awaitText("Overview", "All is well", "1 host active", "No frameworks are registered.", "not set up", "Live")
+	b.visit("#/?active-tasks=running") // The overview had the tables of tasks.
+	b.awaitText("No running tasks.")
+	b.visit("#/tasks")
 
 	// Changes appear without reloading the page.
 	const id = `<img src=x onerror=alert(1)>`
@@ -43,11 +46,14 @@ func TestWebUI(t *testing.T) {
 	agent := agentIDs(t, master)[0]
 	for address, shown := range map[string]string{
 		"#/agents":                        agents[0].address,
-		"#/slaves/" + agent:               "Agent 127.0.0.1",
+		"#/slaves/" + agent:               "Host 127.0.0.1",
 		"#/frameworks":                    "Registered frameworks",
 		"#/frameworks/" + s.id.GetValue(): "Framework <b>framework",
 		"#/agents/" + agent + "/frameworks/" + s.id.GetValue(): "Framework <b>framework",
 		"#/agents/" + agent + "/browse?path=/slave/log":        "This agent doesn’t write a log file.",
+		"#/hosts":                "Registered agents 1",
+		"#/problems":             "No problems.",
+		"#/":                     "<b>framework\tactive\t1 task",
 		"#/tasks":                "Finished tasks",
 		"#/offers":               "Outstanding offers",
 		"#/alerts":               "Nobody is notified of problems",
@@ -94,7 +100,7 @@ func TestWebUI(t *testing.T) {
 	b.awaitText("Completed frameworks 2") // The framework ended with its task.
 
 	troupe(t, []string{"MESOS_MASTER=" + master.address}, "execute", "--name=broken", "--command=exit 3")
-	b.visit("#/")
+	b.visit("#/tasks")
 	b.awaitText("Failed in the last hour 1", "broken", "Command exited with status 3")
 	b.visit("#/search?for=broken")
 	b.awaitText("Task broken\nIt failed: Command exited with status 3. Read its error output")

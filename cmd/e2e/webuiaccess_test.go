@@ -37,7 +37,10 @@ func (c *shared) testPages(t *testing.T) {
 	}
 
 	logIn("token:viewer", c.secrets["token:viewer"])
-	visit("#/", "web.shop")
+	visit("#/", "shop-report")
+	b.awaitText("/shop/api", "by token:ci", "not set up")
+	visit("#/", "Last deployments") // All parts have arrived.
+	visit("#/tasks", "web.shop")
 	visit("#/apps", "waiting")
 	visit("#/apps/shop/api", "token:ci")
 	visit("#/jobs", "shop-report")

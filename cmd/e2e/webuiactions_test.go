@@ -51,7 +51,7 @@ func TestWebUIActions(t *testing.T) {
 	b.press("Drain")
 	b.awaitText("drained", "use “Reactivate…” to use it again")
 	b.visit("#/")
-	b.click("Open agent 127.0.0.1")
+	b.click("Open host 127.0.0.1")
 	b.press("Reactivate…")
 	b.press("Reactivate")
 	b.awaitText("active", "Drain…")
@@ -144,5 +144,5 @@ func TestAgentWebUI(t *testing.T) {
 	b.visit("#/flags")
 	b.awaitText("--work_dir")
 	b.eval("document.getElementById('cluster').click()")
-	b.awaitText("1 agent active", "Live")
+	b.awaitText("1 host active", "Live")
 }

@@ -54,7 +54,12 @@ func TestWebUIOnBadDay(t *testing.T) {
 	}
 
 	// Apps with the same cause share a row, except in the output for programs.
-	open("#/", "2 more apps have the same problem", "app /batch/worker-10")
+	open("#/problems", "2 more apps have the same problem", "app /batch/worker-10")
+	open("#/", "2 more apps have the same problem", "Last deployments", "Last backup")
+	expect(`[...document.querySelectorAll('.group li')].map((item) => item.textContent).join()`,
+		"mail0/1down,web1/1running,worker-10/1deploying,worker-100/1deploying,worker-20/1deploying,cachesuspended")
+	b.resize(1440, 900, 1)
+	expect(`document.documentElement.scrollHeight`, "900")
 	check("broken-overview")
 	env := []string{"MESOS_MASTER=" + master.address}
 	if text := troupe(t, env, "trouble").stdout; strings.Count(text, "is waiting:") != 1 || !strings.Contains(text, "app /batch/worker-2") {

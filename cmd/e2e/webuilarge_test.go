@@ -101,12 +101,11 @@ func TestWebUIWithLargeCluster(t *testing.T) {
 	address, releaseTroubles := holdBack(t, address, "/trouble") // The totals don't wait for it, either.
 	b := openBrowser(t)                                          // It ends first and closes the event stream, for which the server would wait.
 	b.must("Page.navigate", map[string]any{"url": "http://" + address + "/"}, nil)
-	b.awaitText("10,000 agents active", "100,000 tasks running", "50,000 of 160,000 allocated", "Newest tasks 100", "service 99999", "Loading all tasks…")
+	b.awaitText("10,000 hosts active", "100,000 tasks running", "CPUs 50,000 of 160,000")
 	b.visit("#/tasks")
 	b.awaitText("Newest tasks 100", "service 99999", "Loading all tasks…")
 	release()
 	releaseTroubles()
-	b.visit("#/")
 	b.awaitText("Live", "Active tasks 100,000", "service 99999", "Show more (99,900 remaining)")
 
 	task, framework, agent := "service 67890", frameworkNumber(67890%manyFrameworks).GetValue(), agentNumber(67890%manyAgents).GetValue()
@@ -114,14 +113,15 @@ func TestWebUIWithLargeCluster(t *testing.T) {
 		address string
 		shown   []string
 	}{
+		{"#/", []string{"framework-19\tactive\t5,000 tasks", ".example.com\tactive"}},
 		{"#/tasks?active-tasks=67890", []string{"Active tasks 1 of 100,000", task}},
 		{"#/tasks?active-tasks.by=Task", []string{"service 0\t", "service 99\t"}},
 		{"#/search?for=service-067890", []string{"Tasks 1", task}},
-		{"#/search?for=host-07890", []string{"Agents 1", "Tasks 10", task}},
+		{"#/search?for=host-07890", []string{"Hosts 1", "Tasks 10", task}},
 		{"#/tasks/" + framework + "/service-067890", []string{"Task " + task, "History 1", "host-07890.example.com"}},
 		{"#/agents", []string{"Registered agents 10,000", "Show more (9,900 remaining)"}},
 		{"#/agents?registered-agents=host-07890", []string{"Registered agents 1 of 10,000", "5 / 16"}},
-		{"#/agents/" + agent, []string{"Agent host-07890.example.com", "Active tasks 10", task}},
+		{"#/agents/" + agent, []string{"Host host-07890.example.com", "Active tasks 10", task}},
 		{"#/frameworks", []string{"Registered frameworks 20", "5,000"}},
 		{"#/frameworks/" + framework, []string{"Framework framework-10", "Active tasks 5,000"}},
 		{"#/roles", []string{"Active roles 1", "50,000"}},

@@ -103,6 +103,7 @@ func TestWebUIPictures(t *testing.T) {
 		{"marathon-app", marathon.address + "/#/apps/shop/web", "Instances 4"},
 		{"marathon-waiting", marathon.address + "/#/apps/reports/nightly", "waiting to be launched"},
 		{"webui", master.address + "/#/", "no agent has enough free CPUs"},
+		{"problems", master.address + "/#/problems", "no agent has enough free CPUs"},
 		{"marathon-deployments", marathon.address + "/#/deployments", "Running deployments 1"},
 		// These show usage, which is first measured after some seconds.
 		{"apps", master.address + "/#/apps", "of 192 MB"},
@@ -121,7 +122,7 @@ func TestWebUIPictures(t *testing.T) {
 		b.awaitText(page.shown)
 		if page.name == "webui" {
 			b.await("the charts are drawn", "document.querySelectorAll('.meter canvas').length === 2")
-			b.await("the disk shows the space of files", `/^Disk[1-9]/.test(document.querySelector('.meter:last-child').textContent)`)
+			b.await("each host has three figures", `document.querySelectorAll('[aria-label=Hosts] .share').length === 9`)
 		}
 		if found := b.unnamed(); len(found) > 0 {
 			t.Errorf("%s has %v without a name", page.name, found)

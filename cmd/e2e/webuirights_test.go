@@ -27,13 +27,13 @@ func TestWebUIHidesForbiddenActions(t *testing.T) {
 	b.awaitText("Unknown user name or wrong password")
 	for _, who := range []struct{ name, finds string }{{"reader", "false"}, {"ops", "true"}} {
 		b.logIn(who.name, "secret")
-		b.awaitText("Live", "1 agent active")
+		b.awaitText("Live", "1 host active")
 		b.await("the rights are known", "performance.getEntriesByType('resource').some(({name}) => name.includes('/rights'))")
 		for _, page := range []struct {
 			address, shown string
 			buttons        []string
 		}{
-			{"#/agents/" + id, "Agent 127.0.0.1", []string{"Run a command", "Deactivate…", "Reserve…"}},
+			{"#/agents/" + id, "Host 127.0.0.1", []string{"Run a command", "Deactivate…", "Reserve…"}},
 			{"#/roles", "Active roles", []string{"Set quota…"}},
 			{"#/maintenance", "No scheduled or current maintenance", []string{"Schedule maintenance…"}},
 			{"#/log", "Log of this master", []string{"Log level…"}},

@@ -43,7 +43,10 @@ func TestWebUISnapshots(t *testing.T) {
 	b.awaitText("/shop/data@1", "replaced")
 	c.await("^xx(using .*\n)?$", "exec", "shop/db", "--", "cat", "files/rows")
 	b.fits("snapshots", os.Getenv("PICTURES"))
+	b.visit("#/")
+	b.awaitText("Last backup", "1 volume and the masters’ state.", "1 app")
 	c.succeeds("", "app", "delete", "shop/db")
+	b.awaitText("No apps or jobs yet.") // A deleted app is not a failure.
 
 	c.succeeds("", "apply", "--yes", writeTemporary(t, []byte(`{"id": "/lab/db", "cmd": "touch tables/rows log/rows; exec sleep 1000", "mem": 32, "portDefinitions": [],
 		`+startedOnce+`, "container": {"volumes": [

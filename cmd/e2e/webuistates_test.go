@@ -55,7 +55,9 @@ func TestNextSteps(t *testing.T) {
 		s.expect(id, mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_FAILED)
 	}
 	b.must("Page.navigate", home, nil)
-	b.awaitText("Failed in the last hour 1", "batch-job\tnot running\t2\t", "Command exited with status 4")
+	b.click("0 tasks running")
+	b.awaitText("Failed in the last hour 1", "batch-job\t2\t", "Command exited with status 4")
+	b.visit("#/")
 	b.click("Read its error output")
 	b.awaitText("<i>no input\n")
 	s.simple(schedulerv1.Call_TEARDOWN) // It would keep the offers.

@@ -1,13 +1,14 @@
-// The list of agents, and the page of an agent.
+// The list of hosts, and the page of a host. Each one is an agent.
 
 import {deactivate, drain, reactivate, reserve, unreserve} from './actions.js';
 import {cluster, readAgent, readAgents} from './cluster.js';
-import {diskCell, diskMeter, diskShare, readDisks} from './disks.js';
+import {diskMeter} from './disks.js';
 import {h} from './dom.js';
 import {ago, amounts, portsText, stateName} from './format.js';
+import {loadCharts, loads, percentage, readLoad} from './load.js';
 import {badge, button, facts, heading, link, meters, resourceColumns, shareColumns, to} from './parts.js';
 import {may, operates} from './rights.js';
-import {table} from './table.js';
+import {compare, table} from './table.js';
 import {taskTables} from './tasks.js';
 import {readTroubles, troubles} from './troubles.js';
 import {why} from './why.js';
@@ -24,25 +25,26 @@ export const agentState = (agent) => {
   return badge(state, state === 'active' ? 'good' : state === 'disconnected' ? 'bad' : 'warn');
 };
 
-export const noAgents = ['No agents registered. Start one with ', h('code', null, 'troupe agent --master=ADDRESS --work_dir=FOLDER'), '.'];
+export const noAgents = ['No hosts yet. Add one with ', h('code', null, 'troupe host add'), ', or start ', h('code', null, 'troupe agent'), '.'];
 
 /** @type {Page} */
 export const agentList = {
-  title: 'Agents',
+  title: 'Hosts',
   read(changed) {
-    readDisks().then(changed); // The page doesn't wait for an agent that may be down.
+    readLoad().then(changed); // The page doesn't wait for an agent that may be down.
     return Promise.all([readAgents(), readTroubles()]);
   },
-  show: (changed) => [heading('Agents'), troubles(({kind}) => kind.startsWith('agent_')), table({
-    title: 'Registered agents', rows: [...cluster.agents.values()], changed, empty: noAgents,
+  show: (changed) => [heading('Hosts'), troubles(({kind}) => kind.startsWith('agent_')), loadCharts(), table({
+    title: 'Registered agents', rows: [...cluster.agents.values()].sort((a, b) => compare(a.host, b.host) || a.port - b.port), changed, empty: noAgents,
     text: (agent) => `${agent.host}:${agent.port} ${agent.id} ${stateOf(agent)}`,
     columns: [
       {title: 'Host', cell: (agent) => link(to('agents', agent.id), `${agent.host}:${agent.port}`), by: (agent) => `${agent.host}:${agent.port}`},
       {title: 'State', cell: agentState, by: stateOf},
-      ...shareColumns((/** @type {Agent} */ agent) => agent.used, (agent) => agent.total).filter(({title}) => title !== 'Disk'),
-      {title: 'Disk', number: true, wide: true, cell: (agent) => diskCell(agent.id), by: (agent) => diskShare(agent.id)},
+      ...loads.map(({title, share}) => ({
+        title: `${title} used`, number: true, wide: title === 'Disk', cell: (/** @type {Agent} */ {id}) => percentage(share(id)), by: (/** @type {Agent} */ {id}) => share(id) ?? 0,
+      })),
+      ...shareColumns((/** @type {Agent} */ agent) => agent.used, (agent) => agent.total).filter(({title}) => title !== 'Disk').map((column) => ({...column, title: `${column.title} allocated`, wide: true})),
       {title: 'Registered', wide: true, cell: (agent) => ago(agent.registered), by: (agent) => agent.registered},
-      {title: 'ID', wide: true, cell: (agent) => h('code', null, agent.id), by: (agent) => agent.id},
     ],
   })],
 };
@@ -64,27 +66,28 @@ export function oneAgent(id) {
   let more;
   const reasons = why('agent', id);
   return {
-    title: 'Agent',
+    title: 'Host',
     async read(changed) {
-      readDisks(id).then(changed);
+      readLoad(id).then(changed);
       [more] = await Promise.all([readAgent(id), reasons.read()]);
     },
     show(changed) {
       const agent = cluster.agents.get(id);
       const tasks = taskTables((task) => task.agent === id, changed);
       if (!agent) return [
-        heading('Agent', badge('not registered', 'bad')), h('p', null, h('code', null, id)), reasons.show(),
+        heading('Host', badge('not registered', 'bad')), h('p', null, h('code', null, id)), reasons.show(),
         h('p', null, 'The agent has left the cluster or is not responding. Check its host and its log. It appears here when it registers again.'),
         tasks,
       ];
       return [
-        heading(['Agent ', agent.host], agentState(agent),
+        heading(['Host ', agent.host], agentState(agent),
           operates() && h('a', {class: 'button', href: `${to('agents', id, 'browse')}?path=/slave/log`}, 'Log'),
           may('RESERVE_RESOURCES') && button('Reserve…', () => reserve(agent)),
           agent.deactivated || agent.drain ? stateOf(agent) !== 'draining' && may('REACTIVATE_AGENT') && button('Reactivate…', () => reactivate(agent)) : [
             may('DEACTIVATE_AGENT') && button('Deactivate…', () => deactivate(agent)), may('DRAIN_AGENT') && button('Drain…', () => drain(agent), true)]),
         meters(agent.total, agent.used, agent.offered, diskMeter(agent.used.disk, id)),
         reasons.show(),
+        loadCharts(id),
         ...tasks,
         reservations(agent, more?.reserved_resources_full ?? {}, changed),
         facts([

@@ -4,7 +4,7 @@ import {destroyGroup, scaleGroup} from './appforms.js';
 import {h} from './dom.js';
 import {domainsOf} from './domains.js';
 import {ago, bytes, megabytes, number, seconds, stateName} from './format.js';
-import {hasFailed, marathon, stateOf, taskName} from './marathonstate.js';
+import {appStates, hasFailed, marathon, stateOf, taskName} from './marathonstate.js';
 import {apart, badge, breakable, button, heading, link, logSearchLink, related} from './parts.js';
 import {at, read} from './request.js';
 import {mayAnywhere, mayIn} from './rights.js';
@@ -32,7 +32,7 @@ function appLink(id) {
 export const appState = (app) => [badge(...stateOf(app)), stateOf(app)[1] === 'bad' && hasFailed(app) && h('small', {class: 'hits wide'}, app.lastTaskFailure.message)];
 
 /** The states of apps, with the worst first. */
-const states = ['down', 'failing', 'unhealthy', 'waiting', 'deploying', 'running', 'idle', 'suspended'];
+const states = Object.keys(appStates);
 
 /** The section of apps that don't work. The others are in the sections of their groups. */
 const failing = 'Not working';
@@ -55,7 +55,7 @@ function stateFilter(apps, selected, changed) {
   }, text);
   return h('div', {class: 'chips', role: 'group', 'aria-label': 'Filter by state'}, chip('', 'All'), states.filter((state) => byState.has(state) || state === selected).map((state) => {
     const found = byState.get(state) ?? [];
-    return chip(state, badge(`${number(found.length)} ${state}`, found[0] ? stateOf(found[0])[1] : 'over'));
+    return chip(state, badge(`${number(found.length)} ${state}`, appStates[state]));
   }));
 }
 

@@ -133,7 +133,7 @@ export function oneApp(id) {
   return {
     title: id,
     async read() {
-      const [{app: {names: found, domains: published, servedPorts, unusedVolumes = [], ...app}}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=scaling&embed=rollout&embed=domains&embed=names&embed=unusedVolumes`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
+      const [{app: {names: found, domains: published, servedPorts, unusedVolumes = [], ...app}}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=state&embed=scaling&embed=rollout&embed=domains&embed=names&embed=unusedVolumes`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
       marathon.apps.set(id, app);
       notes = app.scaling ?? [];
       queued = queue.find((item) => idOf(item) === id);

@@ -12,25 +12,8 @@ import {at} from './request.js';
 
 const formats = {bytes, number};
 
-/** The number of samples for ten minutes. */
-const most = 300;
-
-/** The metrics that this page has received. */
-export class Samples {
-  /** @type {{at: number, values: Record<string, number>}[]} */
-  all = [];
-
-  /** @param {Record<string, number>} values */
-  add(values) {
-    this.all.push({at: Date.now(), values});
-    if (this.all.length > most) this.all.shift();
-  }
-
-  /** @param {string} name @param {string} limit the name of its limit @param {number} factor @returns {Point[]} */
-  of(name, limit, factor) {
-    return this.all.map(({at, values}) => ({at, value: factor * (values[name] ?? 0), limit: factor * (values[limit] ?? 0)}));
-  }
-}
+/** The shortest time on the axis in seconds, so that the first few points don't look like a trend. */
+const shortestSpan = 15 * 60;
 
 /**
  * Returns the times in seconds, values and limits, with gaps where points are missing. A point without neighbors
@@ -111,7 +94,7 @@ class Plot extends (globalThis.HTMLElement ?? Object) {
       scales: {
         x: {range: (/** @type {any} */ _, /** @type {number} */ from, /** @type {number} */ to) => {
           const marks = this.#marks().map(([at]) => at).filter((at) => at > from - 60); // such as the deployment that started the first instance
-          return [Math.min(from, ...marks), Math.max(to, ...marks)];
+          return [Math.min(from, to - shortestSpan, ...marks), Math.max(to, ...marks)];
         }},
         y: {range: (/** @type {any} */ _, /** @type {number} */ __, /** @type {number} */ top) => [0, 1.05 * top || 1]},
       },

@@ -11,9 +11,9 @@ import {read} from './request.js';
 let disks = new Map();
 let lastRequest = {query: '', time: 0};
 
-/** Measures the disk of one agent, or of all. The master refuses the latter in a large cluster. @param {string} [agent] */
-export async function readDisks(agent) {
-  const query = agent ? `?${new URLSearchParams({agent_id: agent})}` : '';
+/** Measures the disks of some agents, or of all. The master refuses the latter in a large cluster. @param {string[]} agents */
+export async function readDisks(...agents) {
+  const query = selecting(agents);
   if (query === lastRequest.query && Date.now() - lastRequest.time < 30_000) return;
   lastRequest = {query, time: Date.now()};
   /** @type {{disks: Disk[]}} */
@@ -21,24 +21,20 @@ export async function readDisks(agent) {
   disks = new Map(response.disks.map((disk) => [disk.agent_id, disk]));
 }
 
-/** Returns the used fraction of an agent's disk; 0 if it is unknown. @param {string} agent */
-export const diskShare = (agent) => (disks.get(agent)?.used_bytes ?? 0) / (disks.get(agent)?.total_bytes || 1);
+/** Returns the query that selects agents. @param {string[]} agents */
+export const selecting = (agents) => agents.length > 0 ? `?${new URLSearchParams(agents.map((id) => ['agent_id', id]))}` : '';
 
-/** Returns the cell of a table. @param {string} agent */
-export function diskCell(agent) {
-  const disk = disks.get(agent);
-  return disk && h('span', {class: 'share'}, `${bytes(disk.used_bytes)} / ${bytes(disk.total_bytes)}`, bar(diskShare(agent)));
-}
+/** @param {string} agent */
+export const diskOf = (agent) => disks.get(agent);
 
 /**
- * Returns the meter of one agent or of all measured ones; undefined without a measurement.
+ * Returns the meter of one agent, or on its own pages that of the only one; undefined without a measurement.
  * @param {number} allocated in MB @param {string} [agent]
  */
 export function diskMeter(allocated, agent) {
-  const measured = [...disks.values()].filter(({agent_id}) => !agent || agent_id === agent);
-  if (measured.length === 0) return undefined;
-  const used = measured.reduce((sum, disk) => sum + disk.used_bytes, 0);
-  const total = measured.reduce((sum, disk) => sum + disk.total_bytes, 0);
+  const disk = agent ? disks.get(agent) : [...disks.values()][0];
+  if (!disk) return undefined;
+  const {used_bytes: used, total_bytes: total} = disk;
   return h('div', {class: 'meter'}, h('div', {class: 'name'}, 'Disk'),
     h('p', null, h('strong', null, bytes(used)), ` of ${bytes(total)} used`, allocated > 0 && `, ${bytes(allocated * 2 ** 20)} allocated`), bar(used / (total || 1)));
 }

@@ -13,7 +13,7 @@ import {why} from './why.js';
 /** @typedef {import('./shell.js').Page} Page */
 
 /** @param {any} framework */
-const frameworkState = (framework) => framework.completed ? badge('completed', 'over') : framework.active ? badge('active', 'good') :
+export const frameworkState = (framework) => framework.completed ? badge('completed', 'over') : framework.active ? badge('active', 'good') :
   badge(framework.connected ? 'inactive' : 'disconnected', 'warn');
 
 /** @param {any} info */

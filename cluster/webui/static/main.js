@@ -29,6 +29,7 @@ import {search, searchBox} from './search.js';
 import {logOut, readServices, readUser, servicesOf} from './services.js';
 import {place, run} from './shell.js';
 import {lastOutput, oneTask, ownerLink, taskLink, taskList} from './tasks.js';
+import {troubleList} from './troubles.js';
 
 /** @typedef {import('./shell.js').Page} Page */
 
@@ -83,7 +84,8 @@ const isIn = (entry) => entry.includes(place().parts[0]);
 function find(path, query) {
   const [first, id, ...rest] = ['hosts', 'slaves'].includes(path[0]) ? ['agents', ...path.slice(1)] : path;
   switch (first ?? '') {
-    case '': case 'home': return overview;
+    case '': case 'home': return [...query.keys()].some((name) => /^(\w+-tasks|failed-in)/.test(name)) ? taskList : overview; // It had their tables.
+    case 'problems': return troubleList;
     case 'search': return search(query.get('for') ?? '');
     case 'batch': return id ? oneBatchJob(id) : batchList();
     case 'offers': return offerList;
@@ -137,7 +139,7 @@ function showButton() {
   button.hidden = create === launch ? !may('REGISTER_FRAMEWORK', 'RUN_TASK') : !mayAnywhere('deployer') || !!absent();
 }
 
-if (isIn(apps) || isIn(jobs) || isIn(['search'])) await readServices(() => {}); // These pages send requests to them.
+if (isIn(apps) || isIn(jobs) || isIn(['search', '', 'home'])) await readServices(() => {}); // These pages send requests to them.
 awaitRights();
 const changed = run({name: () => brand.textContent ?? '', menu, find, help: otherMasters, source: () => absent() ? cluster : isIn(apps) ? marathon : isIn(jobs) ? chronos : cluster});
 searchBox();

@@ -1,11 +1,10 @@
 // The state of Marathon: the initial apps and deployments, and the changes from the event stream.
 
-import {seconds} from './format.js';
 import {at, read} from './request.js';
 import {noteLevels} from './rights.js';
 
 /**
- * @typedef {{id: string, instances: number, cpus: number, mem: number, disk: number, gpus: number, cmd?: string, container?: any, labels?: Record<string, string>,
+ * @typedef {{id: string, state?: string, instances: number, cpus: number, mem: number, disk: number, gpus: number, cmd?: string, container?: any, labels?: Record<string, string>,
  *   env?: any, secrets?: Record<string, {source: string}>, healthChecks?: any[], portDefinitions?: {port: number}[], version: string, versionInfo?: {lastConfigChangeAt: string}, tasks?: any[], deployments: {id: string}[], lastTaskFailure?: any,
  *   tasksRunning: number, tasksStaged: number, tasksHealthy: number, tasksUnhealthy: number, everyAgent?: boolean, autoscale?: any, release?: {cmd?: string, args?: string[]}}} App
  */
@@ -33,19 +32,13 @@ export const hasFailed = (app) => !!app.lastTaskFailure && isCurrent(app, app.la
 /** Whether an instance of the running deployment has failed. An earlier failure doesn't count when the app is scaled. @param {App} app */
 const failsToDeploy = (app) => app.deployments.length > 0 && hasFailed(app) && app.lastTaskFailure.version === app.version;
 
-/** The number of seconds after a failure in which an app doesn't count as running, because its new instance may fail, too. */
-const uncertain = 20;
+/** The states that Marathon reports with their colors, from the worst to the best. @type {Record<string, string>} */
+export const appStates = {
+  down: 'bad', failing: 'bad', unhealthy: 'bad', 'update failed': 'bad', waiting: 'warn', deploying: 'warn', running: 'good', finished: 'over', idle: 'over', suspended: 'over', unknown: 'over',
+};
 
-/** @param {App} app @returns {[string, string]} */
-export function stateOf(app) {
-  const [deploying, failed] = [app.deployments.length > 0, app.instances > 0 && hasFailed(app)];
-  if (app.instances === 0 && !deploying) return [app.everyAgent || app.autoscale ? 'idle' : 'suspended', 'over'];
-  if (app.tasksRunning === 0 && (failed || !deploying)) return ['down', 'bad'];
-  if (failed && (failsToDeploy(app) || Date.now() / 1000 - (seconds(app.lastTaskFailure.timestamp) ?? 0) < uncertain)) return ['failing', 'bad'];
-  if (deploying) return ['deploying', 'warn'];
-  if (app.tasksUnhealthy > 0) return ['unhealthy', 'bad'];
-  return app.tasksRunning < app.instances ? ['waiting', 'warn'] : ['running', 'good'];
-}
+/** Earlier versions of Marathon report no state. @param {{state?: string}} app @returns {[string, string]} */
+export const stateOf = ({state = 'unknown'}) => [state, appStates[state] ?? 'warn'];
 
 /**
  * Returns the ID of the task that explains why an app doesn't work: the last failed one until it is replaced, or an unhealthy one.
@@ -64,7 +57,7 @@ const few = 20;
 export const appPath = (id) => `/v2/apps${id.split('/').map(encodeURIComponent).join('/')}`;
 
 async function readAll() {
-  const [{apps}, deployments, {cluster, levels}] = await Promise.all([read('/v2/apps?embed=apps.lastTaskFailure'), read('/v2/deployments'), read('/v2/info')]);
+  const [{apps}, deployments, {cluster, levels}] = await Promise.all([read('/v2/apps?embed=apps.lastTaskFailure&embed=state'), read('/v2/deployments'), read('/v2/info')]);
   noteLevels(levels);
   marathon.cluster = cluster;
   marathon.apps = new Map(apps.map((/** @type {App} */ app) => {
@@ -81,7 +74,7 @@ async function readSome(ids) {
   marathon.deployments = await read('/v2/deployments');
   await Promise.all([...ids].map(async (id) => {
     try {
-      marathon.apps.set(id, (await read(appPath(id))).app);
+      marathon.apps.set(id, (await read(`${appPath(id)}?embed=state`)).app);
     } catch (error) {
       if (/** @type {any} */ (error).status !== 404) throw error;
       marathon.apps.delete(id);
@@ -161,10 +154,15 @@ export function follow(changed) {
       });
     }
   };
+  const recheck = setInterval(() => { // The end of this state has no event.
+    for (const {id, state} of marathon.apps.values()) if (state === 'failing') dirty.add(id);
+    update();
+  }, 5000);
   listen();
   update();
   return () => {
     stopped = true;
+    clearInterval(recheck);
     events?.close();
   };
 }

@@ -1,85 +1,190 @@
-// The overview of the cluster.
+// The overview shows on one screen whether everything works. Each list begins with its worst entries, and links to the others.
 
-import {noAgents} from './agents.js';
-import {chart, Samples} from './chart.js';
-import {call} from './cluster.js';
-import {diskMeter, readDisks} from './disks.js';
+import {agentState, noAgents} from './agents.js';
+import {chronos, lastResult, readJobs, stateOf as stateOfJob} from './chronosstate.js';
+import {cluster, readAgent, readAgents, usage} from './cluster.js';
 import {h} from './dom.js';
-import {ago, measured, number} from './format.js';
-import {badge, bar, facts, heading, notice} from './parts.js';
+import {ago, counted, measured, number, seconds} from './format.js';
+import {frameworkState} from './frameworks.js';
+import {loadCharts, loads, mostMeasured, percentage, readLoad} from './load.js';
+import {stateOf} from './marathonstate.js';
+import {badge, heading, link, loading, to} from './parts.js';
 import {read} from './request.js';
-import {operates, seesOnlyGroups} from './rights.js';
-import {allTasks} from './tasks.js';
-import {readTroubles, troubles} from './troubles.js';
+import {seesOnlyGroups} from './rights.js';
+import {servicesOf} from './services.js';
+import {compare} from './table.js';
+import {causes, readTroubles, severityKind, troublesOf, troubleTable} from './troubles.js';
 
-/** @type {Record<string, number>|undefined} */
-let metrics;
-/** @type {any} */
-let about;
-const samples = new Samples();
+/** @typedef {{id: string, pod?: boolean, state: string, running: number, instances: number}} App */
+/** @typedef {{version: string, apps: string[], author?: string, scaled?: boolean, result: string}} Deployment */
+/** @typedef {{group: string, name: string, href: string, note: string, state: [string, string]}} Workload an app or a job */
 
-/** The counters below the meters: metric, title, type, and the page with details. */
-const counted = /** @type {[string, string, string, string][]} */ ([
-  ['slaves_active', 'agents active', 'good', '#/agents'], ['slaves_disconnected', 'agents disconnected', 'bad', '#/agents'],
-  ['slaves_unreachable', 'agents unreachable', 'bad', '#/agents'], ['frameworks_active', 'frameworks active', 'good', '#/frameworks'],
-  ['frameworks_disconnected', 'frameworks disconnected', 'warn', '#/frameworks'],
-  ['tasks_running', 'tasks running', 'good', '#/tasks?active-tasks=running'], ['tasks_staging', 'tasks staging', 'warn', '#/tasks?active-tasks=staging'],
-  ['tasks_starting', 'tasks starting', 'warn', '#/tasks?active-tasks=starting'], ['tasks_killing', 'tasks killing', 'warn', '#/tasks?active-tasks=killing'],
-  ['tasks_unreachable', 'tasks unreachable', 'bad', '#/tasks?active-tasks=unreachable'],
-]);
+/** The maximum lengths of the lists. */
+const most = {problems: 4, groups: 20, workloads: 12, hosts: 6, deployments: 5};
 
-/** "1 agent active", "2 agents active". @param {number} n @param {string} title */
-const count = (n, title) => `${number(n)} ${n === 1 ? title.replace(/^(\w+)s /, '$1 ') : title}`;
+/** The latest responses. A part whose request has failed has its error instead, so that no outdated state looks good. */
+const parts = {
+  /** @type {{value?: Record<string, number>, error?: string}} */
+  metrics: {},
+  /** @type {{value?: {apps: App[], deployments: Deployment[]}, error?: string}} */
+  apps: {},
+  /** @type {{value?: void, error?: string}} */
+  jobs: {},
+  /** @type {{value?: {settings?: any, listed?: number, snapshots?: {volume?: string, time: number}[]}, error?: string}} */
+  backups: {},
+  /** @type {{value?: void, error?: string}} */
+  problems: {},
+};
 
-/** @param {Record<string, number>} all */
-const resources = (all) => h('div', {class: 'meters'}, measured.map(({name, title, format}) => {
-  const [total, used] = [all[`master/${name}_total`], all[`master/${name}_used`]];
-  const real = name === 'disk' && diskMeter(used);
-  if (real || !total) return real;
-  const taken = all[`allocator/mesos/resources/${name}/offered_or_allocated`] ?? used;
-  return h('div', {class: 'meter'},
-    h('div', {class: 'name'}, title),
-    h('p', null, h('strong', null, format(used)), ` of ${format(total)} allocated`, taken - used > 0.01 && `, ${format(taken - used)} offered`),
-    bar(used / total, Math.max(0, taken - used) / total),
-    // One sample shows no more than the bar, and loading the charts would delay the rest of the page.
-    samples.all.length < 2 ? h('div', {class: 'plot-space'}) : chart(`${title} allocated`, {
-      unit: format === number ? 'number' : 'bytes', points: samples.of(`master/${name}_used`, `master/${name}_total`, format === number ? 1 : 2 ** 20), step: 15_000, limit: 'total', low: true,
-    }));
-}));
+const kinds = ['bad', 'warn', 'good', 'over'];
+const has = (/** @type {string} */ service) => servicesOf(service).length > 0;
+const pathOf = (/** @type {string} */ first, /** @type {string} */ id) => to(first, ...id.split('/').slice(1));
+const groupOf = (/** @type {string} */ id) => id.replace(/\/[^/]*$/, '') || '/';
+const empty = (/** @type {any[]} */ ...text) => h('p', {class: 'empty'}, text);
 
-async function readMaster() {
-  const [master, version] = await Promise.all([call({type: 'GET_MASTER'}).then((answer) => answer.json()), read('/version')]);
-  about = {...master.get_master, ...version};
+/** @param {string} title @param {any} summary @param {any} more a link to the whole list @param {...any} content */
+const card = (title, summary, more, ...content) => h('section', {class: 'card', 'data-key': title},
+  h('div', {class: 'heading'}, h('h2', null, title), h('span', {class: 'count'}, summary), more),
+  h('div', {class: 'content', tabindex: 0, role: 'region', 'aria-label': title}, content));
+
+/** @param {any[][]} rows @param {string[]} [titles] */
+const list = (rows, titles) => h('table', null,
+  titles && h('thead', null, h('tr', null, titles.map((title, i) => h('th', {scope: 'col', class: i > 1 && 'number'}, title)))),
+  h('tbody', null, rows.map((cells) => h('tr', null, cells.map((cell, i) => h('td', {class: i > 1 && 'number'}, cell))))));
+
+/** A job that rests shows the result of its last run. @param {import('./chronosstate.js').Job} job */
+const jobResult = (job) => stateOfJob(job)[1] === 'over' && job.last && !job.disabled ? lastResult(job) : stateOfJob(job);
+
+/** @returns {Workload[]} */
+const workloads = () => [
+  ...(parts.apps.value?.apps ?? []).map((app) => ({
+    group: groupOf(app.id), name: app.id.slice(app.id.lastIndexOf('/') + 1), href: app.pod ? '#/apps' : pathOf('apps', app.id),
+    note: app.instances > 0 && app.state !== 'finished' ? `${number(app.running)}/${number(app.instances)}` : '', state: stateOf(app),
+  })),
+  ...(parts.jobs.error ? [] : [...chronos.jobs.values()]).map((job) => ({group: job.group || '/', name: job.name, href: to('jobs', job.name), note: 'job', state: jobResult(job)})),
+];
+
+/** @param {Workload[]} all */
+function workloadCard(all) {
+  const urgency = (/** @type {Workload} */ {state}) => Math.min(2, kinds.indexOf(state[1]));
+  const groups = [...Map.groupBy(all.sort((a, b) => urgency(a) - urgency(b)), ({group}) => group)].sort(([a, [x]], [b, [y]]) => urgency(x) - urgency(y) || compare(a, b));
+  const jobs = all.filter(({note}) => note === 'job').length;
+  const pageOf = (/** @type {string} */ group, /** @type {Workload[]} */ members) => members.every(({note}) => note === 'job') ? '#/jobs' : group === '/' ? '#/apps' : pathOf('group', group);
+  const errors = [['Marathon', parts.apps.error], ['Chronos', parts.jobs.error]].filter(([, error]) => error);
+  return card('Apps and jobs', [all.length > jobs && counted(all.length - jobs, 'app'), jobs > 0 && counted(jobs, 'job')].filter(Boolean).join(', '), has('marathon') && link('#/apps', 'All apps'),
+    errors.map(([name, error]) => h('p', null, badge(`No states from ${name}`, 'warn'), ' ', h('small', null, error))),
+    all.length + errors.length === 0 && (has('marathon') && !parts.apps.value || has('chronos') && !chronos.known ? loading() : empty('No apps or jobs yet.')),
+    groups.slice(0, most.groups).map(([group, members]) => h('div', {class: 'group'},
+      h('h3', null, link(pageOf(group, members), group === '/' ? 'No group' : group)),
+      h('ul', null, members.slice(0, most.workloads).map(({name, href, note, state}) => h('li', null, h('a', {href, title: name}, name), h('small', null, note), badge(...state))),
+        members.length > most.workloads && h('li', null, link(pageOf(group, members.slice(most.workloads)), `${number(members.length - most.workloads)} more`))))),
+    groups.length > most.groups && empty(link(has('marathon') ? '#/apps' : '#/jobs', counted(groups.length - most.groups, 'more group'))));
 }
 
-async function readMetrics() {
-  try {
-    if (!seesOnlyGroups()) samples.add(metrics = await read('/metrics/snapshot'));
-  } catch (error) {
-    if (/** @type {any} */ (error).status !== 403) throw error; // The rest of the page is still useful.
-  }
+/** Without Marathon and Chronos, the frameworks are what runs. */
+function frameworkCard() {
+  const [used, all] = [usage('framework'), [...cluster.frameworks].filter(([, {completed}]) => !completed).sort(([, a], [, b]) => Number(!!a.active) - Number(!!b.active))];
+  return card('Frameworks', cluster.known && number(all.length), link('#/frameworks', 'All frameworks'), !cluster.known ? loading() : all.length === 0 ? empty('No frameworks are registered.') :
+    list(all.slice(0, most.groups).map(([id, framework]) => [link(to('frameworks', id), framework.framework_info.name || id), frameworkState(framework), counted(used.get(id)?.tasks ?? 0, 'task')])));
 }
+
+const resultKinds = /** @type {Record<string, string>} */ ({succeeded: 'good', deploying: 'warn'});
+
+/** @param {{apps: App[], deployments: Deployment[]}} overview */
+function deploymentCard({apps, deployments}) {
+  const appLink = (/** @type {string} */ id) => apps.some((app) => app.id === id && !app.pod) ? link(pathOf('apps', id), id) : id;
+  return card('Last deployments', null, link('#/deployments', 'In progress'), deployments.length === 0 ? empty('No deployments yet.') :
+    list(deployments.slice(0, most.deployments).map(({version, apps: ids, author, scaled, result}) => [
+      [ids.slice(0, 2).map((id, i) => [i > 0 && ', ', appLink(id)]), ' ',
+        h('small', null, [ids.length > 2 && `and ${number(ids.length - 2)} more`, scaled && 'scaled', author && `by ${author}`].filter(Boolean).join(' '))],
+      badge(result, resultKinds[result] ?? 'bad'), ago(seconds(version)),
+    ])));
+}
+
+/** Returns the agents that the card shows: those that get no tasks, and then the busiest ones. */
+function firstAgents() {
+  const all = [...cluster.agents.values()];
+  const rank = (/** @type {import('./cluster.js').Agent} */ {id, active, deactivated, drain, used, total}) => deactivated || drain ? 2 : !active ? 3 :
+    all.length <= most.hosts ? 0 : all.length > mostMeasured ? Math.max(used.cpus / total.cpus || 0, used.mem / total.mem || 0) : Math.max(...loads.map(({share}) => share(id) ?? 0));
+  if (all.length <= mostMeasured) all.sort((a, b) => compare(a.host, b.host) || a.port - b.port);
+  return all.map((agent) => ({agent, rank: rank(agent)})).sort((a, b) => b.rank - a.rank).slice(0, most.hosts).map(({agent}) => agent);
+}
+
+function hostCard() {
+  const metrics = parts.metrics.value;
+  const absent = troublesOf(/^agent_(unreachable|missing|down)$/).flatMap(({kind, severity, hosts = []}) => hosts.map((host) => [host, badge(kind.slice('agent_'.length), severityKind(severity)), '', '', '']));
+  const agents = firstAgents();
+  const rows = [...absent, ...agents.map((agent) => [
+    link(to('agents', agent.id), agents.some((other) => other !== agent && other.host === agent.host) ? `${agent.host}:${agent.port}` : agent.host),
+    agentState(agent), ...loads.map(({share}) => percentage(share(agent.id))),
+  ])];
+  const active = metrics?.['master/slaves_active'] ?? [...cluster.agents.values()].filter((agent) => agent.active).length;
+  const allocated = measured.filter(({name}) => name !== 'disk' && metrics?.[`master/${name}_total`]).map(({name, title, format}) =>
+    `${title} ${format(metrics?.[`master/${name}_used`] ?? 0)} of ${format(metrics?.[`master/${name}_total`] ?? 0)}`);
+  return card('Hosts', (metrics || cluster.known) && `${counted(active, 'host')} active`, link('#/agents', 'All hosts'), loadCharts(),
+    rows.length > 0 ? list(rows.slice(0, most.hosts), ['Host', 'State', ...loads.map(({title}) => title)]) : cluster.known ? empty(noAgents) : loading(),
+    allocated.length > 0 && h('p', null, h('small', null, `Allocated to tasks: ${allocated.join(', ')}`)));
+}
+
+function backupCard() {
+  const {value: {settings, listed, snapshots = []} = {}, error} = parts.backups;
+  const [problem] = troublesOf(/snapshot|^repository_/);
+  const all = snapshots.toSorted((a, b) => b.time - a.time);
+  const [newest, oldest, volumes] = [all[0], all.at(-1), all.filter(({volume}) => volume).length];
+  const state = (/** @type {any} */ text, /** @type {string} */ kind, /** @type {any[]} */ ...details) =>
+    h('p', null, badge(text, problem ? severityKind(problem.severity) : kind), ' ', h('small', null, details, problem && [' ', link('#/problems', 'See the problem')]));
+  return card('Last backup', null, has('marathon') && link('#/volumes', 'All volumes'),
+    error ? state('unknown', 'over', error) : !parts.backups.value ? loading() :
+    !settings ? state('not set up', 'over', 'Start with ', h('code', null, 'troupe snapshot setup'), '.') :
+    !listed ? state('unknown', 'over', 'The master hasn’t read the repository yet.') :
+    !oldest ? state('none yet', 'over') :
+    state(ago(newest.time), 'good', [volumes > 0 && counted(volumes, 'volume'), volumes < all.length && 'the masters’ state'].filter(Boolean).join(' and '), '.',
+      newest.time - oldest.time > 3600 && [` The oldest is that of ${oldest.volume ?? 'the state'}: `, ago(oldest.time), '.']));
+}
+
+/** Returns the answer to “is everything all right?”, as soon as all parts are known. @param {Workload[]} all */
+function verdict(all) {
+  const problems = parts.problems.error ? undefined : causes();
+  if (!problems || cluster.trouble) return (parts.problems.error || cluster.trouble) && badge('State unknown', 'warn');
+  const urgent = problems.filter(({severity}) => severity !== 'NOTICE');
+  if (urgent.length > 0) return badge(counted(urgent.length, 'problem'), severityKind(urgent[0].severity));
+  const failed = all.filter(({state}) => state[1] === 'bad').length;
+  if (failed > 0) return badge(`${counted(failed, 'failure')} of apps or jobs`, 'warn');
+  if (parts.apps.error || parts.jobs.error) return badge('State unknown', 'warn');
+  if (problems.length > 0) return badge(counted(problems.length, 'notice'), 'over');
+  return cluster.agents.size > 0 && (parts.apps.value || !has('marathon')) && (chronos.known || !has('chronos')) && badge('All is well', 'good');
+}
+
+/** The parts whose requests are running. A service that hangs must not delay the others. */
+const pending = new Set();
 
 /** @type {import('./shell.js').Page} */
 export const overview = {
   title: 'Overview', early: true,
   async read(changed) {
-    readDisks().then(changed); // The other parts don't wait for an agent that may be down.
-    await Promise.all([readMetrics(), readTroubles(), ...about ? [] : [readMaster()]].map((part) => part.then(changed))); // Each part is shown when it arrives.
+    const update = async (/** @type {keyof typeof parts} */ name, /** @type {() => Promise<any>} */ request) => {
+      if (pending.has(name)) return;
+      pending.add(name);
+      parts[name] = await request().then((value) => ({value}), ({message}) => ({error: message}));
+      pending.delete(name);
+      changed();
+    };
+    const selected = cluster.agents.size > mostMeasured ? firstAgents().map(({id}) => id) : []; // none: all
+    readLoad(...selected).then(changed);
+    if (has('marathon')) update('apps', () => read('/v2/overview'));
+    if (has('chronos')) update('jobs', readJobs);
+    update('backups', () => read('/snapshots?latest=true'));
+    await Promise.all([update('problems', readTroubles), !seesOnlyGroups() && update('metrics', () => read('/metrics/snapshot')),
+      cluster.known && (selected.length > 0 ? Promise.all(selected.map(readAgent)) : readAgents())]);
   },
-  show(changed) {
-    const empty = metrics && metrics['master/slaves_connected'] + metrics['master/slaves_disconnected'] === 0;
-    return [
-      heading('Overview'),
-      troubles(empty ? () => true : undefined), // All is well only with agents.
-      empty ? notice(noAgents) : metrics && resources(metrics),
-      metrics && h('p', {class: 'states'}, counted.filter(([name], i) => i === 0 && !empty || metrics?.[`master/${name}`]).map(([name, title, kind, to]) =>
-        h('a', {href: to}, badge(count(metrics?.[`master/${name}`] ?? 0, title), kind)))),
-      allTasks(changed),
-      about && facts([
-        ['Leading master', h(operates() ? 'a' : 'span', {href: operates() && '#/masters'}, `${about.master_info.hostname}:${about.master_info.port}`)], ['Elected', ago(about.elected_time)],
-        ['Started', ago(about.start_time)], ['Version of the Mesos API', about.version],
-      ]),
-    ];
+  show() {
+    const [all, problems, running] = [workloads(), causes() ?? [], parts.metrics.value?.['master/tasks_running']];
+    return h('div', {class: 'overview'},
+      heading('Overview', verdict(all) || null, link('#/tasks', running === undefined ? 'All tasks' : `${counted(running, 'task')} running`)),
+      parts.problems.error ? card('Problems', null, null, empty(parts.problems.error)) : problems.length === 0 ? h('div', {hidden: true}) :
+        card('Problems', problems.length > most.problems && `the first ${most.problems} of ${number(problems.length)}`, link('#/problems', 'All problems'), troubleTable(problems.slice(0, most.problems), true)),
+      h('div', {class: 'cards'},
+        h('div', null, has('marathon') || has('chronos') ? workloadCard(all) : frameworkCard(), parts.apps.value && deploymentCard(parts.apps.value)),
+        h('div', null, hostCard(), backupCard())));
   },
 };

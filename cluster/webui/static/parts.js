@@ -47,7 +47,7 @@ export const breakable = (text) => text && text.split(/(?<=\S[/=])/).map((part, 
 /** @param {string} href @param {any} text */
 export const link = (href, text) => h('a', {href}, text);
 
-/** @param {string} text @param {string} kind good, warn, bad or over */
+/** @param {any} text @param {string} kind good, warn, bad or over */
 export const badge = (text, kind) => h('span', {class: `badge ${kind}`}, text);
 
 /** @param {string} state of a task */

@@ -43,7 +43,7 @@ async function readOwners(text) {
   const name = text.trim().toLowerCase();
   const ofKind = async (/** @type {string} */ kind, /** @type {() => Promise<Owner[]>} */ find) => name && servicesOf(kind).length > 0 ? find().catch(() => []) : [];
   return (await Promise.all([
-    ofKind('marathon', async () => (await read(`/v2/apps?${new URLSearchParams({id: name, embed: 'apps.lastTaskFailure'})}`)).apps.map((/** @type {any} */ app) =>
+    ofKind('marathon', async () => (await read(`/v2/apps?${new URLSearchParams({id: name, embed: 'apps.lastTaskFailure'})}&embed=state`)).apps.map((/** @type {any} */ app) =>
       ({kind: 'app', name: app.id, href: `#/apps${app.id}`, state: () => appState(app)}))),
     ofKind('chronos', async () => {
       await readJobs();
@@ -80,7 +80,7 @@ export function search(text) {
           {title: 'Name', cell: ({framework_info: info}) => link(to('frameworks', info.id.value), info.name || info.id.value)},
           {title: 'ID', wide: true, cell: ({framework_info: info}) => h('code', null, info.id.value)},
         ]}),
-        agents.length > 0 && table({title: 'Agents', rows: agents, empty: '', changed, columns: [
+        agents.length > 0 && table({title: 'Hosts', rows: agents, empty: '', changed, columns: [
           {title: 'Host', cell: (agent) => link(to('agents', agent.id), `${agent.host}:${agent.port}`)}, {title: 'State', cell: agentState},
           {title: 'ID', wide: true, cell: (agent) => h('code', null, agent.id)},
         ]}),

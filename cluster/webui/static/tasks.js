@@ -43,7 +43,7 @@ export const taskTable = (title, rows, empty, changed, over) => table({
     {title: 'Task', cell: taskLink, by: (task) => task.name},
     {title: 'State', cell: (task) => h('span', {class: 'states'}, stateBadge(task.state), !isOver(task.state) && task.healthy === false && health(task)), by: (task) => stateName(task.state)},
     {title: 'Framework', wide: true, cell: (task) => frameworkLink(task.framework), by: (task) => cluster.frameworks.get(task.framework)?.framework_info.name},
-    {title: 'Agent', wide: true, cell: (task) => agentLink(task.agent), by: (task) => hostOf(task.agent)},
+    {title: 'Host', wide: true, cell: (task) => agentLink(task.agent), by: (task) => hostOf(task.agent)},
     ...over ? [{title: 'Message', wide: true, cell: (/** @type {Task} */ task) => task.message, by: (/** @type {Task} */ task) => task.message}] :
       resourceColumns((/** @type {Task} */ task) => task).filter(({title}) => title !== 'GPUs' && title !== 'Disk'),
     {title: over ? 'Finished' : 'Updated', wide: true, cell: (task) => ago(task.time), by: (task) => task.time},
@@ -58,44 +58,21 @@ const noTasks = () => ['No running tasks. ', servicesOf('marathon').length > 0 ?
 /** The period for recent failures: one hour. */
 const lately = 3600;
 
-/** The number of seconds after which a task that replaces a failed one is considered to work, as in `troupe trouble`. */
-const wellAgain = 20;
-
 /** Links to the app or job of a task. @param {Task} task */
 export function ownerLink(task) {
   const owner = ownerOf(task);
   return owner && link(owner.href, owner.name);
 }
 
-/** Returns the item of a batch job that a task belongs to. The items of a job have the same name, but independent results. @param {Task} task */
-const batchItem = (task) => /^batch-\d+-\d+\./.exec(task.id)?.[0];
-
-/** Returns recent failures by app or job, with the latest one first. The colour shows what is true now. @param {Task[]} tasks @param {() => void} changed */
+/** Returns the failures of the last hour by the names of their tasks, with the latest one first. @param {Task[]} tasks @param {() => void} changed */
 function failures(tasks, changed) {
-  const now = Date.now() / 1000;
-  /** succeeded: a later task has finished. @type {Map<string, {last: Task, count: number, running: number, succeeded: boolean}>} */
-  const groups = new Map();
-  for (const task of tasks) {
-    if (stateKind(task.state) !== 'bad' || (task.time ?? 0) < now - lately) continue;
-    const group = groups.get(taskKey(task.framework, task.name));
-    if (!group) groups.set(taskKey(task.framework, task.name), {last: task, count: 1, running: 0, succeeded: false});
-    else {
-      group.count++;
-      if ((task.time ?? 0) > (group.last.time ?? 0)) group.last = task;
-    }
-  }
-  if (groups.size === 0) return null;
-  for (const task of cluster.tasks.values()) { // An agent's failed tasks may run on another agent.
-    const group = groups.get(taskKey(task.framework, task.name));
-    if (!group) continue;
-    if (task.state === 'TASK_RUNNING' && (task.time ?? 0) < now - wellAgain) group.running++;
-    group.succeeded ||= task.state === 'TASK_FINISHED' && (task.time ?? 0) > (group.last.time ?? 0) && batchItem(task) === batchItem(group.last);
-  }
+  const failed = tasks.filter((task) => stateKind(task.state) === 'bad' && (task.time ?? 0) > Date.now() / 1000 - lately).sort((a, b) => (b.time ?? 0) - (a.time ?? 0));
+  if (failed.length === 0) return null;
+  const rows = [...Map.groupBy(failed, (task) => taskKey(task.framework, task.name)).values()].map((all) => ({last: all[0], count: all.length}));
   return table({
-    title: 'Failed in the last hour', rows: [...groups.values()].sort((a, b) => (b.last.time ?? 0) - (a.last.time ?? 0)), empty: '', changed, text: ({last}) => `${taskText(last)} ${last.message}`,
+    title: 'Failed in the last hour', rows, empty: '', changed, text: ({last}) => `${taskText(last)} ${last.message}`,
     columns: [
       {title: 'Name', cell: ({last}) => ownerLink(last) ?? taskLink(last), by: ({last}) => last.name},
-      {title: 'Now', cell: ({running, succeeded}) => running > 0 ? badge(`${number(running)} running`, 'good') : succeeded ? badge('succeeded', 'good') : badge('not running', 'bad'), by: ({running}) => running},
       {title: 'Failures', number: true, cell: ({count}) => number(count), by: ({count}) => count},
       {title: 'Last', cell: ({last}) => ago(last.time), by: ({last}) => last.time},
       {title: 'Message', wide: true, cell: ({last}) => last.message, by: ({last}) => last.message},
@@ -117,7 +94,7 @@ export function taskTables(select, changed) {
 }
 
 /** Returns all tasks, or the newest ones while the others are being read. @param {() => void} changed */
-export const allTasks = (changed) => cluster.known ? taskTables(() => true, changed) : [
+const allTasks = (changed) => cluster.known ? taskTables(() => true, changed) : [
   cluster.newest.length > 0 && taskTable('Newest tasks', cluster.newest, '', changed),
   h('p', {class: 'empty'}, `Loading all tasks… ${cluster.tasks.size > 0 ? number(cluster.tasks.size) : ''}`),
 ];
@@ -164,7 +141,7 @@ export function oneTask(framework, id) {
         reasons.show(),
         facts([
           ['Command', usage.command() && h('code', null, usage.command())],
-          ['App or job', ownerLink(task)], ['Framework', frameworkLink(framework)], ['Agent', agentLink(task.agent)], ['Resources', amountsText(task)], ['Current usage', usage.text()],
+          ['App or job', ownerLink(task)], ['Framework', frameworkLink(framework)], ['Host', agentLink(task.agent)], ['Resources', amountsText(task)], ['Current usage', usage.text()],
           ['Ports', portsText(amountsOf(more?.resources).ports)], ['Labels', breakable((more?.labels ?? []).map((/** @type {any} */ l) => `${l.key}=${l.value ?? ''}`).join(', '))],
           ['Executor', task.executor], ['ID', h('code', null, id)],
         ]),

@@ -2,9 +2,9 @@
 
 import {cluster} from './cluster.js';
 import {h} from './dom.js';
-import {ago, number} from './format.js';
+import {ago, counted, number} from './format.js';
 import {frameworkPages} from './frameworks.js';
-import {badge, breakable, link, to} from './parts.js';
+import {badge, breakable, heading, link, loading, to} from './parts.js';
 import {at, read} from './request.js';
 import {servicesOf} from './services.js';
 import {compare} from './table.js';
@@ -14,12 +14,21 @@ import {compare} from './table.js';
 /** @type {Trouble[]|undefined} */
 let found;
 
+/** Returns one problem for each cause; undefined until they have been read. */
+export const causes = () => found;
+
+/** Returns the problems of some kinds, also those that others have caused. @param {RegExp} kinds */
+export const troublesOf = (kinds) => (found ?? []).flatMap((one) => [one, ...one.consequences ?? []]).filter(({kind}) => kinds.test(kind));
+
 export async function readTroubles() {
   found = (await read('/trouble?group=cause')).troubles ?? [];
 }
 
 /** The text and colour for each severity. */
 const severities = /** @type {Record<string, [string, string]>} */ ({CRITICAL: ['critical', 'bad'], WARNING: ['warning', 'warn'], NOTICE: ['notice', 'over']});
+
+/** @param {string} severity */
+export const severityKind = (severity) => severities[severity]?.[1] ?? 'warn';
 
 /** @param {string} severity */
 export const severityBadge = (severity) => badge(...severities[severity] ?? [severity, 'warn']);
@@ -41,7 +50,7 @@ const answers = [
   [/^troupe batch show (\d+)$/, (id) => `Open batch job ${id}`, (id) => to('batch', id)],
   [/^troupe job list$/, () => 'Open jobs', (_, text) => serviceLink('chronos', text, '#/jobs')],
   [/^troupe cat (\S+) stderr$/, () => 'Read its error output', (task) => to('output', task, 'stderr')],
-  [/^troupe reactivate (.+)$/, (name) => `Open agent ${cluster.agents.get(name)?.host ?? name}`, (name) => {
+  [/^troupe reactivate (.+)$/, (name) => `Open host ${cluster.agents.get(name)?.host ?? name}`, (name) => {
     const found = [...cluster.agents.values()].find(({id, host}) => id === name || host === name);
     return found && to('agents', found.id);
   }],
@@ -73,23 +82,32 @@ function affectedLink(name, text) {
   return href ? link(href, name) : name;
 }
 
-/** @param {Trouble} trouble @param {boolean} isConsequence */
-function row({severity, text, since, affected = [], affected_count = 0, next, hosts = []}, isConsequence) {
+/** @param {Trouble} trouble @param {boolean} isConsequence @param {boolean} [brief] */
+function row({severity, text, since, affected = [], affected_count = 0, next, hosts = [], consequences = []}, isConsequence, brief) {
   return h('tr', isConsequence ? {class: 'consequence'} : null,
     h('td', null, severityBadge(severity)),
-    h('td', null, isConsequence && h('small', null, 'as a result: '), h('bdi', null, text), affected.length > 0 && h('small', {class: 'hits'}, 'affects ', affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, text)]), affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
+    h('td', null, isConsequence && h('small', null, 'as a result: '), h('bdi', null, text),
+      brief && consequences.length > 0 && h('small', {class: 'hits'}, 'causes ', link('#/problems', counted(consequences.length, 'more problem'))),
+      affected.length > (brief ? 1 : 0) && h('small', {class: 'hits'}, 'affects ', affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, text)]), affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
     h('td', {class: 'wide'}, ago(since)),
     h('td', null, next && nextStep(next, text, hosts)));
 }
 
-/** Returns the list, or a text if it is empty. With a filter, an empty list is hidden. @param {(trouble: Trouble) => boolean} [chosen] */
+/** Returns the table of these problems. @param {Trouble[]} rows @param {boolean} [brief] consequences are only counted, and a single affected object is left out */
+export const troubleTable = (rows, brief) => h('div', {class: 'scroll', 'aria-label': 'Problems'}, h('table', {class: 'problems'},
+  h('thead', null, h('tr', null, h('th', null, 'Severity'), h('th', null, 'Problem'), h('th', {class: 'wide'}, 'Since'), h('th', null, 'Next step'))),
+  h('tbody', null, rows.flatMap((one) => brief ? row(one, false, true) : [row(one, false), ...(one.consequences ?? []).map((other) => row(other, true))]))));
+
+/** Returns a section with the chosen problems, if there are any. @param {(trouble: Trouble) => boolean} chosen */
 export function troubles(chosen) {
-  const rows = chosen ? found?.filter((one) => chosen(one) || one.consequences?.some(chosen)) : found;
-  if (!rows || chosen && rows.length === 0) return null;
-  if (rows.length === 0) return h('p', {class: 'states'}, badge('all is well', 'good'));
-  return h('section', {'aria-label': 'Problems', 'data-key': 'troubles'},
-    h('div', {class: 'heading'}, h('h2', null, 'Problems ', h('span', {class: 'count'}, number(rows.length)))),
-    h('div', {class: 'scroll', 'aria-label': 'Problems'}, h('table', {class: 'problems'},
-      h('thead', null, h('tr', null, h('th', null, 'Severity'), h('th', null, 'Problem'), h('th', {class: 'wide'}, 'Since'), h('th', null, 'Next step'))),
-      h('tbody', null, rows.flatMap((one) => [row(one, false), ...(one.consequences ?? []).map((other) => row(other, true))])))));
+  const rows = found?.filter((one) => chosen(one) || one.consequences?.some(chosen)) ?? [];
+  return rows.length > 0 && h('section', {'aria-label': 'Problems', 'data-key': 'troubles'},
+    h('div', {class: 'heading'}, h('h2', null, 'Problems ', h('span', {class: 'count'}, number(rows.length)))), troubleTable(rows));
 }
+
+/** @type {import('./shell.js').Page} */
+export const troubleList = {
+  title: 'Problems', early: true,
+  read: readTroubles,
+  show: () => [heading('Problems'), !found ? loading() : found.length === 0 ? h('p', {class: 'empty'}, 'No problems.') : troubleTable(found)],
+};

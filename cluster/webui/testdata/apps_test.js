@@ -1,11 +1,10 @@
-// What the pages of apps show: changes without secrets, the state that is true now, and gaps in the usage.
+// What the pages of apps show: changes without secrets, and gaps in the usage.
 
 import assert from 'node:assert/strict';
 import {withoutEscapes} from './ansi.js';
 import {differences} from './changes.js';
 import {columns} from './chart.js';
 import {severityOf} from './log.js';
-import {stateOf} from './marathonstate.js';
 
 const before = {id: '/web', version: '1', mem: 32, env: {MODE: 'a', DB_PASSWORD: 'old'}, container: {docker: {image: 'shop:1.4', privileged: false}}};
 assert.deepEqual(differences(before, {...before, version: '2', env: {MODE: 'b', DB_PASSWORD: 'old'}}), [{path: 'env.MODE', before: 'a', after: 'b'}]);
@@ -13,20 +12,6 @@ assert.deepEqual(differences(before, {...before, env: {MODE: 'a', DB_PASSWORD: '
 assert.deepEqual(differences(before, {...before, container: {docker: {privileged: false, image: 'shop:1.5'}}}), [{path: 'container.docker.image', before: 'shop:1.4', after: 'shop:1.5'}]);
 assert.deepEqual(differences({}, {variables: [{name: 'API_KEY', value: 'x'}, {name: 'A', value: '1'}], labels: {team: 'a'}}), [
   {path: 'labels.team', before: undefined, after: 'a'}, {path: 'variables', before: undefined, after: [{name: 'API_KEY', value: '***'}, {name: 'A', value: '1'}]}]);
-
-const failed = (hours) => ({version: '2026-01-01T00:00:00.000Z', timestamp: new Date(Date.now() - hours * 3600_000).toISOString()});
-const app = {version: '2026-01-01T00:00:00.000Z', instances: 2, tasksRunning: 2, tasksUnhealthy: 0, deployments: []};
-const deploying = {...app, deployments: [{id: 'd'}]};
-assert.deepEqual(stateOf({...app, lastTaskFailure: failed(3)}), ['running', 'good']); // However often it has failed before.
-assert.deepEqual(stateOf({...app, lastTaskFailure: failed(0)}), ['failing', 'bad']);
-const drained = {...failed(0), state: 'TASK_KILLED', message: 'Command terminated with signal Terminated'};
-assert.deepEqual(stateOf({...app, lastTaskFailure: drained}), ['running', 'good']); // Another instance replaces it.
-assert.deepEqual(stateOf({...app, lastTaskFailure: {...drained, termination: {cause: 'unhealthy'}}}), ['failing', 'bad']);
-assert.deepEqual(stateOf({...app, tasksRunning: 1}), ['waiting', 'warn']);
-assert.deepEqual(stateOf({...app, tasksRunning: 0}), ['down', 'bad']);
-assert.deepEqual(stateOf({...deploying, tasksRunning: 0}), ['deploying', 'warn']);
-assert.deepEqual(stateOf({...deploying, tasksRunning: 0, lastTaskFailure: failed(1)}), ['down', 'bad']); // a bad update
-assert.deepEqual(stateOf({...deploying, version: '2026-01-02T00:00:00.000Z', lastTaskFailure: failed(1)}), ['deploying', 'warn']); // of the former version
 
 const samples = [10, 20, 100, 200, 210].map((seconds) => ({at: seconds * 1000, value: 1, limit: 2}));
 assert.deepEqual(columns(samples, 10_000).slice(0, 2), [[10, 20, 80, 90, 100, 180, 200, 210], [1, 1, null, 1, 1, null, 1, 1]]);
