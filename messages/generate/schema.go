@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"regexp"
 	"strings"
 
@@ -42,10 +43,12 @@ func schema(files *protoregistry.Files) (written, page string, err error) {
 		w.definitions[name] = definition
 	}
 	w.defineBuild("Docker", "PodImage", "JobContainer")
+	page = writeDefinitions(w.definitions)
+	w.defineCompose()
 	text, err := json.MarshalIndent(object{
 		"$schema": "http://json-schema.org/draft-07/schema#", "title": "Files for troupe apply", "$ref": "#/definitions/document", "definitions": w.definitions,
 	}, "", " ")
-	return string(text) + "\n", writeDefinitions(w.definitions), err
+	return string(text) + "\n", page, err
 }
 
 // inline returns a value as JSON on one line.
@@ -77,9 +80,9 @@ func groupSchema() object {
 	return object{
 		"document": object{
 			"if": object{"type": "array"}, "then": object{"items": refer("document")},
-			"else": object{"if": required("containers"), "then": refer("pod"),
+			"else": object{"if": required("services"), "then": refer("compose"), "else": object{"if": required("containers"), "then": refer("pod"),
 				"else": object{"if": required("schedule", "parents"), "then": refer("job"),
-					"else": object{"if": required("apps", "pods", "groups", "jobs", "access", "quotas", "weights", "reservations"), "then": refer("group"), "else": refer("app")}}},
+					"else": object{"if": required("apps", "pods", "groups", "jobs", "access", "quotas", "weights", "reservations"), "then": refer("group"), "else": refer("app")}}}},
 		},
 		"group": object{
 			"type": "object", "description": "Apps, pods and jobs whose IDs begin with that of the group, and settings of roles.", "additionalProperties": false,
@@ -122,6 +125,36 @@ func (w schemaWriter) defineBuild(holders ...string) {
 			"description": "Folder or settings with which troupe apply builds the image, if that has no name.",
 		}
 	}
+}
+
+// defineCompose adds the definition of a Compose file. It describes only x-troupe, so editors can combine it with Compose's own schema.
+func (w schemaWriter) defineCompose() {
+	propertiesOf := func(name string) object { return w.definitions[name].(object)["properties"].(object) }
+	app, job := maps.Clone(propertiesOf("app")), object{}
+	for _, name := range strings.Fields("schedule scheduleTimeZone retries maxCompletionTime concurrent disabled cpus mem disk owner description confined") {
+		job[name] = propertiesOf("job")[name]
+	}
+	job["env"], job["secrets"] = app["env"], app["secrets"]
+	delete(app, "id")
+	app["schedule"] = object{"description": "Makes the service a job with this schedule.", "examples": []string{"30 2 * * *"}}
+	app["domain"] = object{"type": []string{"string", "array"}, "items": object{"type": "string"}, "examples": []string{"shop.example.com"},
+		"description": "Domain, or list of domains, at which the service is served by HTTPS."}
+	app["canaries"] = object{"type": "integer", "minimum": 1, "description": "Number of instances that get a new version first, and wait for their promotion."}
+	app["release"] = object{"anyOf": []any{object{"type": "string"}, app["release"]}, "examples": []string{"shop migrate"},
+		"description": "Command that runs before each new version, such as a migration."}
+	extension := func(properties object) object {
+		for name, property := range properties { // Compose replaces variables, and null removes a field.
+			about := property.(object)["description"]
+			properties[name] = object{"description": about, "anyOf": []any{property, object{"type": []string{"null", "string"}, "pattern": `\$`}}}
+		}
+		return object{"additionalProperties": false, "properties": properties}
+	}
+	w.definitions["x-troupe"] = object{
+		"type": "object", "description": "Settings of the service for Troupe. Docker ignores them.",
+		"if": object{"required": []string{"schedule"}, "properties": object{"schedule": object{"type": "string"}}}, "then": extension(job), "else": extension(app),
+	}
+	service := object{"properties": object{"x-troupe": object{"$ref": "#/definitions/x-troupe"}}}
+	w.definitions["compose"] = object{"properties": object{"services": object{"additionalProperties": service}}}
 }
 
 // schemaWriter collects the definitions of messages.

@@ -285,14 +285,7 @@ func (b *builder) assumeUnchanged(ctx context.Context, p planner, builds []pendi
 		existing, err := p.marathon.Existing(ctx)
 		return existing.ByID(), err
 	})
-	jobs := sync.OnceValues(func() (map[string]object, error) {
-		all, err := p.chronos.Definitions(ctx)
-		byName := map[string]object{}
-		for _, one := range all {
-			byName[fmt.Sprint(one["name"])] = one
-		}
-		return byName, err
-	})
+	jobs := sync.OnceValues(func() (map[string]object, error) { return p.existingJobs(ctx) })
 	for _, one := range builds {
 		read := services
 		if one.owner.kind == job {

@@ -136,7 +136,7 @@ func (c *common) paths(command *cobra.Command, args []string) error {
 }
 
 const definitionFormats = `Each file contains Marathon's definitions of apps, pods and groups, or Chronos' definitions of jobs, in YAML or JSON. A folder stands for
-all files in it and its subfolders; - is standard input. The services of a Compose file become a group of apps.`
+all files in it and its subfolders; - is standard input. The services of a Compose file become a group of apps and jobs.`
 
 func newPlanCommand() *cobra.Command {
 	command := &cobra.Command{

@@ -26,8 +26,8 @@ import (
 // composeProject is a translated project, and the state of its plan.
 type composeProject struct {
 	*compose.Project
-	// apps share their fields with those of the translation.
-	apps []definition
+	// services share their fields with those of the translation. apps is the part of them without jobs.
+	services, apps []definition
 	// lookups contains the answers of the registries, by ID, so that the plan deploys the images whose volumes were read.
 	lookups map[string]imageLookup
 	// newVolumes are the volumes to create, by name.
@@ -38,16 +38,33 @@ type composeProject struct {
 
 func newComposeProject(translated *compose.Project) *composeProject {
 	project := &composeProject{Project: translated, lookups: map[string]imageLookup{}, newVolumes: map[string]compose.NewVolume{}}
-	for _, one := range translated.Apps {
-		project.apps = append(project.apps, definition{kind: app, id: one.ID, fields: one.Fields, source: one.Source, node: one.Node,
+	add := func(kind, id string, one compose.App) {
+		project.services = append(project.services, definition{kind: kind, id: id, fields: one.Fields, source: one.Source, node: one.Node,
 			fromCompose: true, buildEnvironment: one.BuildEnvironment, buildNames: one.BuildNames, unbuilt: one.Unbuilt})
 	}
+	for _, one := range translated.Apps {
+		add(app, one.ID, one)
+	}
+	for _, one := range translated.Jobs {
+		add(job, compose.JobName(one.ID), one)
+	}
+	project.apps = project.services[:len(translated.Apps)]
 	return project
 }
 
 // isInactive reports whether an app is a service of the project whose profiles are not active. c can be nil.
 func (c *composeProject) isInactive(id string) bool {
 	return c != nil && slices.Contains(c.Inactive, id)
+}
+
+// hasJob reports whether the service with this ID has a schedule. c can be nil.
+func (c *composeProject) hasJob(id string) bool {
+	return c != nil && slices.ContainsFunc(c.Jobs, func(one compose.App) bool { return one.ID == id })
+}
+
+// hasApp reports whether the service with this ID is active, and has no schedule. c can be nil.
+func (c *composeProject) hasApp(id string) bool {
+	return c != nil && slices.ContainsFunc(c.Apps, func(one compose.App) bool { return one.ID == id })
 }
 
 // describeSharedNames continues the note for an app that isn't in the project. c can be nil.
@@ -124,7 +141,7 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 		return others, converted, nil
 	}
 	// The apps get volumes for those that their images declare, so the images come first.
-	if err := c.builder.resolve(ctx, &c.planner, log, converted.apps); err != nil {
+	if err := c.builder.resolve(ctx, &c.planner, log, converted.services); err != nil {
 		return nil, nil, err
 	}
 	c.project, c.plannedBuilds = converted, c.builder.planned
@@ -141,7 +158,20 @@ func (c *common) translate(ctx context.Context, documents []document.Source) (*c
 		return project, err
 	}
 	existing, unavailable := c.existingFor(ctx, project.Group)
+	if unavailable == nil && !c.withoutCluster && project.HasJobs() {
+		existing.Jobs, unavailable = builtin.AfterStart(ctx, c.existingJobs)
+	}
 	return project, cmp.Or(project.Translate(existing), unavailable) // Mistakes in the files come first.
+}
+
+// existingJobs returns the definitions of all jobs, by name.
+func (p planner) existingJobs(ctx context.Context) (map[string]object, error) {
+	all, err := p.chronos.Definitions(ctx)
+	byName := map[string]object{}
+	for _, one := range all {
+		byName[fmt.Sprint(one["name"])] = one
+	}
+	return byName, err
 }
 
 // existingFor returns what the cluster has for a project with this group.

@@ -123,6 +123,13 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	if volume.ForJob {
+		host, err := p.project.HostOf(ctx, cluster, name, existing)
+		if err == nil {
+			_, err = volumes.Create(ctx, marathonapi.Of(p.marathon.Service), name, marathonapi.VolumeSettings{Host: host, Size: int64(volume.Size)})
+		}
+		return err
+	}
 	if slices.ContainsFunc(existing, func(other compose.Volume) bool { return other.ID == name }) {
 		return errors.New("it was created meanwhile, and is not replaced")
 	}

@@ -81,7 +81,7 @@ type reader struct {
 	found     definitions
 }
 
-// readDefinitions reads documents, and adds the apps of a Compose file, which can be nil.
+// readDefinitions reads documents, and adds the services of a Compose file, which can be nil.
 func readDefinitions(sources []document.Source, variables variables, converted *composeProject) (definitions, error) {
 	r := reader{variables: variables}
 	for _, source := range sources {
@@ -90,7 +90,8 @@ func readDefinitions(sources []document.Source, variables variables, converted *
 		}
 	}
 	if converted != nil {
-		r.found.all, r.found.groups = append(r.found.all, converted.apps...), append(r.found.groups, converted.Group)
+		r.found.all, r.found.groups = append(r.found.all, converted.services...), append(r.found.groups, converted.Group)
+		r.found.jobs = r.found.jobs || len(converted.Jobs) > 0
 		r.found.secrets.Merge(converted.Variables)
 		r.found.provided = converted.SecretValues
 	}

@@ -43,7 +43,9 @@ func newSchemaCommand() *cobra.Command {
 		Long: `Print the JSON Schema for the files of troupe apply. Editors that support it complete and check fields. Save it, and begin each YAML file
 with the line
 
-  # yaml-language-server: $schema=troupe.json`,
+  # yaml-language-server: $schema=troupe.json
+
+In a Compose file, the schema describes the key x-troupe of each service.`,
 		Example: "  troupe schema > troupe.json",
 		Args:    cli.NoArguments,
 	}

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
@@ -54,15 +55,28 @@ Settings without an equivalent are errors that name the line. --skip leaves them
 
 // groupFile returns the document of a project's group.
 func groupFile(project *compose.Project) ([]byte, error) {
-	apps := &yaml.Node{Kind: yaml.SequenceNode}
+	var apps, jobs []object
 	for _, app := range project.Apps {
-		app.Fields["id"] = filepath.Base(app.ID)
-		node, err := definitionNode(app.Fields)
-		if err != nil {
-			return nil, err
-		}
-		apps.Content = append(apps.Content, node)
+		apps, app.Fields["id"] = append(apps, app.Fields), filepath.Base(app.ID)
+	}
+	for _, job := range project.Jobs { // The document of the group adds this variable.
+		jobs, job.Fields["environmentVariables"] = append(jobs, job.Fields), slices.DeleteFunc(listAt(job.Fields, "environmentVariables"),
+			func(variable any) bool { return field(variable, "name") == groupVariable })
 	}
 	text := func(value string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Value: value} }
-	return cli.YAML(&yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{text("id"), text(project.Group), text("apps"), apps}})
+	file := &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{text("id"), text(project.Group)}}
+	for i, definitions := range [][]object{apps, jobs} {
+		list := &yaml.Node{Kind: yaml.SequenceNode}
+		for _, fields := range definitions {
+			node, err := definitionNode(fields)
+			if err != nil {
+				return nil, err
+			}
+			list.Content = append(list.Content, node)
+		}
+		if i == 0 || definitions != nil {
+			file.Content = append(file.Content, text([]string{"apps", "jobs"}[i]), list)
+		}
+	}
+	return cli.YAML(file)
 }

@@ -405,6 +405,10 @@ func (p planner) planJobs(ctx context.Context, scheduled []definition) ([]change
 		if one.Next != 0 && c.isOne() {
 			c.Note = "runs next at " + time.UnixMilli(one.Next).Format(time.DateTime)
 		}
+		image, _ := field(one.After, "container", "image").(string)
+		if network, _ := field(one.After, "container", "network").(string); c.isOne() && jobs.WithholdsImage(jobs.GroupOf(one.After), image, network) {
+			c.Note = strings.TrimPrefix(c.Note+"; uses the network of its host, so the deployers of its group can't push its image; the network troupe avoids that", "; ")
+		}
 		if former := c.formerGroup(); former != "" {
 			c.Note = "takes it from the group " + former + ", which requires --force"
 		}

@@ -41,7 +41,11 @@ func serviceOfJob(c change, services []change) *change {
 		return nil
 	}
 	for _, service := range services {
-		if haveCommon(keys, service.definition.imageKeys()) || haveCommon(c.definition.buildContexts, service.definition.buildContexts) {
+		ofService := service.definition.imageKeys()
+		for _, image := range service.images { // The job of a Compose project names the digest of the service's tag.
+			ofService = append(ofService, image[strings.Index(image, "@")+1:])
+		}
+		if haveCommon(keys, ofService) || haveCommon(c.definition.buildContexts, service.definition.buildContexts) {
 			return &service
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -45,8 +46,8 @@ func (p planner) unlistedServices(found definitions, existing apps.Existing, pru
 		if !found.covers(service.ID) || listed[[2]string{kind, service.ID}] || kind == app && p.project.isInactive(service.ID) {
 			continue
 		}
-		c := unlistedChange(kind, service.ID, prune)
-		if c.version = comparedVersion(service); kind == app && !prune {
+		c := unlistedChange(kind, service.ID, prune || kind == app && p.project.hasJob(service.ID))
+		if c.version = comparedVersion(service); kind == app && c.Action == keep {
 			c.Note += p.project.describeSharedNames(c.ID)
 		}
 		changes = append(changes, c)
@@ -63,17 +64,24 @@ func (p planner) completeUnlisted(ctx context.Context, found definitions, change
 		return nil, err
 	}
 	for i, c := range changes {
+		if c.Kind == app && p.project.hasJob(c.ID) {
+			changes[i].Note = strings.TrimSuffix("becomes the job "+compose.JobName(c.ID)+"; "+c.Note, "; ")
+		}
 		if len(c.Volumes) > 0 {
-			changes[i].Note = strings.TrimSuffix(describeDeletion(c.Volumes)+"; "+c.Note, "; ")
+			changes[i].Note = strings.TrimSuffix(describeDeletion(c.Volumes)+"; "+changes[i].Note, "; ")
 		}
 	}
-	names, err := p.chronos.With(ctx, groupVariable, found.covers)
+	stored, err := p.chronos.Variables(ctx)
 	if err != nil && found.jobs { // Otherwise there may be no Chronos.
 		return nil, err
 	}
 	listed := found.names()
-	for _, name := range distinct(names) {
-		if !listed[[2]string{job, name}] {
+	for name, variables := range stored {
+		switch service := variables[compose.ServiceVariable]; {
+		case !found.covers(variables[groupVariable]), listed[[2]string{job, name}], p.project.isInactive(service):
+		case p.project.hasApp(service) && name == compose.JobName(service):
+			changes = append(changes, change{Kind: job, ID: name, Action: remove, Note: "becomes the app " + service})
+		default:
 			changes = append(changes, unlistedChange(job, name, prune))
 		}
 	}

@@ -50,11 +50,13 @@ func (p *Project) Adapt(ctx context.Context, cluster Cluster, agents Agents, pen
 	if err := p.keepImageVolumes(ctx, cluster, images); err != nil {
 		return err
 	}
+	p.pinJobs(ctx, cluster, images)
 	if err := p.placeAnchors(ctx, cluster); err != nil {
 		return err
 	}
 	joining := slices.DeleteFunc(slices.Clone(p.Apps), func(one App) bool { return !joinsNetwork(one.Fields) })
-	if len(joining) == 0 {
+	jobs, services := p.joiningJobs(), len(p.Apps)+len(p.Jobs)
+	if len(joining)+len(jobs) == 0 {
 		return nil
 	}
 	reason := errors.New("the other apps of its stack don't use the network " + routing.Name)
@@ -62,11 +64,15 @@ func (p *Project) Adapt(ctx context.Context, cluster Cluster, agents Agents, pen
 		if reason = cluster.MissingNetwork(ctx); reason == nil {
 			return nil
 		}
-		if len(p.Apps) > 1 && p.options.ByFlag { // Earlier releases have applied such files.
+		if services > 1 && p.options.ByFlag { // Earlier releases have applied such files.
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the services of %s can't reach each other by name, because %v", p.Group, reason))
-		} else if len(p.Apps) > 1 {
+		} else if services > 1 {
 			return Refusal{fmt.Errorf("the services of %s must reach each other by name, but %w. For a local cluster, run `sudo troupe local --all`", p.Group, reason)}
 		}
+	}
+	for _, one := range jobs {
+		moveJobToBridge(one.Fields)
+		p.note(one.place(), "the job %s uses the bridge, where it can't reach apps by name: %v", JobName(one.ID), reason)
 	}
 	for _, one := range joining {
 		useBridge(one.Fields)

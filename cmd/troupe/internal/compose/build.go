@@ -23,12 +23,13 @@ func (p *Project) builds(service types.ServiceConfig) bool {
 // formerBuild returns the image that an earlier command has built for the key `image` of a service; empty if there is none.
 // As with Compose, the service keeps it, also after it was deleted or renamed.
 func (p *Project) formerBuild(service types.ServiceConfig) string {
-	stored := p.existing.Apps[p.idOf(service.Name)]
+	stored := p.stored(service.Name)
 	if stored == nil {
 		return p.existing.Builds[strings.TrimSuffix(service.Image, ":latest")]
 	}
-	image, _ := field(stored, "container", "docker", "image").(string)
-	if field(stored, "labels", marathon.BuiltImageLabel) != service.Image || !images.IsPushed(image) {
+	image, _ := cmp.Or(field(stored, "container", "docker", "image"), field(stored, "container", "image")).(string)
+	label, _ := field(stored, "labels", marathon.BuiltImageLabel).(string)
+	if name := cmp.Or(label, variableOf(stored, marathon.BuiltImageLabel)); name == "" || name != service.Image || !images.IsPushed(image) {
 		return ""
 	}
 	return image

@@ -13,6 +13,8 @@ import (
 type Existing struct {
 	// Apps contains the definitions in their JSON form, by ID.
 	Apps map[string]map[string]any
+	// Jobs contains the definitions of jobs, by name.
+	Jobs map[string]map[string]any
 	// AppliedInstances contains their numbers of instances in the file that was applied last.
 	AppliedInstances map[string]int
 	// ConfiguredAt contains the versions of their last changes other than scaling.

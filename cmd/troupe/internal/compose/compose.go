@@ -1,4 +1,4 @@
-// Package compose translates the files of a Compose project to apps. It changes nothing in a cluster, and prints nothing: the caller
+// Package compose translates the files of a Compose project to apps and jobs. It changes nothing in a cluster, and prints nothing: the caller
 // passes in what the cluster has, and applies the result.
 //
 //	documents, err := compose.ReadFiles([]string{"compose.yaml"}, os.Stdin)
@@ -19,7 +19,7 @@
 // The steps and their files:
 //
 //	Load         files.go finds the files, and load.go runs Compose's loader
-//	Translate    keys.go refuses keys, volumenames.go chooses volumes, and service.go converts each service
+//	Translate    keys.go refuses keys, volumenames.go chooses volumes, and service.go and jobs.go convert each service
 //	Adapt        adapt.go
 //	PlanVolumes  newvolumes.go and folders.go
 package compose
@@ -67,7 +67,9 @@ type Project struct {
 	// Group is the absolute ID of the group of the apps.
 	Group string
 	Apps  []App
-	// Inactive contains the IDs of the services whose profiles are not active. Their apps must stay as they are.
+	// Jobs are the services with a schedule. Their fields are definitions for Chronos.
+	Jobs []App
+	// Inactive contains the IDs of the services whose profiles are not active. Their apps and jobs must stay as they are.
 	Inactive []string
 	// SecretValues are the secrets to store, by name. UnreadableSecrets matters only to a caller that stores them.
 	SecretValues      map[string][]byte

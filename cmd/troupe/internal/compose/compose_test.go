@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -122,7 +123,7 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 		readJSON("former.json", &before)
 		keepFormer(p.Apps[0].Fields, before)
 	}
-	for _, one := range p.Apps {
+	for _, one := range slices.Concat(p.Apps, p.Jobs) {
 		container, _ := one.Fields["container"].(object)
 		if _, err := one.Source.InlineFiles(container, false); err != nil {
 			return out.String(), err
@@ -220,6 +221,26 @@ func TestEveryComposeKeyIsClassified(t *testing.T) {
 		if !strings.Contains(ineffective, "`"+parts[len(parts)-1]+"`") {
 			t.Errorf("docs/reference/compose.md doesn't say that %s has no effect", entry)
 		}
+	}
+}
+
+// Editors offer the fields that the translation accepts.
+func TestSchemaOfExtension(t *testing.T) {
+	var found struct {
+		Definitions map[string]struct {
+			Then, Else struct{ Properties map[string]any }
+		}
+	}
+	content, err := os.ReadFile("../../apply/schema.json")
+	if err := errors.Join(err, json.Unmarshal(content, &found)); err != nil {
+		t.Fatal(err)
+	}
+	extension := found.Definitions["x-troupe"]
+	if got, want := sortedKeys(extension.Then.Properties), distinct(append([]string{"env", "secrets"}, jobFields...)); !slices.Equal(got, want) {
+		t.Errorf("the schema gives a job the fields %q, want %q", got, want)
+	}
+	if missing := without([]string{"domain", "release", "canaries", "members", "schedule", "autoscale"}, sortedKeys(extension.Else.Properties)); len(missing) > 0 {
+		t.Errorf("the schema lacks %q", missing)
 	}
 }
 

@@ -46,7 +46,7 @@ func (s *composeService) useFolder(volume, root string, at types.ServiceVolumeCo
 
 // hasConfigurationAt reports whether a service's app in the cluster has configuration files at a path or below it.
 func (p *Project) hasConfigurationAt(service, target string) bool {
-	return slices.ContainsFunc(listAt(p.existing.Apps[p.idOf(service)], "container", "volumes"), func(mount any) bool {
+	return slices.ContainsFunc(listAt(p.stored(service), "container", "volumes"), func(mount any) bool {
 		return field(mount, "content") != nil && strings.HasPrefix(fmt.Sprint(field(mount, "containerPath"))+"/", target+"/")
 	})
 }

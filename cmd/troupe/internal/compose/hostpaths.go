@@ -250,10 +250,10 @@ func (p *Project) exchangesAnchor(id string, fields object, volume string) bool 
 	return len(next) > 0 && !slices.Contains(next, volume) && slices.Contains(anchorsOf(id, p.existing.Apps[id]), volume)
 }
 
-// pinnedHost returns the host that deploy.placement has named for a stored app; empty if there is none.
+// pinnedHost returns the host that deploy.placement has named for an app or a job; empty if there is none.
 func pinnedHost(stored map[string]any) string {
 	for _, constraint := range listAt(stored, "constraints") {
-		if parts, _ := constraint.([]any); len(parts) == 3 && parts[0] == swarmFields["node.hostname"] && parts[1] == "LIKE" {
+		if parts, _ := constraint.([]any); len(parts) == 3 && (parts[0] == "@hostname" || parts[0] == "hostname") && parts[1] == "LIKE" {
 			if host := strings.ReplaceAll(fmt.Sprint(parts[2]), `\`, ""); regexp.QuoteMeta(host) == parts[2] {
 				return host
 			}

@@ -70,7 +70,7 @@ var refusedKeys = map[string]string{
 	"~volumes_from":               "name the volumes in both services",
 	"~post_start.** ~pre_stop.**": "run the command in the entrypoint",
 	"~pre_start.**":               "use a service that this one depends on, with the condition service_completed_successfully",
-	"jobs.**":                     "use `troupe job add`",
+	"jobs.**":                     "use a service with x-troupe: {schedule: …}",
 	"configs.*.external.**":       "use file or content",
 	"secrets.*.driver secrets.*.driver_opts.** secrets.*.template_driver configs.*.template_driver": "",
 }

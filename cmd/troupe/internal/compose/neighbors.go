@@ -75,9 +75,9 @@ func isGlobal(service types.ServiceConfig) bool {
 	return service.Deploy != nil && service.Deploy.Mode == "global"
 }
 
-// isSingle reports whether a service has at most one instance, and is not a release step.
+// isSingle reports whether a service has at most one instance, and is neither a release step nor a job.
 func (p *Project) isSingle(service types.ServiceConfig) bool {
-	return service.GetScale() <= 1 && !isGlobal(service) && !p.isAwaited(service.Name)
+	return service.GetScale() <= 1 && !isGlobal(service) && !p.isAwaited(service.Name) && !isScheduled(service)
 }
 
 // stayWithNeighbors keeps a service on the host of those that it shares a network or a subnet with.

@@ -29,12 +29,14 @@ type NewVolume struct {
 	Folder string
 	// Without a folder, the volume stays empty, and keeps the users of HostPath on the agent AgentID, which runs on Host.
 	HostPath, AgentID, Host string
+	// ForJob means that it has neither a folder nor a path. See HostOf for its host.
+	ForJob bool
 }
 
 // PlanVolumes returns the volumes to create. It warns of folders whose changes don't reach their existing volumes, and changes the
 // release steps that must run because a volume was filled again.
 func (p *Project) PlanVolumes(ctx context.Context, cluster Cluster) (planned []NewVolume, err error) {
-	if len(p.folderUses)+len(p.external)+len(p.anchors) == 0 {
+	if len(p.folderUses)+len(p.external)+len(p.anchors)+len(p.Jobs) == 0 {
 		return nil, nil
 	}
 	existing, err := cluster.Volumes(ctx)
@@ -75,7 +77,8 @@ func (p *Project) PlanVolumes(ctx context.Context, cluster Cluster) (planned []N
 		}
 		planned, p.filled = append(planned, filled), append(p.filled, name)
 	}
-	return planned, err
+	planned, refused := p.planJobVolumes(planned, existing)
+	return planned, errors.Join(err, refused)
 }
 
 // formerVolume returns the unused volume that a new one may have been before its project was renamed; empty if there is none.
@@ -116,7 +119,7 @@ func checkReadable(root string) error {
 	})
 }
 
-// HostOf returns the name of the host, or the ID of the agent, on which a new volume is filled from its folder; empty if any will do.
+// HostOf returns the name of the host, or the ID of the agent, for a new volume with a folder or a job; empty if any will do.
 // The choice depends on the volumes that were filled before, so existing must contain them.
 func (p *Project) HostOf(ctx context.Context, cluster Cluster, volume string, existing []Volume) (string, error) {
 	usual := p.gpuAgent
@@ -129,13 +132,18 @@ func (p *Project) HostOf(ctx context.Context, cluster Cluster, volume string, ex
 	return cmp.Or(needed, usual), err
 }
 
-// hostOfUsers returns the host that the services of a new volume need: that of their other volumes, or else the one on which
-// clients reach their published ports. It is empty if any host will do.
+// hostOfUsers returns the host that the services of a new volume need: that of their other volumes, the one that their placement
+// names, or the one on which clients reach their published ports. It is empty if any host will do.
 func (p *Project) hostOfUsers(ctx context.Context, cluster Cluster, name string, existing []Volume) (string, error) {
 	users, names := p.companions(name)
 	if other := lastUsed(slices.DeleteFunc(slices.Clone(existing), func(v Volume) bool { return !v.Current || v.Host == "" }),
 		func(other string) bool { return slices.Contains(names, other) }); other != nil {
 		return other.Host, nil
+	}
+	for _, one := range users {
+		if host := pinnedHost(one.Fields); host != "" {
+			return host, nil
+		}
 	}
 	for _, one := range users {
 		if p.gpuAgent != "" || !isPublished(one.Fields) || !isPublished(p.existing.Apps[one.ID]) {
@@ -156,16 +164,11 @@ func (p *Project) hostOfUsers(ctx context.Context, cluster Cluster, name string,
 func (p *Project) companions(volume string) (users []App, names []string) {
 	names = []string{volume}
 	for i := 0; i < len(names); i++ {
-		for _, one := range p.Apps {
+		for _, one := range slices.Concat(p.Apps, p.Jobs) {
 			if document.MountPath(one.ID, one.Fields, names[i]) == "" || slices.ContainsFunc(users, func(user App) bool { return user.ID == one.ID }) {
 				continue
 			}
-			users = append(users, one)
-			for _, mount := range listAt(one.Fields, "container", "volumes") {
-				if name, _ := field(mount, "persistent", "name").(string); name != "" {
-					names = append(names, appid.Volume(one.ID, name))
-				}
-			}
+			users, names = append(users, one), append(names, one.namedVolumes()...)
 		}
 	}
 	return users, names

@@ -44,7 +44,7 @@ func (p *Project) convert(config types.ServiceConfig) {
 	case ValidName(s.Name) == "":
 		s.invalid("", "expected a name with letters or digits")
 		return
-	case slices.ContainsFunc(p.Apps, func(other App) bool { return other.ID == id }):
+	case slices.ContainsFunc(slices.Concat(p.Apps, p.Jobs), func(other App) bool { return other.ID == id }):
 		s.invalid("", "another service also becomes the app %s; rename one", id)
 		return
 	case !hasImage(config):
@@ -56,6 +56,11 @@ func (p *Project) convert(config types.ServiceConfig) {
 	}
 	s.container = object{"docker": s.docker}
 	s.app = object{"id": id, "container": s.container}
+	s.checkJobDependents()
+	if isScheduled(config) {
+		p.Jobs = append(p.Jobs, s.result(s.job()))
+		return
+	}
 	for _, step := range []func(){
 		s.setProgram, s.setEnvironment, s.labelEntrypoint, s.setBuild, s.setPullPolicy, s.setParameters, s.setResources, s.setGPUs,
 		s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts, s.setVolumes, s.stayWithNeighbors, s.stayWithHostPaths, s.setFiles,
@@ -63,9 +68,13 @@ func (p *Project) convert(config types.ServiceConfig) {
 	} {
 		step()
 	}
-	from, node := p.locate("services." + s.Name)
-	from.Folder = p.folder
-	p.Apps = append(p.Apps, App{ID: id, Fields: s.app, Source: from, Node: node, BuildEnvironment: s.buildEnvironment, BuildNames: s.buildNames, Unbuilt: s.unbuilt})
+	p.Apps = append(p.Apps, s.result(s.app))
+}
+
+func (s *composeService) result(fields object) App {
+	from, node := s.locate("services." + s.Name)
+	from.Folder = s.folder
+	return App{ID: s.idOf(s.Name), Fields: fields, Source: from, Node: node, BuildEnvironment: s.buildEnvironment, BuildNames: s.buildNames, Unbuilt: s.unbuilt}
 }
 
 // imageOf returns the image of a service. Marathon compares images by name, so all services get the same one of app and app:latest.
@@ -341,7 +350,7 @@ func (s *composeService) setHealthCheck() {
 func (s *composeService) setDependencies() {
 	var started []string
 	for _, name := range sortedKeys(s.DependsOn) {
-		if other, runs := s.model.Services[name]; runs && hasImage(other) {
+		if other, runs := s.model.Services[name]; runs && hasImage(other) && !isScheduled(other) {
 			s.dependOn(name)
 			if s.DependsOn[name].Condition == types.ServiceConditionStarted {
 				started = append(started, path.Base(s.idOf(name)))

@@ -303,7 +303,7 @@ func (s *composeService) mountProjectPath(key string, volume types.ServiceVolume
 
 // hasStoredFiles reports whether the service in the cluster has configuration files at or below a path, which no other mount has.
 func (s *composeService) hasStoredFiles(target string) bool {
-	return slices.ContainsFunc(listAt(s.existing.Apps[s.idOf(s.Name)], "container", "volumes"), func(volume any) bool {
+	return slices.ContainsFunc(listAt(s.stored(s.Name), "container", "volumes"), func(volume any) bool {
 		at, _ := field(volume, "containerPath").(string)
 		return field(volume, "content") != nil && strings.HasPrefix(at+"/", path.Clean(target)+"/") && !s.isCovered(at, target) &&
 			!slices.ContainsFunc(s.Configs, func(config types.ServiceConfigObjConfig) bool { return config.Target == at })

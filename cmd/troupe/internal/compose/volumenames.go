@@ -169,7 +169,7 @@ func (p *Project) isWritten(file string) (written bool) {
 			if volume.Type != types.VolumeTypeBind || volume.Source != file {
 				continue
 			}
-			isStored := slices.ContainsFunc(listAt(p.existing.Apps[p.idOf(name)], "container", "volumes"), func(stored any) bool {
+			isStored := slices.ContainsFunc(listAt(p.stored(name), "container", "volumes"), func(stored any) bool {
 				return field(stored, "containerPath") == path.Join("/", volume.Target) && field(stored, "content") != nil
 			})
 			if isStored && !volume.ReadOnly || service.GetScale() > 1 || isGlobal(service) {
@@ -198,7 +198,7 @@ func (p *Project) namesFor(source volumeSource) []string {
 // storedMount returns the named volume that the app of a service has at a path in the cluster, and the folder in it that
 // is mounted there. The name is empty if there is none.
 func (p *Project) storedMount(service, target string) (name, subpath string) {
-	for _, volume := range listAt(p.existing.Apps[p.idOf(service)], "container", "volumes") {
+	for _, volume := range listAt(p.stored(service), "container", "volumes") {
 		if field(volume, "containerPath") != path.Join("/", target) {
 			continue
 		}
@@ -282,12 +282,14 @@ func (p *Project) inactiveFolders() (folders []string) {
 	return folders
 }
 
-// isMounted reports whether an app in the cluster writes to a volume of the project's group.
+// isMounted reports whether an app or a job in the cluster writes to a volume of the project's group.
 func (p *Project) isMounted(name string) bool {
-	return slices.ContainsFunc(sortedKeys(p.existing.Apps), func(id string) bool {
-		_, writes := document.WrittenVolumes(id, p.existing.Apps[id])[appid.Under(p.Group, name)]
-		return writes
-	})
+	writes := func(id string, fields object) bool {
+		_, found := document.WrittenVolumes(id, fields)[appid.Under(p.Group, name)]
+		return found
+	}
+	return slices.ContainsFunc(sortedKeys(p.existing.Apps), func(id string) bool { return writes(id, p.existing.Apps[id]) }) ||
+		slices.ContainsFunc(sortedKeys(p.model.Services), func(service string) bool { return writes(p.idOf(service), p.stored(service)) })
 }
 
 // outermostVolume returns the folder whose volume contains a path of the project, so that services see each other's

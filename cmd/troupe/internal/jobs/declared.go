@@ -146,14 +146,15 @@ func All(ctx context.Context, c Chronos) (all []*pb.Job, err error) {
 	return all, err
 }
 
-// With returns the names of the jobs that have an environment variable with one of these values.
-func (c Chronos) With(ctx context.Context, variable string, has func(value string) bool) ([]string, error) {
+// Variables returns the environment variables of all jobs, by the names of both. As in a run, the first one of a name counts.
+func (c Chronos) Variables(ctx context.Context) (map[string]map[string]string, error) {
 	jobs, err := c.find(ctx, "")
-	var names []string
+	byJob := map[string]map[string]string{}
 	for _, status := range jobs {
-		if slices.ContainsFunc(status.Job.EnvironmentVariables, func(v *pb.Variable) bool { return v.Name == variable && has(v.Value) }) {
-			names = append(names, status.Job.Name)
+		byJob[status.Job.Name] = map[string]string{}
+		for _, variable := range slices.Backward(status.Job.EnvironmentVariables) {
+			byJob[status.Job.Name][variable.Name] = variable.Value
 		}
 	}
-	return names, err
+	return byJob, err
 }

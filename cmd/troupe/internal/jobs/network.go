@@ -36,10 +36,14 @@ func (p chronosAddress) confines(ctx context.Context, job map[string]any, group 
 	return err == nil && existing.Job.GetConfined()
 }
 
+// WithholdsImage reports whether the network of a job keeps the deployers of its group from pushing its image.
+func WithholdsImage(group, image, network string) bool {
+	return images.IsPushed(image) && group != "/" && (network == "" || network == "HOST")
+}
+
 // noteHostNetwork reports that a job keeps the deployers of its group from pushing its image.
 func noteHostNetwork(out io.Writer, job *pb.Job) {
-	container := job.GetContainer()
-	if network := container.GetNetwork(); images.IsPushed(container.GetImage()) && job.Group() != "/" && (network == "" || network == "HOST") {
+	if container := job.GetContainer(); WithholdsImage(job.Group(), container.GetImage(), container.GetNetwork()) {
 		fmt.Fprintf(out, "note: the job uses the network of its host, so the deployers of %s can no longer push its image; to avoid that, add --network=%s\n",
 			cli.Printable(job.Group()), routing.Name)
 	}

@@ -157,16 +157,22 @@ func newCreateCommand() *cobra.Command {
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		volume, err := c.CreateVolume(ctx, args[0], settings)
-		if err == nil {
-			volume, err = c.awaitVolume(ctx, volume, func(v marathonapi.Volume) bool { return v.State != "creating" })
-		}
+		volume, err := Create(ctx, c.Client, args[0], settings)
 		if err == nil {
 			_, err = fmt.Fprintln(command.OutOrStdout(), volume)
 		}
 		return cli.ForScripts(err)
 	}
 	return command
+}
+
+// Create creates an empty volume unless it exists, and waits until it has a host.
+func Create(ctx context.Context, marathon marathonapi.Client, name string, settings marathonapi.VolumeSettings) (marathonapi.Volume, error) {
+	volume, err := marathon.CreateVolume(ctx, name, settings)
+	if err != nil {
+		return volume, err
+	}
+	return client{Client: marathon}.awaitVolume(ctx, volume, func(v marathonapi.Volume) bool { return v.State != "creating" })
 }
 
 func newDeleteCommand() *cobra.Command {
