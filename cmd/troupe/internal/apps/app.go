@@ -235,10 +235,12 @@ func newAppCancelCommand() *cobra.Command {
 }
 
 func newAppDeleteCommand() *cobra.Command {
-	var yes *bool
+	var yes, purge *bool
 	command := newStackCommand("delete", "Delete an app and stop its instances", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
 		if isGroup {
-			return way.deleteGroup(command, id, *yes)
+			return way.deleteGroup(command, id, *purge, *yes)
+		} else if *purge {
+			return cli.UsageError{Err: errors.New("flag --purge requires --group")}
 		}
 		if !*yes {
 			if err := confirmDeletion(command.Context(), way.api, id); err != nil {
@@ -250,6 +252,8 @@ func newAppDeleteCommand() *cobra.Command {
 	})
 	yes = volumeflag.DefineYes(command)
 	command.Flag("group").Usage = "delete the group with this ID, and all its apps and pods"
+	purge = command.Flags().Bool("purge", false, "with --group, also delete its jobs, secrets, volumes and images; scripts need --yes")
+	command.Example = "  troupe app delete shop/web\n  troupe app delete --group shop-pr-7 --purge"
 	return command
 }
 

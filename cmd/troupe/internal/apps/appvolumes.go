@@ -154,6 +154,9 @@ func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any, 
 	planned, _, _ := Declared{rollouts: f, images: images}.Plan(ctx, []map[string]any{definition}, true)
 	var warnings []string
 	for _, change := range planned {
+		if command.Flags().Lookup("cpus") != nil {
+			f.warnOfDefaults(command, id, change)
+		}
 		for _, text := range change.warnings() {
 			warnings = append(warnings, cli.Printable("app "+id+" "+text))
 		}

@@ -19,10 +19,12 @@ import (
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+	"github.com/troupe-project/troupe/messages/service"
 )
 
-// deleteGroup deletes a group with its apps and pods, and lists what stays.
-func (p marathonAddress) deleteGroup(command *cobra.Command, id string, yes bool) error {
+// deleteGroup deletes a group with its apps and pods, and lists what stays. With purge, nothing stays.
+func (p marathonAddress) deleteGroup(command *cobra.Command, id string, purge, yes bool) error {
 	ctx, out := command.Context(), command.OutOrStdout()
 	if id = appid.Absolute(id); id == "/" {
 		return cli.UsageError{Err: errors.New("the group / contains all apps; delete its groups one by one")}
@@ -31,10 +33,13 @@ func (p marathonAddress) deleteGroup(command *cobra.Command, id string, yes bool
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(found.groups, func(group serviceGroup) bool { return group.ID == id }) {
+	exists := slices.ContainsFunc(found.groups, func(group serviceGroup) bool { return group.ID == id })
+	members := slices.DeleteFunc(found.all, func(one *Definition) bool { return !appid.Inside(one.ID, id) })
+	if purge {
+		return p.purgeGroup(command, id, members, exists, yes)
+	} else if !exists {
 		return cli.NotFound(fmt.Errorf("the group %s doesn't exist", id))
 	}
-	members := slices.DeleteFunc(found.all, func(one *Definition) bool { return !appid.Inside(one.ID, id) })
 	if !yes && terminal.IsAttended() {
 		var lost []string
 		for _, one := range members {
@@ -91,6 +96,7 @@ func printRemains(ctx context.Context, client marathonapi.Client, out io.Writer,
 // listedJob contains the fields of a job that relate it to a group.
 type listedJob struct {
 	Name                 string
+	Parents              []string
 	EnvironmentVariables []*chronos.Variable
 }
 
@@ -98,20 +104,30 @@ func (j listedJob) group() string {
 	return (&chronos.Job{EnvironmentVariables: j.EnvironmentVariables}).Group()
 }
 
-// jobsOf returns the jobs of the cluster's Chronos; none if it has no Chronos.
+// jobsOf returns the jobs of the cluster's Chronos; none if it has no Chronos, and an error if that is stopped.
 func jobsOf(ctx context.Context, cluster *cli.Cluster) (jobs []listedJob, err error) {
 	leader, _ := cluster.Leader(ctx)
 	if leader == nil {
 		return nil, nil
 	}
-	if found, err := leader.ServiceURLs(ctx, "chronos"); err != nil || len(found) == 0 {
-		return nil, nil
-	}
-	service := builtin.Chronos
-	service.Cluster, service.Credential = cluster, cli.CredentialIn("CHRONOS_CREDENTIAL")
-	answer, err := service.Send(ctx, "GET", "/v1/scheduler/jobs", nil)
+	answer, err := chronosOf(cluster).Send(ctx, "GET", "/v1/scheduler/jobs", nil)
 	if err == nil {
 		err = json.Unmarshal(answer, &jobs)
+		return jobs, err
+	} else if !cli.IsNotFound(err) {
+		return nil, err
 	}
-	return jobs, err
+	listed, err := leader.MasterCall(ctx, masterv1.Call_GET_FRAMEWORKS)
+	for _, framework := range listed.GetGetFrameworks().GetFrameworks() {
+		if service.ClaimedKind(framework.GetFrameworkInfo()) == service.Chronos {
+			return nil, errors.New("the cluster's Chronos is not running; see `troupe trouble`")
+		}
+	}
+	return nil, err
+}
+
+func chronosOf(cluster *cli.Cluster) cli.Service {
+	found := builtin.Chronos
+	found.Cluster, found.Credential = cluster, cli.CredentialIn("CHRONOS_CREDENTIAL")
+	return found
 }

@@ -74,15 +74,37 @@ func (d Declared) Obstacles(ctx context.Context, id string, s PlannedService, ag
 	if len(s.BalancerPorts) > 0 {
 		notes = append(notes, "can't use "+strings.Join(s.BalancerPorts, ", ")+", which a load balancer has; use a domain instead of a fixed port")
 	}
-	next := marathonapi.SpecOf(s.After)
-	if !s.Restart || s.Replaced == 0 || !keepsOldInstances(next) || next.Instances < s.Replaced {
-		return notes
-	}
-	app, _ := d.App(ctx, id) // Without its instances, the note is omitted.
-	if _, reason, fits := blockingInstance(app, marathonapi.SpecOf(s.Before), next, func(string) bool { return true }, agents()); reason != "" && !fits {
+	if reason, cpus := d.blockedUpdate(ctx, id, s, agents); reason != "" && cpus >= 0.01 {
+		notes = append(notes, fmt.Sprintf("will wait, because %s. %s; or reserve at most %.3g CPUs", reason, stopFirstAdvice, cpus))
+	} else if reason != "" {
 		notes = append(notes, "will wait, because "+reason+". "+stopFirstAdvice)
 	}
 	return notes
+}
+
+// blockedUpdate returns why a planned update will wait for the place of an old instance; empty if it won't. cpus is the largest
+// reservation with which the new instance would fit; negative if it lacks something else.
+func (f rollouts) blockedUpdate(ctx context.Context, id string, s PlannedService, listAgents func() preflight.Agents) (reason string, cpus float64) {
+	next := marathonapi.SpecOf(s.After)
+	if !s.Restart || s.Replaced == 0 || !keepsOldInstances(next) || next.Instances < s.Replaced {
+		return "", -1
+	}
+	app, _ := f.App(ctx, id) // Without its instances, no reason is found.
+	old, agents, isOld := marathonapi.SpecOf(s.Before), listAgents(), func(string) bool { return true }
+	_, reason, fits := blockingInstance(app, old, next, isOld, agents)
+	if reason == "" || fits {
+		return "", -1
+	}
+	next.CPUs = 0
+	if _, _, fits = blockingInstance(app, old, next, isOld, agents); !fits {
+		return reason, -1
+	}
+	for _, free := range agents.Free() {
+		if demandOf(next).Within(free) {
+			cpus = max(cpus, free.CPUs)
+		}
+	}
+	return reason, cpus
 }
 
 // explainBlockedUpdate names the old instance for whose place an update waits, and removes the advice to add resources.

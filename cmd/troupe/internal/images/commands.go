@@ -154,7 +154,7 @@ func newListCommand() *cobra.Command {
 			return err
 		}
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			all, err := list(ctx, leader)
+			all, err := List(ctx, leader)
 			shown := slices.DeleteFunc(append([]images.Image{}, all.Images...), func(one images.Image) bool {
 				return scope != "" && !strings.HasPrefix(one.Repository+"/", scope+"/")
 			})

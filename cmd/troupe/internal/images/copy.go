@@ -13,7 +13,7 @@ import (
 // CopyTo returns when a master has all pushed images, except those that are lost already. It requests each file there, because
 // a master fetches a missing one before it responds.
 func CopyTo(ctx context.Context, leader, master cli.Endpoint) error {
-	all, err := list(ctx, leader)
+	all, err := List(ctx, leader)
 	if err != nil {
 		return err
 	}

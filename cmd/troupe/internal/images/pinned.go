@@ -19,7 +19,7 @@ const pinnedTimeout = 3 * time.Second
 func notePinnedApps(ctx context.Context, leader cli.Endpoint, log io.Writer, pushed images.Name) {
 	ctx, cancel := context.WithTimeout(ctx, pinnedTimeout)
 	defer cancel()
-	all, err := list(ctx, leader)
+	all, err := List(ctx, leader)
 	if err != nil {
 		return // The push has succeeded.
 	}

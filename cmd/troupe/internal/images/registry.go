@@ -133,7 +133,8 @@ func call(ctx context.Context, leader cli.Endpoint, method, path string, body, r
 	return explain(err, path)
 }
 
-func list(ctx context.Context, leader cli.Endpoint) (all images.List, err error) {
+// List returns the images in the groups of the user.
+func List(ctx context.Context, leader cli.Endpoint) (all images.List, err error) {
 	err = call(ctx, leader, http.MethodGet, images.Path, nil, &all)
 	return all, err
 }

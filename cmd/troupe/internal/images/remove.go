@@ -44,7 +44,7 @@ func newDeleteCommand() *cobra.Command {
 }
 
 func taggedNames(ctx context.Context, leader cli.Endpoint) (names []string, err error) {
-	all, err := list(ctx, leader)
+	all, err := List(ctx, leader)
 	for _, one := range all.Images {
 		for _, tag := range one.Tags {
 			names = append(names, one.Repository+":"+tag)
@@ -66,7 +66,7 @@ func completeName(ctx context.Context, leader cli.Endpoint, typed string) (image
 		name.Digest = digest
 		return name, nil
 	}
-	all, err := list(ctx, leader)
+	all, err := List(ctx, leader)
 	if err != nil {
 		return name, err
 	}
@@ -144,4 +144,9 @@ func printRemoval(out io.Writer, removal images.Removal, dryRun bool) {
 	default:
 		fmt.Fprintln(out, freed, units.FormatSize(removal.Bytes), "on each master")
 	}
+}
+
+// DeleteUnused deletes the images in and below a repository that no current definition or task uses.
+func DeleteUnused(ctx context.Context, leader cli.Endpoint, repository string) error {
+	return call(ctx, leader, http.MethodPost, images.PrunePath, images.Prune{Below: repository, Keep: new(0)}, &images.Removal{})
 }

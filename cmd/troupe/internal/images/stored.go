@@ -27,7 +27,7 @@ const maxRelated = 8
 // related returns the images that probably share layers with a new one, the most likely first. They only save work, so errors
 // are ignored.
 func (r repository) related(ctx context.Context, tag string) []storedImage {
-	all, _ := list(ctx, r.leader)
+	all, _ := List(ctx, r.leader)
 	var own, others []images.Image
 	for i, one := range all.Images {
 		switch isNewest := i == 0 || all.Images[i-1].Repository != one.Repository; {

@@ -1,0 +1,288 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	stored "github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// This file deletes a group with all that belongs to it. The command keeps no state: it deletes what the cluster lists, users before
+// what they use, so a repetition continues. The servers refuse to delete what is in use. An item counts as deleted only when it is no
+// longer listed.
+
+const (
+	// releaseTime limits the wait for the tasks of deleted jobs to end, and for agents to delete volumes.
+	releaseTime   = 20 * time.Second
+	purgeInterval = 250 * time.Millisecond
+)
+
+// belonging is a job, a volume, a secret or a repository of a group.
+type belonging struct {
+	kind, name string
+	// detail continues its line in the list.
+	detail string
+	// outsiders are its users in other groups. It is kept if there are any.
+	outsiders []string
+	// remove begins its deletion.
+	remove func(context.Context) error
+}
+
+func (b belonging) title() string { return b.kind + " " + cli.Printable(b.name) }
+
+// purge lists the belongings of a group.
+type purge struct {
+	marathon marathonapi.Client
+	leader   cli.Endpoint
+	group    string
+	// jobs contains the names of the group's jobs, also after their deletion.
+	jobs map[string]bool
+}
+
+func (p purge) owns(group string) bool { return group == p.group || appid.Inside(group, p.group) }
+
+// purgeGroup deletes the apps and pods of a group, and then its belongings. The group can lack apps.
+func (p marathonAddress) purgeGroup(command *cobra.Command, id string, members []*Definition, exists, yes bool) error {
+	ctx, out := command.Context(), command.OutOrStdout()
+	if *p.quiet {
+		out = io.Discard
+	}
+	leader := preflight.Leader(ctx, p.Service)
+	if leader == nil {
+		return errors.New("flag --purge: found no leading master, which has the secrets and images; set --master or --context")
+	}
+	group := purge{marathon: p.api, leader: *leader, group: id, jobs: map[string]bool{}}
+	listed, err := group.list(ctx)
+	if err != nil {
+		return fmt.Errorf("nothing was deleted: %w", err)
+	} else if !exists && len(listed) == 0 {
+		return cli.NotFound(fmt.Errorf("the group %s doesn't exist, and has no jobs, volumes, secrets or images", cli.Printable(id)))
+	}
+	if !yes {
+		if err := group.confirm(ctx, command.ErrOrStderr(), members, listed); err != nil {
+			return err
+		}
+	}
+	if exists {
+		if err := p.change(ctx, http.MethodDelete, "/v2/groups"+id, nil); err != nil {
+			return err
+		}
+	}
+	for _, one := range members {
+		fmt.Fprintln(out, cli.Printable(one.ID)+": deleted")
+	}
+	return group.removeAll(ctx, out, listed)
+}
+
+// confirm lists what is deleted, and asks. Without a terminal, it refuses.
+func (p purge) confirm(ctx context.Context, out io.Writer, members []*Definition, listed []belonging) error {
+	lines := []string{"This permanently deletes the group " + cli.Printable(p.group) + ":"}
+	for _, one := range members {
+		volumes, err := ownVolumes(ctx, p.marathon, one.ID, one.Pod)
+		if err != nil {
+			return err
+		}
+		line := map[bool]string{false: "app ", true: "pod "}[one.Pod] + one.ID
+		if len(volumes) > 0 {
+			line += ", with the data in " + strings.Join(volumes, ", ")
+		}
+		lines = append(lines, "  "+cli.Printable(line))
+	}
+	var kept []string
+	for _, one := range listed {
+		if one.outsiders == nil {
+			lines = append(lines, "  "+one.title()+cli.Printable(one.detail))
+		} else {
+			kept = append(kept, "It keeps the "+one.title()+": "+one.inUse().Error()+".")
+		}
+	}
+	fmt.Fprintln(out, strings.Join(append(lines, kept...), "\n"))
+	if !terminal.IsAttended() {
+		return cli.UsageError{Err: errors.New("nothing was deleted; without a terminal, --purge needs --yes")}
+	}
+	return terminal.Confirm("Continue?")
+}
+
+func (b belonging) inUse() error {
+	return errors.New("other groups need it for " + cli.Printable(strings.Join(slices.Compact(slices.Sorted(slices.Values(b.outsiders))), ", ")))
+}
+
+// removeAll deletes the confirmed belongings, and returns an error if the group still has any.
+func (p purge) removeAll(ctx context.Context, out io.Writer, confirmed []belonging) error {
+	defer cli.ShowActivity(func() string { return "waiting for the deletion of jobs, volumes, secrets and images" })()
+	failures, pending := map[string]error{}, confirmed
+	for deadline := time.Now().Add(releaseTime); ; {
+		listed, err := p.list(ctx)
+		if err != nil {
+			return fmt.Errorf("%s is only partly deleted; run the command again: %w", cli.Printable(p.group), err)
+		}
+		pending = slices.DeleteFunc(pending, func(one belonging) bool {
+			if !one.isIn(listed) {
+				fmt.Fprintln(out, one.title()+": deleted")
+			}
+			return !one.isIn(listed)
+		})
+		open := slices.DeleteFunc(slices.Clone(listed), func(one belonging) bool {
+			return !one.isIn(pending) || one.outsiders != nil || rest.StatusOf(failures[one.title()]) == http.StatusForbidden
+		})
+		if len(open) == 0 || time.Now().After(deadline) {
+			return p.reportRemains(listed, pending, failures)
+		}
+		for _, one := range open {
+			failures[one.title()] = one.remove(ctx)
+		}
+		if !sleep.For(ctx, purgeInterval) {
+			return fmt.Errorf("%s is only partly deleted; run the command again: %w", cli.Printable(p.group), context.Cause(ctx))
+		}
+	}
+}
+
+func (b belonging) isIn(all []belonging) bool {
+	return slices.ContainsFunc(all, func(other belonging) bool { return other.title() == b.title() })
+}
+
+// reportRemains returns an error that names the remaining belongings; nil if there are none.
+func (p purge) reportRemains(remains, confirmed []belonging, failures map[string]error) error {
+	if len(remains) == 0 {
+		return nil
+	}
+	lines := []string{cli.Printable(p.group) + " is only partly deleted; run the command again when the reasons below are resolved"}
+	for _, one := range remains {
+		reason := cmp.Or(failures[one.title()], errors.New("a task still uses it"))
+		if one.outsiders != nil {
+			reason = one.inUse()
+		} else if !one.isIn(confirmed) {
+			reason = errors.New("it was created meanwhile")
+		}
+		lines = append(lines, one.title()+" stays: "+cli.Printable(reason.Error()))
+	}
+	return cli.Refused(errors.New(strings.Join(lines, "\n")))
+}
+
+// list returns the belongings in the order of their deletion.
+func (p purge) list(ctx context.Context) (all []belonging, err error) {
+	for _, kind := range []struct {
+		name string
+		list func(context.Context) ([]belonging, error)
+	}{{"jobs", p.listJobs}, {"volumes", p.listVolumes}, {"secrets", p.listSecrets}, {"images", p.listImages}} {
+		some, err := kind.list(ctx)
+		if err != nil && !cli.IsNotFound(err) { // Earlier versions lack some kinds.
+			return nil, fmt.Errorf("list the %s: %w", kind.name, err)
+		}
+		all = append(all, some...)
+	}
+	return all, nil
+}
+
+// listJobs keeps the parents of jobs in other groups, because Chronos would give their schedules to those jobs.
+func (p purge) listJobs(ctx context.Context) (found []belonging, err error) {
+	jobs, err := jobsOf(ctx, p.marathon.Cluster)
+	for _, job := range jobs {
+		if !p.owns(job.group()) {
+			continue
+		}
+		one := belonging{kind: "job", name: job.Name, remove: func(ctx context.Context) error {
+			_, err := chronosOf(p.marathon.Cluster).Send(ctx, http.MethodDelete, "/v1/scheduler/job/"+url.PathEscape(job.Name), nil)
+			return err
+		}}
+		for _, other := range jobs {
+			if !p.owns(other.group()) && slices.Contains(other.Parents, job.Name) {
+				one.outsiders = append(one.outsiders, other.Name)
+			}
+		}
+		found, p.jobs[job.Name] = append(found, one), true
+	}
+	return found, err
+}
+
+// listVolumes lists each generation. The earlier ones of a volume stay as long as its current one does.
+func (p purge) listVolumes(ctx context.Context) (found []belonging, err error) {
+	volumes, err := p.marathon.Volumes(ctx)
+	for _, volume := range volumes {
+		if !appid.Inside(volume.Name, p.group) {
+			continue
+		}
+		one := belonging{kind: "volume", name: volume.ID, detail: " on " + cmp.Or(volume.Host, "no host") + ", with its data"}
+		current := slices.IndexFunc(volumes, func(other marathonapi.Volume) bool { return other.Name == volume.Name && other.IsCurrent() })
+		if current >= 0 {
+			for _, id := range volumes[current].Apps {
+				if !appid.Inside(id, p.group) {
+					one.outsiders = append(one.outsiders, id)
+				}
+			}
+		}
+		one.remove = func(ctx context.Context) (err error) {
+			if current >= 0 && !volume.IsCurrent() && volumes[current].State != "deleting" {
+				return errors.New("it is an earlier generation of " + volume.Name + ", which stays")
+			}
+			deleting := volume
+			if volume.State != "deleting" {
+				deleting, err = p.marathon.DeleteVolume(ctx, volume.ID)
+			}
+			return cmp.Or(err, errors.New(cmp.Or(deleting.Problem, "its host hasn't deleted it yet")))
+		}
+		found = append(found, one)
+	}
+	return found, err
+}
+
+func (p purge) listSecrets(ctx context.Context) (found []belonging, err error) {
+	list := &local.SecretList{}
+	err = p.leader.Get(ctx, secretstore.Path, list)
+	for _, secret := range list.Secrets {
+		if at := secretstore.Path + "/" + secret.Name; appid.Inside(appid.Absolute(secret.Name), p.group) {
+			found = append(found, belonging{kind: "secret", name: secret.Name, remove: func(ctx context.Context) error {
+				return builtin.WithReasonOnly(p.leader.Exchange(ctx, http.MethodDelete, at, nil, nil), at)
+			}})
+		}
+	}
+	return found, err
+}
+
+// listImages lists the repositories. Their deletion also reaches those below them, and the earlier versions of all apps that name
+// their images, so these count for the users in other groups.
+func (p purge) listImages(ctx context.Context) (found []belonging, err error) {
+	all, err := images.List(ctx, p.leader)
+	repositories := map[string]bool{}
+	for _, image := range all.Images {
+		if p.owns(stored.Group(image.Repository)) {
+			repositories[image.Repository] = true
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(repositories)) {
+		one := belonging{kind: "repository", name: name, detail: ", with all its images"}
+		one.remove = func(ctx context.Context) error { return images.DeleteUnused(ctx, p.leader, name) }
+		for _, image := range all.Images {
+			for _, user := range image.Users {
+				isOwn := user.Kind == stored.Task || user.Kind == stored.Job && p.jobs[user.ID] || appid.Inside(user.ID, p.group)
+				if !isOwn && strings.HasPrefix(image.Repository+"/", name+"/") {
+					one.outsiders = append(one.outsiders, user.ID)
+				}
+			}
+		}
+		found = append(found, one)
+	}
+	return found, err
+}
