@@ -96,7 +96,7 @@ func (a *application) rehearse(kit string) {
 	a.installCluster(1, kit)
 	h := a.hosts[3]
 	a.t.Log(h.enter("restore", "sudo troupe restore --kit=recovery.kit --drill"))
-	h.MustRun(asUser(forProd(a.t, "restore", "troupe app restart shop/db")))
+	h.do(inProd(a.t, "restore", "troupe app restart shop/db"))
 	h.Await("troupe exec prod/db -- psql --username=postgres --tuples-only --command='SELECT count(*) > 0 FROM rows' | grep -w t")
 	if tasks := strings.Fields(h.MustRun("troupe tasks -o name")); len(tasks) != 1 {
 		a.t.Errorf("the drill runs the tasks %v, want only that of the database", tasks)
@@ -114,12 +114,12 @@ func (a *application) noteSnapshot() {
 func (a *application) restoreDatabase() {
 	h := a.hosts[1]
 	a.noteSnapshot()
-	id := savedSnapshot.FindStringSubmatch(h.MustRun(asUser(forProd(a.t, "backups", "troupe snapshot create shop/data"))))[1]
+	id := savedSnapshot.FindStringSubmatch(h.MustRun(asUser(inProd(a.t, "backups", "troupe snapshot create shop/data"))))[1]
 	h.await("backups", "troupe snapshot list", "^"+id+" +/prod/data .* requested")
-	h.MustRun(asUser(forProd(a.t, "backups", "troupe volume restore shop/data --snapshot=latest")))
+	h.do(inProd(a.t, "backups", "troupe volume restore shop/data --snapshot=latest"))
 	a.lostUntil = time.Now()
 	for _, command := range []string{"troupe volume restore shop/old --snapshot=1a2b3c4d", "troupe snapshot delete 1a2b3c4d"} {
-		h.MustRun(asUser(strings.Replace(forProd(a.t, "backups", command), "1a2b3c4d", id, 1)))
+		h.do(strings.Replace(inProd(a.t, "backups", command), "1a2b3c4d", id, 1))
 	}
 	h.MustRun("troupe volume delete prod/old --yes")
 }
@@ -156,10 +156,4 @@ func (a *application) restoreFrom(kit string) {
 	if output := first.MustRun("troupe snapshot create"); !strings.Contains(output, "of /prod/data") {
 		a.t.Errorf("the restored cluster saves %s", output)
 	}
-}
-
-// forProd returns a command of a page, with the group of this test instead of that of the guide.
-func forProd(t *testing.T, page, command string) string {
-	t.Helper()
-	return strings.ReplaceAll(shown(t, page, command), "shop/", "prod/")
 }
