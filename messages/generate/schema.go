@@ -154,7 +154,12 @@ func (w schemaWriter) defineCompose() {
 		"if": object{"required": []string{"schedule"}, "properties": object{"schedule": object{"type": "string"}}}, "then": extension(job), "else": extension(app),
 	}
 	service := object{"properties": object{"x-troupe": object{"$ref": "#/definitions/x-troupe"}}}
-	w.definitions["compose"] = object{"properties": object{"services": object{"additionalProperties": service}}}
+	disk := object{}
+	for _, name := range []string{"singleWriter", "size", "backup"} {
+		disk[name] = propertiesOf("PersistentVolume")[name]
+	}
+	volume := object{"properties": object{"x-troupe": extension(disk)}}
+	w.definitions["compose"] = object{"properties": object{"services": object{"additionalProperties": service}, "volumes": object{"additionalProperties": volume}}}
 }
 
 // schemaWriter collects the definitions of messages.

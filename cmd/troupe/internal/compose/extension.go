@@ -1,14 +1,19 @@
 package compose
 
 import (
+	"fmt"
 	"maps"
+	"slices"
 	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// This file converts x-troupe, which contains fields of the app and short forms for the most common ones.
+// This file converts x-troupe, which contains fields of the app and short forms for the most common ones. That of a volume contains
+// fields of its mounts.
 
 // setExtension sets the fields of the app that x-troupe contains, such as autoscale. null removes a field. Labels and
 // variables are added to those of the service.
@@ -88,4 +93,42 @@ func (s *composeService) setMembers() {
 				"or mount each of them read-only", s.relative(folder))
 		}
 	}
+}
+
+// setVolumeExtension adds the x-troupe of a volume of the file to the mounts of the named volume that it has become.
+func (s *composeService) setVolumeExtension(source, name string) {
+	given, isSet := s.model.Volumes[source].Extensions["x-troupe"]
+	if !isSet {
+		return
+	}
+	invalid := func(reason string) {
+		s.mistakes = append(s.mistakes, fmt.Errorf("%s: volume %s: %s", s.place("volumes."+source+".x-troupe"), source, reason))
+	}
+	fields, isObject := given.(object)
+	isUnknown := func(key string) bool { return key != "singleWriter" && key != "size" && key != "backup" }
+	mounts := slices.DeleteFunc(slices.Clone(listAt(s.container, "volumes")), func(mount any) bool { return field(mount, "persistent", "name") != name })
+	switch {
+	case !isObject || slices.ContainsFunc(sortedKeys(fields), isUnknown):
+		invalid("x-troupe: expected singleWriter, size or backup, such as {singleWriter: true}")
+	case len(mounts) == 0:
+		invalid("x-troupe can't be used with this driver or these driver_opts; remove it")
+	case !s.isMountedByApp(source):
+		invalid("x-troupe needs a service without a schedule that mounts the volume; remove it")
+	}
+	for _, mount := range mounts {
+		persistent := field(mount, "persistent").(object)
+		if maps.Copy(persistent, fields); field(mount, "mode") == "RO" {
+			delete(persistent, "singleWriter") // The writer declares it.
+		}
+	}
+}
+
+// isMountedByApp reports whether a service that isn't a job mounts a volume of the file. Jobs have no settings for volumes.
+func (p *Project) isMountedByApp(source string) bool {
+	for _, service := range p.model.Services {
+		if !isScheduled(service) && slices.ContainsFunc(service.Volumes, func(v types.ServiceVolumeConfig) bool { return v.Source == source }) {
+			return true
+		}
+	}
+	return false
 }

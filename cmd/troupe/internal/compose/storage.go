@@ -109,6 +109,7 @@ func (s *composeService) mountHostPath(key string, volume types.ServiceVolumeCon
 func (s *composeService) mountVolume(key string, volume types.ServiceVolumeConfig) {
 	config, options := s.model.Volumes[volume.Source], cmp.Or(volume.Volume, &types.ServiceVolumeVolume{})
 	name := s.volumeNames[volumeSource{volume: volume.Source}]
+	defer func() { s.setVolumeExtension(volume.Source, name) }()
 	switch driver := config.DriverOpts; {
 	case bool(config.External):
 		name = "/" + ValidName(cmp.Or(config.Name, volume.Source))
