@@ -123,7 +123,8 @@ func (a *application) followReadme(l laptop) {
 	l.must("printf '%s\\n' AWS_ACCESS_KEY_ID=shop AWS_SECRET_ACCESS_KEY=sesame > s3.env; echo .env > src/.dockerignore")
 	l.must("cat > src/compose.yaml <<'END'\n" + composeFile(readPage(a.t, startPage)) + "END")
 	for _, command := range firstCommands {
-		if output := l.inProject(command); strings.Contains(output, "warning") {
+		// On a busy machine, the cluster can have brief problems. followStart checks that none lasts.
+		if output := l.inProject(command); command != "troupe trouble" && strings.Contains(output, "warning") {
 			a.t.Errorf("%s prints a warning", command)
 		}
 	}
