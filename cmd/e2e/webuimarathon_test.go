@@ -134,9 +134,9 @@ func TestAppUsageAndRecentLogs(t *testing.T) {
 	})
 	b.fits("app-usage", os.Getenv("PICTURES"))
 
-	// Shortly after a failure, the app still counts as failing. Its logs show all tasks, because the instance was replaced.
+	// Marathon decides when a failure is over, whatever the browser's clock shows. The logs show all tasks, because the instance was replaced.
 	b.eval("globalThis.now = Date.now; Date.now = () => now() - 3600_000; 0")
-	eventually(t, "the failure is recent", func() error { return b.badge("failing", "bad") })
+	eventually(t, "the failure is over", func() error { return b.badge("running", "good") })
 	b.click("Logs")
 	b.eval("Date.now = now; 0")
 	b.awaitText("the start", "the end")
