@@ -55,7 +55,7 @@ func TestWebUISnapshots(t *testing.T) {
 		{"containerPath": "log", "persistent": {"name": "log"}}, {"containerPath": "archive", "persistent": {"name": "archive"}}]}}`)))
 	c.await(`(?s)("lastUsedAt": "2.*){4}`, "volume", "list", "-o", "json")
 	c.await("of /lab/tables ", "snapshot", "create", "lab/tables")
-	b.must("Page.reload", map[string]any{}, nil)
+	b.visit("#/volumes")
 	b.awaitText("/lab/tables", "Restore…")
 	b.pressIn("/lab/tables", "Restore…")
 	b.awaitText("Its apps also use /lab/archive, /lab/log", "with --alone")
