@@ -74,7 +74,7 @@ func TestCommandsInTheDocs(t *testing.T) {
 var packaged = map[string]string{
 	"batch":   imageArchives + services() + "echo sesame | troupe secret set lab/token; troupe image push lab/train:3 --from=/srv/images/shop.tar",
 	"compose": imageArchives + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
-	"ci":      shopProject + services("marathon", "chronos") + "troupe invite > /dev/null; " + awaitFrameworks,
+	"ci":      shopProject + services("marathon", "chronos") + firstInvitation,
 	"deploy": shopProject + services("marathon") + `sed -i /report:/d compose.yaml; troupe apply compose.yaml
 		echo MAIL_PASSWORD=first >> .env; echo second > password.txt`,
 	// The host can't reach any ACME server.
@@ -137,11 +137,14 @@ const shopProject = `mkdir -p /srv/image/bin; printf '#!/bin/sh\necho "$1: done"
 		'  report: {image: shop, command: shop report, x-troupe: {schedule: 30 2 * * *, scheduleTimeZone: Europe/Berlin}}' > compose.yaml
 	`
 
-// awaitFrameworks waits until Marathon and Chronos respond after a restart.
-const awaitFrameworks = "until troupe app list && troupe job list; do sleep 0.1; done"
+// firstInvitation enables TLS as `troupe host add` does, and waits for the restarted services.
+const firstInvitation = `./busybox ip address add 10.0.0.1/24 dev lo && troupe invite --advertise_ip=10.0.0.1 > /dev/null || exit
+	until troupe app list && troupe job list; do sleep 0.1; done`
 
-// storeLogin takes the place of the reader, who stores the output of `sudo troupe invite` in a variable of the pipeline.
-const storeLogin = `sudo() { command sudo "$@" > login && cat login; }; [ ! -e login ] || TROUPE_LOGIN=$(cat login)
+// storeLogin takes the place of the reader, who stores the output of `sudo troupe invite` in a variable of the pipeline. The pipeline
+// has its own contexts, which sudo doesn't see.
+const storeLogin = `export XDG_CONFIG_HOME=/root/pipeline
+	sudo() { command sudo "$@" > login && cat login; }; [ ! -e login ] || TROUPE_LOGIN=$(cat login)
 `
 
 // shipperImage follows imageArchives. Its program fails unless it can read its configuration and the output of an app, and save its position.
