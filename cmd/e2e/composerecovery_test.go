@@ -42,7 +42,7 @@ func startComposeProject(t *testing.T, masterFlags ...string) *composeProject {
 		})
 	})
 	p.push = func(name, variable string, volumes ...string) string {
-		config := v1.Config{Env: []string{"PATH=/bin", variable}, Volumes: map[string]struct{}{}}
+		config := v1.Config{Env: []string{"PATH=/bin", variable}, ExposedPorts: map[string]struct{}{"53/udp": {}, "8000/tcp": {}}, Volumes: map[string]struct{}{}}
 		for _, at := range volumes {
 			config.Volumes[at] = struct{}{}
 		}
@@ -54,7 +54,8 @@ func startComposeProject(t *testing.T, masterFlags ...string) *composeProject {
 	start(t, "agent", "--master="+master.address, "--work_dir="+filepath.Join(dir, "agent"), "--resources=cpus:4;mem:1024;disk:1024",
 		"--registration_backoff_factor=10ms", "--isolation=filesystem/linux,docker/runtime,namespaces/pid,network/cni,volume/secret", "--image_providers=docker")
 	master.awaitAgents(1)
-	marathon := startMarathon(t, master, "--pin_images", "--decline_offer_duration=100", "--mesos_authentication_principal=marathon")
+	marathon := startMarathon(t, master, "--pin_images", "--decline_offer_duration=100", "--mesos_authentication_principal=marathon",
+		"--acme_directory=https://127.0.0.1:1/directory")
 	p.volumeCluster = &volumeCluster{t: t, master: master, marathon: marathon}
 	return p
 }

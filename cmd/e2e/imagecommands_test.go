@@ -315,6 +315,18 @@ func TestBuildAndDeploy(t *testing.T) {
 	c.run(6, "", "apply compose.yaml", "To build the image troupe.internal/news/web:1 from its source code, add --build")
 	c.run(0, "", "app delete --force news/web")
 
+	// A job shares the build of its service, and a purge also deletes the images of earlier versions.
+	c.write("preview.yaml", `services:
+  web: {image: code, build: shop/src, network_mode: host}
+  report: {image: code, network_mode: host, command: cat /version, x-troupe: {schedule: "@yearly"}}
+  own: {image: own, build: shop/src, network_mode: host, x-troupe: {schedule: "@yearly"}}`)
+	c.run(0, "", "apply preview.yaml --group=pr-1 --build", "job pr-1_report: created", "job pr-1_own: created", "its group can't push its image")
+	c.run(0, "", "apply preview.yaml --group=pr-1", "nothing to change")
+	c.run(0, "", "job run pr-1_report")
+	c.await("job logs pr-1_report", "second")
+	c.run(0, "", "app delete --group pr-1 --purge --yes", "repository pr-1/web: deleted", "repository pr-1/pr-1-report_job: deleted")
+	c.run(0, "", "plan preview.yaml --group=pr-1", "the image code is pulled, not built")
+
 	// A base image is built first, and the release step follows a rollback.
 	c.write("compose.yaml", `name: wiki
 services:
