@@ -42,6 +42,8 @@ const (
 // belonging is a job, a volume, a secret or a repository of a group.
 type belonging struct {
 	kind, name string
+	// generation identifies a volume, whose name changes when its deletion begins.
+	generation string
 	// detail continues its line in the list.
 	detail string
 	// outsiders are its users in other groups. It is kept if there are any.
@@ -51,6 +53,8 @@ type belonging struct {
 }
 
 func (b belonging) title() string { return b.kind + " " + cli.Printable(b.name) }
+
+func (b belonging) key() string { return b.kind + " " + cmp.Or(b.generation, b.name) }
 
 // purge lists the belongings of a group.
 type purge struct {
@@ -145,13 +149,13 @@ func (p purge) removeAll(ctx context.Context, out io.Writer, confirmed []belongi
 			return !one.isIn(listed)
 		})
 		open := slices.DeleteFunc(slices.Clone(listed), func(one belonging) bool {
-			return !one.isIn(pending) || one.outsiders != nil || rest.StatusOf(failures[one.title()]) == http.StatusForbidden
+			return !one.isIn(pending) || one.outsiders != nil || rest.StatusOf(failures[one.key()]) == http.StatusForbidden
 		})
 		if len(open) == 0 || time.Now().After(deadline) {
 			return p.reportRemains(listed, pending, failures)
 		}
 		for _, one := range open {
-			failures[one.title()] = one.remove(ctx)
+			failures[one.key()] = one.remove(ctx)
 		}
 		if !sleep.For(ctx, purgeInterval) {
 			return fmt.Errorf("%s is only partly deleted; run the command again: %w", cli.Printable(p.group), context.Cause(ctx))
@@ -160,7 +164,7 @@ func (p purge) removeAll(ctx context.Context, out io.Writer, confirmed []belongi
 }
 
 func (b belonging) isIn(all []belonging) bool {
-	return slices.ContainsFunc(all, func(other belonging) bool { return other.title() == b.title() })
+	return slices.ContainsFunc(all, func(other belonging) bool { return other.key() == b.key() })
 }
 
 // reportRemains returns an error that names the remaining belongings; nil if there are none.
@@ -170,7 +174,7 @@ func (p purge) reportRemains(remains, confirmed []belonging, failures map[string
 	}
 	lines := []string{cli.Printable(p.group) + " is only partly deleted; run the command again when the reasons below are resolved"}
 	for _, one := range remains {
-		reason := cmp.Or(failures[one.title()], errors.New("a task still uses it"))
+		reason := cmp.Or(failures[one.key()], errors.New("a task still uses it"))
 		if one.outsiders != nil {
 			reason = one.inUse()
 		} else if !one.isIn(confirmed) {
@@ -225,6 +229,7 @@ func (p purge) listVolumes(ctx context.Context) (found []belonging, err error) {
 			continue
 		}
 		one := belonging{kind: "volume", name: volume.ID, detail: " on " + cmp.Or(volume.Host, "no host") + ", with its data"}
+		one.generation = fmt.Sprint(volume.Name, "@", volume.Generation, " ", volume.AgentID)
 		current := slices.IndexFunc(volumes, func(other marathonapi.Volume) bool { return other.Name == volume.Name && other.IsCurrent() })
 		if current >= 0 {
 			for _, id := range volumes[current].Apps {
@@ -234,7 +239,7 @@ func (p purge) listVolumes(ctx context.Context) (found []belonging, err error) {
 			}
 		}
 		one.remove = func(ctx context.Context) (err error) {
-			if current >= 0 && !volume.IsCurrent() && volumes[current].State != "deleting" {
+			if current >= 0 && !volume.IsCurrent() {
 				return errors.New("it is an earlier generation of " + volume.Name + ", which stays")
 			}
 			deleting := volume
