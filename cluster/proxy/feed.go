@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"context"
-	"encoding/base64"
 	"maps"
 	"net/http"
 	"net/url"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
@@ -52,6 +50,7 @@ type Feed struct {
 	fetchFails    atomic.Bool                        // The last attempt to fetch certificates has failed.
 	passwordsFail atomic.Bool                        // The last attempt to fetch passwords has failed.
 	interrupt     atomic.Pointer[context.CancelFunc] // of the current request
+	served        served
 }
 
 // snapshot contains all routes. It doesn't change.
@@ -185,8 +184,7 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 		query.Set("transient", "true")
 	}
 	for _, counts := range report.Traffic[:min(len(report.Traffic), maxReported)] {
-		content, _ := proto.Marshal(counts) // Its texts come from a valid message.
-		query.Add("traffic", base64.RawURLEncoding.EncodeToString(content))
+		query.Add("traffic", encodeCounts(counts))
 	}
 	if report.Balancer.GetHaproxy() {
 		query.Set("haproxy", "true")
@@ -195,6 +193,7 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 		query.Set("http_port", strconv.Itoa(ports[0]))
 		query.Set("https_port", strconv.Itoa(ports[1]))
 	}
+	f.served.moveTo(query)
 	return query
 }
 

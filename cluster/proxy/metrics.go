@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/troupe-project/troupe/cluster/internal/traffic"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -26,6 +27,7 @@ type appMetrics struct {
 	requests        [5]prometheus.Counter // by the first digit of the status
 	errors, retries prometheus.Counter
 	latency         prometheus.Observer
+	served          traffic.Counter
 	route           *pb.Route
 	versions        map[string]*versionMetrics
 }
@@ -94,4 +96,5 @@ func (m *metrics) keep(routes map[string]*pb.Route) {
 func (a *appMetrics) count(status int, latency time.Duration) {
 	a.requests[min(max(status/100, 1), len(a.requests))-1].Inc()
 	a.latency.Observe(latency.Seconds())
+	a.served.Count(status, latency)
 }

@@ -70,6 +70,7 @@ func (s *Server) Run(ctx context.Context) error {
 	known := s.Feed.Start(following, &background, p, s.OnDemand)
 	background.Go(func() { s.Feed.keepPasswords(following, s.Feed.routesChanged) })
 	background.Go(func() { p.closeSilent(following) })
+	background.Go(func() { p.countServed(following, &s.Feed.served) })
 	open := make(chan struct{})
 	if s.Stats != nil {
 		stats := &http.Server{Handler: statsHandler(p, open), ReadHeaderTimeout: headerTimeout, WriteTimeout: stallTimeout, IdleTimeout: idleTimeout}

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"math"
 	"net/http"
 	"sync"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/internal/traffic"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -24,9 +24,6 @@ type versionMetrics struct {
 	trial  *pb.TrafficCounts
 	outage outage
 }
-
-// latencyBuckets is the length of TrafficCounts.latencies, whose last element then begins at 46 seconds.
-const latencyBuckets = 64
 
 // count accepts nil, which stands for the instances of an earlier Marathon.
 func (v *versionMetrics) count(status int, latency time.Duration) {
@@ -46,7 +43,7 @@ func (v *versionMetrics) count(status int, latency time.Duration) {
 	if failed {
 		v.trial.Errors++
 	}
-	v.trial.Latencies[min(int(math.Ceil(4*math.Log2(max(latency.Seconds()*1000, 1)))), latencyBuckets-1)]++
+	v.trial.Latencies[traffic.Bucket(latency)]++
 }
 
 // useVersions makes the metrics of an app agree with the versions in its route.
@@ -76,7 +73,7 @@ func (m *metrics) useVersions(id string, route *pb.Route) {
 		if route.Canary == "" {
 			v.trial = nil
 		} else if route.Canary != v.trial.GetCanary() {
-			v.trial = &pb.TrafficCounts{AppId: id, Canary: route.Canary, Version: version, Latencies: make([]uint64, latencyBuckets)}
+			v.trial = &pb.TrafficCounts{AppId: id, Canary: route.Canary, Version: version, Latencies: make([]uint64, traffic.Buckets)}
 		}
 		v.mu.Unlock()
 	}
@@ -84,16 +81,16 @@ func (m *metrics) useVersions(id string, route *pb.Route) {
 
 // traffic returns the counts of the apps with a canary, and the versions with an outage. The versions of an app are next to each other.
 // recovered contains the failing apps with a version that works.
-func (m *metrics) traffic(now time.Time) (traffic []*pb.TrafficCounts, recovered []string) {
+func (m *metrics) traffic(now time.Time) (counts []*pb.TrafficCounts, recovered []string) {
 	for _, app := range m.apps {
 		works := false
 		for _, v := range app.versions {
 			v.mu.Lock()
 			if v.trial != nil {
-				traffic = append(traffic, proto.CloneOf(v.trial))
+				counts = append(counts, proto.CloneOf(v.trial))
 			}
 			if v.outage.expire(now); v.outage.isConfirmed() {
-				traffic = append(traffic, &pb.TrafficCounts{AppId: app.id, Version: v.name})
+				counts = append(counts, &pb.TrafficCounts{AppId: app.id, Version: v.name})
 			}
 			works = works || !v.outage.lasts()
 			v.mu.Unlock()
@@ -102,5 +99,5 @@ func (m *metrics) traffic(now time.Time) (traffic []*pb.TrafficCounts, recovered
 			recovered = append(recovered, app.id)
 		}
 	}
-	return traffic, recovered
+	return counts, recovered
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/internal/traffic"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
@@ -115,6 +116,9 @@ func (g *Gateway) oneApp(w http.ResponseWriter, r *http.Request, id *string) {
 		if found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{Id: *id}); ok {
 			e := g.embedsOf(r)
 			e.tasks, e.lastFailure = true, true
+			if e.traffic { // It is too large for lists.
+				e.series = g.traffic.Of(g.config.Now(), found.Apps[0].App.GetId())
+			}
 			web.Value(w, http.StatusOK, object{"app": g.appText(found.Apps[0], e)})
 		}
 	}
@@ -266,9 +270,10 @@ func sendDefinitions(w http.ResponseWriter, found *pb.VersionsFound) {
 type embeds struct {
 	domains                                                            bool
 	tasks, counts, deployments, lastFailure, readiness, rollout, names bool
-	scaling, images, unusedVolumes                                     bool
-	statsAt                                                            time.Time // time for task statistics; zero: not requested
-	stateAt                                                            time.Time // the same for the state
+	scaling, images, unusedVolumes, traffic                            bool
+	series                                                             *traffic.Series // the result for traffic
+	statsAt                                                            time.Time       // time for task statistics; zero: not requested
+	stateAt                                                            time.Time       // the same for the state
 }
 
 func (e embeds) wantsTasks() bool { return e.tasks || !e.statsAt.IsZero() }
@@ -293,6 +298,8 @@ func (g *Gateway) embedsOf(r *http.Request) embeds {
 			e.images = true
 		case "scaling":
 			e.scaling = true
+		case "traffic":
+			e.traffic = true
 		case "unusedVolumes":
 			e.unusedVolumes = true
 		case "state":

@@ -110,6 +110,9 @@ func (g *Gateway) appendApp(text []byte, status *pb.AppStatus, e embeds) []byte 
 		text = strconv.AppendInt(append(text, `,"tasksStaged":`...), int64(status.Staged), 10)
 		text = strconv.AppendInt(append(text, `,"tasksUnhealthy":`...), int64(status.Unhealthy), 10)
 	}
+	if e.series != nil {
+		rare("traffic", e.series)
+	}
 	if e.domains && len(status.UnservedPorts) > 0 {
 		rare("unservedPorts", status.UnservedPorts)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/internal/traffic"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -47,6 +48,7 @@ type Gateway struct {
 	began       time.Time
 	definitions texts[pb.App]
 	frames      texts[pb.Event]
+	traffic     traffic.History
 }
 
 // New returns the API of a scheduler, which it accesses through the messenger.

@@ -22,7 +22,8 @@ import (
 // maxBalancerQuery limits what the scheduler keeps of each balancer.
 const maxBalancerQuery = 128 << 10
 
-// routes handles /v2/routes, which only load balancers may read. Its parameters are the fields of FetchRoutes.
+// routes handles /v2/routes, which only load balancers may read. Its parameters are the fields of FetchRoutes, and
+// `served` and `served_until` for package traffic.
 func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) {
 	switch {
 	case len(path) == 2 && path[0] == "certificates":
@@ -55,6 +56,7 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 		value, _ := strconv.ParseUint(query.Get(name), 10, bits) // The default of each is 0.
 		return value
 	}
+	g.traffic.Add(g.config.Now(), int64(number("served_until", 63)), parseTraffic(query["served"]))
 	wait, _ := time.ParseDuration(query.Get("wait"))
 	fetched, ok := gateway.Ask[*pb.RoutesFetched](g.API, w, r, &pb.FetchRoutes{
 		Balancer: &pb.Balancer{
