@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -71,6 +72,16 @@ func TestMembers(t *testing.T) {
 	c.expect(1, "bad address", "exec -i=false /shop/client -- busybox wget -qO- http://db")
 	c.expect(0, "/shop/db-2", "volume list")
 
+	b := openBrowser(t)
+	b.must("Page.navigate", map[string]any{"url": "http://" + d.address + "/#/apps/shop/db"}, nil)
+	b.awaitText("3 of 3 running", "db-0, db-1, db-2")
+	b.await("each member has its volume", `[...document.querySelectorAll('[data-key=Members] tbody tr')].map((row) =>
+		row.cells[0].textContent + row.querySelector('a[href^="#/volumes"]')?.textContent).join() === 'db-0/shop/db-0,db-1/shop/db-1,db-2/shop/db-2'`)
+	b.fits("app-members", os.Getenv("PICTURES"))
+	b.click("Logs")
+	b.awaitText("started as 0", "started as 2")
+	b.must("Page.navigate", map[string]any{"url": "about:blank"}, nil)
+
 	define("b", 3, true)
 	c.expect(0, "", "apply "+file)
 	expectStarts("db-0", "db-0 0 db-0,db-1,db-2 new a", "db-0 0 db-0,db-1,db-2 join b")
@@ -102,6 +113,10 @@ func TestMembers(t *testing.T) {
 
 	c.expect(0, "", "app stop /shop/db")
 	c.expect(0, "its app is stopped", "why shop/db-1")
+	b.must("Page.navigate", map[string]any{"url": "http://" + d.address + "/#/apps/shop/db"}, nil)
+	b.awaitText("Members 4", "db-3\tstopped", "/shop/db-3")
+	b.press("Scale…")
+	b.await("all members would start", "document.querySelector('dialog [name=instances]').value === '4'")
 	c.expect(1, "no healthy majority (0 of 4 members)", "volume restore shop/db-1 --empty")
 	c.expect(0, "generation 3", "volume restore shop/db-1 --empty --yes")
 }

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -49,6 +50,9 @@ func (c *shared) testPages(t *testing.T) {
 	visit("#/roles", "shop")
 	visit("#/secrets", "shop/db")
 	visit("#/access", "ann")
+	visit("#/alerts", "Receivers")
+	visit("#/images", "Pushed images")
+	visit("#/volumes", "Named volumes")
 	b.visit("#/flags")
 	b.await("only the refusal is shown", "document.querySelector('[role=alert]') && !document.body.innerText.includes('Loading')")
 	b.visit("#/")
@@ -61,6 +65,7 @@ func (c *shared) testPages(t *testing.T) {
 	}
 	visit("#/jobs", "shop-report", "New job", "Run…")
 	visit("#/secrets", "shop/db", "New secret…", "Set value…")
+	visit("#/alerts", "Receivers", "Add receiver…", "Silence…")
 	b.visit("#/access")
 	b.press("Grant access…")
 	b.fill("principal", "group:<b>support")
@@ -123,6 +128,7 @@ func TestWebUILinksToOutputOfBatchJob(t *testing.T) {
 		b.must("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/#/batch/1"}, nil)
 		b.logIn(name, "secret")
 		b.awaitText("Batch job 1", shown)
+		b.await("only ops can retry the job", fmt.Sprintf("document.body.innerText.includes('Retry…') === %t", name == "ops"))
 		b.fits("batch-job-of-"+name, os.Getenv("PICTURES"))
 		b.press("Log out")
 		b.awaitText("User name")

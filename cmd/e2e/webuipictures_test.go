@@ -96,6 +96,7 @@ func TestWebUIPictures(t *testing.T) {
 		{"masters", master.address + "/#/masters", "leading"},
 		{"secrets", master.address + "/#/secrets", "Stored secrets"},
 		{"volumes", master.address + "/#/volumes", "Named volumes"},
+		{"images-empty", master.address + "/#/images", "No images"},
 		{"log-missing", master.address + "/#/log", "Log of this master"},
 		{"search", master.address + "/#/search?for=cart", "Tasks 2"},
 		{"agent-own", address(1) + "/", "Active tasks"},

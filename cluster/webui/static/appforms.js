@@ -22,7 +22,7 @@ const parameters = (values) => `minRunningTime=10s${values.has('force') ? '&forc
 
 /** @param {App} app @param {string} warning */
 export const scale = (app, warning) => ask({
-  title: `Scale ${app.id}`, button: 'Scale', about: warning || undefined, fields: [field('instances', 'Instances', {type: 'number', min: app.autoscale ? app.autoscale.min ?? 1 : 0, max: app.autoscale?.max, value: app.instances, required: true}), force(app)],
+  title: `Scale ${app.id}`, button: 'Scale', about: warning || undefined, fields: [field('instances', 'Instances', {type: 'number', min: app.autoscale ? app.autoscale.min ?? 1 : 0, max: app.autoscale?.max, value: app.members ?? app.instances, required: true}), force(app)],
   act: (values) => send('PUT', `${appPath(app.id)}?${parameters(values)}`, {instances: Number(typed(values, 'instances'))}),
 });
 

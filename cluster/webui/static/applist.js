@@ -62,6 +62,9 @@ function stateFilter(apps, selected, changed) {
 /** @param {App} app @returns {string} */
 const imageOf = (app) => app.container?.docker?.image ?? '';
 
+/** Shortens the digest in the name of an image. @param {string} image */
+export const shortImage = (image) => breakable(image.replace(/(@sha256:\w{12})\w+/, '$1…'));
+
 const noApps = () => mayAnywhere('deployer') ? 'No apps yet. Use “New app” to create one.' : 'No apps in your groups.';
 
 /** @param {string} title @param {App[]} apps @param {() => void} changed */
@@ -76,7 +79,7 @@ function appTable(title, apps, changed) {
       {title: 'State', cell: appState, by: (app) => states.indexOf(stateOf(app)[0])},
       {title: 'Running', number: true, by: (app) => app.tasksRunning,
         cell: (app) => [`${number(app.tasksRunning)} of ${number(app.instances)}`, app.tasksUnhealthy > 0 && h('small', {class: 'hits'}, `${number(app.tasksUnhealthy)} unhealthy`)]},
-      {title: 'Image', wide: true, cell: (app) => breakable(imageOf(app).replace(/(@sha256:\w{12})\w+/, '$1…')), by: imageOf},
+      {title: 'Image', wide: true, cell: (app) => shortImage(imageOf(app)), by: imageOf},
       {title: 'Domain', wide: true, cell: (app) => domainsOf(app).map((name) => h('div', null, name)), by: (app) => domainsOf(app)[0]},
       {title: 'CPUs', number: true, wide: true, cell: (app) => number(app.cpus * app.instances), by: (app) => app.cpus * app.instances},
       {title: 'Memory', number: true, by: (app) => app.mem * app.instances,
@@ -109,7 +112,7 @@ export const appList = () => ({
   async read() {
     [pods] = await Promise.all([read('/v2/pods/::status'), readMemory(servicesOf('marathon')[0]?.framework_id), !apart && readTroubles()]);
   },
-  show: (changed) => [heading('Apps', undefined, related(['#/deployments', 'Deployments'], ['#/volumes', 'Volumes'], ...otherMarathons())),
+  show: (changed) => [heading('Apps', undefined, related(['#/deployments', 'Deployments'], ...otherMarathons())),
     troubles(({kind}) => /^(domain|certificate)_/.test(kind)), // The state of an app describes only its instances.
     appTable('All apps', [...marathon.apps.values()], changed), pods.length > 0 && podTable(pods, changed)],
 });

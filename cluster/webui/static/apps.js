@@ -1,27 +1,29 @@
 // The page of an app.
 
 import {withoutEscapes} from './ansi.js';
-import {create, destroy, edit, killInstance, restart, scale, suspend, useVersion} from './appforms.js';
-import {appList, groupOf} from './applist.js';
+import {create, destroy, edit, restart, scale, suspend, useVersion} from './appforms.js';
+import {appList, groupOf, shortImage} from './applist.js';
 import {changeList, differences, masked} from './changes.js';
-import {cluster} from './cluster.js';
+import {tasksNamed} from './cluster.js';
 import {deploymentList, deploymentTable} from './deployments.js';
-import {domainTable} from './domains.js';
+import {domainAddress, domainTable} from './domains.js';
 import {h} from './dom.js';
 import {eventTable} from './events.js';
 import {address} from './files.js';
 import {ago, amounts, amountsText, measured, number, seconds, stateKind} from './format.js';
+import {instanceTable, memberTable, portLinks} from './instances.js';
 import {appPath, failingTask, hasFailed, isCurrent, marathon, stateOf, taskName, wasKilled} from './marathonstate.js';
-import {badge, breakable, button, facts, heading, instanceLink, link, logsOf, missing, notice, ofCluster, outputLinks, stateBadge, terminalLink} from './parts.js';
+import {badge, breakable, button, facts, heading, link, logsOf, missing, notice, ofCluster, outputLinks} from './parts.js';
 import {idOf, readQueue, waiting} from './queue.js';
 import {read} from './request.js';
-import {gates, marks, runTable} from './rollout.js';
+import {gates, runTable} from './rollout.js';
 import {isComputed, scalingNotes} from './scaling.js';
-import {mayChange, mayEnter} from './rights.js';
+import {mayChange} from './rights.js';
 import {servicesOf} from './services.js';
 import {compare, table} from './table.js';
+import {trafficCharts} from './traffic.js';
 import {lastHour} from './usage.js';
-import {readVolumes, volumeList, volumeTable} from './volumes.js';
+import {readVolumes, volumePage, volumeProblems, volumeTable} from './volumes.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
 /** @typedef {import('./shell.js').Page} Page */
@@ -44,9 +46,7 @@ async function lastErrors(framework, {slaveId, taskId}) {
 function failures(app, framework, errors) {
   const last = app.lastTaskFailure;
   if (!last) return null;
-  const name = taskName(app.id);
-  let count = 0; // Only the master knows the former tasks.
-  for (const task of cluster.tasks.values()) if (task.name === name && task.framework === framework && stateKind(task.state) === 'bad') count++;
+  const count = tasksNamed(framework, taskName(app.id)).filter((task) => stateKind(task.state) === 'bad').length; // Only the master knows the former tasks.
   const old = app.tasks?.filter((task) => task.state === 'TASK_RUNNING' && !isCurrent(app, task)).length ?? 0;
   const text = [h('strong', null, wasKilled(app) ? 'An instance was killed ' : count > 1 ? `${number(count)} failures, the last one ` : 'Last failure '), ago(seconds(last.timestamp)), ` on ${last.host}: `, h('bdi', null, last.message || last.state), ' ', outputLinks(framework, last.slaveId, last.taskId)];
   return stateOf(app)[1] === 'good' || !hasFailed(app) ? h('p', {class: 'empty'}, text) : notice(text, errors && ['\n', h('code', null, errors)],
@@ -68,27 +68,6 @@ const versionTable = (app, {versions, definitions, failed, authors}, changed) =>
   ],
 });
 
-/** @param {App} app @param {string} framework @param {() => void} changed */
-function instances(app, framework, changed) {
-  /** @param {any} task */
-  const health = (task) => !app.healthChecks?.length ? null : !task.healthCheckResults?.length ? badge('unknown', 'over') :
-    task.healthCheckResults.every((/** @type {any} */ result) => result.alive) ? badge('healthy', 'good') :
-      [badge('unhealthy', 'bad'), ' ', task.healthCheckResults.map((/** @type {any} */ result) => result.lastFailureCause).filter(Boolean).join('; ')];
-  return table({
-    title: 'Instances', rows: app.tasks ?? [], first: 20, changed, empty: !app.tasks ? undefined : app.instances === 0 && !isComputed(app) ? `The app is suspended.${mayChange(app.id) ? ' Use “Scale…” to start it again.' : ''}` : 'No running instances.',
-    columns: [
-      {title: 'Instance', cell: (task) => instanceLink(framework, task.id)},
-      {title: 'Host', wide: true, cell: (task) => !task.ports?.length ? task.host : task.ports.map((/** @type {number} */ port) => h('span', {class: 'whole'}, h('a', {href: `http://${task.host}:${port}/`}, `${task.host}:${port}`), ' '))},
-      {title: 'State', cell: (task) => [stateBadge(task.state), marks(task)]},
-      {title: 'Health', cell: health},
-      {title: 'Started', wide: true, cell: (task) => ago(seconds(task.startedAt ?? task.stagedAt))},
-      {title: 'Output', cell: (task) => outputLinks(framework, task.slaveId, task.id)},
-      ...servicesOf('marathon').length > 0 ? [{title: 'Terminal', wide: true, cell: (/** @type {any} */ task) => task.state === 'TASK_RUNNING' && mayEnter(app.id, !!(/** @type {any} */ (app).confined)) && terminalLink(framework, task.id)}] : [],
-      {title: 'Change', wide: true, cell: (task) => mayChange(app.id) && button('Kill…', () => killInstance(app, task), true)},
-    ],
-  });
-}
-
 /** Shows the names of secrets, and hides values that look like passwords. @param {App} app @param {() => void} changed */
 function variableTable({env = {}, secrets}, changed) {
   const shown = (/** @type {string} */ name) => typeof env[name] === 'string' ? h('code', null, masked(name, env[name]).replace(/(:\/\/[^\s:/@]*:)\S+@/g, '$1***@')) :
@@ -106,6 +85,21 @@ const servicePorts = ({container, portDefinitions}) => [...container?.portMappin
 const servicePortText = (app, served) => served ? `${served.join(', ')} on HAProxy` :
   Object.keys(app.labels ?? {}).some((key) => /^HAPROXY_(\d+_)?GROUP$/.test(key)) && servicePorts(app) ? `${servicePorts(app)}, if HAProxy serves this app` : '';
 
+/** @param {App} app */
+const countsOf = (app) => [`${number(app.tasksRunning)} of ${number(app.instances)} running`,
+  app.tasksUnhealthy > 0 ? [', ', h('span', {class: 'bad'}, `${number(app.tasksUnhealthy)} unhealthy`)] : app.tasksHealthy > 0 && `, ${number(app.tasksHealthy)} healthy`];
+
+/**
+ * Returns where clients reach an app: at its domains, by its names on the network troupe, or at the ports of its first instance.
+ * @param {App} app @param {import('./domains.js').Domain[]} [domains] @param {string[]} [names]
+ */
+function addressOf({tasks = [], members}, domains, names) {
+  const first = tasks.find(({state, ports}) => state === 'TASK_RUNNING' && ports?.length);
+  const internal = members ? tasks.map(({memberName}) => memberName).sort(compare).join(', ') : names?.[0];
+  return domains?.map(domainAddress) ?? (internal ? [h('code', null, internal), h('small', null, ' for other apps')] :
+    first && [portLinks(first), tasks.length > 1 && h('small', null, `and ${number(tasks.length - 1)} more`)]);
+}
+
 /** @param {string} id @returns {Page} */
 export function oneApp(id) {
   let framework = servicesOf('marathon')[0]?.framework_id ?? '';
@@ -114,7 +108,7 @@ export function oneApp(id) {
   let queued;
   /** @type {import('./scaling.js').ScalingNote[]} */
   let notes = [];
-  /** @type {{versions: string[], definitions: any[], failed: string[]}} */
+  /** @type {{versions: string[], definitions: any[], failed: string[], authors?: Record<string, string>}} */
   let versions = {versions: [], definitions: [], failed: []};
   /** @type {import('./rollout.js').Rollout} */
   let rollout = {};
@@ -130,20 +124,23 @@ export function oneApp(id) {
   let domains;
   /** @type {number[]|undefined} */
   let served;
+  /** @type {import('./traffic.js').Traffic|undefined} */
+  let traffic;
   return {
     title: id,
-    async read() {
-      const [{app: {names: found, domains: published, servedPorts, unusedVolumes = [], ...app}}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=state&embed=scaling&embed=rollout&embed=domains&embed=names&embed=unusedVolumes`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
+    async read(changed) {
+      const [{app: {names: found, domains: published, servedPorts, traffic: counted, unusedVolumes = [], ...app}}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=state&embed=scaling&embed=rollout&embed=domains&embed=names&embed=traffic&embed=unusedVolumes`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
       marathon.apps.set(id, app);
       notes = app.scaling ?? [];
       queued = queue.find((item) => idOf(item) === id);
       framework ||= info?.frameworkId;
       versions = history;
-      volumes = await readVolumes(app);
       unused = unusedVolumes.map((/** @type {string} */ text) => `Warning: ${text.replaceAll('`', '')}.`).join(' ');
       rollout = app.rollout ?? {};
+      [names, domains, served, traffic] = [found, published, servedPorts, counted];
+      changed();
       ({runs} = await read(`/v2/runs?${new URLSearchParams({appId: id})}`).catch(() => ({runs: []}))); // Earlier versions of Marathon have none.
-      [names, domains, served] = [found, published, servedPorts];
+      volumes = await readVolumes(app); // The agents measure them.
       const last = app.lastTaskFailure;
       if (hasFailed(app) && last.taskId !== failed && servicesOf('marathon').length > 0) { // Only the master's pages can read files.
         errors = await lastErrors(framework, last).catch(() => '');
@@ -154,15 +151,27 @@ export function oneApp(id) {
     show(changed) {
       const app = marathon.apps.get(id);
       if (!app) return missing('app', id, 'It was deleted, has never existed, or belongs to a group that you may not view.', h('p', null, link('#/apps', 'View all apps')));
+      const [image, deployments] = [app.container?.docker?.image, versions.versions.map(Date.parse)];
+      const ofMembers = volumes.filter(({id, name, member}) => id === name && member !== undefined && member < (app.members ?? 0));
       return [
         heading(['App ', id], badge(...stateOf(app)),
           framework && h('a', {class: 'button', href: logsOf(framework, taskName(id), failingTask(app))}, 'Logs'),
-          mayChange(id) && [!app.everyAgent && button('Scale…', () => scale(app, unused)), button('Restart…', () => restart(app, unused)), button('Edit…', () => edit(app)),
+          mayChange(id) && [!app.everyAgent && !(app.members && app.instances > 0) && button('Scale…', () => scale(app, unused)), button('Restart…', () => restart(app, unused)), button('Edit…', () => edit(app)),
             app.instances > 0 && !isComputed(app) && button('Suspend…', () => suspend(app)), button('Destroy…', () => destroy(app), true)]),
-        h('div', null, failures(app, framework, errors), gates(rollout), queued && waiting(queued), unused !== '' && !queued?.volumeProblem && h('p', {class: 'notice'}, unused), scalingNotes(notes)),
+        h('div', {class: 'lead'}, facts([
+          [app.members ? 'Members' : 'Instances', countsOf(app)],
+          ['Address', addressOf(app, domains, names?.names)],
+          ['Last change', [ago(seconds(app.version)), versions.authors?.[app.version] && [' by ', h('bdi', null, versions.authors[app.version])]]],
+        ])),
+        h('div', null, failures(app, framework, errors), gates(rollout), queued && waiting(queued), unused !== '' && !queued?.volumeProblem && h('p', {class: 'notice'}, unused),
+          scalingNotes(notes), volumeProblems(volumes)),
         h('div', null, app.deployments.length > 0 && deploymentTable(marathon.deployments.filter((deployment) => deployment.affectedApps.includes(id)), changed)),
-        facts([
-          ['Image', app.container?.docker?.image],
+        h('div', null, domains && traffic && trafficCharts(traffic, deployments)),
+        app.members ? memberTable(app, framework, ofMembers, changed) : instanceTable(app, framework, changed),
+        h('div', null, volumes.length > ofMembers.length && volumeTable('Volumes', volumes.filter((volume) => !ofMembers.includes(volume)), changed)),
+        h('div', null, used.show(deployments)),
+        h('section', {'aria-label': 'Configuration'}, h('h2', null, 'Configuration'), facts([
+          ['Image', image && h('span', {title: image}, shortImage(image))],
           ['Resources per instance', amountsText({...amounts(), ...Object.fromEntries(measured.map(({name}) => [name, app[name] ?? 0]))})],
           ['Health checks', app.healthChecks?.map((check) => `${check.protocol} ${check.path ?? check.command?.value ?? ''}`).join(', ')],
           ['Names', names && `${names.names.join(', ')}${names.address && ` (${names.address})`}`], ['Network groups', names?.groups.join(', ')],
@@ -170,12 +179,9 @@ export function oneApp(id) {
           ['Labels', labelsOf(app)],
           ['Release', app.release && h('code', null, app.release.cmd ?? app.release.args?.join(' ') ?? 'its own command')],
           ['Command', app.cmd && h('code', null, app.cmd)],
-        ]),
-        h('div', null, used.show(versions.versions.map(Date.parse))),
-        instances(app, framework, changed),
+        ])),
         h('div', null, domains && domainTable(domains)),
         h('div', {class: 'columns'}, eventTable({framework, name: taskName(id), ...versions, runs, abort: rollout.abort}, changed), variableTable(app, changed)),
-        volumes.length > 0 && volumeTable('Volumes', volumes, changed),
         runTable(runs, framework, changed),
         versionTable(app, versions, changed),
       ];
@@ -192,6 +198,6 @@ export function appPages([first, ...rest]) {
     case 'apps': return rest.length > 0 ? oneApp(id) : appList();
     case 'group': return groupOf(id);
     case 'deployments': return deploymentList;
-    case 'volumes': return volumeList;
+    case 'volumes': return volumePage(id === '/' ? '' : id);
   }
 }

@@ -1,9 +1,10 @@
 // The jobs of the batch queue. Its JSON omits zeros, including the state WAITING.
 
+import {ask} from './dialog.js';
 import {h} from './dom.js';
-import {badge, bar, facts, heading, link, missing, notice, outputLinks, to} from './parts.js';
-import {read, Refused} from './request.js';
-import {mayReadFilesOf} from './rights.js';
+import {badge, bar, button, facts, heading, link, missing, notice, outputLinks, to} from './parts.js';
+import {read, Refused, send} from './request.js';
+import {mayReadFilesOf, mayRetry} from './rights.js';
 import {table} from './table.js';
 
 const batchPath = '/services/troupe-batch/v1/jobs';
@@ -24,6 +25,13 @@ function batchProgress(status) {
   const all = states.reduce((sum, state) => sum + status[state], 0);
   return [states.map((state) => `${status[state]} ${state}`).join(', '), bar((status.succeeded ?? 0) / all, (status.running ?? 0) / all, (status.failed ?? 0) / all)];
 }
+
+/** Returns the button that runs the failed and canceled items of a job again, or one of them. @param {any} status @param {any} [item] */
+const retryButton = (status, item) => (item ? item.state === 'FAILED' : !!(status.failed || status.canceled)) && mayRetry(status) && button('Retry…', () => ask({
+  title: `Retry ${item ? `item ${item.index ?? 0} of ` : ''}batch job ${status.id}?`, button: 'Retry',
+  about: item ? 'The item runs again.' : 'Its failed and canceled items run again. Those that have succeeded don’t.',
+  act: () => send('POST', `${batchPath}/${status.id}/retry${item ? `?items=${item.index ?? 0}` : ''}`),
+}));
 
 /** @param {any[]} jobs @param {() => void} changed */
 function batchShares(jobs, changed) {
@@ -81,6 +89,7 @@ export function batchList() {
           {title: 'State', cell: batchBadge, by: (status) => status.state ?? ''},
           {title: 'Items', cell: batchProgress},
           {title: 'Reason', wide: true, cell: (status) => status.reason ?? ''},
+          {title: 'Change', wide: true, cell: (status) => retryButton(status)},
         ],
       })],
   };
@@ -111,7 +120,7 @@ export function oneBatchJob(id) {
       const {job} = status;
       /** @type {any[]} */
       const rows = [...status.items ?? []].sort((a, b) => +(b.state === 'FAILED') - +(a.state === 'FAILED'));
-      return [heading(`Batch job ${id}`, batchBadge(status)), facts([
+      return [heading(`Batch job ${id}`, batchBadge(status), retryButton(status)), facts([
         ['Name', job.name], ['Group', job.group], ['Items', batchProgress(status)], ['Reason', status.reason], ['Image', job.image], ['User', job.user],
         ['Command', job.command && h('code', null, job.command.map(shellWord).join(' '))], ['Directory', job.directory], ['Output file', job.output],
       ]), table({
@@ -122,6 +131,7 @@ export function oneBatchJob(id) {
           {title: 'Attempts', number: true, wide: true, cell: (item) => `${item.attempts ?? 0}`},
           {title: 'Message', cell: (item) => item.message ?? ''},
           {title: 'Output', cell: outputs},
+          {title: 'Change', wide: true, cell: (item) => !!job.array && retryButton(status, item)},
         ],
       })];
     },

@@ -15,11 +15,18 @@ export const domainsOf = ({labels = {}}) => [...new Set(Object.entries(labels).f
 const state = ({problems = []}) => problems.length === 0 ? badge('served', 'good') : problems.map(({text, advice, pending}) =>
   h('div', null, pending ? badge('pending', 'warn') : badge('problem', 'bad'), ` ${capital(text)}. ${advice ?? ''}`));
 
+/** @param {string} url */
+const urlLink = (url) => h('a', {href: /^https?:\/\//.test(url) && url, target: '_blank', rel: 'noopener noreferrer'}, url);
+
+/** Links to a domain, with its first problem. @param {Domain} domain */
+export const domainAddress = ({url, problems: [first] = []}) => h('div', null, urlLink(url),
+  first && h('small', {class: 'hits'}, h('span', {class: first.pending ? 'warn' : 'bad'}, `${capital(first.text)}.`)));
+
 /** Returns the domains with links, and the reasons why they don't work. @param {Domain[]} domains */
 export const domainTable = (domains) => table({
   title: 'Domains', rows: domains, changed: () => {}, empty: '',
   columns: [
-    {title: 'Address', cell: ({url}) => h('a', {class: 'whole', href: /^https?:\/\//.test(url) && url, target: '_blank', rel: 'noopener noreferrer'}, url)},
+    {title: 'Address', cell: ({url}) => h('span', {class: 'name-whole'}, urlLink(url))},
     {title: 'State', cell: state},
     {title: 'Certificate expires', wide: true, cell: ({expires}) => expires?.slice(0, 10)},
   ],

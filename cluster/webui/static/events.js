@@ -1,6 +1,6 @@
 // The recent events of an app, from its versions and runs, and from the tasks that the master still knows.
 
-import {cluster} from './cluster.js';
+import {tasksNamed} from './cluster.js';
 import {h} from './dom.js';
 import {ago, isOver, seconds, stateKind, stateName} from './format.js';
 import {badge, instanceLink} from './parts.js';
@@ -29,7 +29,7 @@ export function eventTable({framework, name, versions, authors, runs, abort}, ch
   const ofRuns = new Set(runs.map(({taskId}) => taskId));
   /** @type {AppEvent[]} */
   const rows = [
-    ...[...cluster.tasks.values()].filter((task) => task.name === name && task.framework === framework && task.time && !ofRuns.has(task.id)).map(ofTask),
+    ...tasksNamed(framework, name).filter((task) => task.time && !ofRuns.has(task.id)).map(ofTask),
     ...runs.map(ofRun),
     ...versions.map((version, i) => ({at: seconds(version), what: 'deployment', kind: 'over',
       details: () => `${i === versions.length - 1 ? 'First' : 'New'} version${authors?.[version] ? ` by ${authors[version]}` : ''}`})),

@@ -1,7 +1,7 @@
 // The output of all tasks with the same name in one view: the instances of an app, or the runs of a job.
 
 import {Colors, withoutEscapes} from './ansi.js';
-import {cluster} from './cluster.js';
+import {tasksNamed} from './cluster.js';
 import {h} from './dom.js';
 import {address, follow, list} from './files.js';
 import {isOver, stateName, time as timeText} from './format.js';
@@ -25,7 +25,7 @@ const timeForm = /\b(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d(?:[.,]\d+)?) ?(Z|[+-]\d
 
 /** Returns the running tasks, and the last ones that have ended, with the oldest first, and the one that the address selects. @param {string} framework @param {string} name */
 function tasksOf(framework, name) {
-  const all = [...cluster.tasks.values()].filter((task) => task.name === name && task.framework === framework);
+  const all = tasksNamed(framework, name);
   const running = all.filter((task) => !isOver(task.state)).slice(-mostTasks);
   const ended = all.filter((task) => isOver(task.state)).slice(-Math.max(2, Math.min(5, mostTasks - running.length)));
   const selected = all.filter(({id}) => id === place().query.get('task'));

@@ -10,6 +10,7 @@ import {chronos} from './chronosstate.js';
 import {cluster, follow, taskKey} from './cluster.js';
 import {byID, h} from './dom.js';
 import {frameworkList, oneFramework} from './frameworks.js';
+import {imageList} from './images.js';
 import {create as createJob} from './jobforms.js';
 import {jobPages} from './jobs.js';
 import {launch, tidy} from './launch.js';
@@ -33,7 +34,8 @@ import {troubleList} from './troubles.js';
 
 /** @typedef {import('./shell.js').Page} Page */
 
-const apps = ['apps', 'Apps', 'group', 'deployments', 'volumes'];
+const appsEntry = ['apps', 'Apps', 'group', 'deployments'];
+const apps = [...appsEntry, 'volumes']; // the pages that need Marathon
 const jobs = ['jobs', 'Jobs', 'calendar', 'graph'];
 
 /** The name of the user who is logged in. */
@@ -43,9 +45,11 @@ const user = byID('user');
 const menu = () => ({
   entries: [
     ['', 'Overview', 'home', 'problems'],
-    apps,
+    appsEntry,
     jobs,
     ...servicesOf('troupe-batch').length > 0 || isIn(['batch']) ? [['batch', 'Batch']] : [],
+    ['volumes', 'Volumes'],
+    ['images', 'Images'],
     ['agents', 'Hosts', 'hosts', 'slaves'],
   ],
   more: [
@@ -91,6 +95,7 @@ function find(path, query) {
     case 'offers': return offerList;
     case 'access': return accessPage();
     case 'alerts': return alertsPage;
+    case 'images': return imageList();
     case 'roles': return roleList;
     case 'secrets': return secretList;
     case 'maintenance': return maintenance;

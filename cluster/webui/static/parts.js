@@ -44,6 +44,9 @@ export const outputLinks = (framework, agent, task) => h('span', {class: 'whole'
 /** Allows line breaks in paths and labels. @param {string} text */
 export const breakable = (text) => text && text.split(/(?<=\S[/=])/).map((part, i) => [i > 0 && h('wbr'), part]);
 
+/** Shows the parts of a message between backticks as code. @param {string} text */
+export const withCommands = (text) => text.split('`').map((part, i) => i % 2 ? h('code', null, part) : part);
+
 /** @param {string} href @param {any} text */
 export const link = (href, text) => h('a', {href}, text);
 

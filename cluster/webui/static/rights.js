@@ -73,6 +73,9 @@ export const mayEnd = (group, confined) => may('TEARDOWN_FRAMEWORK') || limited 
 /** Whether the user may read the files of a batch job that runs without an image. @param {string} submitter */
 export const mayReadFilesOf = (submitter) => operates() || submitter === principal;
 
+/** Whether the user may start a batch job again. @param {{job: {group: string, image?: string}, confined?: boolean, principal?: string}} status */
+export const mayRetry = ({job, confined, principal: submitter}) => mayIn('admin', '/') || !!confined && mayIn('deployer', job.group) && (!!job.image || submitter === principal);
+
 /** Whether the user sees only some groups, and therefore nothing that describes the whole cluster. */
 export const seesOnlyGroups = () => limited && !mayIn('viewer', '/');
 

@@ -2,30 +2,38 @@
 
 import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
-import {bytes, capital, time} from './format.js';
-import {apart, button} from './parts.js';
+import {ago, bytes, capital, time} from './format.js';
+import {apart, breakable, button, link, notice, to, withCommands} from './parts.js';
 import {read, send} from './request.js';
 import {mayChange} from './rights.js';
+import {table} from './table.js';
 
 /** @typedef {import('./volumes.js').Volume} Volume */
-/** @typedef {{id: string, volume?: string, persistence_id?: string, time: number, bytes?: number, owner?: string}} Snapshot */
+/** @typedef {{id: string, volume?: string, persistence_id?: string, time: number, bytes?: number, owner?: string, manual?: boolean}} Snapshot */
 /** @typedef {{used?: number, last?: number, snapshots: Snapshot[], setUp: boolean}} Usage */
 
-/**
- * Returns a function that finds what the master knows about a volume. Without a response, it knows nothing.
- * @returns {Promise<(volume: Volume) => Usage>}
- */
-export async function readUsage() {
-  /** @type {{settings?: any, snapshots?: Snapshot[], sizes?: {agent_id: string, persistence_id: string, bytes?: number}[]}} */
-  const {settings, snapshots = [], sizes = []} = apart ? {} : await read('/snapshots?sizes=true').catch(() => ({}));
-  const ofThisCluster = snapshots.filter((one) => one.owner === settings.owner || one.time <= settings.since);
-  const byName = Map.groupBy(ofThisCluster, ({volume}) => volume);
-  return ({name, agentId, persistenceId}) => {
+/** Reads the snapshots of this cluster, oldest first. Without a response, nothing is known. */
+export async function readBackups() {
+  /** @type {{settings?: any, snapshots?: Snapshot[], problem?: string, damaged?: boolean, unknown?: boolean, sizes?: {agent_id: string, persistence_id: string, bytes?: number}[]}} */
+  const {snapshots: all = [], sizes = [], ...status} = apart ? {unknown: true} : await read('/snapshots?sizes=true').catch(() => ({unknown: true}));
+  const snapshots = all.filter((one) => one.owner === status.settings.owner || one.time <= status.settings.since);
+  const byName = Map.groupBy(snapshots, ({volume}) => volume);
+  /** @param {Volume} volume @returns {Usage} */
+  function usageOf({name, agentId, persistenceId}) {
     const own = byName.get(name) ?? [];
     const size = sizes.find((size) => size.agent_id === agentId && size.persistence_id === persistenceId);
-    return {used: size && (size.bytes ?? 0), last: own.findLast((one) => one.persistence_id === persistenceId)?.time, snapshots: own, setUp: !!settings};
-  };
+    return {used: size && (size.bytes ?? 0), last: own.findLast((one) => one.persistence_id === persistenceId)?.time, snapshots: own, setUp: !!status.settings};
+  }
+  return {...status, snapshots, usageOf};
 }
+
+/** Explains why no snapshots can be relied on. @param {Awaited<ReturnType<typeof readBackups>>} backups */
+export const backupProblem = ({unknown, settings, problem, damaged}) => !unknown && (
+  !settings ? h('p', {class: 'notice hint'}, withCommands('Volumes are not backed up. An admin of the cluster turns on snapshots with `troupe snapshot setup`.')) :
+  problem ? notice('The snapshots can’t be read: ', withCommands(problem)) : damaged && notice(withCommands('The repository of the snapshots is damaged; see `troupe trouble`.')));
+
+/** @param {string} name @param {string} [id] of a generation */
+export const volumeLink = (name, id = name) => link(to('volumes', ...name.split('/').filter(Boolean)), breakable(id));
 
 /** Sends a request whose failure can be in its body, because it takes long. @param {string} action @param {any} body @param {AbortSignal} [left] */
 async function perform(action, body, left) {
@@ -62,22 +70,22 @@ async function until(next, done, say, left) {
   }
 }
 
-/** Takes the same steps as `troupe volume restore --snapshot`. @param {Volume} volume */
-function restore({name, snapshots}) {
+/** Takes the same steps as `troupe volume restore --snapshot`. @param {Volume} volume @param {string} [selected] the ID of a snapshot */
+function restore({name, snapshots}, selected = snapshots[snapshots.length - 1].id) {
   const options = snapshots.toReversed().map((one) => [one.id, `${time(one.time)}, ${bytes(one.bytes ?? 0)} (${one.id})`]);
-  const notice = h('p', {role: 'alert', class: 'warn'});
+  const warned = h('p', {role: 'alert', class: 'warn'});
   const check = async (id = '') => {
-    const seen = notice.textContent;
+    const seen = warned.textContent;
     const {companions, warning} = await read(`/snapshots/plan?id=${id}`);
-    notice.textContent = capital(warning);
-    if (companions || warning && notice.textContent !== seen) throw new Error('Not restored; see above.');
+    warned.textContent = capital(warning);
+    if (companions || warning && warned.textContent !== seen) throw new Error('Not restored; see above.');
   };
-  const preview = (id = options[0][0]) => check(id).catch(() => {});
+  const preview = (id = selected) => check(id).catch(() => {});
   preview();
   ask({
     title: `Restore ${name}?`, button: 'Restore', danger: true,
     about: 'Its apps restart when the files are complete. The old files stay as a replaced generation. Keep this dialog open.',
-    fields: h('div', {onchange: (/** @type {any} */ event) => preview(event.target.value)}, field('snapshot', 'Snapshot', {options}), notice),
+    fields: h('div', {onchange: (/** @type {any} */ event) => preview(event.target.value)}, field('snapshot', 'Snapshot', {options, value: selected}), warned),
     async act(values, say, left) {
       const chosen = typed(values, 'snapshot');
       await check(chosen);
@@ -96,8 +104,33 @@ function restore({name, snapshots}) {
   });
 }
 
-/** Returns the buttons for the current generation of a volume. @param {Volume} volume */
-export const snapshotButtons = (volume) => volume.setUp && ['ready', 'unavailable'].includes(volume.state) && mayChange(volume.name) && [
-  volume.state === 'ready' && button('Snapshot…', () => create(volume)), ' ',
-  volume.snapshots.length > 0 && button('Restore…', () => restore(volume)),
+/** Whether the user may save and restore a generation. @param {Volume} volume */
+const isChangeable = (volume) => volume.setUp && ['ready', 'unavailable'].includes(volume.state) && mayChange(volume.name);
+
+/** The restore of a member empties the other ones, and only the command does that. @param {Volume} volume */
+const isRestorable = (volume) => isChangeable(volume) && volume.member === undefined && volume.snapshots.length > 0;
+
+/** @param {Volume} volume */
+export const snapshotButtons = (volume) => [
+  isChangeable(volume) && volume.state === 'ready' && [button('Snapshot…', () => create(volume)), ' '], isRestorable(volume) && button('Restore…', () => restore(volume)),
 ];
+
+/** @param {Snapshot[]} snapshots oldest first @param {Volume[]} volumes @param {() => void} changed */
+export function snapshotTable(snapshots, volumes, changed) {
+  const byID = new Map(volumes.map((volume) => [volume.id, volume]));
+  return table({
+    title: 'Snapshots', rows: snapshots.toReversed(), first: 20, changed, stacked: true, empty: 'No snapshots yet.',
+    text: (one) => `${one.volume ?? 'masters’ state'} ${one.id} ${time(one.time)}`,
+    columns: [
+      {title: 'Of', cell: ({volume}) => volume ? [volumeLink(volume), !byID.has(volume) && h('small', null, ' deleted')] : 'masters’ state', by: ({volume}) => volume},
+      {title: 'Taken', cell: (one) => ago(one.time), by: (one) => one.time},
+      {title: 'ID', cell: ({id}) => h('code', null, id)},
+      {title: 'Size', number: true, cell: (one) => bytes(one.bytes ?? 0), by: (one) => one.bytes ?? 0},
+      {title: 'Kind', cell: ({manual}) => manual ? 'manual' : 'automatic'},
+      {title: 'Change', cell({id, volume: name = ''}) {
+        const volume = byID.get(name);
+        return volume && isRestorable(volume) && button('Restore…', () => restore(volume, id));
+      }},
+    ],
+  });
+}

@@ -1,7 +1,7 @@
 // The actual resource usage of tasks, which only their agents know.
 
 import {chart, legend} from './chart.js';
-import {cluster} from './cluster.js';
+import {cluster, commonName, tasksNamed} from './cluster.js';
 import {h} from './dom.js';
 import {bytes, isOver, number, stateKind} from './format.js';
 import {read} from './request.js';
@@ -49,7 +49,7 @@ export async function readMemory(framework) {
   const tasks = [...cluster.tasks.values()].filter((task) => task.framework === framework && !isOver(task.state));
   memory.clear();
   if (tasks.length === 0 || tasks.length > 5 * mostTasks) return;
-  const names = new Map(tasks.map(({id, name}) => [id, name]));
+  const names = new Map(tasks.map((task) => [task.id, commonName(task)]));
   for (let i = 0; i < tasks.length; i += mostTasks) {
     const found = await readSamples(framework, tasks.slice(i, i + mostTasks).map(({id}) => id), {samples: '1'});
     for (const {task_id, mem} of found?.tasks ?? []) {
@@ -72,7 +72,7 @@ export function lastHour(framework, name) {
   return {
     async read() {
       const since = Date.now() / 1000 - 3600;
-      const tasks = [...cluster.tasks.values()].filter((task) => task.name === name && task.framework === framework() && (!isOver(task.state) || (task.time ?? 0) > since));
+      const tasks = tasksNamed(framework(), name).filter((task) => !isOver(task.state) || (task.time ?? 0) > since);
       exits = tasks.filter((task) => stateKind(task.state) === 'bad' || task.state === 'TASK_FINISHED').map(({time}) => 1000 * (time ?? 0)).sort((a, b) => a - b);
       running = tasks.filter((task) => !isOver(task.state)).length;
       if (tasks.length === 0 || Date.now() - asked < 10_000) return;

@@ -3,63 +3,83 @@
 import {field} from './dialog.js';
 import {h} from './dom.js';
 import {ago, bytes, capital, megabytes, seconds} from './format.js';
-import {badge, breakable, heading, link, notice} from './parts.js';
+import {badge, breakable, heading, link, loading, missing, notice, withCommands} from './parts.js';
 import {read} from './request.js';
-import {readUsage, snapshotButtons} from './snapshots.js';
+import {backupProblem, readBackups, snapshotButtons, snapshotTable, volumeLink} from './snapshots.js';
 import {table} from './table.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
 /**
  * @typedef {{id: string, name: string, state: string, available: boolean, host: string, agentId: string, persistenceId: string, size: number, apps: string[],
- *   createdAt: string, problem: string} & import('./snapshots.js').Usage} Volume
+ *   createdAt: string, problem: string, member?: number, memberName?: string} & import('./snapshots.js').Usage} Volume
  */
 
 /** @type {Record<string, string>} */
 const kinds = {ready: 'good', unavailable: 'bad', replaced: 'over'};
 
-/** @returns {Promise<Volume[]>} */
 async function readAll() {
-  const [{volumes}, usageOf] = await Promise.all([read('/v2/volumes'), readUsage()]);
-  return volumes.map((/** @type {Volume} */ volume) => ({...volume, ...usageOf(volume)}));
+  const [{volumes}, backups] = await Promise.all([read('/v2/volumes'), readBackups()]);
+  return {volumes: /** @type {Volume[]} */ (volumes.map((/** @type {Volume} */ volume) => ({...volume, ...backups.usageOf(volume)}))), backups};
 }
 
 /** The persistent volumes in a definition. @param {App} app @returns {any[]} */
 const persistent = (app) => app.container?.volumes?.filter((/** @type {any} */ volume) => volume.persistent) ?? [];
 
 /** Returns the named volumes of an app. @param {App} app */
-export const readVolumes = async (app) => persistent(app).some((volume) => volume.persistent.name) ? (await readAll()).filter(({apps}) => apps.includes(app.id)) : [];
+export const readVolumes = async (app) => persistent(app).some((volume) => volume.persistent.name) ? (await readAll()).volumes.filter(({apps}) => apps.includes(app.id)) : [];
 
-/** Shows volumes and their problems. @param {string} title @param {Volume[]} rows @param {() => void} changed */
-export const volumeTable = (title, rows, changed) => [
-  rows.filter(({problem}) => problem).map(({problem}) => notice(`${capital(problem)}.`.split('`').map((part, i) => i % 2 ? h('code', null, part) : part))),
-  table({
-    title, rows, changed, stacked: true, text: ({id, host, state}) => `${id} ${host} ${state}`,
-    empty: 'No named volumes. An app gets one with “troupe app run --volume”, or with a name in its persistent volume.',
-    columns: [
-      {title: 'Volume', cell: ({id}) => breakable(id), by: ({id}) => id},
-      {title: 'State', cell: ({state}) => badge(state, kinds[state] ?? 'warn'), by: ({state}) => state},
-      {title: 'Host', cell: ({host}) => host || '–', by: ({host}) => host},
-      {title: 'Used', number: true, cell: ({used}) => used !== undefined && bytes(used), by: ({used}) => used ?? -1},
-      {title: 'Size', number: true, cell: ({size}) => size ? megabytes(size) : 'no limit', by: ({size}) => size},
-      {title: 'Apps', cell: ({apps}) => apps.length ? apps.map((id, i) => [i > 0 && ', ', link(`#/apps${id}`, breakable(id))]) : '–'},
-      {title: 'Created', cell: ({createdAt}) => ago(seconds(createdAt)), by: ({createdAt}) => createdAt},
-      {title: 'Last snapshot', cell: ({setUp, last}) => setUp && ago(last), by: ({last}) => last ?? 0},
-      {title: 'Change', cell: snapshotButtons},
-    ],
-  }),
-];
+/** @param {Volume} volume */
+const stateOfVolume = ({state}) => badge(state, kinds[state] ?? 'warn');
 
-/** @type {Volume[]} */
-let all = [];
+/** @param {Volume[]} volumes */
+export const volumeProblems = (volumes) => volumes.filter(({problem}) => problem).map(({problem}) => notice(withCommands(`${capital(problem)}.`)));
 
-/** @type {import('./shell.js').Page} */
-export const volumeList = {
-  title: 'Volumes',
-  async read() {
-    all = await readAll();
-  },
-  show: (changed) => [heading('Volumes'), volumeTable('Named volumes', all, changed)],
-};
+/** Describes a volume in one cell. @param {Volume} volume */
+export const volumeSummary = (volume) => h('div', null, volumeLink(volume.name), volume.state !== 'ready' && [' ', stateOfVolume(volume)], h('small', {class: 'hits'},
+  volume.used !== undefined && [bytes(volume.used), volume.setUp && ', '], volume.setUp && (volume.last ? ['snapshot ', ago(volume.last)] : 'no snapshot')));
+
+/** @param {string} title @param {Volume[]} rows @param {() => void} changed */
+export const volumeTable = (title, rows, changed) => table({
+  title, rows, changed, stacked: true, text: ({id, host, state, apps}) => `${id} ${host} ${state} ${apps.join(' ')}`,
+  empty: 'No named volumes. An app gets one with “volumes” in its Compose file, or with “troupe app run --volume”.',
+  columns: [
+    {title: 'Volume', cell: ({id, name}) => volumeLink(name, id), by: ({id}) => id},
+    {title: 'State', cell: stateOfVolume, by: ({state}) => state},
+    {title: 'Host', cell: ({host}) => host || '–', by: ({host}) => host},
+    {title: 'Used', number: true, cell: ({used}) => used !== undefined && bytes(used), by: ({used}) => used ?? -1},
+    {title: 'Size', number: true, cell: ({size}) => size ? megabytes(size) : 'no limit', by: ({size}) => size},
+    {title: 'Apps', cell: ({apps, member}) => apps.length ? [apps.map((id, i) => [i > 0 && ', ', link(`#/apps${id}`, breakable(id))]), member !== undefined && `, member ${member}`] : '–'},
+    {title: 'Created', wide: true, cell: ({createdAt}) => ago(seconds(createdAt)), by: ({createdAt}) => createdAt},
+    {title: 'Last snapshot', cell: ({setUp, last}) => setUp && ago(last), by: ({last}) => last ?? 0},
+    {title: 'Change', cell: snapshotButtons},
+  ],
+});
+
+/** The page of all volumes, or of the generations of one, with their snapshots. @param {string} name empty: all @returns {import('./shell.js').Page} */
+export function volumePage(name) {
+  /** @type {Awaited<ReturnType<typeof readAll>>|undefined} */
+  let all;
+  return {
+    title: name || 'Volumes',
+    async read() {
+      all = await readAll();
+    },
+    show(changed) {
+      if (!all) return [heading(name ? `Volume ${name}` : 'Volumes'), loading()];
+      const volumes = all.volumes.filter((volume) => !name || volume.name === name);
+      const snapshots = all.backups.snapshots.filter(({volume}) => !name || volume === name);
+      if (name && volumes.length + snapshots.length === 0) return missing('volume', name, 'It was deleted, has never existed, or belongs to a group that you may not view.');
+      const current = volumes.find(({id}) => id === name);
+      return [
+        heading(name ? `Volume ${name}` : 'Volumes', current ? stateOfVolume(current) : name && volumes.length === 0 && badge('deleted', 'over')),
+        h('div', null, volumeProblems(volumes), backupProblem(all.backups), current?.member !== undefined && current.snapshots.length > 0 &&
+          h('p', {class: 'empty'}, withCommands('This volume belongs to a member. Only `troupe volume restore --whole_set` restores its snapshots, and it empties the volumes of the other members.'))),
+        h('div', null, (!name || volumes.length > 0) && volumeTable(name ? 'Generations' : 'Named volumes', volumes, changed)),
+        all.backups.settings && snapshotTable(snapshots, all.volumes, changed),
+      ];
+    },
+  };
+}
 
 /**
  * Returns the fields of a dialog that deletes apps and pods. Their volumes without a name need their own confirmation.
