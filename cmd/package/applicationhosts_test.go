@@ -139,8 +139,8 @@ func (a *application) followReadme(l laptop) {
 }
 
 func (a *application) followStart(l laptop, chat <-chan string) {
-	l.await(startPage, "troupe app list", "^/shop/db +1/1 +1/1 +running")
-	l.await(startPage, "troupe app list", "^/shop/web +2/2 +2/2 +running")
+	l.await(startPage, "troupe app list", "^/shop/db +1/1 +1 +running")
+	l.await(startPage, "troupe app list", "^/shop/web +2/2 +2 +running")
 	l.inProject("troupe app logs shop/web")
 	l.inProject("troupe job run shop_report")
 	l.await(startPage, "troupe job logs shop_report", "^[1-9][0-9]* rows$")
