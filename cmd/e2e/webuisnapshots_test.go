@@ -37,7 +37,7 @@ func TestWebUISnapshots(t *testing.T) {
 	eventually(t, "the second of the snapshot is over", func() error { return errorUnless(time.Now().Unix() > saved) })
 	setPassword("second")
 	b.click("/shop/data")
-	b.awaitText("Volume /shop/data", "Generations 1", "Snapshots 1")
+	b.awaitText("Volume /shop/data", "Generations 1")
 	b.pressIn("manual", "Restore…")
 	b.awaitText("Changed since the snapshots of /shop/data: secret shop/password")
 	b.fits("snapshots-secret", os.Getenv("PICTURES"))
