@@ -159,7 +159,7 @@ func (a *Alerter) entriesStored(ctx actors.Context, applied *local.RegistryOpera
 		return
 	}
 	for _, waiting := range a.storage.responses {
-		ctx.Send(waiting.to, refuse(statusUnavailable, "failed to write the registry: %s", applied.Error))
+		ctx.Send(waiting.to, refuse(statusUnavailable, "failed to write the masters' state: %s", applied.Error))
 	}
 	*a = Alerter{registrar: a.registrar, sender: a.sender}
 	a.load(ctx)

@@ -29,7 +29,7 @@ func maintenanceOutcome(outcome local.HostMaintenanceDecided_Outcome, format str
 // handleHostMaintenance responds after the maintenance and the policies that it has changed are durable.
 func (m *Master) handleHostMaintenance(ctx actors.Context, msg *local.HandleHostMaintenance) {
 	if !m.recovered {
-		ctx.Reply(maintenanceOutcome(local.HostMaintenanceDecided_WAITING, "the leading master hasn't recovered its registry yet"))
+		ctx.Reply(maintenanceOutcome(local.HostMaintenanceDecided_WAITING, "the leading master hasn't recovered its state yet"))
 		return
 	}
 	var decision *maintenanceDecision

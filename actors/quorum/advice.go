@@ -17,11 +17,11 @@ import (
 
 // rejoinAdvice returns the steps for a master whose log isn't needed, because this leader has the registry.
 func rejoinAdvice(leader string) string {
-	return leader + " leads and has the registry. Stop the affected master, move the folder quorum out of its --work_dir, and start the master again: it copies the registry"
+	return leader + " leads and has the state. Stop the affected master, move the folder quorum out of its --work_dir, and start the master again: it copies the state"
 }
 
 // saveAdvice contains the steps for a master whose log has changes that the leader lacks.
-const saveAdvice = "Stop this master, and save its registry with `troupe backup FILE --work_dir=DIR`. To continue with this registry, restore the file on all masters. " +
+const saveAdvice = "Stop this master, and save its state with `troupe backup FILE --work_dir=DIR`. To continue with this state, restore the file on all masters. " +
 	"To continue with that of the leader, move the folder quorum out of its --work_dir, and start the master again"
 
 const recoverCommand = "`troupe masters recover --work_dir=DIR`"
@@ -61,7 +61,7 @@ func divergedAdvice(leader string, index uint64) string {
 func (q *Quorum) missingAdvice(missing []string) string {
 	names := strings.Join(missing, ", ")
 	if slices.ContainsFunc(missing, func(address string) bool { return q.mayHaveRegistry(q.at(address)) }) {
-		return "waiting for " + names + ", where the registry of an existing cluster may be; start or repair the missing masters"
+		return "waiting for " + names + ", where the state of an existing cluster may be; start or repair the missing masters"
 	}
 	advice := "waiting for " + names + " to create or join a cluster; start the missing masters"
 	if len(q.listed)-len(missing) > len(q.listed)/2 {

@@ -145,7 +145,7 @@ func TestAdviceOfNewDisks(t *testing.T) {
 		}
 		c.nodes[2].Crash()
 		c.pass(2 * time.Second)
-		c.expectAdvice(0, "the registry of an existing cluster", "init")
+		c.expectAdvice(0, "the state of an existing cluster", "init")
 		c.Send(c.nodes[0].PID("observer"), &local.InitQuorum{Without: []string{c.nodes[2].Address()}})
 		c.pass(3 * time.Second)
 		if refusal := c.standby[0].change.GetRefusal(); !strings.Contains(refusal, "may have the registry") || !c.disks[0].Empty() {

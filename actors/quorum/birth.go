@@ -252,7 +252,7 @@ func (q *Quorum) placeIn(birth *wire.QuorumBirth) int {
 func (q *Quorum) join(ctx actors.Context, msg *wire.ConsultMember) {
 	identity := &wire.QuorumIdentity{
 		Cluster: msg.GetIdentity().Cluster, Member: q.identity.Member, Node: msg.To, Birth: msg.GetIdentity().GetBirth()}
-	ctx.Log().Info().Str("cluster", identity.GetCluster()).Str("through", msg.GetAddress()).Msg("joining the cluster, copying the registry from the other masters")
+	ctx.Log().Info().Str("cluster", identity.GetCluster()).Str("through", msg.GetAddress()).Msg("joining the cluster, copying the state from the other masters")
 	q.waits, q.identity, q.joined = nil, identity, true
 	q.writeIdentity(ctx, &local.WriteQuorumLog{Anew: true, KeepFormer: true, Blank: true, Identity: identity})
 }
@@ -362,7 +362,7 @@ func (q *Quorum) initWithout(ctx actors.Context, msg *local.InitQuorum) {
 			refuse("%s is running", address)
 			return
 		case q.mayHaveRegistry(m):
-			refuse("%s may have the registry of an existing cluster; start it", address)
+			refuse("%s may have the state of an existing cluster; start it", address)
 			return
 		}
 	}

@@ -49,7 +49,7 @@ func (q *Quorum) restore(ctx actors.Context, msg *local.RestoreQuorum) {
 		answer("") // It has the backup, or its cluster has begun from it.
 		return
 	case !msg.Force && q.waits == nil:
-		answer("this master has the registry of cluster " + q.identity.GetCluster() + "; to replace it with the backup, use --force")
+		answer("this master has the state of cluster " + q.identity.GetCluster() + "; to replace it with the backup, use --force")
 		return
 	case !msg.Force && q.waits.snapshot != nil:
 		answer("another backup was restored on this master; to replace it, use --force")

@@ -76,7 +76,7 @@ func (s *Snapshotter) recordStored(ctx actors.Context, applied *local.RegistryOp
 	}
 	for _, waiting := range s.storage.responses {
 		if applied.Error != "" {
-			waiting.outcome = refuse(statusUnavailable, "failed to write the registry: %s", applied.Error)
+			waiting.outcome = refuse(statusUnavailable, "failed to write the masters' state: %s", applied.Error)
 		}
 		ctx.Send(waiting.to, waiting.outcome)
 	}

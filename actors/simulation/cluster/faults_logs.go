@@ -120,7 +120,7 @@ func (s *storm) spoil(i int, change func(*coordination.LogDisk)) {
 		index, _ := lastEntry(disk.Log())
 		formerIndex, _ := lastEntry(former.Log())
 		switch {
-		case s.cluster.masters[i].Running() && strings.Contains(member.life.advice, "leads and has the registry"):
+		case s.cluster.masters[i].Running() && strings.Contains(member.life.advice, "leads and has the state"):
 			s.whileDown(i, func() { s.loseDisk(i) })
 		case !disk.Damaged() && !disk.Blank() && isSameNode(disk.Log(), former.Log()) && index >= formerIndex && member.life.takesPart():
 			mended, member.spoiled = true, false
