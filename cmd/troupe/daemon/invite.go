@@ -77,7 +77,9 @@ access, and restarts the troupe-* services. Tasks continue. Later calls also ren
 		own := net.ParseIP(advertised)
 		if advertised == "" {
 			var several []string
-			if own, several = ownAddress(nil); own == nil {
+			if own, several = ownAddress(nil); own == nil && len(several) == 0 {
+				return errors.New("other hosts need an address of this host, which has none; connect it to a network, or set --advertise_ip")
+			} else if own == nil {
 				return fmt.Errorf("other hosts need an address of this host; select one with --advertise_ip: %s", strings.Join(several, ", "))
 			}
 		} else if own == nil {

@@ -308,7 +308,7 @@ func (a *addition) summarize() error {
 	if err != nil {
 		return err
 	}
-	next := "troupe app run hello --image=nginx --port=80"
+	next := "troupe apply compose.yaml"
 	if own := contextsOf(contexts, a.hosts[0].authority); len(own) > 0 && own[0] != contexts.Current {
 		next = "troupe context use " + cli.Printable(own[0])
 	}
