@@ -184,7 +184,7 @@ func (m *Master) refuseDowntime(ctx actors.Context, host *local.MaintainedHost, 
 	case m.hostMaintenance.Action == local.HostMaintenance_UPGRADE:
 		for _, t := range a.tasks.list {
 			if t.member != nil && t.holdsResources() && !ignoreLimits {
-				if obstacle := m.obstacleTo(ctx, t); obstacle != nil {
+				if obstacle := m.obstacleTo(t); obstacle != nil {
 					return waitingFor(obstacle)
 				}
 			}
@@ -193,7 +193,7 @@ func (m *Master) refuseDowntime(ctx actors.Context, host *local.MaintainedHost, 
 	}
 	if !ignoreLimits && !m.isDrainGranted(a.id) {
 		// A drain that is held from the start could stop the tasks after the command has given up.
-		if first, obstacle := m.planDrain(ctx, a); obstacle != nil && (len(first) == 0 || !a.connected) {
+		if first, obstacle := m.planDrain(a); obstacle != nil && (len(first) == 0 || !a.connected) {
 			return waitingFor(obstacle)
 		}
 	}

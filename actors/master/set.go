@@ -39,8 +39,6 @@ const (
 	// recoveryTicks is the time in which a member that was available may recover. Its check can fail because another member has
 	// stopped, as that of a standby does without its primary.
 	recoveryTicks = 30
-	// reportDelay allows for the time that an update takes from the agent.
-	reportDelay = time.Second
 )
 
 // keepTicking lets the clock run for some seconds.
@@ -66,10 +64,9 @@ type setMember struct {
 	set    string
 	number int
 
-	// passing is the last reported result of its health check. It has been true since passingTick, which was at passingTime.
+	// passing is the last reported result of its health check. It has been true since passingTick.
 	passing     bool
 	passingTick int
-	passingTime time.Time
 	// recoveryTick is the end of recoveryTicks.
 	recoveryTick int
 	// knownTick is when the master can rely on this result again after reports were delayed.
@@ -105,7 +102,7 @@ func (t *task) dropMember() {
 }
 
 // memberUpdated is called for each update of an agent. repeated means that its acknowledgment was lost.
-func (m *Master) memberUpdated(ctx actors.Context, t *task, status *mesos.TaskStatus, repeated bool) {
+func (m *Master) memberUpdated(t *task, status *mesos.TaskStatus, repeated bool) {
 	member := t.member
 	if member == nil {
 		return
@@ -115,7 +112,7 @@ func (m *Master) memberUpdated(ctx actors.Context, t *task, status *mesos.TaskSt
 			member.recoveryTick = m.sets.clock + recoveryTicks
 			m.sets.keepTicking(recoveryTicks)
 		}
-		member.passing, member.passingTick, member.passingTime = status.GetHealthy(), m.sets.clock, ctx.Now()
+		member.passing, member.passingTick = status.GetHealthy(), m.sets.clock
 	}
 	if repeated {
 		m.doubtMember(t)
@@ -159,7 +156,7 @@ func (m *Master) resumeMembers(a *agent) {
 }
 
 // availabilityOf returns the state of an active member.
-func (m *Master) availabilityOf(ctx actors.Context, t *task) disruption.Task {
+func (m *Master) availabilityOf(t *task) disruption.Task {
 	member, clock := t.member, m.sets.clock
 	state := disruption.Task{Member: member.number, ID: t.id(), Hostname: t.agent.hostname()}
 	_, killed := t.agent.killed[t]
@@ -171,18 +168,18 @@ func (m *Master) availabilityOf(ctx actors.Context, t *task) disruption.Task {
 	case !member.passing:
 		state.Unavailable, state.Uncertain = sets.Obstacle_UNHEALTHY, clock < member.recoveryTick
 	case clock-member.passingTick < stableTicks:
-		state.Unavailable, state.Uncertain = sets.Obstacle_STARTING, clock < member.recoveryTick || ctx.Now().Sub(member.passingTime) >= sets.StableTime-reportDelay
+		state.Unavailable, state.Uncertain = sets.Obstacle_STARTING, true // It serves already, and needs no repair.
 	}
 	return state
 }
 
 // obstacleTo returns nil if members of one set may stop together.
-func (m *Master) obstacleTo(ctx actors.Context, stop ...*task) *sets.Obstacle {
+func (m *Master) obstacleTo(stop ...*task) *sets.Obstacle {
 	f, name := stop[0].framework, stop[0].member.set
 	var tasks []disruption.Task
 	for _, t := range f.members.Get(name) {
 		if t.holdsResources() {
-			state := m.availabilityOf(ctx, t)
+			state := m.availabilityOf(t)
 			state.Stop = slices.Contains(stop, t)
 			tasks = append(tasks, state)
 		}

@@ -41,7 +41,7 @@ func (m *Master) holdFor(ctx actors.Context, agentID string) *sets.HeldDrain {
 	case a == nil: // Its tasks are unknown until it returns.
 		return &sets.HeldDrain{}
 	}
-	if _, obstacle := m.planDrain(ctx, a); obstacle != nil {
+	if _, obstacle := m.planDrain(a); obstacle != nil {
 		return &sets.HeldDrain{Obstacle: obstacle}
 	}
 	return nil
@@ -64,7 +64,7 @@ func (m *Master) holdsDrain(a *agent) bool {
 
 // planDrain returns no obstacle if all members on an agent may stop. Otherwise, it returns those that should stop now. It stops none
 // while a set allows no progress, because the drain may still fail.
-func (m *Master) planDrain(ctx actors.Context, a *agent) (first []*task, obstacle *sets.Obstacle) {
+func (m *Master) planDrain(a *agent) (first []*task, obstacle *sets.Obstacle) {
 	var bySet ordered.Map[taskKey, []*task]
 	for _, t := range a.tasks.list {
 		if t.member != nil && t.holdsResources() {
@@ -73,19 +73,19 @@ func (m *Master) planDrain(ctx actors.Context, a *agent) (first []*task, obstacl
 		}
 	}
 	for members := range bySet.Values() {
-		found := m.obstacleTo(ctx, members...)
+		found := m.obstacleTo(members...)
 		if found == nil {
 			continue
 		}
 		// The longest prefix that may stop. Its unavailable members go with it, so that it disrupts as few others as possible.
-		slices.SortStableFunc(members, func(a, b *task) int { return cmp.Compare(m.disruptionOf(ctx, a), m.disruptionOf(ctx, b)) })
+		slices.SortStableFunc(members, func(a, b *task) int { return cmp.Compare(m.disruptionOf(a), m.disruptionOf(b)) })
 		allowed, _ := slices.BinarySearchFunc(members, 0, func(t *task, _ int) int {
-			if m.obstacleTo(ctx, members[:slices.Index(members, t)+1]...) == nil {
+			if m.obstacleTo(members[:slices.Index(members, t)+1]...) == nil {
 				return -1
 			}
 			return 1
 		})
-		step := slices.DeleteFunc(members[:allowed], func(t *task) bool { return m.availabilityOf(ctx, t).Unavailable == sets.Obstacle_STOPPING })
+		step := slices.DeleteFunc(members[:allowed], func(t *task) bool { return m.availabilityOf(t).Unavailable == sets.Obstacle_STOPPING })
 		if len(step) == 0 {
 			return nil, found
 		}
@@ -95,8 +95,8 @@ func (m *Master) planDrain(ctx actors.Context, a *agent) (first []*task, obstacl
 }
 
 // disruptionOf returns 0 for a member that can always stop, and otherwise 1.
-func (m *Master) disruptionOf(ctx actors.Context, t *task) int {
-	if m.availabilityOf(ctx, t).MayBeAvailable() {
+func (m *Master) disruptionOf(t *task) int {
+	if m.availabilityOf(t).MayBeAvailable() {
 		return 1
 	}
 	return 0
@@ -123,7 +123,7 @@ func (m *Master) reviewDrains(ctx actors.Context) {
 }
 
 func (m *Master) reviewDrain(ctx actors.Context, a *agent) {
-	first, obstacle := m.planDrain(ctx, a)
+	first, obstacle := m.planDrain(a)
 	switch {
 	case obstacle == nil:
 		m.storePolicy(ctx, a.agentID, policy{deactivated: true, drain: a.drain}, actors.PID{})

@@ -68,7 +68,7 @@ func (m *Master) stopMembers(ctx actors.Context, from caller, msg *wire.StopMemb
 			continue
 		}
 		if t.member != nil {
-			decision.Obstacle = m.obstacleTo(ctx, t)
+			decision.Obstacle = m.obstacleTo(t)
 		}
 		if decision.Granted = decision.Obstacle == nil; !decision.Granted {
 			waiting = append(waiting, decision)

@@ -62,7 +62,7 @@ func (m *Master) statusUpdate(ctx actors.Context, msg *wire.ForwardStatusUpdate)
 		ctx.Count("master/invalid_status_updates", 1)
 	}
 	m.updateTask(ctx, t, status, latest, valid)
-	m.memberUpdated(ctx, t, status, answered)
+	m.memberUpdated(t, status, answered)
 }
 
 // If a framework reuses the ID of a task, it attributes late updates of the earlier task to the new one. Updates are
