@@ -119,4 +119,8 @@ func TestMembers(t *testing.T) {
 	b.await("all members would start", "document.querySelector('dialog [name=instances]').value === '4'")
 	c.expect(1, "no healthy majority (0 of 4 members)", "volume restore shop/db-1 --empty")
 	c.expect(0, "generation 3", "volume restore shop/db-1 --empty --yes")
+
+	// The volume of a removed member is emptied, too.
+	c.expect(0, "", "app scale shop/db 3")
+	c.expect(0, "return to all of /shop/db-0@2, /shop/db-1@3, /shop/db-2@2, /shop/db-3@3", "volume restore shop/db-1 --whole_set "+archive)
 }

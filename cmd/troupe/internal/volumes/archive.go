@@ -273,6 +273,9 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 				return err
 			}
 		}
+		if *wholeSet {
+			before.printUndo(out, volumes)
+		}
 		if *detach {
 			return nil
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -33,17 +34,38 @@ func (c client) restoreMember(ctx context.Context, name string, settings maratho
 	return c.restoreMember(ctx, name, settings, archive, true)
 }
 
-// withEmptied appends the volumes that Marathon has replaced together with those of a restored member.
+// withEmptied appends the volumes that Marathon has replaced together with those of a restored member, also those of removed members.
 func (c client) withEmptied(ctx context.Context, before beforeRestore, restored []marathonapi.Volume) ([]marathonapi.Volume, error) {
 	all, err := c.Volumes(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("%w\n%s is restored, and the other members are emptied; see `troupe volume list`", err, cli.Printable(restored[0].Name))
 	}
 	for _, v := range all {
+		isOfSameMount := func(other marathonapi.Volume) bool {
+			return other.MemberOf == restored[0].MemberOf && withoutNumber(other.Name) == withoutNumber(v.Name)
+		}
+		isOfRemoved := v.MemberOf == "" && slices.ContainsFunc(all, isOfSameMount)
 		isUnchanged := func(former marathonapi.Volume) bool { return former.ID == v.ID && former.Generation == v.Generation }
-		if v.IsCurrent() && v.IsOfOtherMember(restored[0]) && !slices.ContainsFunc(before.volumes, isUnchanged) {
+		if v.IsCurrent() && (v.IsOfOtherMember(restored[0]) || isOfRemoved) && !slices.ContainsFunc(before.volumes, isUnchanged) {
 			restored = append(restored, v)
 		}
 	}
 	return restored, nil
+}
+
+// withoutNumber returns the part of a name that the volumes of all members have in common.
+func withoutNumber(name string) string { return strings.TrimRight(name, "0123456789") }
+
+// printUndo names the generations that the restore of a set has replaced. They fit only each other.
+func (b beforeRestore) printUndo(out io.Writer, restored []marathonapi.Volume) {
+	var former []string
+	for _, v := range b.volumes {
+		if v.IsCurrent() && slices.ContainsFunc(restored, func(other marathonapi.Volume) bool { return other.Name == v.Name }) {
+			former = append(former, fmt.Sprint(v.Name, "@", v.Generation))
+		}
+	}
+	if len(former) > 0 {
+		fmt.Fprintln(out, "to undo this restore, return to all of", cli.Printable(strings.Join(former, ", "))+
+			"; see docs/operations/database-recovery.md#undo-the-restore-of-a-database")
+	}
 }
