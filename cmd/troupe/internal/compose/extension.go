@@ -106,18 +106,21 @@ func (s *composeService) setVolumeExtension(source, name string) {
 	}
 	fields, isObject := given.(object)
 	isUnknown := func(key string) bool { return key != "singleWriter" && key != "size" && key != "backup" }
+	isWritable := func(mount any) bool { return field(mount, "mode") != "RO" }
 	mounts := slices.DeleteFunc(slices.Clone(listAt(s.container, "volumes")), func(mount any) bool { return field(mount, "persistent", "name") != name })
 	switch {
 	case !isObject || slices.ContainsFunc(sortedKeys(fields), isUnknown):
 		invalid("x-troupe: expected singleWriter, size or backup, such as {singleWriter: true}")
 	case len(mounts) == 0:
 		invalid("x-troupe can't be used with this driver or these driver_opts; remove it")
+	case isScheduled(s.ServiceConfig) && fields["singleWriter"] == true && slices.ContainsFunc(mounts, isWritable):
+		invalid("with singleWriter, the job " + s.Name + " can't write to it; mount it with :ro")
 	case !s.isMountedByApp(source):
 		invalid("x-troupe needs a service without a schedule that mounts the volume; remove it")
 	}
 	for _, mount := range mounts {
 		persistent := field(mount, "persistent").(object)
-		if maps.Copy(persistent, fields); field(mount, "mode") == "RO" {
+		if maps.Copy(persistent, fields); !isWritable(mount) {
 			delete(persistent, "singleWriter") // The writer declares it.
 		}
 	}
