@@ -243,7 +243,7 @@ func (m *Marathon) checkDomains(p *problems, changes []change) {
 			case owner == c.id:
 				p.add(at, "%s is listed more than once", spec.Key())
 			case owner != "":
-				p.add(at, "%s already belongs to %s; remove it there first", spec.Key(), m.describeOwner(owner))
+				p.add(at, "%s already belongs to %s; choose another domain, or remove it there first", spec.Key(), m.describeOwner(owner))
 			case rival != "":
 				p.add(at, "%s overlaps with a domain of %s; only apps of one group can share a domain", spec.Key(), m.describeOwner(rival))
 			case spec.IsWildcard() && c.after.Labels[pb.CertificateLabel] == "" && !strings.HasSuffix(spec.Name, ".localhost"):

@@ -135,6 +135,8 @@ func (l *Logs) Print(ctx context.Context, leader cli.Endpoint, framework, id, la
 	}
 	if cli.IsNotFound(err) && box.Task.Ended() { // It never started, or its files were removed.
 		return cli.NotFound(fmt.Errorf("task %s has no output; `troupe why %[1]s` shows why it ended", cli.Printable(box.Task.ID)))
+	} else if cli.IsNotFound(err) && box.Task.State != "TASK_RUNNING" {
+		return cli.NotFound(fmt.Errorf("task %s is starting, and has no output yet; add --follow to wait for it", cli.Printable(box.Task.ID)))
 	}
 	return err
 }

@@ -91,7 +91,7 @@ func (p marathonAddress) purgeGroup(command *cobra.Command, id string, members [
 	}
 	if exists {
 		if err := p.change(ctx, http.MethodDelete, "/v2/groups"+id, nil); err != nil {
-			return err
+			return fmt.Errorf("%w\nThe jobs, volumes, secrets and images of %s still exist; run the command again to delete them", err, cli.Printable(id))
 		}
 	}
 	for _, one := range members {
