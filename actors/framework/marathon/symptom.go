@@ -309,7 +309,8 @@ func (m *Marathon) unreadyTrouble(s *framework.Session, a *app, delay time.Durat
 const reasonUnready = "not_ready"
 
 func (a *app) readyText() string {
-	return fmt.Sprintf("%d of %d instances ready", ready(a), a.expected())
+	text := fmt.Sprintf("%d of %d instances ready", ready(a), a.expected())
+	return text + ifText(ready(a) >= a.expected() && whyNotReady(a) != "", ", but a new one is not")
 }
 
 // quoteCheck adds the failure of a health check to a problem, unless it is empty.
