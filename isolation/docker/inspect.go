@@ -22,9 +22,9 @@ func (c *Containerizer) ImageVolumes(ctx context.Context, order *local.LaunchCon
 	switch stored, err := next.inspectImage(); {
 	case err == nil:
 		if _, err := next.admit(ctx, stored); err != nil || stored.Config == nil {
-			return namedvolume.PathsOfImage(nil, nil, nil), err
+			return namedvolume.PathsOfImage(nil, nil), err
 		}
-		paths := namedvolume.PathsOfImage(stored.Config.Volumes, stored.Config.ExposedPorts, stored.Config.Env)
+		paths := namedvolume.PathsOfImage(stored.Config.Volumes, stored.Config.Env).WithPorts(stored.Config.ExposedPorts)
 		paths.Digest = next.digestOf(stored)
 		return paths, nil
 	case !errdefs.IsNotFound(err):
@@ -48,5 +48,5 @@ func (c *Containerizer) ImageVolumes(ctx context.Context, order *local.LaunchCon
 	if err != nil {
 		return nil, err
 	}
-	return namedvolume.PathsOfImage(config.Config.Volumes, config.Config.ExposedPorts, config.Config.Env), nil
+	return namedvolume.PathsOfImage(config.Config.Volumes, config.Config.Env).WithPorts(config.Config.ExposedPorts), nil
 }

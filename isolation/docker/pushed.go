@@ -158,5 +158,5 @@ func (c *Containerizer) pushedVolumes(ctx context.Context, order *local.LaunchCo
 	if err != nil {
 		return nil, err
 	}
-	return namedvolume.PathsOfImage(config.Config.Volumes, config.Config.ExposedPorts, config.Config.Env), nil
+	return namedvolume.PathsOfImage(config.Config.Volumes, config.Config.Env).WithPorts(config.Config.ExposedPorts), nil
 }

@@ -26,7 +26,7 @@ func (s *Store) ImageVolumes(ctx context.Context, order *local.LaunchContainer, 
 		return nil, err
 	}
 	if stored != nil {
-		paths := namedvolume.PathsOfImage(stored.Config.Volumes, stored.Config.ExposedPorts, stored.Config.Env)
+		paths := namedvolume.PathsOfImage(stored.Config.Volumes, stored.Config.Env).WithPorts(stored.Config.ExposedPorts)
 		paths.Digest = stored.Digest
 		return paths, nil
 	}
@@ -43,5 +43,5 @@ func (s *Store) ImageVolumes(ctx context.Context, order *local.LaunchContainer, 
 	if err != nil {
 		return nil, err
 	}
-	return namedvolume.PathsOfImage(config.Config.Volumes, config.Config.ExposedPorts, config.Config.Env), nil
+	return namedvolume.PathsOfImage(config.Config.Volumes, config.Config.Env).WithPorts(config.Config.ExposedPorts), nil
 }

@@ -30,14 +30,19 @@ type ImagePaths struct {
 }
 
 // PathsOfImage returns the paths in the configuration of an image.
-func PathsOfImage(volumes, ports map[string]struct{}, env []string) *ImagePaths {
+func PathsOfImage(volumes map[string]struct{}, env []string) *ImagePaths {
 	paths := &ImagePaths{Volumes: append([]string{}, slices.Sorted(maps.Keys(volumes))...), Variables: map[string]string{}}
 	for _, variable := range env {
 		if name, value, _ := strings.Cut(variable, "="); IsDataVariable(name) && path.IsAbs(value) {
 			paths.Variables[name] = path.Clean(value)
 		}
 	}
-	for port := range ports { // any order: the result is sorted
+	return paths
+}
+
+// WithPorts adds the exposed ports in the configuration of an image, and returns paths.
+func (paths *ImagePaths) WithPorts(exposed map[string]struct{}) *ImagePaths {
+	for port := range exposed { // any order: the result is sorted
 		if number, err := strconv.ParseUint(strings.TrimSuffix(port, "/tcp"), 10, 16); err == nil {
 			paths.Ports = append(paths.Ports, int(number))
 		}

@@ -13,7 +13,7 @@ import (
 // An update warns if the new image keeps its files at another path.
 func TestMovedData(t *testing.T) {
 	image := func(volume string, env ...string) *namedvolume.ImagePaths {
-		return namedvolume.PathsOfImage(map[string]struct{}{volume: {}, "/tmp": {}}, nil, env)
+		return namedvolume.PathsOfImage(map[string]struct{}{volume: {}, "/tmp": {}}, env)
 	}
 	declared := map[string]*namedvolume.ImagePaths{
 		"pg:17": image("/pg/data", "PGDATA=/pg/data", "HOME=/pg/data"), "pg:17.1": image("/pg/data", "PGDATA=/pg/data/", "HOME=/root"),
