@@ -24,7 +24,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
-	stored "github.com/troupe-project/troupe/messages/images"
+	storedimages "github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -272,7 +272,7 @@ func (p purge) listImages(ctx context.Context) (found []belonging, err error) {
 	all, err := images.List(ctx, p.leader)
 	repositories := map[string]bool{}
 	for _, image := range all.Images {
-		if p.owns(stored.Group(image.Repository)) {
+		if p.owns(storedimages.Group(image.Repository)) {
 			repositories[image.Repository] = true
 		}
 	}
@@ -281,7 +281,7 @@ func (p purge) listImages(ctx context.Context) (found []belonging, err error) {
 		one.remove = func(ctx context.Context) error { return images.DeleteUnused(ctx, p.leader, name) }
 		for _, image := range all.Images {
 			for _, user := range image.Users {
-				isOwn := user.Kind == stored.Task || user.Kind == stored.Job && p.jobs[user.ID] || appid.Inside(user.ID, p.group)
+				isOwn := user.Kind == storedimages.Task || user.Kind == storedimages.Job && p.jobs[user.ID] || appid.Inside(user.ID, p.group)
 				if !isOwn && strings.HasPrefix(image.Repository+"/", name+"/") {
 					one.outsiders = append(one.outsiders, user.ID)
 				}
