@@ -148,7 +148,7 @@ func TestAdviceOfNewDisks(t *testing.T) {
 		c.expectAdvice(0, "the state of an existing cluster", "init")
 		c.Send(c.nodes[0].PID("observer"), &local.InitQuorum{Without: []string{c.nodes[2].Address()}})
 		c.pass(3 * time.Second)
-		if refusal := c.standby[0].change.GetRefusal(); !strings.Contains(refusal, "may have the registry") || !c.disks[0].Empty() {
+		if refusal := c.standby[0].change.GetRefusal(); !strings.Contains(refusal, "may have the state") || !c.disks[0].Empty() {
 			t.Errorf("seed %d: the refusal is %q", seed, refusal)
 		}
 	}
