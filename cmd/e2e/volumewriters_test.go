@@ -73,7 +73,8 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	failing := writeTemporary(t, []byte(strings.Replace(string(renamed), `"cmd": "`, `"cmd": "exit 1; `, 1)))
+	// The check fails too. Otherwise it could pass before the command exits, which would finish the deployment.
+	failing := writeTemporary(t, []byte(strings.NewReplacer(`"cmd": "`, `"cmd": "exit 1; `, `"value": "true"`, `"value": "false"`).Replace(string(renamed))))
 	c.fails("Deleted the app", "apply", "--prune", "--rollback", failing)
 	c.await("^start /shop/db\nstop\nstart /shop/pg\nstop\nstart /shop/pg\n$", "exec", "shop/pg", "--", "cat", "files/log")
 	c.fails("no earlier version that worked", "app", "rollback", "shop/pg")
