@@ -94,6 +94,8 @@ type Project struct {
 	// unsupported are the keys in the files that have no equivalent.
 	unsupported []loader.UnsupportedAttribute
 	mistakes    []error
+	// hasInvalidValues means that some mistakes remain with Options.Skip.
+	hasInvalidValues bool
 
 	existing Existing
 	// pendingImages are the provisional names of the images that don't exist yet.
@@ -177,10 +179,10 @@ func (p *Project) Translate(existing Existing) error {
 	p.checkGeneratedNames()
 	p.checkOtherProjects()
 	p.allowGPUAgents()
-	if len(p.mistakes) > 0 {
+	if len(p.mistakes) > 0 && !p.hasInvalidValues {
 		return errors.Join(append(p.mistakes, errors.New("change the file, or use --skip to leave out these settings"))...)
 	}
-	return nil
+	return errors.Join(p.mistakes...)
 }
 
 // The values of the label TROUPE_COMPOSE, which name the rules of a translation. With formerRules, those of 0.1.0, Marathon sets HOST
@@ -193,6 +195,16 @@ func (p *Project) refuse(place, format string, args ...any) {
 		p.note(place, "left out: "+format, args...)
 		return
 	}
+	p.addMistake(place, format, args...)
+}
+
+// reject reports an invalid value, which Options.Skip can't leave out.
+func (p *Project) reject(place, format string, args ...any) {
+	p.hasInvalidValues = true
+	p.addMistake(place, format, args...)
+}
+
+func (p *Project) addMistake(place, format string, args ...any) {
 	err := fmt.Errorf("%s: %w", place, fmt.Errorf(format, args...))
 	if !slices.ContainsFunc(p.mistakes, func(other error) bool { return other.Error() == err.Error() }) { // Services share volumes and networks.
 		p.mistakes = append(p.mistakes, err)

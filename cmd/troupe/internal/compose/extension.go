@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -101,9 +100,7 @@ func (s *composeService) setVolumeExtension(source, name string) {
 	if !isSet {
 		return
 	}
-	invalid := func(reason string) {
-		s.mistakes = append(s.mistakes, fmt.Errorf("%s: volume %s: %s", s.place("volumes."+source+".x-troupe"), source, reason))
-	}
+	invalid := func(reason string) { s.reject(s.place("volumes."+source+".x-troupe"), "volume %s: %s", source, reason) }
 	fields, isObject := given.(object)
 	isUnknown := func(key string) bool { return key != "singleWriter" && key != "size" && key != "backup" }
 	isWritable := func(mount any) bool { return field(mount, "mode") != "RO" }

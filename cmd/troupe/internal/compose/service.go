@@ -110,7 +110,7 @@ func (s *composeService) placeOf(key string) string {
 
 // invalid reports a mistake, which --skip doesn't hide.
 func (s *composeService) invalid(key, format string, args ...any) {
-	s.mistakes = append(s.mistakes, fmt.Errorf("%s: service %s: %w", s.placeOf(key), s.Name, fmt.Errorf(format, args...)))
+	s.reject(s.placeOf(key), "service %s: %s", s.Name, fmt.Sprintf(format, args...))
 }
 
 // without reports a value that has no equivalent.
