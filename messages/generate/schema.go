@@ -82,7 +82,7 @@ func groupSchema() object {
 			"if": object{"type": "array"}, "then": object{"items": refer("document")},
 			"else": object{"if": required("services"), "then": refer("compose"), "else": object{"if": required("containers"), "then": refer("pod"),
 				"else": object{"if": required("schedule", "parents"), "then": refer("job"),
-					"else": object{"if": required("apps", "pods", "groups", "jobs", "access", "quotas", "weights", "reservations"), "then": refer("group"), "else": refer("app")}}}},
+					"else": object{"if": required("apps", "pods", "groups", "jobs", "access", "quotas", "weights", "reservations", "enforceRole"), "then": refer("group"), "else": refer("app")}}}},
 		},
 		"group": object{
 			"type": "object", "description": "Apps, pods and jobs whose IDs begin with that of the group, and settings of roles.", "additionalProperties": false,

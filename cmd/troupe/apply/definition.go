@@ -132,9 +132,7 @@ func (r *reader) read(from document.Source, node *yaml.Node, above string) error
 	if node.Kind != yaml.MappingNode {
 		return from.Errorf(node, "expected an app, pod, job or group, or a list of them")
 	}
-	has := func(names ...string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return document.Member(node, name) != nil })
-	}
+	has := func(names ...string) bool { return document.HasAny(node, names...) }
 	switch {
 	case has("containers"):
 		return r.add(from, node, above, pod, (&marathon.Pod{}).ProtoReflect().Descriptor())
@@ -146,11 +144,13 @@ func (r *reader) read(from document.Source, node *yaml.Node, above string) error
 		return r.readGroup(from, node, above)
 	case has("cmd", "args", "container", "instances"):
 		return r.add(from, node, above, app, (&marathon.App{}).ProtoReflect().Descriptor())
+	case has("id") && has("enforceRole"):
+		return r.readGroup(from, node, above)
 	case has("apiVersion") && has("kind"):
 		return from.Errorf(node, "this is a definition for Kubernetes; expected an app, pod, job or group")
 	}
 	return from.Errorf(node, "unknown kind of definition: an app has a cmd, args or container, a pod has containers, a job has a schedule or parents, "+
-		"and a group has apps, pods, jobs, groups, access, quotas, weights or reservations")
+		"and a group has apps, pods, jobs, groups, enforceRole, access, quotas, weights or reservations")
 }
 
 func (r *reader) readGroup(from document.Source, node *yaml.Node, above string) error {
@@ -161,8 +161,8 @@ func (r *reader) readGroup(from document.Source, node *yaml.Node, above string) 
 			return from.Errorf(given, "%w", err)
 		}
 		id = appid.Under(above, name)
-		if slices.ContainsFunc(groupParts, func(part string) bool { return document.Member(node, part) != nil }) || document.Member(node, groupAccess) == nil {
-			// A document with only the grants must not prune the apps.
+		// A document with only grants or enforceRole doesn't list the group's apps, so --prune must not remove them.
+		if document.HasAny(node, groupParts...) || document.HasAny(node, roleParts...) && !document.HasAny(node, groupAccess) {
 			r.found.groups = append(r.found.groups, id)
 		}
 	}

@@ -98,9 +98,7 @@ func isDefinition(s document.Source) bool {
 	if node.Kind == yaml.SequenceNode && len(node.Content) > 0 {
 		node = document.Resolved(node.Content[0])
 	}
-	has := func(names ...string) bool {
-		return node.Kind == yaml.MappingNode && slices.ContainsFunc(names, func(name string) bool { return document.Member(node, name) != nil })
-	}
+	has := func(names ...string) bool { return document.HasAny(node, names...) }
 	return has("id") && (has("cmd", "args", "container", "containers") || has(groupParts...)) || has("name") && has("schedule", "parents") && has("command", "container")
 }
 

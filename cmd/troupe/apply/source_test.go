@@ -141,6 +141,37 @@ func TestReadDefinitions(t *testing.T) {
 	}
 }
 
+// Standard input has no extension that names its format. Broken JSON must not pass as YAML.
+func TestFormatOfStandardInput(t *testing.T) {
+	for content, want := range map[string]string{
+		`{id: /shop, apps: []}`:         "<nil>",
+		`[{id: a, cmd: x}]`:             "<nil>",
+		`{"id": "a", "cmd": "\/"}`:      "<nil>",
+		`{id: a, cmd: x`:                "invalid YAML",
+		"[ {\n\"id\": \"a\", \"cmd\"}]": "standard input:2:17: invalid character",
+	} {
+		if _, err := definitionsIn(document.NameOf("-"), content, nil); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %s", content, err, want)
+		}
+	}
+}
+
+// A document with only the settings of a group is valid, but gives --prune no apps to remove.
+func TestGroupsThatPruneCovers(t *testing.T) {
+	for fields, want := range map[string]bool{
+		"enforceRole: true":              false,
+		"access: {}":                     false,
+		"access: {}, weights: {}":        false,
+		"enforceRole: true, apps: []":    true,
+		"enforceRole: true, weights: {}": true,
+	} {
+		found, err := definitionsIn("a.yaml", "{id: /shop, "+fields+"}", nil)
+		if err != nil || found.covers("/shop/web") != want || len(found.all) != 1 {
+			t.Errorf("%s: groups %v, %d definitions, %v", fields, found.groups, len(found.all), err)
+		}
+	}
+}
+
 // No file ends the program, and every error names it.
 func FuzzDefinitions(f *testing.F) {
 	for _, seed := range []string{

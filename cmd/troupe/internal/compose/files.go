@@ -18,7 +18,7 @@ import (
 
 // IsCompose reports whether a document is a Compose file.
 func IsCompose(doc document.Source) bool {
-	return (document.Member(doc.Node, "services") != nil || document.Member(doc.Node, "include") != nil) && document.Member(doc.Node, "id") == nil
+	return document.HasAny(doc.Node, "services", "include") && !document.HasAny(doc.Node, "id")
 }
 
 // ReadFiles returns the documents of files, of which later ones override earlier ones.

@@ -94,7 +94,9 @@ func Parse(path string, content []byte) ([]Source, error) {
 	kind, first := strings.ToLower(filepath.Ext(path)), text.Trim(plain)
 	if kind == ".json" || strings.HasPrefix(first, "{") || strings.HasPrefix(first, "[") {
 		found, err := parseJSON(path, plain)
-		if err == nil || !strings.HasPrefix(kind, ".y") {
+		// Without a known extension, as on standard input, a quoted first key indicates JSON. YAML's flow style has {id: /shop}.
+		isQuoted := strings.HasPrefix(strings.TrimLeft(first, "{[ \t\r\n"), `"`)
+		if err == nil || kind == ".json" || isQuoted && !strings.HasPrefix(kind, ".y") {
 			return found, err
 		}
 	}

@@ -3,6 +3,7 @@ package document
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -38,6 +39,11 @@ func Member(node *yaml.Node, name string) (value *yaml.Node) {
 		}
 	}
 	return value
+}
+
+// HasAny reports whether a node is a mapping with at least one of these fields.
+func HasAny(node *yaml.Node, names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return Member(node, name) != nil })
 }
 
 // Find returns the node of a path such as /container/portMappings(0)/hostPort, as far as it exists.
