@@ -323,7 +323,7 @@ func (c *Change) describeAbort(ctx context.Context, t *pb.Target) string {
 func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string {
 	app, _ := c.App(ctx, t.Id, marathonapi.EmbedRollout) // The failure matters more.
 	id := cli.Printable(t.Id)
-	serving, before := len(app.Running(t.Version, false)), int(t.Before.GetRunning())
+	serving, before := app.OldInstances(t.Version), int(t.Before.GetRunning())
 	if t.Repeated { // An instance of the failing version may have been running at the start.
 		before -= int(t.Before.GetCurrent())
 	}

@@ -33,6 +33,21 @@ func TestWaitNamesUnreachableHost(t *testing.T) {
 	}
 }
 
+// All apps of a deployment report its gate, but the progress line begins with the app that the gate belongs to.
+func TestProgressNamesOwnerOfGate(t *testing.T) {
+	for rollout, want := range map[string]string{
+		`"releases": [{"appId": "/web", "state": "running", "host": "attic"}]`: "/web: the release is running on attic",
+		`"releases": [{"appId": "/db", "state": "running", "host": "attic"}]`:  "/db: the release is running on attic",
+		`"canaries": [{"appId": "/db"}, {"appId": "/web", "instances": 1}]`:    "/web: 0 of 1 canaries ready",
+		`"canaries": [{"appId": "/web", "instances": 1, "ready": 1}]`:          "/web: canaries ready, waiting for promotion",
+	} {
+		c := changeWith(t, `{"id": "/db", "rollout": {`+rollout+`}}`)
+		if got, _ := c.describe(t.Context(), &pb.Target{Id: "/db"}, nil); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 // An instance of the failing version, which runs for a moment when a change is repeated, doesn't count as an old one.
 func TestFailureCountsOnlyOldInstances(t *testing.T) {
 	c := changeWith(t, `{"id": "/db", "version": "2", "tasks": [{"state": "TASK_RUNNING", "version": "1"}, {"state": "TASK_RUNNING", "version": "2"}]}`)

@@ -93,20 +93,22 @@ func (c *Change) describe(ctx context.Context, t *pb.Target, waits map[string]st
 		check = "its health check fails: " + check
 	}
 	reason := cmp.Or(app.LostHost(), pullProgress(ctx, c.api, app, t.Version), app.Rollout.Pulling(), waits[app.ID], check, app.UnreachableHost())
-	status, progress := reason, fmt.Sprintf("%d of %d new instances ready; ", app.Rollout.Ready, app.Instances)
+	status, prefix := reason, fmt.Sprintf("%s: %d of %d new instances ready; ", id, app.Rollout.Ready, app.Instances)
 	switch gate := app.Gate(); {
 	case gate != "" && reason != "" && len(app.Rollout.Canaries) > 0:
-		status, progress = gate+"; "+reason, ""
+		status, prefix = gate+"; "+reason, id+": "
 	case gate != "":
-		status, progress = gate, ""
-	case reason != "":
-	case awaitedApps(ctx, c.api, app) != "":
-		status, progress = "its update waits for "+awaitedApps(ctx, c.api, app), ""
-	default:
-		status = fmt.Sprintf("%d old instances still running", len(app.Running(t.Version, false)))
+		c.statuses[t.Id] = cli.Printable(gate)
+		app.ID = app.GateOwner() // The line is about the app that has the release or the canaries.
+		return cli.Printable(app.ID + ": " + app.Gate()), reason != ""
+	case reason == "":
+		status = fmt.Sprintf("%d old instances still running", app.OldInstances(t.Version))
+		if awaited := awaitedApps(ctx, c.api, app); awaited != "" {
+			status, prefix = "its update waits for "+awaited, id+": "
+		}
 	}
 	c.statuses[t.Id] = cli.Printable(status)
-	return id + ": " + progress + c.statuses[t.Id], reason != ""
+	return prefix + c.statuses[t.Id], reason != ""
 }
 
 // pullProgress returns the agent's last report about the image of a new task that hasn't started, or "".

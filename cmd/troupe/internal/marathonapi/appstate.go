@@ -35,33 +35,39 @@ func (a App) Status(waits map[string]string) string {
 	return "running"
 }
 
+// GateOwner returns the app whose release or canaries Gate describes. It can be another app of the same deployment.
+func (a App) GateOwner() string {
+	r := a.Rollout
+	switch incomplete := slices.IndexFunc(r.Canaries, Canaries.AreIncomplete); {
+	case len(r.Releases) > 0:
+		return r.Releases[0].AppID
+	case incomplete >= 0:
+		return r.Canaries[incomplete].AppID
+	case len(r.Canaries) == 0 || slices.ContainsFunc(r.Canaries, func(c Canaries) bool { return c.AppID == a.ID }):
+		return a.ID
+	}
+	return r.Canaries[0].AppID
+}
+
 // Gate describes the release or canaries for which the deployment of an app waits; empty if there are none.
 func (a App) Gate() string {
-	p := a.Rollout
-	of := func(id string) string {
-		if id == a.ID {
-			return ""
-		}
-		return " of " + id
+	r, ofOwner := a.Rollout, ""
+	if owner := a.GateOwner(); owner != a.ID {
+		ofOwner = " of " + owner
 	}
-	switch at := slices.IndexFunc(p.Canaries, Canaries.AreIncomplete); {
-	case len(p.Releases) > 0 && p.Releases[0].State == "waiting":
-		return "the release" + of(p.Releases[0].AppID) + " is waiting: " + p.Releases[0].Message
-	case len(p.Releases) > 0:
-		return "the release" + of(p.Releases[0].AppID) + " is " + p.Releases[0].State + " on " + p.Releases[0].Host
-	case len(p.Canaries) == 0:
+	switch incomplete := slices.IndexFunc(r.Canaries, Canaries.AreIncomplete); {
+	case len(r.Releases) > 0 && r.Releases[0].State == "waiting":
+		return "the release" + ofOwner + " is waiting: " + r.Releases[0].Message
+	case len(r.Releases) > 0:
+		return "the release" + ofOwner + " is " + r.Releases[0].State + " on " + r.Releases[0].Host
+	case len(r.Canaries) == 0:
 		return ""
-	case at >= 0:
-		return fmt.Sprintf("%d of %d canaries%s ready", p.Canaries[at].Ready, p.Canaries[at].Instances, of(p.Canaries[at].AppID))
+	case incomplete >= 0:
+		return fmt.Sprintf("%d of %d canaries%s ready", r.Canaries[incomplete].Ready, r.Canaries[incomplete].Instances, ofOwner)
+	case r.PromotionAt != "":
+		return "canaries" + ofOwner + " ready, promotion at " + r.PromotionAt
 	}
-	ready := "canaries ready"
-	if !slices.ContainsFunc(p.Canaries, func(c Canaries) bool { return c.AppID == a.ID }) {
-		ready = "canaries" + of(p.Canaries[0].AppID) + " ready"
-	}
-	if p.PromotionAt != "" {
-		return ready + ", promotion at " + p.PromotionAt
-	}
-	return ready + ", waiting for promotion"
+	return "canaries" + ofOwner + " ready, waiting for promotion"
 }
 
 // FailedCheck returns the cause of a failed health check of the first unhealthy instance; empty: none is known.
@@ -97,15 +103,14 @@ func (a App) UnreachableHost() string {
 	return ""
 }
 
-// Running returns the running tasks of a version, or of all others.
-func (a App) Running(version string, of bool) []string {
-	var ids []string
+// OldInstances counts the running tasks that don't have this version.
+func (a App) OldInstances(version string) (count int) {
 	for _, task := range a.Tasks {
-		if task.State == "TASK_RUNNING" && (task.Version == version) == of {
-			ids = append(ids, task.ID)
+		if task.State == "TASK_RUNNING" && task.Version != version {
+			count++
 		}
 	}
-	return ids
+	return count
 }
 
 // HasLiveTasks reports whether an app has a task on a reachable host that hasn't ended.
