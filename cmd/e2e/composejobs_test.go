@@ -56,7 +56,7 @@ func TestComposePreview(t *testing.T) {
 	p.fails("(?s)volume /shop/pages: deleted.*volume /shop/out stays: other groups need it for /other/reader", "app", "delete", "--group", "shop", "--purge", "--yes")
 	p.succeeds("", "app", "delete", "other/reader")
 	p.succeeds("^volume /shop/out: deleted\n(waiting.*\n)?$", "app", "delete", "--group", "shop", "--purge", "--yes")
-	p.fails("doesn't exist", "app", "delete", "--group", "shop", "--purge", "--yes")
+	p.succeeds("^/shop: nothing to delete", "app", "delete", "--group", "shop", "--purge", "--yes")
 	p.succeeds("nothing to change", "plan", "--group=shop-pr-1", file("sleep 999", schedule))
 	p.succeeds(`^\S*shop[:@]\S+\n\S*shop2/tool\S+\n$`, "image", "list", "-o", "name")
 

@@ -236,4 +236,9 @@ func TestSnapshotPermissions(t *testing.T) {
 	c.must(t, deployer, "volume", "restore", "shop/copy", "--snapshot="+own, "--discard_current", "--size=8MB", "--yes")
 	c.fails(t, deployer, 1, "live", "app", "run", "shop/uploads", "--command=true",
 		"--file="+writeTemporary(t, []byte(`{"container": {"volumes": [{"containerPath": "files", "persistent": {"name": "uploads", "backup": {"live": true}}}]}}`)))
+
+	c.fails(t, deployer, 5, "deployer for /hidden", "app", "delete", "--group", "hidden", "--purge", "--yes")
+	if got := c.must(t, "ops", "app", "delete", "--group", "blog", "--purge", "--yes"); !strings.Contains(got, "the snapshots of /blog/data stay") || strings.Contains(got, "/shop") {
+		t.Errorf("the purge prints %q", got)
+	}
 }

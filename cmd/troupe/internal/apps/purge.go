@@ -27,6 +27,7 @@ import (
 	storedimages "github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 // This file deletes a group with all that belongs to it. The command keeps no state: it deletes what the cluster lists, users before
@@ -81,23 +82,41 @@ func (p marathonAddress) purgeGroup(command *cobra.Command, id string, members [
 	listed, err := group.list(ctx)
 	if err != nil {
 		return fmt.Errorf("nothing was deleted: %w", err)
-	} else if !exists && len(listed) == 0 {
-		return cli.NotFound(fmt.Errorf("the group %s doesn't exist, and has no jobs, volumes, secrets or images", cli.Printable(id)))
 	}
-	if !yes {
+	isEmpty := !exists && len(listed) == 0
+	if !yes && !isEmpty {
 		if err := group.confirm(ctx, command.ErrOrStderr(), members, listed); err != nil {
 			return err
 		}
 	}
-	if exists {
-		if err := p.change(ctx, http.MethodDelete, "/v2/groups"+id, nil); err != nil {
+	// A group also looks empty to a user who may not view it. The request makes a script with such credentials fail.
+	if exists || yes {
+		if err := p.change(ctx, http.MethodDelete, "/v2/groups"+id, nil); err != nil && !cli.IsNotFound(err) {
 			return fmt.Errorf("%w\nThe jobs, volumes, secrets and images of %s still exist; run the command again to delete them", err, cli.Printable(id))
 		}
 	}
 	for _, one := range members {
 		fmt.Fprintln(out, cli.Printable(one.ID)+": deleted")
 	}
-	return group.removeAll(ctx, out, listed)
+	if isEmpty {
+		fmt.Fprintln(out, cli.Printable(id)+": nothing to delete; it has no apps, jobs, volumes, secrets or images")
+	} else if err := group.removeAll(ctx, out, listed); err != nil {
+		return err
+	}
+	group.printSnapshots(ctx, out)
+	return nil
+}
+
+// printSnapshots names the group's volumes that have snapshots, because their data outlives the purge.
+func (p purge) printSnapshots(ctx context.Context, out io.Writer) {
+	status, printed := &snapshots.Status{}, map[string]bool{}
+	p.leader.Get(ctx, snapshots.Path, status) // The purge itself has succeeded, and earlier versions have no snapshots.
+	for _, snapshot := range status.Snapshots {
+		if appid.Inside(snapshot.Volume, p.group) && !printed[snapshot.Volume] {
+			printed[snapshot.Volume] = true
+			fmt.Fprintf(out, "the snapshots of %s stay; `troupe snapshot list %[1]s` shows them, and `troupe snapshot delete ID` deletes one\n", cli.Printable(snapshot.Volume))
+		}
+	}
 }
 
 // confirm lists what is deleted, and asks. Without a terminal, it refuses.

@@ -1,0 +1,45 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+)
+
+// A purge that is interrupted while an app stops reports what is left. Its repetition deletes the rest.
+func TestInterruptedPurge(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	folder := t.TempDir()
+	hosttest.LetOthersIn(t, folder)
+	mayExit := filepath.Join(folder, "exit")
+	c.succeeds("", "apply", writeTemporary(t, fmt.Appendf(nil, `{"id": "/shop/db", "cpus": 0.1, "mem": 32, "portDefinitions": [], %s,
+		"cmd": "trap '' TERM; echo trapped; until test -e %s; do sleep 0.1; done", "taskKillGracePeriodSeconds": 600,
+		"container": {"type": "MESOS", "volumes": [{"containerPath": "files", "mode": "RW", "persistent": {"name": "data"}}]}}`, startedOnce, mayExit)))
+	c.await("trapped", "app", "logs", "shop/db")
+
+	purge := []string{"app", "delete", "--group", "shop", "--purge", "--yes"}
+	command, output := exec.CommandContext(t.Context(), binary, purge...), &log{}
+	command.Env, command.Stderr = append(os.Environ(), "MESOS_MASTER="+c.master.address), output
+	if err := command.Start(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the purge waits for the app", func() error {
+		return errorUnless(strings.Contains(output.String(), "waiting for the deployment"), output)
+	})
+	command.Process.Signal(os.Interrupt)
+	if err := command.Wait(); err == nil || !strings.Contains(output.String(), "The jobs, volumes, secrets and images of /shop still exist; run the command again") {
+		t.Fatalf("the interrupted purge: %v\n%s", err, output)
+	}
+	c.succeeds("/shop/data", "volume", "list")
+
+	write(t, mayExit, "")
+	c.await("(?m)^/shop: nothing to delete", purge...)
+	c.succeeds("^$", "volume", "list", "-o", "name")
+}
