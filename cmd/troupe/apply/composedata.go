@@ -9,22 +9,14 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"syscall"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
-	"github.com/troupe-project/troupe/messages/local"
-	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // This file plans and makes the changes that a Compose project needs in addition to its apps: it stores secrets, and fills
@@ -44,52 +36,6 @@ func (p planner) planData(ctx context.Context) ([]change, error) {
 	volumes, err := p.planVolumes(ctx)
 	secrets, other := p.planSecrets(ctx)
 	return append(secrets, volumes...), errors.Join(err, other)
-}
-
-func (p planner) planSecrets(ctx context.Context) (changes []change, err error) {
-	if err := errors.Join(p.project.UnreadableSecrets...); err != nil || len(p.project.SecretValues) == 0 {
-		return nil, err
-	}
-	leader, err := p.leader(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range sortedKeys(p.project.SecretValues) {
-		info, err := secret.Compare(ctx, leader, name, p.project.SecretValues[name])
-		if err != nil {
-			return nil, fmt.Errorf("secret %s: %w", name, err)
-		}
-		if isUntried(info) || secret.IsRejected(ctx, p.marathon, info) {
-			p.project.rejected = append(p.project.rejected, name)
-		}
-		c := change{Kind: storedSecret, ID: name, Action: modify, Note: "changed", newValue: !info.Unchanged}
-		switch {
-		case info.Unchanged && len(outdatedApps(info)) == 0:
-			continue
-		case info.Unchanged:
-			c.Note = "instances still have an earlier value"
-		case info.Changed == 0:
-			c.Action, c.Note = create, ""
-		}
-		changes = append(changes, c)
-	}
-	return changes, nil
-}
-
-// outdatedApps returns the apps with tasks that have an earlier value of a secret.
-func outdatedApps(info *local.SecretInfo) (ids []string) {
-	for _, user := range info.GetUsers() {
-		if user.Outdated > 0 && user.Kind == app {
-			ids = append(ids, user.Id)
-		}
-	}
-	return ids
-}
-
-// isUntried reports whether an interrupted command has stored the value of a secret, and all tasks still have the previous one.
-func isUntried(info *local.SecretInfo) bool {
-	hasNewTasks := func(user *local.SecretUser) bool { return user.Tasks > user.Outdated }
-	return info.Unchanged && info.HasPrevious && len(outdatedApps(info)) > 0 && !slices.ContainsFunc(info.Users, hasNewTasks)
 }
 
 func (p planner) planVolumes(ctx context.Context) (changes []change, err error) {
@@ -118,7 +64,7 @@ func (p planner) applyData(ctx context.Context, out io.Writer, changes []change)
 }
 
 func (p planner) fillVolume(ctx context.Context, name string) error {
-	cluster, volume := composeCluster{planner: p}, p.project.newVolumes[name]
+	marathon, cluster, volume := marathonapi.Of(p.marathon.Service), composeCluster{planner: p}, p.project.newVolumes[name]
 	existing, err := cluster.Volumes(ctx)
 	if err != nil {
 		return err
@@ -126,7 +72,7 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 	if volume.ForJob {
 		host, err := p.project.HostOf(ctx, cluster, name, existing)
 		if err == nil {
-			_, err = volumes.Create(ctx, marathonapi.Of(p.marathon.Service), name, marathonapi.VolumeSettings{Host: host, Size: int64(volume.Size)})
+			_, err = volumes.Create(ctx, marathon, name, marathonapi.VolumeSettings{Host: host, Size: int64(volume.Size)})
 		}
 		return err
 	}
@@ -134,7 +80,7 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 		return errors.New("it was created meanwhile, and is not replaced")
 	}
 	if volume.Folder == "" {
-		if _, err = volumes.RestoreArchive(ctx, marathonapi.Of(p.marathon.Service), name, marathonapi.VolumeSettings{Host: volume.AgentID}, nil); err != nil {
+		if _, err = volumes.RestoreArchive(ctx, marathon, name, marathonapi.VolumeSettings{Host: volume.AgentID}, nil); err != nil {
 			return fmt.Errorf("%w; to continue without the files in %s on %s, first run `troupe volume create %s --host=HOST`", err, volume.HostPath, volume.Host, name)
 		}
 		return nil
@@ -151,7 +97,7 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 		written <- err
 		writer.CloseWithError(err)
 	}()
-	_, err = volumes.RestoreArchive(ctx, marathonapi.Of(p.marathon.Service), name, settings, archive)
+	_, err = volumes.RestoreArchive(ctx, marathon, name, settings, archive)
 	select {
 	case cause := <-written:
 		if errors.Is(cause, errStillWritten) { // The error of the transfer would blame the agent.
@@ -217,114 +163,4 @@ func copyFile(to io.Writer, path string) error {
 	defer file.Close()
 	_, err = io.Copy(to, file)
 	return err
-}
-
-// restartOutdated restarts the apps that still have earlier values of the stored secrets, except for the services that apply
-// updates for them.
-func (p planner) restartOutdated(ctx context.Context, out io.Writer, stored []change) error {
-	for _, c := range stored {
-		leader, err := p.leader(ctx)
-		if err != nil {
-			return err
-		}
-		info, err := secret.Compare(ctx, leader, c.ID, p.project.SecretValues[c.ID])
-		if err != nil {
-			return fmt.Errorf("%s: %w", c.title(), err)
-		}
-		var outdated []apps.Definition
-		for _, id := range outdatedApps(info) {
-			if p.project.NewSecrets[id] == nil {
-				outdated = append(outdated, apps.Definition{ID: id})
-			}
-		}
-		err = apps.Restart(ctx, p.marathon, out, c.ID, outdated, func(one apps.Definition) { fmt.Fprintln(out, "app "+cli.Printable(one.ID)+": restarted") })
-		if cli.StatusOf(cli.ForScripts(err)) == cli.StatusNotRunning {
-			err = fmt.Errorf("%w\nCorrect the value and run the command again, or restore the previous one: troupe secret rollback %s", err, c.ID)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", c.title(), err)
-		}
-	}
-	return nil
-}
-
-// printAddresses lists the published ports of a project's instances.
-func (p planner) printAddresses(ctx context.Context, out io.Writer) {
-	for _, one := range p.project.apps {
-		published := slices.DeleteFunc(slices.Clone(listAt(one.fields, "container", "portMappings")), func(port any) bool { return field(port, "hostPort") == nil })
-		if len(published) == 0 {
-			continue
-		}
-		var shown struct {
-			App struct {
-				Tasks []struct {
-					Host  string
-					Ports []int
-				}
-			}
-		}
-		if p.marathon.Get(ctx, builtin.AppPath(one.id, ""), &shown) != nil {
-			continue // The change is complete, and `troupe app show` lists the ports too.
-		}
-		for _, task := range shown.App.Tasks {
-			for i, port := range task.Ports[:min(len(task.Ports), len(published))] {
-				host, _ := field(published[i], "hostIp").(string)
-				if host == "" {
-					host = publishedOn(ctx, task.Host, port)
-				}
-				address := net.JoinHostPort(host, strconv.Itoa(port))
-				if field(published[i], "hostIp") != nil { // The address doesn't name the host.
-					address += " on " + task.Host
-				}
-				fmt.Fprintf(out, "app %s: %s://%s\n", one.id, schemeOf(published[i]), cli.Printable(address))
-			}
-		}
-	}
-}
-
-// warnOfUnservedPorts names the ports of a project that no balancer serves.
-func (p planner) warnOfUnservedPorts(ctx context.Context, out io.Writer) {
-	if p.project == nil {
-		return
-	}
-	for _, one := range p.project.apps {
-		if field(one.fields, "labels", pb.PublishedPortsLabel) != nil {
-			p.marathon.WarnOfUnservedPorts(ctx, out, one.id)
-		}
-	}
-}
-
-// publishedOn returns the name or address at which a port of a host is published. If the host is this machine, and a
-// program such as Marathon has the port on 127.0.0.1, it is one of the other addresses.
-func publishedOn(ctx context.Context, host string, port int) string {
-	if found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip4", host); len(found) == 0 || !found[0].IsLoopback() {
-		return host
-	}
-	listener, err := net.Listen("tcp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-	if err == nil {
-		listener.Close()
-	}
-	if !errors.Is(err, syscall.EADDRINUSE) {
-		return host
-	}
-	addresses, _ := net.InterfaceAddrs()
-	for _, address := range addresses {
-		if network, ok := address.(*net.IPNet); ok && network.IP.To4() != nil && !network.IP.IsLoopback() {
-			return network.IP.String()
-		}
-	}
-	return host
-}
-
-// schemeOf guesses the protocol of a port mapping from its port in the container.
-func schemeOf(mapping any) string {
-	switch port := fmt.Sprint(field(mapping, "containerPort")); {
-	case field(mapping, "protocol") == "udp":
-		return "udp"
-	case port == "443" || port == "8443":
-		return "https"
-	case slices.Contains([]string{"22", "25", "53", "1883", "3306", "5432", "5672", "6379", "9092", "11211", "27017"}, port):
-		return "tcp"
-	}
-	return "http"
 }

@@ -19,6 +19,54 @@ import (
 
 // This file stores the secrets of a Compose project, and restores them after a failure.
 
+func (p planner) planSecrets(ctx context.Context) (changes []change, err error) {
+	if err := errors.Join(p.project.UnreadableSecrets...); err != nil || len(p.project.SecretValues) == 0 {
+		return nil, err
+	}
+	leader, err := p.leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range sortedKeys(p.project.SecretValues) {
+		info, err := secret.Compare(ctx, leader, name, p.project.SecretValues[name])
+		if err != nil {
+			return nil, fmt.Errorf("secret %s: %w", name, err)
+		}
+		if isUntried(info) || secret.IsRejected(ctx, p.marathon, info) {
+			p.project.rejected = append(p.project.rejected, name)
+		}
+		c := change{Kind: storedSecret, ID: name, Action: modify, Note: "changed", newValue: !info.Unchanged}
+		switch {
+		case info.Unchanged && len(outdatedApps(info)) == 0:
+			continue
+		case info.Unchanged:
+			c.Note = "instances still have an earlier value"
+		case info.Changed == 0:
+			c.Action, c.Note = create, ""
+		}
+		changes = append(changes, c)
+	}
+	return changes, nil
+}
+
+// outdatedApps returns the apps with tasks that have an earlier value of a secret.
+func outdatedApps(info *local.SecretInfo) (ids []string) {
+	for _, user := range info.GetUsers() {
+		if user.Outdated > 0 && user.Kind == app {
+			ids = append(ids, user.Id)
+		}
+	}
+	return ids
+}
+
+// hasNewTasks reports whether some tasks of an app or a job have the stored value of a secret.
+func hasNewTasks(user *local.SecretUser) bool { return user.Tasks > user.Outdated }
+
+// isUntried reports whether an interrupted command has stored the value of a secret, and all tasks still have the previous one.
+func isUntried(info *local.SecretInfo) bool {
+	return info.Unchanged && info.HasPrevious && len(outdatedApps(info)) > 0 && !slices.ContainsFunc(info.Users, hasNewTasks)
+}
+
 // describeSecrets passes the state of the secrets to the translation. data contains their planned changes.
 func (p planner) describeSecrets(ctx context.Context, data []change) error {
 	if p.withoutCluster || p.project == nil {
@@ -52,15 +100,10 @@ func (p planner) describeSecrets(ctx context.Context, data []change) error {
 // checkUnlocked refuses to store secrets while a deployment keeps the services from being updated. Only some of their
 // instances would get the new values.
 func (p planner) checkUnlocked(ctx context.Context, services, stored []change) error {
-	var changed []string
-	for _, c := range services {
-		if c.isOne() {
-			changed = append(changed, c.ID)
-		}
-	}
 	if !slices.ContainsFunc(services, func(c change) bool { return c.definition.usesAny(stored) }) {
 		return nil
 	}
+	changed := idsOf(slices.DeleteFunc(slices.Clone(services), func(c change) bool { return !c.isOne() }))
 	if err := p.marathon.CheckBegin(ctx, toApply(services), changed); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
@@ -144,7 +187,7 @@ func (r revokedSecrets) restore(ctx context.Context, names []string) (string, er
 		if _, failure := secret.Rollback(ctx, leader, name); failure != nil {
 			err = errors.Join(err, fmt.Errorf("secret %s: %w; to try again: troupe secret rollback %[1]s", name, failure))
 		} else {
-			r.holders[name] = appsUsing(list, name, func(user *local.SecretUser) bool { return user.Tasks > user.Outdated })
+			r.holders[name] = appsUsing(list, name, hasNewTasks)
 		}
 	}
 	return "Restored the previous value of the secret " + strings.Join(names, " and ") + ".", err
@@ -154,14 +197,11 @@ func (r revokedSecrets) restore(ctx context.Context, names []string) (string, er
 func (r revokedSecrets) restartHolders(ctx context.Context, out io.Writer) error {
 	for _, name := range sortedKeys(r.holders) {
 		list, err := r.listSecrets(ctx)
-		var outdated []apps.Definition
-		for _, id := range appsUsing(list, name, func(user *local.SecretUser) bool {
+		hasWithdrawnValue := func(user *local.SecretUser) bool {
 			return user.Outdated > 0 && slices.Contains(r.holders[name], user.Id)
-		}) {
-			outdated = append(outdated, apps.Definition{ID: id})
 		}
 		if err == nil {
-			err = apps.Restart(ctx, r.marathon, out, name, outdated, func(one apps.Definition) { fmt.Fprintln(out, "app "+cli.Printable(one.ID)+": restarted") })
+			err = r.restartApps(ctx, out, name, appsUsing(list, name, hasWithdrawnValue))
 		}
 		if err != nil {
 			return fmt.Errorf("secret %s: apps may still have the withdrawn value; `troupe secret list` shows them: %w", name, err)
@@ -197,4 +237,36 @@ func (p planner) withSecretAdvice(ctx context.Context, failure error, services [
 		}
 	}
 	return failure
+}
+
+// restartOutdated restarts the apps that still have earlier values of the stored secrets, except for the services that apply
+// updates for them.
+func (p planner) restartOutdated(ctx context.Context, out io.Writer, stored []change) error {
+	for _, c := range stored {
+		leader, err := p.leader(ctx)
+		if err != nil {
+			return err
+		}
+		info, err := secret.Compare(ctx, leader, c.ID, p.project.SecretValues[c.ID])
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.title(), err)
+		}
+		err = p.restartApps(ctx, out, c.ID, slices.DeleteFunc(outdatedApps(info), func(id string) bool { return p.project.NewSecrets[id] != nil }))
+		if cli.StatusOf(cli.ForScripts(err)) == cli.StatusNotRunning {
+			err = fmt.Errorf("%w\nCorrect the value and run the command again, or restore the previous one: troupe secret rollback %s", err, c.ID)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.title(), err)
+		}
+	}
+	return nil
+}
+
+// restartApps gives the instances of apps the stored value of a secret.
+func (p planner) restartApps(ctx context.Context, out io.Writer, secretName string, ids []string) error {
+	all := make([]apps.Definition, len(ids))
+	for i, id := range ids {
+		all[i].ID = id
+	}
+	return apps.Restart(ctx, p.marathon, out, secretName, all, func(one apps.Definition) { fmt.Fprintln(out, "app "+cli.Printable(one.ID)+": restarted") })
 }

@@ -32,9 +32,6 @@ const (
 	reservation = "reservation"
 )
 
-// groupVariable is the environment variable that marks the jobs of a group, because Chronos has no groups.
-const groupVariable = "TROUPE_GROUP"
-
 // definition is an app, a pod or a job, or a setting of a group or a role.
 type definition struct {
 	kind   string
@@ -255,7 +252,7 @@ func (r *reader) add(from document.Source, node *yaml.Node, above, kind string, 
 // markGroup adds the variable by which pruning finds the jobs of a group.
 func markGroup(job map[string]any, group string) {
 	variables, _ := job["environmentVariables"].([]any)
-	job["environmentVariables"] = append(variables, map[string]any{"name": groupVariable, "value": group})
+	job["environmentVariables"] = append(variables, map[string]any{"name": chronos.GroupVariable, "value": group})
 }
 
 // members returns the description of a member of a mapping; nil: it is unknown.

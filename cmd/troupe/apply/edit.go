@@ -160,7 +160,7 @@ func (p planner) edited(command *cobra.Command, before definition, path string, 
 		return nil, fmt.Errorf("%s: this command builds no images; use `troupe apply`", path)
 	}
 	// The number of instances is only the user's wish if it was changed. That of members can't be left out.
-	if instancesOf(one.fields) == instancesOf(before.fields) && one.fields["members"] == nil {
+	if document.Instances(one.fields) == document.Instances(before.fields) && one.fields["members"] == nil {
 		one.fields = maps.Clone(one.fields)
 		delete(one.fields, "instances")
 	} else {

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -175,7 +176,7 @@ func (p planner) existing(ctx context.Context) ([]definition, error) {
 		if service.Pod {
 			one.kind = pod
 		}
-		if apps.HasComputedInstances(one.fields) || one.fields["members"] != nil && instancesOf(one.fields) > 0 {
+		if apps.HasComputedInstances(one.fields) || one.fields["members"] != nil && document.Instances(one.fields) > 0 {
 			delete(one.fields, "instances")
 		}
 		found = append(found, one)

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
+	"github.com/troupe-project/troupe/messages/chronos"
 )
 
 func newImportCommand() *cobra.Command {
@@ -61,7 +62,7 @@ func groupFile(project *compose.Project) ([]byte, error) {
 	}
 	for _, job := range project.Jobs { // The document of the group adds this variable.
 		jobs, job.Fields["environmentVariables"] = append(jobs, job.Fields), slices.DeleteFunc(listAt(job.Fields, "environmentVariables"),
-			func(variable any) bool { return field(variable, "name") == groupVariable })
+			func(variable any) bool { return field(variable, "name") == chronos.GroupVariable })
 	}
 	text := func(value string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Value: value} }
 	file := &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{text("id"), text(project.Group)}}

@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,6 +71,8 @@ type change struct {
 	version     string         // of an app or a pod that is removed; see comparedVersion
 	before      map[string]any // of a job; nil if it is created
 }
+
+func (c *change) prependNote(note string) { c.Note = strings.TrimSuffix(note+"; "+c.Note, "; ") }
 
 // planner compares definitions with a cluster.
 type planner struct {
@@ -279,7 +280,7 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 		one := services[i]
 		c := change{Kind: one.kind, ID: one.id, definition: one, after: service.After, versionInfo: service.VersionInfo}
 		c.images = apps.ImagesFor(apps.Definition{Fields: one.fields}, images)
-		instances, asked := instancesOf(service.After), instancesOf(one.fields)
+		instances, asked := document.Instances(service.After), document.Instances(one.fields)
 		if service.Before != nil && asked >= 0 && asked != instances && !apps.HasComputedInstances(service.After) {
 			c.Note = fmt.Sprintf("keeps %d instances, because it was scaled; --instances=file sets the %d of the file", instances, asked)
 			if apps.IsStopped(service.After) {
@@ -302,7 +303,7 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 		case service.Same:
 			c.Action, c.unfinished = keep, service.Unfinished && one.kind == app
 			if c.unfinished {
-				c.Note = strings.TrimSuffix("an earlier change is incomplete, or an instance has failed recently; "+c.Note, "; ")
+				c.prependNote("an earlier change is incomplete, or an instance has failed recently")
 			}
 			if c.Note == "" && imageNotes[i] == "" {
 				continue
@@ -313,7 +314,7 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 			if service.Restart {
 				c.Restarts = service.Replaced
 				if len(c.Fields) == 0 && len(service.NewImages) == 0 {
-					c.Note = strings.TrimSuffix("completes an interrupted update; "+c.Note, "; ")
+					c.prependNote("completes an interrupted update")
 				}
 			} else if !slices.ContainsFunc(c.Fields, func(d cli.Difference) bool { return !isScaling(d.Path) }) {
 				c.Action = scale
@@ -321,7 +322,7 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 		}
 		if p.project != nil {
 			if c.secrets = p.project.NewSecrets[one.id]; c.secrets != nil {
-				c.Note = strings.TrimSuffix("gets the new value of the secret "+strings.Join(c.secrets, " and ")+"; "+c.Note, "; ")
+				c.prependNote("gets the new value of the secret " + strings.Join(c.secrets, " and "))
 			} else if service.Unfinished {
 				c.secrets = one.secretNames()
 			}
@@ -348,27 +349,8 @@ func removeImageChecks(services []definition, invalid []apps.Invalid) (removed b
 	return removed
 }
 
-func without(all, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(all), func(one string) bool { return slices.Contains(others, one) })
-}
-
-func distinct(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
-
 func isScaling(path string) bool {
 	return path == "instances" || path == "members" || path == "scaling.instances"
-}
-
-// instancesOf returns the number of instances in a definition; -1: it has none.
-func instancesOf(definition map[string]any) int {
-	value := cmp.Or(definition["instances"], definition["members"])
-	if scaling, isPod := definition["scaling"].(map[string]any); isPod {
-		value = scaling["instances"]
-	}
-	var n int
-	if _, err := fmt.Sscan(fmt.Sprint(value), &n); err != nil {
-		return -1
-	}
-	return n
 }
 
 func fieldsOf(all []definition) []map[string]any {

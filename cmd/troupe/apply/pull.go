@@ -100,14 +100,6 @@ func reportUnchecked(changes []change) (err error) {
 	return err
 }
 
-// withTag returns the first of the images, as NAME@DIGEST, that has this name; empty if there is none.
-func withTag(images []string, tag string) string {
-	if at := slices.IndexFunc(images, func(image string) bool { return strings.HasPrefix(image, tag+"@") }); at >= 0 {
-		return images[at]
-	}
-	return ""
-}
-
 // chosenImages returns the images of the tags that are new in a project, except those that would also replace the image of an app in another file. c can be nil.
 func (c *composeProject) chosenImages(services []definition) []string {
 	if c == nil {

@@ -39,30 +39,30 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 		return result, withStoredSecrets(err, changes, stored)
 	}
 	err = begun.Follow(ctx, func(part *pb.Part, err error) error {
-		var connected []change
+		var partChanges []change
 		for _, t := range part.Targets {
-			connected = append(connected, byID[t.Id])
+			partChanges = append(partChanges, byID[t.Id])
 		}
 		switch {
-		case errors.Is(err, apps.ErrHeldBack) && connected[0].Action == remove && result.paused: // The old version may still need them.
-			printKept(out, connected...)
+		case errors.Is(err, apps.ErrHeldBack) && partChanges[0].Action == remove && result.paused: // The old version may still need them.
+			printKept(out, partChanges...)
 			return nil
-		case errors.Is(err, apps.ErrHeldBack) && connected[0].Action != remove && part.Failure != nil:
-			return heldBack(byID[part.Failure.AppId], connected...)
+		case errors.Is(err, apps.ErrHeldBack) && partChanges[0].Action != remove && part.Failure != nil:
+			return heldBack(byID[part.Failure.AppId], partChanges...)
 		case errors.Is(err, apps.ErrHeldBack):
-			return notDone(connected...)
+			return notDone(partChanges...)
 		case part.State == pb.Part_SKIPPED:
-			return withStoredSecrets(fmt.Errorf("%w\n%s: %w", notDone(connected...), connected[0].title(), err), connected, stored)
+			return withStoredSecrets(fmt.Errorf("%w\n%s: %w", notDone(partChanges...), partChanges[0].title(), err), partChanges, stored)
 		case part.State == pb.Part_REFUSED:
-			return withStoredSecrets(err, connected, stored)
+			return withStoredSecrets(err, partChanges, stored)
 		case err != nil && begun.HasRestoredSecrets():
-			return withBuildAdvice(err, connected)
+			return withBuildAdvice(err, partChanges)
 		case err != nil:
-			return withBuildAdvice(p.withSecretAdvice(ctx, err, connected), connected)
+			return withBuildAdvice(p.withSecretAdvice(ctx, err, partChanges), partChanges)
 		}
-		result.undeployed = slices.DeleteFunc(result.undeployed, func(c change) bool { return slices.Contains(idsOf(connected), c.ID) })
+		result.undeployed = slices.DeleteFunc(result.undeployed, func(c change) bool { return slices.Contains(idsOf(partChanges), c.ID) })
 		result.paused = result.paused || part.State == pb.Part_PAUSED
-		return p.printPart(ctx, out, begun, part, connected)
+		return p.printPart(ctx, out, begun, part, partChanges)
 	})
 	if ctx.Err() == nil && !p.marathon.IsDetached() {
 		return result, errors.Join(err, revoked.restartHolders(ctx, out))
@@ -76,16 +76,16 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 }
 
 // printPart prints the state of the apps in a deployment that has succeeded, or that continues after --detach.
-func (p planner) printPart(ctx context.Context, out io.Writer, begun *apps.Change, part *pb.Part, connected []change) (err error) {
+func (p planner) printPart(ctx context.Context, out io.Writer, begun *apps.Change, part *pb.Part, partChanges []change) (err error) {
 	var failed map[string]string
-	mayRunSteps := slices.ContainsFunc(connected, func(c change) bool { return c.after["dependencies"] != nil || c.after["release"] != nil })
+	mayRunSteps := slices.ContainsFunc(partChanges, func(c change) bool { return c.after["dependencies"] != nil || c.after["release"] != nil })
 	if mayRunSteps && !p.marathon.IsDetached() {
 		if failed, err = begun.FailedStepsOf(ctx, part); err != nil {
 			return err
 		}
 	}
 	begun.AwaitSharers(ctx, part)
-	for _, c := range connected {
+	for _, c := range partChanges {
 		if c.Action == remove && part.State == pb.Part_WAITING {
 			fmt.Fprintln(out, c.title()+": is removed when the other changes have succeeded")
 		} else if c.Action == remove {
@@ -95,7 +95,7 @@ func (p planner) printPart(ctx context.Context, out io.Writer, begun *apps.Chang
 	for _, id := range sortedKeys(failed) {
 		fmt.Fprintf(out, "app %s: failed, but no service requires it: %s. Show its output: troupe app logs %[1]s\n", id, failed[id])
 	}
-	for i, c := range connected {
+	for i, c := range partChanges {
 		if _, hasFailed := failed[c.ID]; hasFailed || c.Action == remove {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 )
 
 // checkStopped refuses to run a release step or start a service of a Compose project while a service that it depends on is stopped.
@@ -32,7 +33,7 @@ func checkStopped(services []definition, planned []apps.PlannedService) error {
 			}
 			seen[needed] = true
 			visit(needed, release)
-			if i, is := position[needed]; is && apps.IsStopped(planned[i].After) && instancesOf(services[i].fields) > 0 {
+			if i, is := position[needed]; is && apps.IsStopped(planned[i].After) && document.Instances(services[i].fields) > 0 {
 				stopped, needing = append(stopped, needed), append(needing, release)
 			}
 		}
@@ -43,7 +44,7 @@ func checkStopped(services []definition, planned []apps.PlannedService) error {
 		}
 	}
 	for i, service := range planned {
-		if (service.Before == nil || apps.IsStopped(service.Before)) && instancesOf(service.After) > 0 {
+		if (service.Before == nil || apps.IsStopped(service.Before)) && document.Instances(service.After) > 0 {
 			visit(services[i].id, services[i].id)
 		}
 	}

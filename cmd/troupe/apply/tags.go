@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 )
 
@@ -41,7 +42,7 @@ func (tags pendingTags) moveNeeded(ctx context.Context, services []change) (err 
 func (t pendingTag) isNeededBy(c change) bool {
 	return slices.ContainsFunc(c.definition.imageSlots(), func(slot imageSlot) bool {
 		name, _ := slot.fields[slot.key].(string)
-		return t.HasTag(name) && withTag(c.images, name) == ""
+		return t.HasTag(name) && document.ImageWithTag(c.images, name) == ""
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
+	"github.com/troupe-project/troupe/messages/chronos"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -65,10 +66,10 @@ func (p planner) completeUnlisted(ctx context.Context, found definitions, change
 	}
 	for i, c := range changes {
 		if c.Kind == app && p.project.hasJob(c.ID) {
-			changes[i].Note = strings.TrimSuffix("becomes the job "+compose.JobName(c.ID)+"; "+c.Note, "; ")
+			changes[i].prependNote("becomes the job " + compose.JobName(c.ID))
 		}
 		if len(c.Volumes) > 0 {
-			changes[i].Note = strings.TrimSuffix(describeDeletion(c.Volumes)+"; "+changes[i].Note, "; ")
+			changes[i].prependNote(describeDeletion(c.Volumes))
 		}
 	}
 	stored, err := p.chronos.Variables(ctx)
@@ -78,7 +79,7 @@ func (p planner) completeUnlisted(ctx context.Context, found definitions, change
 	listed := found.names()
 	for name, variables := range stored {
 		switch service := variables[compose.ServiceVariable]; {
-		case !found.covers(variables[groupVariable]), listed[[2]string{job, name}], p.project.isInactive(service):
+		case !found.covers(variables[chronos.GroupVariable]), listed[[2]string{job, name}], p.project.isInactive(service):
 		case p.project.hasApp(service) && name == compose.JobName(service):
 			changes = append(changes, change{Kind: job, ID: name, Action: remove, Note: "becomes the app " + service})
 		default:

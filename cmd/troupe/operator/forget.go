@@ -29,7 +29,7 @@ such as marathon. Nothing is stopped or deleted. If the service connects again, 
 		service, host := args[0], args[1]
 		forget := func(name string) error {
 			if service == "lb" { // Balancers connect to Marathon, and the other services to the master.
-				return apps.ForgetBalancers(command.Context(), marathon.In(cluster), name)
+				return marathon.In(cluster).Client().ForgetBalancers(command.Context(), name)
 			}
 			return leader.Exchange(command.Context(), http.MethodPost, "/forget-service?"+url.Values{"service": {service}, "host": {name}}.Encode(), nil, nil)
 		}

@@ -210,10 +210,11 @@ func newAppCancelCommand() *cobra.Command {
 	command.RunE = func(command *cobra.Command, args []string) error {
 		app, err := way.App(command.Context(), args[0])
 		if len(app.Deployments) == 0 { // Its change may be waiting for those of other apps.
-			if canceled, err := cancelOperations(command.Context(), way.api, appid.Absolute(args[0])); canceled && err == nil {
-				_, err = fmt.Fprintf(command.OutOrStdout(), "%s: canceled the changes that had not begun\n", cli.Printable(appid.Absolute(args[0])))
+			id := appid.Absolute(args[0])
+			if canceled, err := cancelOperations(command.Context(), way.api, id); err != nil {
 				return err
 			} else if canceled {
+				_, err = fmt.Fprintf(command.OutOrStdout(), "%s: canceled the changes that had not begun\n", cli.Printable(id))
 				return err
 			}
 		}

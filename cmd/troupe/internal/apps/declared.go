@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"time"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -60,7 +59,7 @@ func (d *Declared) DefineChanges(set *flags.Set) {
 	d.force = set.Bool("force", false, "replace deployments that are in progress, and take jobs from other groups")
 	d.detach = set.Bool("detach", false, "don't wait until the changes are complete")
 	d.rollback = set.Bool("rollback", false, "if new instances of an app fail, restore its last version that worked")
-	d.timeout = set.Duration("timeout", 10*time.Minute, "how long to wait without progress; 0: no limit")
+	d.timeout = defineTimeout(set)
 }
 
 // plain returns definitions without the fields that describe the state of an app.
@@ -84,7 +83,8 @@ func (d Declared) Apply(ctx context.Context, out io.Writer, request Request, def
 	}
 	for _, one := range definitions {
 		body := map[string]any{}
-		maps.Copy(body, plain([]map[string]any{one.Fields})[0])
+		maps.Copy(body, one.Fields)
+		maps.DeleteFunc(body, isShownOnly)
 		if body["id"] = one.ID; one.VersionInfo != nil {
 			body["versionInfo"] = one.VersionInfo
 		}

@@ -207,7 +207,7 @@ func reportOpened(ctx context.Context, client marathonapi.Client, warnings io.Wr
 	if !before.IsProtected() {
 		return
 	}
-	after, err := client.App(ctx, before.ID, "")
+	after, err := client.App(ctx, before.ID)
 	if err != nil || after.Labels[pb.DomainLabel] == "" {
 		return
 	}

@@ -109,8 +109,8 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 	case !c.request.Rollback:
 		explanation += "\n" + c.advise(ctx, part, failed)
 	}
-	all := []error{errors.New(explanation), c.secrets[n]}
-	if c.request.Rollback && part.Secrets != nil && c.secrets[n] == nil && rollback != nil {
+	all := []error{errors.New(explanation), c.secretResults[n]}
+	if c.request.Rollback && part.Secrets != nil && c.secretResults[n] == nil && rollback != nil {
 		all = append(all, fmt.Errorf("the rollback has kept the new value of the secret %s; to restore it: troupe secret rollback %[1]s", part.Secrets[0]))
 	}
 	hasRolledBack := rollback.GetState() == pb.Part_SUCCEEDED || rollback.GetState() == pb.Part_PAUSED
@@ -126,8 +126,8 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 		if t == failed || t.Goal != pb.Target_DEPLOYED || rollback != nil && !hasRolledBack {
 			continue
 		}
-		if fate := c.describeOther(ctx, part, t, targetOf(rollback, t.Id), failed.Id); fate != "" {
-			all = append(all, errors.New(t.Id+": "+fate))
+		if outcome := c.describeOther(ctx, part, t, targetOf(rollback, t.Id), failed.Id); outcome != "" {
+			all = append(all, errors.New(t.Id+": "+outcome))
 		}
 	}
 	if hasRolledBack {

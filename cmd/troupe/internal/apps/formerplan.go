@@ -12,8 +12,8 @@ import (
 
 // This file completes the plan of a Marathon that knows nothing of unlisted apps, such as 0.2.0.
 
-// claimants returns the removed apps with a volume or a domain. Marathon 0.2.0 refuses their successors unless they are accepted writers.
-func claimants(existing Existing, removed []string) (ids []string, err error) {
+// acceptedWriters returns the removed apps with a volume or a domain. Marathon 0.2.0 refuses their successors unless they are accepted writers.
+func acceptedWriters(existing Existing, removed []string) (ids []string, err error) {
 	stored := existing.ByID()
 	for _, id := range removed {
 		app, err := typedApp(stored[id])

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -115,8 +116,8 @@ func ImagesFor(service Definition, images []string) (own []string) {
 		return nil
 	}
 	for _, tag := range service.tags() {
-		if at := slices.IndexFunc(images, func(image string) bool { return strings.HasPrefix(image, tag+"@") }); at >= 0 {
-			own = append(own, images[at])
+		if image := document.ImageWithTag(images, tag); image != "" {
+			own = append(own, image)
 		}
 	}
 	return own

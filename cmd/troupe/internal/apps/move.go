@@ -63,7 +63,7 @@ func awaitMoves(ctx context.Context, timeout time.Duration, look func() (open []
 
 // CheckMoves returns an error unless Marathon can move instances. Other versions would kill them instead.
 func CheckMoves(ctx context.Context, m Marathons) error {
-	_, err := marathonapi.Of(m.service).Moves(ctx, nil)
+	_, err := m.Client().Moves(ctx, nil)
 	return err
 }
 
@@ -71,7 +71,7 @@ func CheckMoves(ctx context.Context, m Marathons) error {
 func NoteLostAddresses(ctx context.Context, out io.Writer, m Marathons, agents []string) {
 	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
 	defer cancel()
-	client := marathonapi.Of(m.service)
+	client := m.Client()
 	if found, err := client.Moves(ctx, agents); err == nil && len(agents) > 0 {
 		client.NoteLostAddresses(ctx, out, slices.DeleteFunc(found.Moves, func(one marathonapi.Move) bool { return one.State != "movable" && one.State != "moving" }))
 	}
@@ -80,16 +80,16 @@ func NoteLostAddresses(ctx context.Context, out io.Writer, m Marathons, agents [
 // MoveFrom replaces the instances on deactivated agents elsewhere, and waits until they and the runs there have ended.
 // check is called before instances are marked.
 func MoveFrom(ctx context.Context, m Marathons, agents []string, timeout time.Duration, check func() error) error {
-	p := marathonapi.Of(m.service)
+	client := m.Client()
 	return awaitMoves(ctx, timeout, func() (open []marathonapi.Move, done bool, err error) {
-		found, err := p.Moves(ctx, agents)
+		found, err := client.Moves(ctx, agents)
 		// An instance may also have been launched just before its agent was deactivated.
 		if err == nil && slices.ContainsFunc(found.Moves, func(one marathonapi.Move) bool { return one.State == "movable" }) {
 			if err = check(); err == nil {
-				err = p.MoveFrom(ctx, agents)
+				err = client.MoveFrom(ctx, agents)
 			}
 			if err == nil {
-				found, err = p.Moves(ctx, agents)
+				found, err = client.Moves(ctx, agents)
 			}
 		}
 		open = slices.DeleteFunc(found.Moves, func(one marathonapi.Move) bool { return one.State == "last" })

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -71,26 +73,27 @@ type Change struct {
 	before map[string]marathonapi.App
 	// sharing is nil until sharers has read it.
 	sharing []marathonapi.App
-	// The other maps are by the index of a part, except for statuses, which is by the ID of an app.
+	// statuses contains the last progress of each app, by ID. The explanation of a timeout repeats it.
+	statuses map[string]string
+
+	// The keys of the following maps are indexes of parts.
 	announced, reported map[int]bool
 	heldSince           map[int]time.Time
-	secrets             map[int]error // the results of RestoreSecrets
-	statuses            map[string]string
+	// secretResults contains the error of RestoreSecrets, or else its description. Both become part of the error of the failed part.
+	secretResults map[int]error
 }
 
 // start sends a request, with the flags of the command.
 func (f rollouts) start(ctx context.Context, out io.Writer, request Request) (*Change, error) {
 	request.Rollback, request.TimeoutSeconds = *f.rollback, f.timeout.Seconds()
 	parameters := url.Values{"minRunningTime": {marathonapi.MinRunningTime}}
-	for name, values := range request.Parameters {
-		parameters[name] = values
-	}
+	maps.Copy(parameters, request.Parameters)
 	if request.Parameters = parameters; *f.force {
 		parameters.Set("force", "true")
 	}
 	c := &Change{
 		rollouts: f, out: out, request: request, before: map[string]marathonapi.App{},
-		announced: map[int]bool{}, reported: map[int]bool{}, heldSince: map[int]time.Time{}, secrets: map[int]error{}, statuses: map[string]string{},
+		announced: map[int]bool{}, reported: map[int]bool{}, heldSince: map[int]time.Time{}, secretResults: map[int]error{}, statuses: map[string]string{},
 	}
 	for _, id := range request.changedApps() {
 		c.before[id], _ = f.App(ctx, id) // The request reports errors.
@@ -178,15 +181,6 @@ func (c *Change) Follow(ctx context.Context, ended func(part *pb.Part, err error
 	}
 }
 
-// run starts an operation and follows it.
-func (f rollouts) run(ctx context.Context, out io.Writer, request Request, ended func(*Change, *pb.Part, error) error) (*Change, error) {
-	c, err := f.start(ctx, out, request)
-	if err != nil {
-		return nil, err
-	}
-	return c, c.Follow(ctx, func(part *pb.Part, err error) error { return ended(c, part, err) })
-}
-
 // isActive reports whether a part can make progress within the command's timeout.
 func (c *Change) isActive() bool {
 	for n, part := range c.op.Parts {
@@ -230,7 +224,8 @@ func (c *Change) announce(ctx context.Context) {
 			fmt.Fprintf(c.out, "%s: replacing the deployment in progress, because its new instances fail\n", cli.Printable(part.Targets[0].Id))
 		}
 		for _, t := range part.Targets {
-			if reportOpened(ctx, c.api, c.out, c.before[t.Id]); isPredecessor(part, t) && c.former == nil {
+			reportOpened(ctx, c.api, c.out, c.before[t.Id])
+			if isPredecessor(part, t) && c.former == nil {
 				fmt.Fprintf(c.out, "app %s: stopping before its successor starts\n", t.Id)
 			}
 		}
@@ -249,18 +244,18 @@ func isPredecessor(part *pb.Part, t *pb.Target) bool {
 // restoreSecrets restores the secrets of the parts that wait for their rollback.
 func (c *Change) restoreSecrets(ctx context.Context) error {
 	for n, part := range c.op.Parts {
-		if _, isDone := c.secrets[n]; isDone || part.State != pb.Part_FAILING || part.Secrets == nil || c.request.RestoreSecrets == nil {
+		if _, isDone := c.secretResults[n]; isDone || part.State != pb.Part_FAILING || part.Secrets == nil || c.request.RestoreSecrets == nil {
 			continue
 		}
 		restored, err := c.request.RestoreSecrets(ctx, part.Secrets)
 		if err != nil {
-			c.secrets[n] = fmt.Errorf("rollback failed: %w", err)
+			c.secretResults[n] = fmt.Errorf("rollback failed: %w", err)
 			continue
 		}
-		if c.secrets[n] = errors.New(restored); c.former != nil {
+		if c.secretResults[n] = errors.New(restored); c.former != nil {
 			part.SecretsRestored = true
 		} else if err := c.call(ctx, "POST", fmt.Sprintf("%s/parts/%d/resume", c.path(), n), nil); err != nil {
-			return errors.Join(c.secrets[n], err)
+			return errors.Join(c.secretResults[n], err)
 		}
 	}
 	return nil
@@ -270,7 +265,7 @@ func (c *Change) restoreSecrets(ctx context.Context) error {
 func (c *Change) RollsBack() bool { return c.request.Rollback }
 
 // HasRestoredSecrets reports whether a rollback has included secrets.
-func (c *Change) HasRestoredSecrets() bool { return len(c.secrets) > 0 }
+func (c *Change) HasRestoredSecrets() bool { return len(c.secretResults) > 0 }
 
 // interruption says what continues after the user has interrupted the command; nil if that hasn't happened.
 func (c *Change) interruption(ctx context.Context) error {
@@ -324,10 +319,7 @@ func (c *Change) waiting() (ids []string) {
 // listOf names the first few apps.
 func listOf(ids []string) string {
 	const shown = 5
-	list := cli.Printable(ids[0])
-	for _, id := range ids[1:min(len(ids), shown)] {
-		list += ", " + cli.Printable(id)
-	}
+	list := cli.Printable(strings.Join(ids[:min(len(ids), shown)], ", "))
 	if len(ids) > shown {
 		list += fmt.Sprintf(" and %d more", len(ids)-shown)
 	}

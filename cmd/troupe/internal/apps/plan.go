@@ -92,7 +92,7 @@ func PlanGroups(ctx context.Context, d Declared, definitions []map[string]any, f
 		clear(query)
 	}
 	if len(definitions) > 0 { // Marathon refuses an empty list.
-		if query["writer"], err = claimants(existing, unlisted.Remove); err != nil {
+		if query["writer"], err = acceptedWriters(existing, unlisted.Remove); err != nil {
 			return plan, err
 		}
 		if plan, err = d.plan(ctx, definitions, force, query); err != nil || plan.Invalid != nil || plan.Unlisted != nil && fits {

@@ -35,29 +35,29 @@ import (
 // longer listed.
 
 const (
-	// releaseTime limits the wait for the tasks of deleted jobs to end, and for agents to delete volumes.
-	releaseTime   = 20 * time.Second
+	// purgeTimeout limits the wait for the tasks of deleted jobs to end, and for agents to delete volumes.
+	purgeTimeout  = 20 * time.Second
 	purgeInterval = 250 * time.Millisecond
 )
 
-// belonging is a job, a volume, a secret or a repository of a group.
-type belonging struct {
+// purgeItem is a job, a volume, a secret or a repository of a group.
+type purgeItem struct {
 	kind, name string
 	// generation identifies a volume, whose name changes when its deletion begins.
 	generation string
 	// detail continues its line in the list.
 	detail string
-	// outsiders are its users in other groups. It is kept if there are any.
-	outsiders []string
+	// externalUsers are its users in other groups. It is kept if there are any.
+	externalUsers []string
 	// remove begins its deletion.
 	remove func(context.Context) error
 }
 
-func (b belonging) title() string { return b.kind + " " + cli.Printable(b.name) }
+func (item purgeItem) title() string { return item.kind + " " + cli.Printable(item.name) }
 
-func (b belonging) key() string { return b.kind + " " + cmp.Or(b.generation, b.name) }
+func (item purgeItem) key() string { return item.kind + " " + cmp.Or(item.generation, item.name) }
 
-// purge lists the belongings of a group.
+// purge lists the items of a group.
 type purge struct {
 	marathon marathonapi.Client
 	leader   cli.Endpoint
@@ -68,7 +68,7 @@ type purge struct {
 
 func (p purge) owns(group string) bool { return group == p.group || appid.Inside(group, p.group) }
 
-// purgeGroup deletes the apps and pods of a group, and then its belongings. The group can lack apps.
+// purgeGroup deletes the apps and pods of a group, and then its items. The group can lack apps.
 func (p marathonAddress) purgeGroup(command *cobra.Command, id string, members []*Definition, exists, yes bool) error {
 	ctx, out := command.Context(), command.OutOrStdout()
 	if *p.quiet {
@@ -120,7 +120,7 @@ func (p purge) printSnapshots(ctx context.Context, out io.Writer) {
 }
 
 // confirm lists what is deleted, and asks. Without a terminal, it refuses.
-func (p purge) confirm(ctx context.Context, out io.Writer, members []*Definition, listed []belonging) error {
+func (p purge) confirm(ctx context.Context, out io.Writer, members []*Definition, listed []purgeItem) error {
 	lines := []string{"This permanently deletes the group " + cli.Printable(p.group) + ":"}
 	for _, one := range members {
 		volumes, err := ownVolumes(ctx, p.marathon, one.ID, one.Pod)
@@ -135,7 +135,7 @@ func (p purge) confirm(ctx context.Context, out io.Writer, members []*Definition
 	}
 	var kept []string
 	for _, one := range listed {
-		if one.outsiders == nil {
+		if one.externalUsers == nil {
 			lines = append(lines, "  "+one.title()+cli.Printable(one.detail))
 		} else {
 			kept = append(kept, "It keeps the "+one.title()+": "+one.inUse().Error()+".")
@@ -148,27 +148,27 @@ func (p purge) confirm(ctx context.Context, out io.Writer, members []*Definition
 	return terminal.Confirm("Continue?")
 }
 
-func (b belonging) inUse() error {
-	return errors.New("other groups need it for " + cli.Printable(strings.Join(slices.Compact(slices.Sorted(slices.Values(b.outsiders))), ", ")))
+func (item purgeItem) inUse() error {
+	return errors.New("other groups need it for " + cli.Printable(strings.Join(slices.Compact(slices.Sorted(slices.Values(item.externalUsers))), ", ")))
 }
 
-// removeAll deletes the confirmed belongings, and returns an error if the group still has any.
-func (p purge) removeAll(ctx context.Context, out io.Writer, confirmed []belonging) error {
+// removeAll deletes the confirmed items, and returns an error if the group still has any.
+func (p purge) removeAll(ctx context.Context, out io.Writer, confirmed []purgeItem) error {
 	defer cli.ShowActivity(func() string { return "waiting for the deletion of jobs, volumes, secrets and images" })()
 	failures, pending := map[string]error{}, confirmed
-	for deadline := time.Now().Add(releaseTime); ; {
+	for deadline := time.Now().Add(purgeTimeout); ; {
 		listed, err := p.list(ctx)
 		if err != nil {
 			return fmt.Errorf("%s is only partly deleted; run the command again: %w", cli.Printable(p.group), err)
 		}
-		pending = slices.DeleteFunc(pending, func(one belonging) bool {
+		pending = slices.DeleteFunc(pending, func(one purgeItem) bool {
 			if !one.isIn(listed) {
 				fmt.Fprintln(out, one.title()+": deleted")
 			}
 			return !one.isIn(listed)
 		})
-		open := slices.DeleteFunc(slices.Clone(listed), func(one belonging) bool {
-			return !one.isIn(pending) || one.outsiders != nil || rest.StatusOf(failures[one.key()]) == http.StatusForbidden
+		open := slices.DeleteFunc(slices.Clone(listed), func(one purgeItem) bool {
+			return !one.isIn(pending) || one.externalUsers != nil || rest.StatusOf(failures[one.key()]) == http.StatusForbidden
 		})
 		if len(open) == 0 || time.Now().After(deadline) {
 			return p.reportRemains(listed, pending, failures)
@@ -182,19 +182,19 @@ func (p purge) removeAll(ctx context.Context, out io.Writer, confirmed []belongi
 	}
 }
 
-func (b belonging) isIn(all []belonging) bool {
-	return slices.ContainsFunc(all, func(other belonging) bool { return other.key() == b.key() })
+func (item purgeItem) isIn(all []purgeItem) bool {
+	return slices.ContainsFunc(all, func(other purgeItem) bool { return other.key() == item.key() })
 }
 
-// reportRemains returns an error that names the remaining belongings; nil if there are none.
-func (p purge) reportRemains(remains, confirmed []belonging, failures map[string]error) error {
+// reportRemains returns an error that names the remaining items; nil if there are none.
+func (p purge) reportRemains(remains, confirmed []purgeItem, failures map[string]error) error {
 	if len(remains) == 0 {
 		return nil
 	}
 	lines := []string{cli.Printable(p.group) + " is only partly deleted; run the command again when the reasons below are resolved"}
 	for _, one := range remains {
 		reason := cmp.Or(failures[one.key()], errors.New("a task still uses it"))
-		if one.outsiders != nil {
+		if one.externalUsers != nil {
 			reason = one.inUse()
 		} else if !one.isIn(confirmed) {
 			reason = errors.New("it was created meanwhile")
@@ -204,11 +204,11 @@ func (p purge) reportRemains(remains, confirmed []belonging, failures map[string
 	return cli.Refused(errors.New(strings.Join(lines, "\n")))
 }
 
-// list returns the belongings in the order of their deletion.
-func (p purge) list(ctx context.Context) (all []belonging, err error) {
+// list returns the items in the order of their deletion.
+func (p purge) list(ctx context.Context) (all []purgeItem, err error) {
 	for _, kind := range []struct {
 		name string
-		list func(context.Context) ([]belonging, error)
+		list func(context.Context) ([]purgeItem, error)
 	}{{"jobs", p.listJobs}, {"volumes", p.listVolumes}, {"secrets", p.listSecrets}, {"images", p.listImages}} {
 		some, err := kind.list(ctx)
 		if err != nil && !cli.IsNotFound(err) { // Earlier versions lack some kinds.
@@ -220,19 +220,19 @@ func (p purge) list(ctx context.Context) (all []belonging, err error) {
 }
 
 // listJobs keeps the parents of jobs in other groups, because Chronos would give their schedules to those jobs.
-func (p purge) listJobs(ctx context.Context) (found []belonging, err error) {
+func (p purge) listJobs(ctx context.Context) (found []purgeItem, err error) {
 	jobs, err := jobsOf(ctx, p.marathon.Cluster)
 	for _, job := range jobs {
 		if !p.owns(job.group()) {
 			continue
 		}
-		one := belonging{kind: "job", name: job.Name, remove: func(ctx context.Context) error {
+		one := purgeItem{kind: "job", name: job.Name, remove: func(ctx context.Context) error {
 			_, err := chronosOf(p.marathon.Cluster).Send(ctx, http.MethodDelete, "/v1/scheduler/job/"+url.PathEscape(job.Name), nil)
 			return err
 		}}
 		for _, other := range jobs {
 			if !p.owns(other.group()) && slices.Contains(other.Parents, job.Name) {
-				one.outsiders = append(one.outsiders, other.Name)
+				one.externalUsers = append(one.externalUsers, other.Name)
 			}
 		}
 		found, p.jobs[job.Name] = append(found, one), true
@@ -241,19 +241,19 @@ func (p purge) listJobs(ctx context.Context) (found []belonging, err error) {
 }
 
 // listVolumes lists each generation. The earlier ones of a volume stay as long as its current one does.
-func (p purge) listVolumes(ctx context.Context) (found []belonging, err error) {
+func (p purge) listVolumes(ctx context.Context) (found []purgeItem, err error) {
 	volumes, err := p.marathon.Volumes(ctx)
 	for _, volume := range volumes {
 		if !appid.Inside(volume.Name, p.group) {
 			continue
 		}
-		one := belonging{kind: "volume", name: volume.ID, detail: " on " + cmp.Or(volume.Host, "no host") + ", with its data"}
+		one := purgeItem{kind: "volume", name: volume.ID, detail: " on " + cmp.Or(volume.Host, "no host") + ", with its data"}
 		one.generation = fmt.Sprint(volume.Name, "@", volume.Generation, " ", volume.AgentID)
 		current := slices.IndexFunc(volumes, func(other marathonapi.Volume) bool { return other.Name == volume.Name && other.IsCurrent() })
 		if current >= 0 {
 			for _, id := range volumes[current].Apps {
 				if !appid.Inside(id, p.group) {
-					one.outsiders = append(one.outsiders, id)
+					one.externalUsers = append(one.externalUsers, id)
 				}
 			}
 		}
@@ -272,12 +272,12 @@ func (p purge) listVolumes(ctx context.Context) (found []belonging, err error) {
 	return found, err
 }
 
-func (p purge) listSecrets(ctx context.Context) (found []belonging, err error) {
+func (p purge) listSecrets(ctx context.Context) (found []purgeItem, err error) {
 	list := &local.SecretList{}
 	err = p.leader.Get(ctx, secretstore.Path, list)
 	for _, secret := range list.Secrets {
 		if at := secretstore.Path + "/" + secret.Name; appid.Inside(appid.Absolute(secret.Name), p.group) {
-			found = append(found, belonging{kind: "secret", name: secret.Name, remove: func(ctx context.Context) error {
+			found = append(found, purgeItem{kind: "secret", name: secret.Name, remove: func(ctx context.Context) error {
 				return builtin.WithReasonOnly(p.leader.Exchange(ctx, http.MethodDelete, at, nil, nil), at)
 			}})
 		}
@@ -287,7 +287,7 @@ func (p purge) listSecrets(ctx context.Context) (found []belonging, err error) {
 
 // listImages lists the repositories. Their deletion also reaches those below them, and the earlier versions of all apps that name
 // their images, so these count for the users in other groups.
-func (p purge) listImages(ctx context.Context) (found []belonging, err error) {
+func (p purge) listImages(ctx context.Context) (found []purgeItem, err error) {
 	all, err := images.List(ctx, p.leader)
 	repositories := map[string]bool{}
 	for _, image := range all.Images {
@@ -296,13 +296,13 @@ func (p purge) listImages(ctx context.Context) (found []belonging, err error) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(repositories)) {
-		one := belonging{kind: "repository", name: name, detail: ", with all its images"}
+		one := purgeItem{kind: "repository", name: name, detail: ", with all its images"}
 		one.remove = func(ctx context.Context) error { return images.DeleteUnused(ctx, p.leader, name) }
 		for _, image := range all.Images {
 			for _, user := range image.Users {
 				isOwn := user.Kind == storedimages.Task || user.Kind == storedimages.Job && p.jobs[user.ID] || appid.Inside(user.ID, p.group)
 				if !isOwn && strings.HasPrefix(image.Repository+"/", name+"/") {
-					one.outsiders = append(one.outsiders, user.ID)
+					one.externalUsers = append(one.externalUsers, user.ID)
 				}
 			}
 		}

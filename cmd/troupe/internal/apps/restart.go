@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
@@ -16,7 +15,7 @@ import (
 // DefineRestarts defines the flags for Restart.
 func DefineRestarts(set *flags.Set, d *Declared) {
 	d.force = set.Bool("force", false, "replace deployments that are in progress")
-	d.timeout = set.Duration("timeout", 10*time.Minute, "how long to wait without progress; 0: no limit")
+	d.timeout = defineTimeout(set)
 }
 
 // HasInstances reports whether the app or pod should run.

@@ -29,13 +29,19 @@ func defineRollouts(set *flags.Set) rollouts {
 		marathonAddress: defineMarathonChange(set),
 		detach:          set.Bool("detach", false, "don't wait until the change is complete"),
 		rollback:        set.Bool("rollback", false, "if new instances fail, restore the last version that worked"),
-		timeout:         set.Duration("timeout", 10*time.Minute, "how long to wait without progress; 0: no limit"),
+		timeout:         defineTimeout(set),
 	}
+}
+
+const defaultTimeout = 10 * time.Minute
+
+func defineTimeout(set *flags.Set) *time.Duration {
+	return set.Duration("timeout", defaultTimeout, "how long to wait without progress; 0: no limit")
 }
 
 // awaiting returns the defaults of the flags, for a command without them.
 func (p marathonAddress) awaiting() rollouts {
-	return rollouts{marathonAddress: p, detach: new(bool), rollback: new(bool), timeout: new(10 * time.Minute)}
+	return rollouts{marathonAddress: p, detach: new(bool), rollback: new(bool), timeout: new(defaultTimeout)}
 }
 
 // rollOut changes an app, waits until new instances have replaced the old ones, and prints the result.
@@ -56,8 +62,7 @@ func changeOf(kind, id string, fields map[string]any, images ...string) Request 
 
 // runAndReport carries out an operation, and prints the state of each app that it has changed.
 func (f rollouts) runAndReport(command *cobra.Command, request Request) error {
-	ctx := command.Context()
-	c, err := f.start(ctx, command.ErrOrStderr(), request)
+	c, err := f.start(command.Context(), command.ErrOrStderr(), request)
 	if err != nil {
 		return err
 	}

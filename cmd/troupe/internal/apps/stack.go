@@ -188,25 +188,33 @@ func newAppStopCommand() *cobra.Command {
 		}
 		stopping := way.awaiting()
 		stopping.timeout = new(time.Duration)
-		_, err = stopping.run(command.Context(), command.ErrOrStderr(), requestFor("stop", id, isGroup), func(c *Change, part *pb.Part, err error) error {
-			if err != nil {
-				return statusOf(part, err)
-			}
-			for _, d := range part.Aborts {
-				fmt.Fprintf(c.out, "aborted the deployment of %s %s\n", cli.Printable(strings.Join(d.Apps, ", ")), abortedGates[d.Gate])
-			}
-			at := slices.IndexFunc(members, func(app marathonapi.App) bool { return targetOf(part, app.ID).GetBefore() != nil })
-			if at < 0 {
-				return nil
-			}
-			return c.reportStop(command, part.Targets[0], members[at], isGroup)
-		})
+		c, err := stopping.start(command.Context(), command.ErrOrStderr(), requestFor("stop", id, isGroup))
+		if err == nil {
+			err = c.followStop(command, members, isGroup)
+		}
 		if _, isLocked := errors.AsType[*lockedError](err); isLocked && isGroup {
 			return fmt.Errorf("no app was stopped: %w", err)
 		} else if rest.StatusOf(err) == http.StatusConflict {
 			return cli.ForScripts(cli.Refused(err))
 		}
 		return err
+	})
+}
+
+// followStop waits for the operation that stops apps, and prints their states. members are the apps at the start of the command.
+func (c *Change) followStop(command *cobra.Command, members []marathonapi.App, isGroup bool) error {
+	return c.Follow(command.Context(), func(part *pb.Part, err error) error {
+		if err != nil {
+			return statusOf(part, err)
+		}
+		for _, d := range part.Aborts {
+			fmt.Fprintf(c.out, "aborted the deployment of %s %s\n", cli.Printable(strings.Join(d.Apps, ", ")), abortedGates[d.Gate])
+		}
+		at := slices.IndexFunc(members, func(app marathonapi.App) bool { return targetOf(part, app.ID).GetBefore() != nil })
+		if at < 0 {
+			return nil
+		}
+		return c.reportStop(command, part.Targets[0], members[at], isGroup)
 	})
 }
 

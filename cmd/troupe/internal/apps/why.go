@@ -330,5 +330,5 @@ var shortages = map[string]struct{ text, advice string }{
 // Reach returns the client for the Marathon instance of a cluster, or an error if the cluster has none.
 func Reach(ctx context.Context, m Marathons, leader cli.Endpoint) (marathonapi.Client, error) {
 	_, err := m.places(ctx, leader)
-	return marathonapi.Of(m.service), err
+	return m.Client(), err
 }

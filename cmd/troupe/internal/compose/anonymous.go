@@ -10,6 +10,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/pattern"
@@ -35,7 +36,7 @@ func (s *composeService) setAnonymousVolumes() {
 }
 
 // isReleaseStep reports whether an app only runs to completion.
-func isReleaseStep(app object) bool { return app["release"] != nil && instancesOf(app) == 0 }
+func isReleaseStep(app object) bool { return app["release"] != nil && document.Instances(app) == 0 }
 
 // keepPaths adds anonymous volumes to an app.
 func (p *Project) keepPaths(place string, app object, paths []string) {
@@ -45,11 +46,11 @@ func (p *Project) keepPaths(place string, app object, paths []string) {
 		return
 	}
 	// As in Marathon, an app keeps the number to which it was scaled until the file has another one.
-	instances := instancesOf(app)
+	instances := document.Instances(app)
 	if applied, found := p.existing.AppliedInstances[id]; found && applied == instances {
-		instances = instancesOf(stored)
+		instances = document.Instances(stored)
 	} else if !found {
-		instances = max(instances, instancesOf(stored))
+		instances = max(instances, document.Instances(stored))
 	}
 	if instances > 1 || app["members"] != nil || app["everyAgent"] == true || app["autoscale"] != nil || field(app, "upgradeStrategy", "canary") != nil {
 		p.note(place, "%s loses the files in %s at each restart, because it can have several instances", id, strings.Join(paths, " and "))

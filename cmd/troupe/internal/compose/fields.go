@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"path"
@@ -33,14 +32,6 @@ func count(n int, what string) string {
 		return "1 " + what
 	}
 	return fmt.Sprintf("%d %ss", n, what)
-}
-
-// instancesOf returns the number of instances of an app; -1 if its definition has none.
-func instancesOf(app object) (n int) {
-	if _, err := fmt.Sscan(fmt.Sprint(cmp.Or(app["instances"], app["members"])), &n); err != nil {
-		return -1
-	}
-	return n
 }
 
 // unmounted returns those of an image's paths that are in no volume or tmpfs of an app.

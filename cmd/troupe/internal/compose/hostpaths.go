@@ -267,7 +267,7 @@ func (p *Project) checkHostname(one App) {
 	stored := p.existing.Apps[one.ID]
 	isNamed := func(volume any) bool { return field(volume, "persistent", "name") != nil }
 	isHost := func(network any) bool { return field(network, "mode") == "host" }
-	if instancesOf(stored) == 1 && !slices.ContainsFunc(listAt(stored, "container", "volumes"), isNamed) &&
+	if document.Instances(stored) == 1 && !slices.ContainsFunc(listAt(stored, "container", "volumes"), isNamed) &&
 		!setsHostname(one.Fields) && !slices.ContainsFunc(listAt(stored, "networks"), isHost) {
 		p.renamedHosts = append(p.renamedHosts, one.ID)
 	}

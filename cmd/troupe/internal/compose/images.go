@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -20,14 +21,6 @@ const concurrentLookups = 8
 func imageIn(app object) string {
 	image, _ := field(app, "container", "docker", "image").(string)
 	return image
-}
-
-// withTag returns the first of the images, as NAME@DIGEST, that has this name; empty if there is none.
-func withTag(images []string, tag string) string {
-	if at := slices.IndexFunc(images, func(image string) bool { return strings.HasPrefix(image, tag+"@") }); at >= 0 {
-		return images[at]
-	}
-	return ""
 }
 
 // settleImages returns the image of each service, by ID. It has the first of these digests, as in Marathon: the one that the command
@@ -50,7 +43,7 @@ func (p *Project) settleImages(ctx context.Context, cluster Cluster) (map[string
 				return nil, err
 			}
 		}
-		images[one.ID] = cmp.Or(withTag(slices.Concat(pulled, own, deployed, p.Images), tag), tag)
+		images[one.ID] = cmp.Or(document.ImageWithTag(slices.Concat(pulled, own, deployed, p.Images), tag), tag)
 	}
 	return images, nil
 }
@@ -59,7 +52,7 @@ func (p *Project) settleImages(ctx context.Context, cluster Cluster) (map[string
 func (p *Project) chooseImages(ctx context.Context, cluster Cluster, known []string) {
 	users := map[string][]App{} // by tag
 	for _, one := range p.Apps {
-		if tag := imageIn(one.Fields); tag != "" && !strings.Contains(tag, "@") && withTag(known, tag) == "" && !p.awaitsBuild(one) {
+		if tag := imageIn(one.Fields); tag != "" && !strings.Contains(tag, "@") && document.ImageWithTag(known, tag) == "" && !p.awaitsBuild(one) {
 			users[tag] = append(users[tag], one)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/marathon"
@@ -270,7 +271,7 @@ func (p *Project) pinJobs(ctx context.Context, cluster Cluster, ofApps map[strin
 			continue
 		}
 		stored, _ := field(p.existing.Jobs[JobName(one.ID)], "container", "image").(string)
-		image := withTag([]string{stored}, tag)
+		image := document.ImageWithTag([]string{stored}, tag)
 		if image == "" || p.options.Pull || container["forcePullImage"] == true {
 			image = cmp.Or(cluster.FirstImage(ctx, []App{{ID: one.ID, Fields: object{"container": object{"docker": object{"image": tag}}}}}), image)
 		}
@@ -294,7 +295,9 @@ func (p *Project) planJobVolumes(planned []NewVolume, existing []Volume) (_ []Ne
 		names, hosts := distinct(job.namedVolumes()), map[string]string{}
 		for _, name := range names {
 			at := slices.IndexFunc(existing, func(v Volume) bool { return v.ID == name && v.Host != "" })
-			isOfApp := slices.ContainsFunc(p.Apps, func(app App) bool { return instancesOf(app.Fields) != 0 && slices.Contains(app.namedVolumes(), name) })
+			isOfApp := slices.ContainsFunc(p.Apps, func(app App) bool {
+				return document.Instances(app.Fields) != 0 && slices.Contains(app.namedVolumes(), name)
+			})
 			switch {
 			case at >= 0:
 				hosts[existing[at].Host] = name

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -60,7 +61,7 @@ func protectingLabel(app object) string {
 // hosts is 0 if their number is unknown.
 func (p *Project) checkReplicas(hosts int) (err error) {
 	for _, one := range p.Apps {
-		ports, replicas, before := fixedPorts(one.Fields), instancesOf(one.Fields), p.existing.Apps[one.ID]
+		ports, replicas, before := fixedPorts(one.Fields), document.Instances(one.Fields), p.existing.Apps[one.ID]
 		if label := protectingLabel(one.Fields); label != "" && ports != nil {
 			p.note(one.place(), "%s doesn't protect port %s of %s, which opens on its host without the load balancer; to close it, replace `ports` with `expose`",
 				label, strings.Join(ports, " and "), one.ID)
@@ -69,7 +70,7 @@ func (p *Project) checkReplicas(hosts int) (err error) {
 			continue
 		}
 		// A stack can be updated while one of its hosts is down.
-		hadRoom := instancesOf(before) >= replicas && slices.ContainsFunc(listAt(before, "container", "portMappings"), func(mapping any) bool {
+		hadRoom := document.Instances(before) >= replicas && slices.ContainsFunc(listAt(before, "container", "portMappings"), func(mapping any) bool {
 			return slices.Contains(ports, fmt.Sprint(field(mapping, "hostPort")))
 		})
 		obstacle := ""
@@ -101,7 +102,7 @@ func (p *Project) checkSharedPorts(hosts int) {
 	users := map[string][]string{}
 	for _, one := range p.Apps {
 		for _, port := range fixedPorts(one.Fields) {
-			if instancesOf(one.Fields) != 0 {
+			if document.Instances(one.Fields) != 0 {
 				users[port] = append(users[port], one.ID)
 			}
 		}

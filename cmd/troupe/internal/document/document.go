@@ -61,18 +61,17 @@ const largestInput = 32 << 20
 
 // ReadInput reads a file of up to 32 MB, or the input if the path is "-".
 func ReadInput(path string, input io.Reader) ([]byte, error) {
-	name := "standard input"
 	if path != "-" {
 		file, err := os.Open(path)
 		if err != nil {
 			return nil, err
 		}
 		defer file.Close()
-		name, input = path, file
+		input = file
 	}
 	content, err := io.ReadAll(io.LimitReader(input, largestInput+1))
 	if len(content) > largestInput {
-		return nil, fmt.Errorf("%s is larger than %d MB; check the path, or split the file", name, largestInput>>20)
+		return nil, fmt.Errorf("%s is larger than %d MB; check the path, or split the file", NameOf(path), largestInput>>20)
 	}
 	return content, err
 }

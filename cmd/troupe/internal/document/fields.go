@@ -1,12 +1,16 @@
 package document
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
 // This file reads definitions after their conversion to JSON values. They may be invalid, so a value of another type counts as missing.
@@ -52,6 +56,40 @@ func MountPath(id string, fields map[string]any, name string) string {
 		if relative, isNamed := Field(volume, "persistent", "name").(string); isNamed && slices.Contains(appid.Volumes(id, relative, membersOf(fields)), name) {
 			return path.Clean(fmt.Sprint(Field(volume, "containerPath")))
 		}
+	}
+	return ""
+}
+
+// MistypedLabels returns a warning for each label whose name resembles one of Troupe. place returns the file and line of a label.
+func MistypedLabels(labels map[string]any, place func(name string) string) (warnings []string) {
+	var known []string
+	for _, label := range marathon.AppLabels() {
+		known = append(known, label.Name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		if meant := text.Nearest(name, known); meant != "" && meant != name {
+			warnings = append(warnings, fmt.Sprintf("%s: the label %s has no effect in Troupe; did you mean %s?", place(name), name, meant))
+		}
+	}
+	return warnings
+}
+
+// Instances returns the number of instances in the definition of an app or a pod; -1 if it has none.
+func Instances(definition map[string]any) (n int) {
+	value := cmp.Or(definition["instances"], definition["members"])
+	if scaling, isPod := definition["scaling"].(map[string]any); isPod {
+		value = scaling["instances"]
+	}
+	if _, err := fmt.Sscan(fmt.Sprint(value), &n); err != nil {
+		return -1
+	}
+	return n
+}
+
+// ImageWithTag returns the first of the images, which have the form NAME@DIGEST, whose name is tag; empty if there is none.
+func ImageWithTag(images []string, tag string) string {
+	if at := slices.IndexFunc(images, func(image string) bool { return strings.HasPrefix(image, tag+"@") }); at >= 0 {
+		return images[at]
 	}
 	return ""
 }

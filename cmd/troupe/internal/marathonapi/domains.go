@@ -33,6 +33,11 @@ func (d Domain) Has(cause string) bool {
 	return slices.ContainsFunc(d.Problems, func(p DomainProblem) bool { return p.Cause == cause })
 }
 
+// IsPending reports whether a problem may end by itself soon.
+func (d Domain) IsPending() bool {
+	return slices.ContainsFunc(d.Problems, func(p DomainProblem) bool { return p.Pending })
+}
+
 // DomainProblem is a reason why a domain doesn't work.
 type DomainProblem struct {
 	Cause, Text, Advice string
@@ -44,11 +49,6 @@ type Route struct {
 	Path, Redirect, Password, Allow string
 	StripPath, Denied               bool
 	Versions                        []string
-}
-
-// IsPending reports whether a problem may end by itself soon.
-func (d Domain) IsPending() bool {
-	return slices.ContainsFunc(d.Problems, func(p DomainProblem) bool { return p.Pending })
 }
 
 // RenewCertificates orders new certificates for a domain of an app; with an empty domain, for all. It returns the domains with their
