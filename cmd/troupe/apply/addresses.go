@@ -108,7 +108,8 @@ func (p planner) warnOfUnservedPorts(ctx context.Context, out io.Writer) {
 	}
 }
 
-// noteMovablePorts shows the constraint for each changed app whose public port would move to another host with its only instance.
+// noteMovablePorts suggests a constraint for each changed app with one instance and a public port. The address of that port would change if
+// the instance moved to another host.
 func (p planner) noteMovablePorts(ctx context.Context, out io.Writer, changes []change) {
 	for _, c := range changes {
 		spec := marathonapi.SpecOf(c.definition.fields)
@@ -128,7 +129,7 @@ func (p planner) noteMovablePorts(ctx context.Context, out io.Writer, changes []
 	}
 }
 
-// hasHost reports whether a persistent volume or a constraint already decides about the host of an app.
+// hasHost reports whether a persistent volume or a constraint already ties an app to a host.
 func hasHost(spec marathonapi.Spec) bool {
 	return slices.ContainsFunc(spec.Container.Volumes, func(m marathonapi.Mount) bool { return m.Persistent != nil }) ||
 		slices.ContainsFunc(spec.Constraints, func(c []string) bool {

@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 )
 
-// apply makes the changes. Each server gets its requests in an order in which an interruption is harmless, and a repetition
-// continues: what apps need comes before them, and what needs them after.
+// apply makes the changes. It first changes what apps need, then the apps, and then what depends on the apps. In this order, an
+// interruption is harmless, and a repeated command continues.
 func (p planner) apply(ctx context.Context, out io.Writer, changes []change) error {
 	if err := checkCompared(changes); err != nil {
 		return err

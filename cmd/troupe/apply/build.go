@@ -196,8 +196,8 @@ func (b *builder) take(all []definition) (builds []pendingBuild, wrong error) {
 	return builds, wrong
 }
 
-// resolve builds and pushes the images of the definitions. Equal builds run once, and base images come first. Pushes begin
-// when all builds have succeeded. The planner gets the results, and moves their tags; see tags.go.
+// resolve builds and pushes the images of the definitions. Equal builds run once, and base images come first. Pushes begin when all builds
+// have succeeded. The results are added to the planner, which moves their tags later; see tags.go.
 func (b *builder) resolve(ctx context.Context, p *planner, log io.Writer, all []definition) error {
 	builds, err := b.take(all)
 	if err != nil || len(builds) == 0 || p.withoutCluster {
@@ -331,7 +331,8 @@ func sourceFolder(s document.Source, node *yaml.Node) (folder string, found bool
 	return folder, filepath.IsLocal(given.Value) && folder != s.Resolve(".")
 }
 
-// withBuildAdvice adds the next step to the failure of services whose images are missing. Compose would have built them.
+// withBuildAdvice suggests --build if a service with the key build has failed to pull its image. Compose would have built the image in that
+// case.
 func withBuildAdvice(failure error, services []change) error {
 	for _, c := range services {
 		image, _ := field(c.definition.fields, "container", "docker", "image").(string)

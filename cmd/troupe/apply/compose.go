@@ -23,12 +23,14 @@ import (
 
 // This file connects the translation of Compose files with the flags and the cluster.
 
-// composeProject is a translated project, and the state of its plan.
+// composeProject is a translated project, with the state that planning adds to it.
 type composeProject struct {
 	*compose.Project
-	// services share their fields with those of the translation. apps is the part of them without jobs.
+	// services contains a definition for each app and job. The definitions share their maps with Project, so a change affects both. apps is
+	// the beginning of services, without the jobs.
 	services, apps []definition
-	// lookups contains the answers of the registries, by ID, so that the plan deploys the images whose volumes were read.
+	// lookups caches the responses of the registries, by the ID of the app. The plan therefore deploys the same images whose volumes the
+	// translation has read.
 	lookups map[string]imageLookup
 	// newVolumes are the volumes to create, by name.
 	newVolumes map[string]compose.NewVolume
@@ -67,7 +69,7 @@ func (c *composeProject) hasApp(id string) bool {
 	return c != nil && slices.ContainsFunc(c.Apps, func(one compose.App) bool { return one.ID == id })
 }
 
-// describeSharedNames continues the note for an app that isn't in the project. c can be nil.
+// describeSharedNames returns an addition to the note for an app that isn't in the project. c can be nil.
 func (c *composeProject) describeSharedNames(id string) string {
 	if c == nil {
 		return ""
@@ -97,7 +99,7 @@ func defineCompose(set *flags.Set) composeFlags {
 	return f
 }
 
-// options returns those that all commands have.
+// options returns the options that plan, apply and import have in common.
 func (f composeFlags) options() compose.Options {
 	return compose.Options{Group: *f.group, VolumeSize: *f.volumeSize, Skip: *f.skip, EnvFiles: *f.envFiles, Environ: os.Environ()}
 }
@@ -140,7 +142,7 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 	if converted = newComposeProject(translated); c.withoutCluster {
 		return others, converted, nil
 	}
-	// The apps get volumes for those that their images declare, so the images come first.
+	// Images are built first, because an app gets a volume for each VOLUME of its image.
 	if err := c.builder.resolve(ctx, &c.planner, log, converted.services); err != nil {
 		return nil, nil, err
 	}
@@ -149,7 +151,7 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 	return others, converted, c.adaptProject(ctx)
 }
 
-// translate also returns a project if it fails, for its notes.
+// translate converts the documents of a project. It returns the project even after an error, so that the caller can print its notes.
 func (c *common) translate(ctx context.Context, documents []document.Source) (*compose.Project, error) {
 	options := c.compose.options()
 	options.ByFlag, options.BuildAll, options.Pull = *c.composeFile != "", c.builder.always, c.pull

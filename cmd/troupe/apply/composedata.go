@@ -19,8 +19,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 )
 
-// This file plans and makes the changes that a Compose project needs in addition to its apps: it stores secrets, and fills
-// new volumes from folders.
+// This file plans and makes the changes that a Compose project needs in addition to its apps: it creates volumes, and fills them from
+// folders. composesecrets.go has the details for secrets.
 
 // Kinds of these changes. Their values stay in the project, so a plan with them can't be saved.
 const (

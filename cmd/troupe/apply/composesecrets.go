@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// This file stores the secrets of a Compose project, and restores them after a failure.
+// This file plans and stores the secrets of a Compose project, and restores them after a failure.
 
 func (p planner) planSecrets(ctx context.Context) (changes []change, err error) {
 	if err := errors.Join(p.project.UnreadableSecrets...); err != nil || len(p.project.SecretValues) == 0 {
@@ -110,7 +110,7 @@ func (p planner) checkUnlocked(ctx context.Context, services, stored []change) e
 	return nil
 }
 
-// storeSecret sets the value of a secret, and completes the labels of its users.
+// storeSecret sets the value of a secret, and puts the time of this change into the labels of the services that use it.
 func (p planner) storeSecret(ctx context.Context, name string) error {
 	leader, err := p.leader(ctx)
 	if err != nil {
@@ -143,7 +143,7 @@ func replacedSecrets(stored []change) (names []string) {
 	return names
 }
 
-// revocableSecrets returns the secrets that a rollback restores. They include those of an earlier command that has failed.
+// revocableSecrets returns the secrets that a rollback restores. They include the secrets that an earlier, failed command has stored.
 func (p planner) revocableSecrets(stored []change) []string {
 	if p.project == nil {
 		return nil
@@ -151,7 +151,8 @@ func (p planner) revocableSecrets(stored []change) []string {
 	return distinct(append(replacedSecrets(stored), p.project.rejected...))
 }
 
-// withStoredSecrets adds to the failure of a deployment that hasn't begun which of its secrets are already stored.
+// withStoredSecrets extends the error of a deployment that hasn't begun. It names the secrets of these services that already have their new
+// values.
 func withStoredSecrets(failure error, services, stored []change) error {
 	if failure == nil {
 		return nil
@@ -166,7 +167,7 @@ func withStoredSecrets(failure error, services, stored []change) error {
 	return failure
 }
 
-// revokedSecrets rolls back secrets, which only a client can do.
+// revokedSecrets restores the previous values of secrets during a rollback. Marathon can't do this, so the command has to.
 type revokedSecrets struct {
 	planner
 	// holders contains the apps that had tasks with the withdrawn value, by the name of the secret.
@@ -193,7 +194,8 @@ func (r revokedSecrets) restore(ctx context.Context, names []string) (string, er
 	return "Restored the previous value of the secret " + strings.Join(names, " and ") + ".", err
 }
 
-// restartHolders restarts the apps that the rollback has left with a withdrawn value, as those that got it from an interrupted command.
+// restartHolders restarts the apps that still have a withdrawn value after the rollback. For example, an app can have received the value
+// from an earlier command that was interrupted.
 func (r revokedSecrets) restartHolders(ctx context.Context, out io.Writer) error {
 	for _, name := range sortedKeys(r.holders) {
 		list, err := r.listSecrets(ctx)
@@ -222,7 +224,8 @@ func appsUsing(list *local.SecretList, name string, matches func(*local.SecretUs
 	return ids
 }
 
-// withSecretAdvice adds the way back to the failure of services whose secrets have changed, because a rollback of an app keeps them.
+// withSecretAdvice extends the error of failed services whose secrets have changed. It names the command that restores a secret, because
+// the rollback of an app keeps the new value.
 func (p planner) withSecretAdvice(ctx context.Context, failure error, services []change) error {
 	if cli.StatusOf(cli.ForScripts(failure)) != cli.StatusNotRunning || !slices.ContainsFunc(services, func(c change) bool { return len(c.secrets) > 0 }) {
 		return failure
@@ -239,8 +242,8 @@ func (p planner) withSecretAdvice(ctx context.Context, failure error, services [
 	return failure
 }
 
-// restartOutdated restarts the apps that still have earlier values of the stored secrets, except for the services that apply
-// updates for them.
+// restartOutdated restarts the apps that still have earlier values of the stored secrets. It skips the services of the project whose update
+// already gives them the new values.
 func (p planner) restartOutdated(ctx context.Context, out io.Writer, stored []change) error {
 	for _, c := range stored {
 		leader, err := p.leader(ctx)

@@ -159,7 +159,7 @@ func (p planner) edited(command *cobra.Command, before definition, path string, 
 	if one.hasBuild() {
 		return nil, fmt.Errorf("%s: this command builds no images; use `troupe apply`", path)
 	}
-	// The number of instances is only the user's wish if it was changed. That of members can't be left out.
+	// An unchanged number of instances is left out, so that the edit doesn't undo a later scaling. An app with members needs its number.
 	if document.Instances(one.fields) == document.Instances(before.fields) && one.fields["members"] == nil {
 		one.fields = maps.Clone(one.fields)
 		delete(one.fields, "instances")

@@ -100,7 +100,8 @@ func reportUnchecked(changes []change) (err error) {
 	return err
 }
 
-// chosenImages returns the images of the tags that are new in a project, except those that would also replace the image of an app in another file. c can be nil.
+// chosenImages returns the images that the translation has chosen for the new tags of a project. It omits a tag that an app outside the
+// project also names, because that app would get the image too. c can be nil.
 func (c *composeProject) chosenImages(services []definition) []string {
 	if c == nil {
 		return nil

@@ -25,8 +25,8 @@ type savedPlan struct {
 	Changes []savedChange `json:"changes"`
 }
 
-// planFormat is the current version of the format. A plan gets the lowest one with which earlier builds apply it correctly: they
-// need 2 for images, and can't order several apps, or wait for dependencies, without the fields that 3 has dropped.
+// planFormat is the current version of the format. A plan is saved with the lowest version that earlier builds apply correctly. Images need
+// version 2. Several apps or dependencies need version 3, because earlier builds would order them by fields that are no longer saved.
 const planFormat = 3
 
 // largePlan is the size above which a file is only read as a plan if it begins like one. Plans can be larger than the

@@ -75,7 +75,7 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 	return result, err
 }
 
-// printPart prints the state of the apps in a deployment that has succeeded, or that continues after --detach.
+// printPart prints the state of the apps in a part that has succeeded, or that continues after --detach.
 func (p planner) printPart(ctx context.Context, out io.Writer, begun *apps.Change, part *pb.Part, partChanges []change) (err error) {
 	var failed map[string]string
 	mayRunSteps := slices.ContainsFunc(partChanges, func(c change) bool { return c.after["dependencies"] != nil || c.after["release"] != nil })

@@ -9,8 +9,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 )
 
-// The tag of a build moves when its app, pod or job has the image, so that the jobs that name the tag run the same code as the app.
-// The other services in the files that name the tag get the digest from the request.
+// A build is pushed by its digest. Its tag moves only after its app, pod or job has been deployed, so that jobs that name the tag run the
+// same code as the app. Other services in the files that name the tag don't wait for this: the request gives them the digest.
 
 // pendingTag is the tag of a build that has been pushed by its digest.
 type pendingTag struct {
@@ -22,7 +22,8 @@ type pendingTag struct {
 
 type pendingTags []pendingTag
 
-// moveNeeded moves the tags that services need before their deployment, because they get no digest, as without --pin_images.
+// moveNeeded moves a tag before the deployment if a service names it and gets no digest for it. This happens if Marathon runs without
+// --pin_images.
 func (tags pendingTags) moveNeeded(ctx context.Context, services []change) (err error) {
 	for i := range tags {
 		tag := &tags[i]
@@ -56,7 +57,8 @@ func (tags pendingTags) moveBack(ctx context.Context) (err error) {
 	return err
 }
 
-// settle moves the tags of the definitions of some kinds, except for those whose changes have failed.
+// settle moves the tags that were built for definitions of these kinds. If the change of a definition has failed, it restores the former
+// image of the tag instead.
 func (tags pendingTags) settle(ctx context.Context, failed []change, kinds ...string) (err error) {
 	for i, tag := range tags {
 		switch {

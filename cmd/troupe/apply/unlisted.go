@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// This file finds the apps, pods and jobs in the groups of the files that the files don't contain.
+// This file finds the unlisted apps, pods and jobs. These exist in a group that the files describe, but no file contains them.
 
 // covers reports whether an ID is in a group that has a document of its own, other than /.
 func (d definitions) covers(id string) bool {
@@ -56,7 +56,7 @@ func (p planner) unlistedServices(found definitions, existing apps.Existing, pru
 	return changes
 }
 
-// completeUnlisted adds the deleted volumes and the jobs to the changes of unlistedServices, and sorts them by ID.
+// completeUnlisted notes the volumes that the changes of unlistedServices delete, and adds the unlisted jobs. It sorts the result by ID.
 func (p planner) completeUnlisted(ctx context.Context, found definitions, changes []change, prune bool) ([]change, error) {
 	if !slices.ContainsFunc(found.groups, found.covers) {
 		return nil, nil
@@ -90,7 +90,7 @@ func (p planner) completeUnlisted(ctx context.Context, found definitions, change
 	return changes, nil
 }
 
-// planApps requests the plan of apps and pods, and adds its effects on the unlisted ones to their changes.
+// planApps requests the plan for apps and pods. It adds the effects on unlisted apps to the elements of unlisted.
 func (p planner) planApps(ctx context.Context, marathon apps.Declared, services []definition, unlisted []change, existing apps.Existing) ([]apps.PlannedService, []apps.Invalid, error) {
 	var ids apps.Unlisted
 	byID := map[string]*change{}
@@ -128,7 +128,7 @@ func (c *change) describeUnlisted(effects *pb.UnlistedApp) {
 	}
 	var notes []string
 	if c.first = len(effects.Successors) > 0; c.first {
-		// The resources are ordered so that the last one matters most to clients.
+		// The resource with the highest number matters most to clients.
 		successor := slices.MaxFunc(effects.Successors, func(a, b *pb.Successor) int { return cmp.Compare(a.Resource, b.Resource) })
 		notes = append(notes, "is removed first, because "+successor.Id+" takes over "+cmp.Or(takeovers[successor.Resource], "its place"))
 	}

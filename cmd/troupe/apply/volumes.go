@@ -93,7 +93,7 @@ func (p planner) confirmVolumes(ctx context.Context, errorOutput io.Writer, chan
 	return terminal.Confirm(question + "Continue?")
 }
 
-// addedVolumes is like document.WrittenVolumes, without those to which the app could write before.
+// addedVolumes returns the named volumes to which an app can write only after a change, in the form of document.WrittenVolumes.
 func addedVolumes(one definition, before object) map[string]bool {
 	volumes := document.WrittenVolumes(one.id, one.fields)
 	for name := range document.WrittenVolumes(one.id, before) {
@@ -122,8 +122,8 @@ func jobVolumeWarnings(before, after object) (warnings []string) {
 	return warnings
 }
 
-// warnOfJobWriters warns the jobs that start to write to a volume that an app doesn't share, unless the files declare that app
-// and the job has its own command. stored contains the existing definitions.
+// warnOfJobWriters adds a warning to each job that starts to write to a volume that an app uses without sharing it. There is no warning if
+// the files declare that app and the job has its own command. stored contains the existing definitions.
 func warnOfJobWriters(changes []change, declared []definition, stored map[string]object) {
 	others := map[string]object{}
 	maps.Copy(others, stored)

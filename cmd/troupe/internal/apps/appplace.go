@@ -23,14 +23,15 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// marathonAddress is a client with the flags of the commands that change apps. Code that doesn't need them takes the client.
+// marathonAddress is a client with the flags of the commands that change apps. Functions that don't need the flags take a
+// marathonapi.Client.
 type marathonAddress struct {
 	api
 	force *bool // nil for commands that change nothing
-	quiet *bool // as force
+	quiet *bool // nil like force
 }
 
-// api is the name under which the client is embedded. Its own would hide the field Client of cli.Service.
+// api renames the embedded client. A field named Client would hide the field Client of cli.Service.
 type api = marathonapi.Client
 
 var marathon = builtin.Marathon

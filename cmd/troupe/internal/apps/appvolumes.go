@@ -170,7 +170,8 @@ func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any, 
 	return nil
 }
 
-// confirmFlags is confirmEffects for rollOutFlags, which deploys the last push of a tag that the command names.
+// confirmFlags calls confirmEffects for the change that rollOutFlags will make. If the command names a pushed tag, that change includes the
+// latest image of the tag.
 func (f rollouts) confirmFlags(command *cobra.Command, given appFlags, id string, app map[string]any) error {
 	if tags := (Definition{Fields: app}).tags(); tags != nil && (*given.image != "" || *given.file != "") {
 		if image, _ := newPush(command.Context(), f.api, id, tags...); image != "" { // The change reports errors.

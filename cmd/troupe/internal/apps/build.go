@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// buildImage implements --build. It sets --image to the result, whose tag stays until moveTag.
+// buildImage implements --build. It pushes the image by its digest, and sets --image to the result. The tag moves later, in moveTag.
 func (f appFlags) buildImage(command *cobra.Command, id string, marathon marathonAddress) error {
 	ctx, repository := command.Context(), strings.TrimPrefix(appid.Absolute(id), "/")
 	build, err := f.build.Read(repository)
@@ -49,13 +49,13 @@ func (f appFlags) moveTag(ctx context.Context) error {
 	return f.built.MoveTag(ctx)
 }
 
-// WithBuilds returns a Declared whose lookups find these images under their tags, which haven't moved yet.
+// WithBuilds returns a Declared that resolves the tags of these builds to their new images, although the tags haven't moved yet.
 func (d Declared) WithBuilds(builds ...images.Pushed) Declared {
 	d.builds = slices.Concat(d.builds, builds)
 	return d
 }
 
-// nextImage is currentImage for the time after the tags of the builds have moved.
+// nextImage returns the image that a tag will have after the tags of the builds have moved, as NAME@DIGEST.
 func (d Declared) nextImage(ctx context.Context, agents preflight.Agents, id, tag string, hosts []string) (string, error) {
 	for _, built := range d.builds {
 		if built.HasTag(tag) {

@@ -18,8 +18,8 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// clusterState implements operation.Cluster by the routes that all versions of Marathon have. It reads everything once, until forget.
-// After an error, its results are incomplete, and err is set.
+// clusterState implements operation.Cluster with the routes that all versions of Marathon have. It caches the apps and deployments until
+// forget is called. The interface has no errors, so a failed request sets err, and the results are then incomplete.
 type clusterState struct {
 	marathonAddress
 	ctx         context.Context
@@ -34,7 +34,7 @@ func (p marathonAddress) readCluster(ctx context.Context) *clusterState {
 
 func (s *clusterState) forget() { s.statuses, s.deployments = map[string]*pb.AppStatus{}, nil }
 
-// get reports whether the resource exists.
+// get reads a resource, and reports whether it exists.
 func (s *clusterState) get(path string, result any) bool {
 	if s.err != nil {
 		return false

@@ -74,8 +74,8 @@ func plain(definitions []map[string]any) []map[string]any {
 
 func isShownOnly(name string, _ any) bool { return IsStatus(name) }
 
-// Apply starts the operation that changes apps and pods to complete definitions. The request contains the other fields. force and
-// writers have the same meaning as for Plan.
+// Apply starts the operation that changes apps and pods to complete definitions. It sets the kind, the parameters and the definitions of
+// request. force and writers have the same meaning as for Plan.
 func (d Declared) Apply(ctx context.Context, out io.Writer, request Request, definitions []Definition, force bool, writers []string) (*Change, error) {
 	request.Kind, request.Parameters = "apply", url.Values{"writer": writers, "image": d.images}
 	if force {
@@ -97,14 +97,14 @@ func (d Declared) Apply(ctx context.Context, out io.Writer, request Request, def
 // definitions that differ from the existing ones.
 func (d Declared) CheckBegin(ctx context.Context, definitions []Definition, changed []string) error {
 	request := &pb.StartOperation{Settings: &pb.ChangeApps{Force: *d.force}}
-	// After an error, Marathon decides.
+	// If the state can't be read, the check passes, and Marathon decides later.
 	if refused := operation.Check(request, d.readCluster(ctx), changed, idsOf(definitions)); refused != nil {
 		return explainConflict(ctx, d.api, builtin.RefusalOf(refused))
 	}
 	return nil
 }
 
-// Some results of StateOf.
+// StateOf returns these states, among others.
 const finished, stopped = "finished", "stopped"
 
 // StateOf describes an app or a pod of a part that hasn't failed.
@@ -129,7 +129,7 @@ func (c *Change) StateOf(ctx context.Context, part *pb.Part, t *pb.Target) strin
 	return "running"
 }
 
-// PausedBefore returns an app whose canaries wait for their promotion in a part that this one has followed; empty if there is none.
+// PausedBefore returns an app whose canaries wait for their promotion in a part that precedes the given part; empty if there is none.
 func (c *Change) PausedBefore(part *pb.Part) string {
 	for _, n := range part.After {
 		if earlier := c.op.Parts[n]; earlier.State == pb.Part_PAUSED {

@@ -32,7 +32,7 @@ type appFlags struct {
 	domains domainFlags
 	// hasNetwork is set by read if the file or a flag chooses the network.
 	hasNetwork *bool
-	// built is set by read with --build.
+	// built is the result of --build. The method read sets it.
 	built *images.Pushed
 	// mustExist prevents a build for an unknown app.
 	mustExist bool

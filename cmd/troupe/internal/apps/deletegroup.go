@@ -23,7 +23,7 @@ import (
 	"github.com/troupe-project/troupe/messages/service"
 )
 
-// deleteGroup deletes a group with its apps and pods, and lists what stays. With purge, nothing stays.
+// deleteGroup deletes a group with its apps and pods, and lists the volumes, jobs and secrets that stay. With purge, it deletes those too.
 func (p marathonAddress) deleteGroup(command *cobra.Command, id string, purge, yes bool) error {
 	ctx, out := command.Context(), command.OutOrStdout()
 	if id = appid.Absolute(id); id == "/" {
@@ -104,7 +104,8 @@ func (j listedJob) group() string {
 	return (&chronos.Job{EnvironmentVariables: j.EnvironmentVariables}).Group()
 }
 
-// jobsOf returns the jobs of the cluster's Chronos; none if it has no Chronos, and an error if that is stopped.
+// jobsOf returns the jobs of the cluster's Chronos. A cluster without Chronos has none. A stopped Chronos is an error, because its jobs are
+// unknown.
 func jobsOf(ctx context.Context, cluster *cli.Cluster) (jobs []listedJob, err error) {
 	leader, _ := cluster.Leader(ctx)
 	if leader == nil {

@@ -29,7 +29,8 @@ func lacksNetwork(ctx context.Context, client marathonapi.Client, app marathonap
 // rejoinTime limits the wait for the services that restart with the owner of their network.
 const rejoinTime = 30 * time.Second
 
-// AwaitSharers waits until the services that use the networks of a part's apps run again, and warns of those that don't.
+// AwaitSharers waits for the services that use the network of an app in the part, because they restart with that app. It warns of those
+// that don't run again.
 func (c *Change) AwaitSharers(ctx context.Context, part *pb.Part) {
 	if *c.detach {
 		return
@@ -52,7 +53,7 @@ func (c *Change) AwaitSharers(ctx context.Context, part *pb.Part) {
 	}
 }
 
-// sharers returns the apps that use the network of another one in the groups of the operation. It reads them once.
+// sharers returns the apps in the groups of the operation that use the network of another app. It reads them only once.
 func (c *Change) sharers(ctx context.Context) []marathonapi.App {
 	if c.sharing == nil {
 		c.sharing = []marathonapi.App{}

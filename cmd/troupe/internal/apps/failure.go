@@ -18,10 +18,10 @@ import (
 
 // This file explains why a part of an operation hasn't succeeded: the last output, which instances still serve, and what to do.
 
-// ErrHeldBack means that a part wasn't begun, because an earlier one hasn't succeeded.
+// ErrHeldBack means that a part hasn't begun, because an earlier part hasn't succeeded.
 var ErrHeldBack = errors.New("an earlier change has not succeeded")
 
-// errorOf returns nil for a part that has succeeded, or that continues after --detach.
+// errorOf explains why the part with index n hasn't succeeded. It returns nil if the part has succeeded, or continues after --detach.
 func (c *Change) errorOf(ctx context.Context, n int) error {
 	part, rollback := c.op.Parts[n], c.rollbackOf(n)
 	switch {
@@ -67,7 +67,7 @@ func (c *Change) explainSkip(ctx context.Context, f *pb.Failure) error {
 	return cli.NotRunning(fmt.Errorf("its dependency %s %s", id, reason))
 }
 
-// explainHold explains a part that the command no longer waits for.
+// explainHold explains a part that Marathon still holds when the command stops waiting.
 func (c *Change) explainHold(ctx context.Context, part *pb.Part) error {
 	f := cmp.Or(part.Failure, &pb.Failure{Kind: pb.Failure_STALLED, AppId: part.Hold.AppId})
 	later := "Marathon rolls it back if its new instances fail."
@@ -139,7 +139,7 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 // explainRemoved names the predecessors that stay removed after a failure.
 func (c *Change) explainRemoved(ctx context.Context, part *pb.Part) (err error) {
 	for _, t := range part.Targets {
-		if !isPredecessor(part, t) || t.Before.GetDeploying() { // The latter is the failed result of an earlier rename.
+		if !isPredecessor(part, t) || t.Before.GetDeploying() { // An app that was still deploying is the failed result of an earlier rename.
 			continue
 		}
 		if _, missing := c.App(ctx, t.Id); !cli.IsNotFound(missing) {
@@ -196,8 +196,8 @@ func describeRestored(t *pb.Target) string {
 	return restored
 }
 
-// describeOther returns what a failure means for another app of its deployment; empty if nothing. restored is nil unless the rollback
-// includes the app.
+// describeOther returns what the failure of one app means for the app t in the same deployment; empty if t is unaffected. restored is the
+// target for t in the rollback, or nil if the rollback doesn't include t.
 func (c *Change) describeOther(ctx context.Context, part *pb.Part, t, restored *pb.Target, failed string) string {
 	app, err := c.App(ctx, t.Id, marathonapi.EmbedRollout)
 	incomplete := "not complete, because it is deployed together with " + failed + "."
@@ -267,7 +267,7 @@ func DescribeCrash(message, state string, count int) string {
 // abortedLines is how many lines of each output file of a failed release or canary are printed.
 const abortedLines = 20
 
-// explain returns the reason of a failure, with the last output of its task.
+// explain returns the reason for a failure, with the last output of the failed task.
 func (c *Change) explain(ctx context.Context, t *pb.Target, f *pb.Failure) string {
 	var lines []string
 	if task := f.Abort.GetTaskId(); task != "" {
@@ -319,7 +319,7 @@ func (c *Change) describeAbort(ctx context.Context, t *pb.Target) string {
 	return "The app has its previous definition. Fix it and run the command again."
 }
 
-// advise tells what to do about a failed app that is not rolled back.
+// advise returns the state of the old instances and the next step, for a failed app that is not rolled back.
 func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string {
 	app, _ := c.App(ctx, t.Id, marathonapi.EmbedRollout) // The failure matters more.
 	id := cli.Printable(t.Id)
@@ -334,7 +334,7 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 		return "The deployment continues, and no old instance has stopped. To abort it: troupe app cancel " + id
 	case app.LostHost() != "":
 		return "The deployment continues when the host returns. To see what else you can do: troupe why " + id
-	case slices.ContainsFunc(part.Targets, func(other *pb.Target) bool { return isPredecessor(part, other) }): // explainRemoved names the way back.
+	case slices.ContainsFunc(part.Targets, func(other *pb.Target) bool { return isPredecessor(part, other) }): // explainRemoved adds how to restore it.
 		return "Fix it and run the command again."
 	case before == 0 && (t.Before == nil || version == ""):
 		return "Fix it and run the command again, or delete the app: troupe app delete --force " + id
@@ -346,10 +346,11 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 	default:
 		state = fmt.Sprintf("The %d old instances still serve.", serving)
 	}
-	if c.request.Secrets != nil && c.request.Kind == "restart" { // The caller names the way back.
+	if c.request.Secrets != nil && c.request.Kind == "restart" { // The caller adds how to restore the secret.
 		return state
 	}
-	// The rollback that is advised for another app can include this one. Without a version, a second one would go further back.
+	// The user may first follow the advice for another app, whose rollback can include this app. The advice therefore names a version.
+	// Without one, the second rollback would go back too far.
 	if d, _ := c.Deployment(ctx, t.DeploymentId); t.Repeated && len(c.op.Parts) > 1 && len(d.AffectedApps) > 1 {
 		id = strings.TrimSpace(id + " " + version)
 	}

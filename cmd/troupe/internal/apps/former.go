@@ -26,10 +26,10 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// This file carries out an operation with a Marathon of version 0.2.0 or the original one. It sends the steps of package operation
-// through their routes, and decides nothing itself.
+// This file carries out an operation with Marathon 0.2.0 or the original Marathon, which lack /v2/operations. Package operation decides on
+// the steps, and this file only sends them to the older routes.
 
-// formerMarathon is the state of the apps, and the receiver of steps.
+// formerMarathon reads the state of the apps for package operation, and sends its steps to an earlier Marathon.
 type formerMarathon struct {
 	*clusterState
 	out     io.Writer
@@ -69,7 +69,7 @@ func (s *clusterState) plan(request Request) (*pb.Operation, error) {
 		Settings: &pb.ChangeApps{Force: request.Parameters.Has("force"), Images: request.Parameters["image"], KeepImages: request.Parameters.Has("keepImages")},
 	}
 	for i, id := range request.changedApps()[:len(request.Definitions)] {
-		// The definition stays in the request. File is its index.
+		// The definition stays in the request as a map, so that unknown fields pass through. File carries its index to bodyOf.
 		change := &pb.AppChange{App: &pb.App{Id: &id}, Fields: slices.Collect(maps.Keys(request.Definitions[i])), Declared: request.Kind == "apply", File: strconv.Itoa(i)}
 		if request.Kind != "apply" && request.Kind != "put" {
 			change.Kind = pb.AppChange_UPDATE
@@ -134,7 +134,7 @@ func (m *formerMarathon) advance(ctx context.Context, op *pb.Operation) error {
 	return m.err
 }
 
-// errorOf returns the error for the refusal of a step. m is nil if Marathon has carried it out.
+// errorOf returns the error for a refused step. m is nil if Marathon carries out the operation itself.
 func (m *formerMarathon) errorOf(refused *pb.Refused) error {
 	if m != nil && m.refusals[refused] != nil {
 		return m.refusals[refused]
@@ -168,7 +168,7 @@ func (m *formerMarathon) send(ctx context.Context, step operation.Step) (begun b
 	return begun, err
 }
 
-// deploy first deletes apps, each by a request of its own.
+// deploy sends the changes of a step. It first deletes apps, with one request for each, and then sends the other changes.
 func (m *formerMarathon) deploy(ctx context.Context, step operation.Step) (begun begunDeployment, err error) {
 	way := m.marathonAddress
 	way.force = &step.Change.Force
@@ -203,7 +203,8 @@ func (m *formerMarathon) deploy(ctx context.Context, step operation.Step) (begun
 			defer reportOpened(ctx, way.api, m.out, before)
 		}
 	}
-	// Only /v2/apply accepts other writers of volumes, and it can't restore a version.
+	// The changes can need two requests. Only /v2/apply accepts other writers of volumes, but that route can't restore an app by its
+	// version.
 	isDeclared := func(change *pb.AppChange) bool {
 		return change.Declared || change.Kind == pb.AppChange_RESTORE && change.App.Version != nil
 	}

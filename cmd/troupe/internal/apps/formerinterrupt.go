@@ -14,8 +14,8 @@ import (
 // signalEcho is the time in which further signals count as the first one. Programs such as timeout send each signal twice.
 const signalEcho = 300 * time.Millisecond
 
-// outlastInterrupt returns a context for the steps of a rename with an earlier Marathon, which must not stop halfway. It ends at the first signal
-// after ctx has ended. release restores the usual handling of signals.
+// outlastInterrupt returns a context for the steps of a rename with an earlier Marathon. The rename must not stop halfway, so the context
+// survives the interruption that ends ctx. Only a second signal ends it. release restores the usual handling of signals.
 func outlastInterrupt(ctx context.Context, out io.Writer) (renaming context.Context, release func()) {
 	renaming, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	signals, brokenPipe := make(chan os.Signal, 1), make(chan os.Signal, 1)

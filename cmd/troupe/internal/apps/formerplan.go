@@ -12,7 +12,8 @@ import (
 
 // This file completes the plan of a Marathon that knows nothing of unlisted apps, such as 0.2.0.
 
-// acceptedWriters returns the removed apps with a volume or a domain. Marathon 0.2.0 refuses their successors unless they are accepted writers.
+// acceptedWriters returns the removed apps that have a volume or a domain. Marathon 0.2.0 refuses the successors of such apps unless the
+// request names the apps in the parameter writer.
 func acceptedWriters(existing Existing, removed []string) (ids []string, err error) {
 	stored := existing.ByID()
 	for _, id := range removed {
@@ -27,7 +28,7 @@ func acceptedWriters(existing Existing, removed []string) (ids []string, err err
 	return ids, nil
 }
 
-// withEffects returns the plan that a later Marathon would have made.
+// withEffects adds the effects on unlisted apps to a plan, as a later Marathon would have done.
 func (p GroupPlan) withEffects(existing Existing, unlisted Unlisted) (_ GroupPlan, err error) {
 	stored := make([]*pb.App, len(existing.Services))
 	for i, service := range existing.Services {

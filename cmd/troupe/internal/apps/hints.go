@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-project/troupe/messages/text"
 )
 
-// This file warns before a change if a default of `troupe app run` will keep it from working, and names the flag that helps.
+// This file warns if a default of `troupe app run` will keep a change from working. Each warning names the flag that helps.
 
 func (f rollouts) warnOfDefaults(command *cobra.Command, id string, change PlannedService) {
 	ctx := command.Context()
@@ -38,7 +38,8 @@ func (f rollouts) warnOfDefaults(command *cobra.Command, id string, change Plann
 	}
 }
 
-// adviceForBlocked takes the CPUs with which the new instance would fit; negative if it lacks something else.
+// adviceForBlocked returns the next step for an update that has no room. cpus is the reservation with which the new instance would fit. It
+// is negative if the instance lacks something other than CPUs.
 func adviceForBlocked(id string, cpus float64) string {
 	const usual = 0.1
 	switch cpus = math.Floor(cpus*100+0.05) / 100; {

@@ -53,8 +53,8 @@ func (d Declared) CurrentImages(ctx context.Context, agents preflight.Agents, se
 	return images, nil
 }
 
-// FirstImage returns the image, as NAME@DIGEST, with which the Compose services that name a new tag begin: the registry's, or else one
-// that an agent has stored. It is empty if only their tasks can find it.
+// FirstImage returns the image, as NAME@DIGEST, for Compose services that all name the same new tag. It prefers the image in the registry
+// to one that an agent has stored. The result is empty if the tasks have to resolve the tag themselves.
 func (d Declared) FirstImage(ctx context.Context, agents preflight.Agents, services []Definition) string {
 	id, tag := services[0].ID, services[0].tags()[0]
 	stored, isStored := agents.StoredImage(ctx, tag, appid.Parent(id))
@@ -90,7 +90,7 @@ type ProjectImages struct {
 	Built map[string]string
 }
 
-// ProjectImages returns those of the project with this group.
+// ProjectImages returns the images of the project with this group.
 func (d Declared) ProjectImages(ctx context.Context, group string) (found ProjectImages, err error) {
 	err = d.Get(ctx, "/v2/apps?"+url.Values{"project": {group}, "id": {group}}.Encode(), &found) // An earlier Marathon lists the apps with the id.
 	return found, err
@@ -196,9 +196,10 @@ func (p marathonAddress) pullAndRestart(command *cobra.Command, id string, isGro
 	return p.awaiting().runAndReport(command, request)
 }
 
-// pullRequest returns the request that gives apps the current images of the requested ones; it has no definitions if nothing changes.
-// The services of a Compose project get them in one deployment, so that their release steps run once, and with the new image. An app
-// whose earlier update is incomplete counts as changed, so that a repeated command doesn't succeed while the former image runs.
+// pullRequest returns the request that gives apps the current images of the requested apps. Its field Definitions is nil if nothing
+// changes. All services of a Compose project get the images in one deployment, so that their release steps run once, and with the new
+// image. An app whose earlier update is incomplete counts as changed. Otherwise, a repeated command would succeed while the former image
+// runs.
 func (p marathonAddress) pullRequest(command *cobra.Command, all []pulledApp, isGroup bool) (request Request, err error) {
 	ctx, way := command.Context(), p.awaiting()
 	var images []string

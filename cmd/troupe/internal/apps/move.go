@@ -67,7 +67,8 @@ func CheckMoves(ctx context.Context, m Marathons) error {
 	return err
 }
 
-// NoteLostAddresses names the public ports that will leave some agents. It prints nothing if Marathon doesn't respond soon.
+// NoteLostAddresses prints the public addresses that change when the instances leave these agents. It prints nothing if Marathon doesn't
+// respond soon.
 func NoteLostAddresses(ctx context.Context, out io.Writer, m Marathons, agents []string) {
 	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
 	defer cancel()

@@ -38,16 +38,16 @@ type Request struct {
 	Group       string           `json:"group,omitempty"`
 	Version     string           `json:"version,omitempty"`
 	Profiles    []string         `json:"profiles,omitempty"`
-	// Secrets have just been changed. Revocable are those that RestoreSecrets can restore.
+	// Secrets names the secrets that the command has just changed. Revocable names those that RestoreSecrets can restore.
 	Secrets        []string `json:"secrets,omitempty"`
 	Revocable      []string `json:"revocable,omitempty"`
 	Rollback       bool     `json:"rollback,omitempty"`
 	Together       bool     `json:"together,omitempty"`
 	TimeoutSeconds float64  `json:"timeoutSeconds,omitempty"`
 
-	// RestoreSecrets is called before a rollback. It describes its result.
+	// RestoreSecrets is called before a rollback, to return secrets to their previous values. Its text tells the user what it has done.
 	RestoreSecrets func(ctx context.Context, names []string) (string, error) `json:"-"`
-	// Parameters are those of all deployments, such as image.
+	// Parameters is the query of the request, such as image=NAME@DIGEST. It applies to all deployments of the operation.
 	Parameters url.Values `json:"-"`
 }
 
@@ -67,11 +67,11 @@ type Change struct {
 	out     io.Writer // for messages
 	request Request
 	op      *pb.Operation
-	// former carries out the operation if Marathon can't; otherwise it is nil.
+	// former carries out the operation for a Marathon that lacks /v2/operations. Otherwise it is nil.
 	former *formerMarathon
-	// before contains the apps of the request at its start, by ID.
+	// before contains the apps whose definitions the request changes, as they were before the operation, by ID.
 	before map[string]marathonapi.App
-	// sharing is nil until sharers has read it.
+	// sharing caches the result of sharers. It is nil before the first call.
 	sharing []marathonapi.App
 	// statuses contains the last progress of each app, by ID. The explanation of a timeout repeats it.
 	statuses map[string]string
@@ -152,8 +152,9 @@ func (c *Change) refresh(ctx context.Context) error {
 	return err
 }
 
-// Follow waits until the operation has ended. It calls ended once for each part that isn't a rollback, with the reason why the part
-// hasn't succeeded. With --detach, it calls it at once, also for open parts. The result contains the errors that ended returns.
+// Follow waits until the operation has ended, and calls ended once for each part that isn't a rollback. The argument err explains why the
+// part hasn't succeeded, or is nil. With --detach, Follow doesn't wait, and also calls ended for the parts that are still open. It returns
+// the joined errors of these calls.
 func (c *Change) Follow(ctx context.Context, ended func(part *pb.Part, err error) error) error {
 	line := c.newStatusLine()
 	defer line.end()
@@ -181,7 +182,8 @@ func (c *Change) Follow(ctx context.Context, ended func(part *pb.Part, err error
 	}
 }
 
-// isActive reports whether a part can make progress within the command's timeout.
+// isActive reports whether the command should keep waiting, because some part can still make progress. A part that Marathon holds counts
+// only until the command's timeout.
 func (c *Change) isActive() bool {
 	for n, part := range c.op.Parts {
 		switch {
@@ -214,7 +216,7 @@ func (c *Change) rollbackOf(n int) *pb.Part {
 	return nil
 }
 
-// announce prints what the parts that have just begun mean for the user.
+// announce prints the notes and warnings for the parts that have begun since its last call.
 func (c *Change) announce(ctx context.Context) {
 	for n, part := range c.op.Parts {
 		if c.announced[n] || !hasBegun(part) {
@@ -236,6 +238,7 @@ func hasBegun(part *pb.Part) bool {
 	return part.State != pb.Part_WAITING && part.State != pb.Part_REFUSED && part.State != pb.Part_SKIPPED
 }
 
+// isPredecessor reports whether a part removes the app t so that another app can take over its volume, port or domain.
 func isPredecessor(part *pb.Part, t *pb.Target) bool {
 	first := part.Targets[0]
 	return t.Goal == pb.Target_REMOVED && part.Undoes == nil && first.Goal != pb.Target_REMOVED && first.RestoredVersion == ""
@@ -264,10 +267,11 @@ func (c *Change) restoreSecrets(ctx context.Context) error {
 // RollsBack reports whether the user has set --rollback.
 func (c *Change) RollsBack() bool { return c.request.Rollback }
 
-// HasRestoredSecrets reports whether a rollback has included secrets.
+// HasRestoredSecrets reports whether the command has tried to restore secrets for a rollback.
 func (c *Change) HasRestoredSecrets() bool { return len(c.secretResults) > 0 }
 
-// interruption says what continues after the user has interrupted the command; nil if that hasn't happened.
+// interruption returns the error for a command that the user has interrupted; otherwise nil. The error describes what continues, and how to
+// undo it.
 func (c *Change) interruption(ctx context.Context) error {
 	if ctx.Err() == nil {
 		return nil
@@ -280,7 +284,8 @@ func (c *Change) interruption(ctx context.Context) error {
 			}
 		}
 	}
-	switch { // A cancellation would start only the app that is stopping, and would keep the new values of secrets.
+	// `troupe app cancel` doesn't help in these cases: it would start only one app of a group, and keep the new values of secrets.
+	switch {
 	case c.request.Kind == "stop" && c.request.Group != "":
 		advice = "; `troupe app start --group " + cli.Printable(c.request.Group) + "` undoes it when it is complete"
 	case c.request.Revocable != nil || c.request.Secrets != nil:
@@ -292,7 +297,7 @@ func (c *Change) interruption(ctx context.Context) error {
 	return fmt.Errorf("%s%s: %w", c.continuation(), advice, context.Cause(ctx))
 }
 
-// continuation says what happens after the command has stopped waiting.
+// continuation describes what happens after the command has stopped waiting.
 func (c *Change) continuation() string {
 	switch waiting := c.waiting(); {
 	case waiting == nil:

@@ -25,12 +25,12 @@ type PlannedService struct {
 	Unfinished    bool           // An earlier change is incomplete.
 	VersionInfo   map[string]any // of the existing one
 	Volumes       []VolumeEffect
-	// Warnings concern the data of apps outside the plan. Empty marks those that apply only while the volume stays empty.
+	// Warnings concern the data of apps outside the plan. A warning with Empty applies only if the volume has no data.
 	Warnings []VolumeEffect
 	// BalancerPorts are the fixed ports of the app that load balancers have, as host:port.
 	BalancerPorts []string
 	NewImages     []string // NAME@DIGEST
-	// PredecessorImage is the image of the app whose data a new one takes over.
+	// PredecessorImage is the image of the removed app whose data this new app takes over.
 	PredecessorImage string
 	gates            plannedGates
 	// formerImage and nextImage replace the tags in Before and After if their digests are known.
@@ -102,9 +102,9 @@ func PlanGroups(ctx context.Context, d Declared, definitions []map[string]any, f
 	return plan.withEffects(existing, unlisted)
 }
 
-// plan requests a plan. It adds its parameters to the query.
+// plan requests a plan from Marathon. It modifies query.
 func (d Declared) plan(ctx context.Context, definitions []map[string]any, force bool, query url.Values) (plan GroupPlan, err error) {
-	if d.files == nil { // Marathon takes a plan without files for one of 0.1.0.
+	if d.files == nil { // Without the parameter files, Marathon assumes a command of version 0.1.0.
 		d = d.FromFiles(make([]string, len(definitions)))
 	}
 	query["image"], query["files"] = d.images, []string{strings.Join(d.files, ".")}

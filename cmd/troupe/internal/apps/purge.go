@@ -30,9 +30,9 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// This file deletes a group with all that belongs to it. The command keeps no state: it deletes what the cluster lists, users before
-// what they use, so a repetition continues. The servers refuse to delete what is in use. An item counts as deleted only when it is no
-// longer listed.
+// This file deletes a group with its jobs, volumes, secrets and images. The command keeps no state: it deletes what the cluster lists, so a
+// repetition continues after an interruption. The servers refuse to delete an item that is in use, so jobs come before the items that they
+// use. An item counts as deleted only when the cluster no longer lists it.
 
 const (
 	// purgeTimeout limits the wait for the tasks of deleted jobs to end, and for agents to delete volumes.
@@ -43,13 +43,13 @@ const (
 // purgeItem is a job, a volume, a secret or a repository of a group.
 type purgeItem struct {
 	kind, name string
-	// generation identifies a volume, whose name changes when its deletion begins.
+	// generation identifies a volume. Its name can't do that, because the name changes when the deletion begins.
 	generation string
-	// detail continues its line in the list.
+	// detail follows the title in the list that the user confirms.
 	detail string
-	// externalUsers are its users in other groups. It is kept if there are any.
+	// externalUsers are the apps and jobs of other groups that use the item. The purge keeps an item that has any.
 	externalUsers []string
-	// remove begins its deletion.
+	// remove begins the deletion. Its error is reported only if the item stays.
 	remove func(context.Context) error
 }
 
@@ -57,7 +57,7 @@ func (item purgeItem) title() string { return item.kind + " " + cli.Printable(it
 
 func (item purgeItem) key() string { return item.kind + " " + cmp.Or(item.generation, item.name) }
 
-// purge lists the items of a group.
+// purge lists and deletes the items of a group.
 type purge struct {
 	marathon marathonapi.Client
 	leader   cli.Endpoint
@@ -119,7 +119,7 @@ func (p purge) printSnapshots(ctx context.Context, out io.Writer) {
 	}
 }
 
-// confirm lists what is deleted, and asks. Without a terminal, it refuses.
+// confirm lists what the purge deletes, and asks the user. Without a terminal, it returns an error.
 func (p purge) confirm(ctx context.Context, out io.Writer, members []*Definition, listed []purgeItem) error {
 	lines := []string{"This permanently deletes the group " + cli.Printable(p.group) + ":"}
 	for _, one := range members {
@@ -219,7 +219,8 @@ func (p purge) list(ctx context.Context) (all []purgeItem, err error) {
 	return all, nil
 }
 
-// listJobs keeps the parents of jobs in other groups, because Chronos would give their schedules to those jobs.
+// listJobs lists the group's jobs. A job stays if it is the parent of a job in another group, because Chronos would give the schedule of a
+// deleted parent to its children.
 func (p purge) listJobs(ctx context.Context) (found []purgeItem, err error) {
 	jobs, err := jobsOf(ctx, p.marathon.Cluster)
 	for _, job := range jobs {
@@ -240,7 +241,7 @@ func (p purge) listJobs(ctx context.Context) (found []purgeItem, err error) {
 	return found, err
 }
 
-// listVolumes lists each generation. The earlier ones of a volume stay as long as its current one does.
+// listVolumes lists each generation of the group's volumes. Earlier generations stay as long as the current generation does.
 func (p purge) listVolumes(ctx context.Context) (found []purgeItem, err error) {
 	volumes, err := p.marathon.Volumes(ctx)
 	for _, volume := range volumes {
@@ -285,8 +286,8 @@ func (p purge) listSecrets(ctx context.Context) (found []purgeItem, err error) {
 	return found, err
 }
 
-// listImages lists the repositories. Their deletion also reaches those below them, and the earlier versions of all apps that name
-// their images, so these count for the users in other groups.
+// listImages lists the group's repositories. Deleting a repository also deletes the repositories below it, and the earlier versions of all
+// apps that name their images. A user of any of these images in another group therefore keeps the repository.
 func (p purge) listImages(ctx context.Context) (found []purgeItem, err error) {
 	all, err := images.List(ctx, p.leader)
 	repositories := map[string]bool{}

@@ -13,7 +13,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// This file contains the methods that only programs of earlier releases call, through package cmd/troupe/apps.
+// This file contains released methods that Troupe itself no longer calls. Other programs reach them through package cmd/troupe/apps.
 
 // Begin changes apps and pods. force and writers have the same meaning as for Plan.
 func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Definition, force bool, writers []string) (*Change, error) {

@@ -30,8 +30,9 @@ func (d Declared) IsFinished(ctx context.Context, s Definition) bool {
 	return err == nil && app.TasksFinished >= app.Instances && len(app.Deployments) == 0
 }
 
-// Restart replaces all instances of the apps and pods that use a changed secret, one after the other, and calls restarted for each.
-// Their definitions and images stay the same. It stops at the first whose new instances fail, with the status cli.StatusNotRunning.
+// Restart replaces all instances of the apps and pods that use a changed secret, one after the other, and calls restarted for each. Their
+// definitions and images stay the same. If the new instances of an app fail, Restart returns an error with the status cli.StatusNotRunning,
+// and skips the remaining apps.
 func Restart(ctx context.Context, d Declared, out io.Writer, secret string, all []Definition, restarted func(Definition)) error {
 	if len(all) == 0 {
 		return nil
@@ -55,8 +56,9 @@ func Restart(ctx context.Context, d Declared, out io.Writer, secret string, all 
 	})
 }
 
-// HasRejected reports whether the first deployment of an app since a secret has changed is incomplete, and the app hasn't
-// worked with that value later. hasNewTasks means that some of its tasks have the value.
+// HasRejected reports whether an app has never worked with the value that a secret got at the time changed. That is the case if the first
+// deployment after this time is incomplete, and no later deployment with the value has completed. hasNewTasks means that some tasks of the
+// app have the value.
 func (d Declared) HasRejected(ctx context.Context, id, changed string, hasNewTasks bool) bool {
 	app, err := d.App(ctx, id, marathonapi.EmbedRollout)
 	found, other := readVersions(ctx, d.api, id)

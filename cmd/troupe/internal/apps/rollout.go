@@ -39,7 +39,7 @@ func defineTimeout(set *flags.Set) *time.Duration {
 	return set.Duration("timeout", defaultTimeout, "how long to wait without progress; 0: no limit")
 }
 
-// awaiting returns the defaults of the flags, for a command without them.
+// awaiting returns rollouts with the default values, for a command that lacks these flags.
 func (p marathonAddress) awaiting() rollouts {
 	return rollouts{marathonAddress: p, detach: new(bool), rollback: new(bool), timeout: new(defaultTimeout)}
 }
@@ -53,7 +53,7 @@ func (f rollouts) rollOut(command *cobra.Command, id string, request Request) er
 	return f.reportDomains(command, id)
 }
 
-// changeOf returns the request that creates or changes an app. The kind update requires that it exists.
+// changeOf returns the request that creates or changes an app. With the kind "update", the app must exist.
 func changeOf(kind, id string, fields map[string]any, images ...string) Request {
 	fields = maps.Clone(fields)
 	fields["id"] = appid.Absolute(id)
@@ -85,7 +85,8 @@ func (c *Change) followAndReport(command *cobra.Command) error {
 	})
 }
 
-// statusOf gives the error of a part the exit status of the commands for apps. It names the apps of a part that hasn't begun.
+// statusOf adds the exit status of `troupe app` to the error of a part. If the part hasn't begun, it also names the app that stays
+// unchanged.
 func statusOf(part *pb.Part, err error) error {
 	if part.State == pb.Part_REFUSED {
 		return err

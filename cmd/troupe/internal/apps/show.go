@@ -38,7 +38,7 @@ func newAppShowCommand() *cobra.Command {
 	return command
 }
 
-// shownApp is an app with what `troupe app show` and `troupe why` have read in addition.
+// shownApp is an app with the additional information that `troupe app show` and `troupe why` read.
 type shownApp struct {
 	marathonapi.App
 	volumes []marathonapi.Volume // its named volumes

@@ -127,7 +127,7 @@ func (p marathonAddress) addPushedImages(command *cobra.Command, request *Reques
 	return err
 }
 
-// launch carries out a start or a restart. It first lets the user confirm what starting the stopped apps means for their data.
+// launch carries out a start or a restart. If it starts stopped apps, the user first confirms the effects on their data.
 func (p marathonAddress) launch(command *cobra.Command, request Request) error {
 	ctx, way := command.Context(), p.awaiting()
 	preview, _ := p.readCluster(ctx).plan(request) // The operation reports errors.
@@ -218,7 +218,7 @@ func (c *Change) followStop(command *cobra.Command, members []marathonapi.App, i
 	})
 }
 
-// abortedGates tell when a deployment was aborted.
+// abortedGates describes the stage at which a deployment was aborted.
 var abortedGates = map[pb.GatedDeployment_Gate]string{
 	pb.GatedDeployment_CANARIES:        "before the promotion of its canaries",
 	pb.GatedDeployment_RELEASE:         "before its release",
@@ -244,7 +244,8 @@ func (c *Change) reportStop(command *cobra.Command, t *pb.Target, before maratho
 	return c.report(command, t.Id)
 }
 
-// abandonedHost is like unreachableHost for the tasks that Marathon has given up since it has returned the app.
+// abandonedHost is like App.UnreachableHost for an app that has been stopped since before was read. Marathon no longer lists the tasks that
+// it has given up, so their agents are looked up in the cluster.
 func abandonedHost(ctx context.Context, client marathonapi.Client, before marathonapi.App) string {
 	if !before.HasLiveTasks() {
 		return before.UnreachableHost()

@@ -18,7 +18,7 @@ import (
 
 const (
 	statusInterval = 500 * time.Millisecond
-	// maxDescribed limits the apps that are read to find one with a reason for its wait.
+	// maxDescribed limits the number of apps that an update of the line reads from Marathon.
 	maxDescribed = 10
 )
 
@@ -43,7 +43,8 @@ func (l *statusLine) end() {
 	}
 }
 
-// update shows the first app with a known reason for its wait, because the others may wait for it.
+// update refreshes the line. It prefers the first app with a known reason for its delay, because the other apps may only be waiting for
+// that app.
 func (l *statusLine) update(ctx context.Context) {
 	if l.hide == nil {
 		l.hide = cli.ShowActivity(func() string { return *l.text.Load() })
@@ -78,7 +79,7 @@ func (l *statusLine) update(ctx context.Context) {
 	}
 }
 
-// describe returns the progress of an app, and whether that has the reason for its wait.
+// describe returns a line with the progress of an app. hasReason reports whether a reason for its delay is known.
 func (c *Change) describe(ctx context.Context, t *pb.Target, waits map[string]string) (text string, hasReason bool) {
 	id := cli.Printable(t.Id)
 	if t.Goal != pb.Target_DEPLOYED {
@@ -126,7 +127,7 @@ func pullProgress(ctx context.Context, client marathonapi.Client, app marathonap
 	return ""
 }
 
-// awaitedApps lists the apps that the deployment updates before this one; empty if it has reached this one.
+// awaitedApps lists the apps that the deployment is updating before app; empty if the update of app has begun.
 func awaitedApps(ctx context.Context, client marathonapi.Client, app marathonapi.App) string {
 	if len(app.Dependencies) == 0 || len(app.Deployments) == 0 {
 		return ""

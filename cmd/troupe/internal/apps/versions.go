@@ -261,7 +261,7 @@ func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool
 	return errors.Join(all...)
 }
 
-// printIncluded names the other apps that the rollback of one affects.
+// printIncluded names the other apps that the rollback of the app id affects.
 func (c *Change) printIncluded(id string) {
 	const port = ", because a published port returns to its former service"
 	for _, part := range c.op.Parts {

@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// explainMember explains a member such as /shop/etcd-1, after the request for an app with that ID has failed.
+// explainMember explains a member such as /shop/etcd-1. missing is the error of the request for an app with that ID.
 func explainMember(ctx context.Context, client marathonapi.Client, id string, missing error) (e *explain.Explanation, found bool) {
 	id = appid.Absolute(id)
 	at := strings.LastIndexByte(id, '-')

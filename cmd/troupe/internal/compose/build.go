@@ -173,7 +173,7 @@ func ulimitOptions(limits map[string]*types.UlimitsConfig) (values []string) {
 	return values
 }
 
-// awaitsBuild reports whether an app has the provisional name that a plan gives to an image before its first build.
+// awaitsBuild reports whether the image of an app hasn't been built yet. In a plan, such an image has a provisional name.
 func (p *Project) awaitsBuild(one App) bool {
 	return slices.Contains(p.pendingImages, imageIn(one.Fields))
 }

@@ -15,12 +15,12 @@ type Existing struct {
 	Apps map[string]map[string]any
 	// Jobs contains the definitions of jobs, by name.
 	Jobs map[string]map[string]any
-	// AppliedInstances contains their numbers of instances in the file that was applied last.
+	// AppliedInstances contains the number of instances that each app had in the file that was applied last, by ID.
 	AppliedInstances map[string]int
-	// ConfiguredAt contains the versions of their last changes other than scaling.
+	// ConfiguredAt contains the version of each app's last change other than scaling, by ID.
 	ConfiguredAt map[string]string
 	Volumes      []Volume
-	// Images are those that new services of the project get, as NAME@DIGEST; nil if Marathon doesn't record digests.
+	// Images contains the images that new services of the project get, as NAME@DIGEST. It is nil if Marathon doesn't record digests.
 	Images []string
 	// Builds contains the results of the project's builds, by their names in the file without the tag latest.
 	Builds map[string]string
@@ -66,7 +66,7 @@ type Cluster interface {
 	ImagesOf(ctx context.Context, id string) ([]string, error)
 	// PulledImages returns the images that the registries have for those tags of the project that the command pulls.
 	PulledImages(ctx context.Context) ([]string, error)
-	// FirstImage returns the image with which the apps that name a new tag begin; empty if only their tasks can find it.
+	// FirstImage returns the image for apps that all name the same new tag; empty if their tasks have to resolve the tag themselves.
 	FirstImage(ctx context.Context, users []App) string
 	// ImageVolumes returns the paths that an image declares with VOLUME. The agents with these IDs probably have the image.
 	ImageVolumes(ctx context.Context, image string, agents []string) ([]string, error)

@@ -58,7 +58,8 @@ type Options struct {
 	BuildAll, Pull bool
 	// Importing means that the result is only printed, so no volumes are filled.
 	Importing bool
-	// ByFlag means that --compose has named the file. It stands for exactly that file, and keeps the lenient rules of earlier releases.
+	// ByFlag means that the file was named with --compose. No override files are added then, and the lenient rules of earlier releases
+	// apply.
 	ByFlag bool
 }
 
@@ -71,17 +72,18 @@ type Project struct {
 	Jobs []App
 	// Inactive contains the IDs of the services whose profiles are not active. Their apps and jobs must stay as they are.
 	Inactive []string
-	// SecretValues are the secrets to store, by name. UnreadableSecrets matters only to a caller that stores them.
+	// SecretValues are the secrets to store, by name. UnreadableSecrets contains the errors of reading them, which only a caller that
+	// stores secrets needs to report.
 	SecretValues      map[string][]byte
 	UnreadableSecrets []error
-	// NewSecrets are the secrets for whose values the apps are updated, by ID.
+	// NewSecrets contains the secrets whose new values cause an update of an app, by the ID of the app.
 	NewSecrets map[string][]string
 	// Variables contains the secret values that variables have inserted, so that a plan can hide them.
 	Variables diff.Secrets
 	// Images are those that Adapt has chosen for the tags that are new in the project, as NAME@DIGEST.
 	Images []string
-	// FinalGroups contains the network groups of the apps that Adapt has also left in their former ones, by ID. After the deployment, a
-	// second one sets them with SetNetworkGroups.
+	// FinalGroups contains the wanted network groups of the apps that move to other networks, by ID. Adapt also leaves these apps in their
+	// former groups. After the deployment, the caller sets the final groups with SetNetworkGroups, and deploys the apps again.
 	FinalGroups map[string][]string
 	// Notes and Warnings are for the user. They can contain any text of the files.
 	Notes, Warnings []string
@@ -89,7 +91,7 @@ type Project struct {
 	options   Options
 	documents []document.Source
 	folder    string // of the first file
-	// written is the project with its paths as they are in the files. In model, all of them are absolute.
+	// model is the loaded project, in which all paths are absolute. written is the same project with the paths as they are in the files.
 	model, written *types.Project
 	// unsupported are the keys in the files that have no equivalent.
 	unsupported []loader.UnsupportedAttribute
@@ -104,18 +106,23 @@ type Project struct {
 	addresses map[string]map[string]netip.Prefix // by service and network
 
 	volumeNames map[volumeSource]string
-	keptFolders []string // have a volume in the cluster, although only folders in them are mounted now
-	filled      []string // are new, and filled from their folders
-	gpuAgent    string   // gets the filled volumes of a project with GPUs
+	// keptFolders have a volume in the cluster, although the files now mount only their subfolders.
+	keptFolders []string
+	// filled names the new volumes that are filled from folders.
+	filled []string
+	// gpuAgent is the agent that gets the filled volumes of a project with GPUs.
+	gpuAgent string
+
 	// The following maps have the full names of volumes as keys.
 	anchors    map[string]*anchor
 	folderUses map[string]folderUse
-	folders    map[string]string // that fill them
-	external   map[string]string // the places that name them
+	folders    map[string]string // the folder that fills each volume
+	external   map[string]string // the file and line of each external volume
 
-	// renamedHosts are the IDs of the existing apps that get another host name with an anchor.
+	// renamedHosts are the IDs of the existing apps whose host name changes because they get an anchor.
 	renamedHosts []string
-	// moves contains the warnings for the apps that an existing anchor takes from their files, by ID.
+	// moves contains warnings by the ID of an app. Each reports that an existing anchor moves the app away from the host that has its
+	// files.
 	moves map[string][]string
 }
 
@@ -136,8 +143,8 @@ type App struct {
 
 func (a App) place() string { return a.Source.Place(a.Node) }
 
-// Load reads the documents of a project, of which later ones override earlier ones, and the files that they name. It also returns a
-// project if it fails, for its notes.
+// Load reads the documents of a project, and the files that they name. Later documents override earlier ones. Load returns a project even
+// after an error, so that the caller can print its notes.
 func Load(ctx context.Context, documents []document.Source, options Options) (p *Project, err error) {
 	p = &Project{
 		SecretValues: map[string][]byte{}, options: options, documents: documents, moves: map[string][]string{},
@@ -189,7 +196,7 @@ func (p *Project) Translate(existing Existing) error {
 // and PORT. Apps of earlier releases lack the label.
 const currentRules, formerRules = "3", "2"
 
-// refuse reports what has no equivalent.
+// refuse reports a setting that has no equivalent. With Options.Skip, it only adds a note.
 func (p *Project) refuse(place, format string, args ...any) {
 	if p.options.Skip {
 		p.note(place, "left out: "+format, args...)

@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// This file converts x-troupe, which contains fields of the app and short forms for the most common ones. That of a volume contains
-// fields of its mounts.
+// This file converts the key x-troupe. In a service, it contains fields of the app, and short forms for the most common fields. In a
+// volume, it contains fields for the mounts of the volume.
 
 // setExtension sets the fields of the app that x-troupe contains, such as autoscale. null removes a field. Labels and
 // variables are added to those of the service.
@@ -37,7 +37,7 @@ func (s *composeService) setExtension() {
 	s.expandShortForms()
 }
 
-// expandShortForms replaces domain, canaries, and a release that is a text.
+// expandShortForms converts the short forms to fields of the app. They are domain, canaries, and release with a text as its value.
 func (s *composeService) expandShortForms() {
 	if command, isText := s.app["release"].(string); isText {
 		s.app["release"] = object{"cmd": command}
@@ -75,7 +75,7 @@ func with(fields any, name string, value any) object {
 	return extended
 }
 
-// setMembers completes a service whose extension has members. Their number replaces that of the replicas.
+// setMembers checks a service with members in its x-troupe. The number of members replaces the number of replicas.
 func (s *composeService) setMembers() {
 	if s.app["members"] == nil {
 		return
@@ -94,7 +94,8 @@ func (s *composeService) setMembers() {
 	}
 }
 
-// setVolumeExtension adds the x-troupe of a volume of the file to the mounts of the named volume that it has become.
+// setVolumeExtension copies the x-troupe of a volume to the service's mounts of that volume. source is the name of the volume in the file,
+// and name is its name in the app.
 func (s *composeService) setVolumeExtension(source, name string) {
 	given, isSet := s.model.Volumes[source].Extensions["x-troupe"]
 	if !isSet {

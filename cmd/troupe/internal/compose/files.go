@@ -48,8 +48,8 @@ func readAll(paths []string, input io.Reader) (all []document.Source, err error)
 	return all, nil
 }
 
-// addImplicitFiles adds the files that Compose reads if the user has named only one, with a standard name: those of COMPOSE_FILE, or
-// else the override file.
+// addImplicitFiles adds the files that Compose would read without being told: the files in COMPOSE_FILE, or else the override file. It does
+// this only if the user has named a single file with a standard name, such as compose.yaml.
 func (p *Project) addImplicitFiles(environment types.Mapping) (err error) {
 	path := p.documents[0].Path
 	folder, name := filepath.Dir(path), strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
@@ -90,7 +90,7 @@ func isSameFile(a, b string) bool {
 	return err == nil && otherErr == nil && os.SameFile(first, second)
 }
 
-// MainFileOf returns the Compose file to which addImplicitFiles adds this one; otherwise the path itself.
+// MainFileOf returns the Compose file that an override file belongs to. For any other file, it returns path.
 func MainFileOf(path string) string {
 	if name, overrides := strings.CutSuffix(strings.TrimSuffix(path, filepath.Ext(path)), "compose.override"); overrides {
 		for _, extension := range []string{".yaml", ".yml"} {

@@ -23,8 +23,8 @@ func imageIn(app object) string {
 	return image
 }
 
-// settleImages returns the image of each service, by ID. It has the first of these digests, as in Marathon: the one that the command
-// pulls, that of the service, that of its project, or the one that chooseImages finds. An image without any is named by its tag.
+// settleImages returns the image of each service, by ID. Like Marathon, it uses the first digest that is known, in this order: the digest
+// that the command pulls, that the service runs, that its project runs, or that chooseImages finds. If none is known, it returns the tag.
 func (p *Project) settleImages(ctx context.Context, cluster Cluster) (map[string]string, error) {
 	pulled, err := cluster.PulledImages(ctx)
 	if err != nil {

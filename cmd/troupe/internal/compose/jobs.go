@@ -43,7 +43,8 @@ func (p *Project) HasJobs() bool {
 	return slices.ContainsFunc(sortedKeys(p.model.Services), func(name string) bool { return isScheduled(p.model.Services[name]) })
 }
 
-// stored returns the app or the job that a service has in the cluster; nil if it has none. Both have their volumes at the same path.
+// stored returns the app or the job that a service has in the cluster; nil if it has none. Both kinds list their volumes in
+// container.volumes.
 func (p *Project) stored(service string) object {
 	if app := p.existing.Apps[p.idOf(service)]; app != nil {
 		return app
@@ -162,7 +163,7 @@ func (s *composeService) setJobExtension(job object) {
 	}
 }
 
-// setJobResources reserves the limits, because a run can't use more memory than it has reserved.
+// setJobResources uses the limits of the service as the reservation of the job, because a run can't use more memory than it has reserved.
 func (s *composeService) setJobResources(job object) {
 	for name, small := range map[string]float64{"cpus": smallCPUs, "mem": smallMem} {
 		if limit, isLimited := field(s.app, "resourceLimits", name).(float64); job[name] == nil && isLimited {
@@ -247,15 +248,16 @@ func (p *Project) joiningJobs() []App {
 	return slices.DeleteFunc(slices.Clone(p.Jobs), func(one App) bool { return field(one.Fields, "container", "networkInfos") == nil })
 }
 
-// moveJobToBridge is useBridge for a job.
+// moveJobToBridge moves a job to the bridge, as useBridge does for an app.
 func moveJobToBridge(job object) {
 	container := job["container"].(object)
 	container["network"] = "BRIDGE"
 	delete(container, "networkInfos")
 }
 
-// pinJobs gives each job the digest of the apps with its image, which are given by ID, because each host could have another image
-// for the tag. A job with its own image keeps its digest until a pull. The tag of a pushed image is the same on all hosts.
+// pinJobs adds a digest to the image of each job, because each host could have another image for the tag. A job gets the digest of an app
+// with the same tag; ofApps contains the images of the apps, by ID. Any other job keeps its digest until the command pulls. A pushed image
+// needs no digest, because its tag is the same on all hosts.
 func (p *Project) pinJobs(ctx context.Context, cluster Cluster, ofApps map[string]string) {
 	if p.existing.Images == nil {
 		return
@@ -289,7 +291,8 @@ func (a App) namedVolumes() (names []string) {
 	return names
 }
 
-// planJobVolumes adds the volumes that Marathon wouldn't create for the jobs, or not on one host.
+// planJobVolumes adds the missing volumes of jobs to planned. Marathon creates a volume that an app also uses, but on any host. That is
+// sufficient only if the job has no other volume.
 func (p *Project) planJobVolumes(planned []NewVolume, existing []Volume) (_ []NewVolume, err error) {
 	for _, job := range p.Jobs {
 		names, hosts := distinct(job.namedVolumes()), map[string]string{}

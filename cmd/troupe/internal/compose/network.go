@@ -139,8 +139,8 @@ func (p *Project) checkSharedNames() {
 	}
 }
 
-// checkGeneratedNames warns of values with a name that Docker generates for a container, such as shop-db-1. An alias would make it
-// resolve, but would also restart the services that earlier versions have deployed.
+// checkGeneratedNames warns if a command or a variable uses a name that Docker generates for a container, such as shop-db-1. Such names
+// don't resolve. Adding them as aliases would restart the services that earlier versions have deployed.
 func (p *Project) checkGeneratedNames() {
 	generated := map[string]string{} // the services, by name
 	for name, service := range p.model.Services {
@@ -175,7 +175,8 @@ func (p *Project) checkGeneratedNames() {
 
 var hostNames = pattern.Of(`[a-z0-9_.-]+`)
 
-// DescribeSharedNames continues the note for an existing app that isn't in the project, if it has names of a service.
+// DescribeSharedNames returns an addition to the note for an existing app that isn't in the project. It is empty unless the app has the
+// same network names as a service of the project.
 func (p *Project) DescribeSharedNames(id string) string {
 	for _, one := range p.Apps {
 		if shared := sharedNames(one.Fields, p.existing.Apps[id]); shared != "" && appid.Parent(id) == p.Group {

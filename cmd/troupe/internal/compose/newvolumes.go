@@ -27,14 +27,15 @@ type NewVolume struct {
 
 	// Folder is the file or folder on this machine that fills it. See HostOf for its host.
 	Folder string
-	// Without a folder, the volume stays empty, and keeps the users of HostPath on the agent AgentID, which runs on Host.
+	// These fields describe an anchor, which has no folder and stays empty. It keeps the services that mount HostPath on the agent AgentID,
+	// which runs on Host.
 	HostPath, AgentID, Host string
-	// ForJob means that it has neither a folder nor a path. See HostOf for its host.
+	// ForJob means that the volume is created empty for a job. See HostOf for its host.
 	ForJob bool
 }
 
-// PlanVolumes returns the volumes to create. It warns of folders whose changes don't reach their existing volumes, and changes the
-// release steps that must run because a volume was filled again.
+// PlanVolumes returns the volumes to create. It warns if a folder has changed after it has filled its volume. It also labels the release
+// steps that must run again because their volume was refilled.
 func (p *Project) PlanVolumes(ctx context.Context, cluster Cluster) (planned []NewVolume, err error) {
 	if len(p.folderUses)+len(p.external)+len(p.anchors)+len(p.Jobs) == 0 {
 		return nil, nil
@@ -81,8 +82,8 @@ func (p *Project) PlanVolumes(ctx context.Context, cluster Cluster) (planned []N
 	return planned, errors.Join(err, refused)
 }
 
-// formerVolume returns the unused volume that a new one may have been before its project was renamed; empty if there is none.
-// A project that already has volumes was not renamed.
+// formerVolume returns an unused volume with the same name in another group; empty if there is none. The project may have been renamed, and
+// have its data in that volume. A project that already has volumes was not renamed.
 func formerVolume(existing []Volume, name string) string {
 	var last Volume
 	for _, other := range existing {
@@ -119,8 +120,8 @@ func checkReadable(root string) error {
 	})
 }
 
-// HostOf returns the name of the host, or the ID of the agent, for a new volume with a folder or a job; empty if any will do.
-// The choice depends on the volumes that were filled before, so existing must contain them.
+// HostOf returns the host name or agent ID for a new volume that has a folder or is for a job; empty if any host will do. The choice
+// depends on the volumes that were created before, so existing must contain them.
 func (p *Project) HostOf(ctx context.Context, cluster Cluster, volume string, existing []Volume) (string, error) {
 	usual := p.gpuAgent
 	for _, other := range existing {
@@ -132,8 +133,8 @@ func (p *Project) HostOf(ctx context.Context, cluster Cluster, volume string, ex
 	return cmp.Or(needed, usual), err
 }
 
-// hostOfUsers returns the host that the services of a new volume need: that of their other volumes, the one that their placement
-// names, or the one on which clients reach their published ports. It is empty if any host will do.
+// hostOfUsers returns the host that the services of a new volume need; empty if any host will do. In the order of precedence, that is the
+// host of their other volumes, the host in their placement, or the host on which clients reach their published ports.
 func (p *Project) hostOfUsers(ctx context.Context, cluster Cluster, name string, existing []Volume) (string, error) {
 	users, names := p.companions(name)
 	if other := lastUsed(slices.DeleteFunc(slices.Clone(existing), func(v Volume) bool { return !v.Current || v.Host == "" }),

@@ -8,8 +8,8 @@ import (
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
-// Services that move to another network together must reach each other while only some of them are updated, which can last if the
-// update fails. They therefore join the new network in one deployment, and leave the former one in a second.
+// Services that move to another network together must reach each other while only some of them are updated. That state can last if the
+// update fails. The services therefore join the new network in one deployment, and leave the former network in a second.
 
 // networkGroups returns the groups of a service of the project; nil if it isn't on the network.
 func (p *Project) networkGroups(app object) []string {

@@ -7,8 +7,8 @@ import (
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// This file makes a changed secret a change of the services that use it. They get the time of the change in a label, so Marathon
-// deploys them like any other update: in the order of their dependencies, with release steps and finished services.
+// This file turns the change of a secret into a change of the services that use it. Each service gets the time of the change in a label.
+// Marathon then deploys it like any other update: it follows the dependencies, and runs release steps and finished services again.
 
 // Secret is the state of a secret in the cluster.
 type Secret struct {

@@ -435,8 +435,8 @@ func (s *composeService) setInstances() {
 	}
 }
 
-// keepsRestarting reports whether a service is restarted after it has exited with 0 despite its policy, as in version 0.1.0 and
-// before. A policy in the file that version 0.2.0 has put into effect stays in effect.
+// keepsRestarting reports whether a service is restarted after an exit with status 0, although its policy says otherwise. Services that
+// version 0.1.0 or earlier has created keep this behavior, unless version 0.2.0 has already applied the policy in their file.
 func (s *composeService) keepsRestarting(policy string) bool {
 	stored := s.existing.Apps[s.idOf(s.Name)]
 	isFormer := s.hasFormerRules(s.Name) || stored != nil && field(stored, "labels", marathon.ComposeLabel) == nil

@@ -45,8 +45,8 @@ func (m middlewares) protective(list string) string {
 	return strings.TrimSpace(strings.Join(items, ","))
 }
 
-// isHarmless reports whether the project defines a middleware, and only with harmless settings or as a chain of them. visited contains
-// the names that are already being checked, because chains can repeat them.
+// isHarmless reports whether the project defines a middleware that restricts no access. A chain is harmless if all its links are. visited
+// contains the names that were already checked, because chains can form a cycle.
 func (m middlewares) isHarmless(name string, visited map[string]bool) bool {
 	if name == "" || visited[name] {
 		return true

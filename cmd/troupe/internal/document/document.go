@@ -27,7 +27,7 @@ import (
 type Source struct {
 	Path string // as in messages
 	Node *yaml.Node
-	// Folder is the base of the paths in the document; empty: that of the file.
+	// Folder is the directory to which the paths in the document are relative. If it is empty, the folder of the file is used.
 	Folder string
 }
 
@@ -84,7 +84,8 @@ func NameOf(path string) string {
 	return path
 }
 
-// Parse splits a file into its documents, in which merge keys are resolved. JSON is parsed separately, because YAML doesn't support all of its escapes.
+// Parse splits a file into its documents, and resolves their merge keys. JSON has a separate parser, because YAML doesn't support all
+// escapes of JSON.
 func Parse(path string, content []byte) ([]Source, error) {
 	plain, err := text.Decode(content)
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/troupe-project/troupe/messages/text"
 )
 
-// This file reads definitions after their conversion to JSON values. They may be invalid, so a value of another type counts as missing.
+// This file reads definitions after their conversion to JSON values. A definition may be invalid, so a value of an unexpected type counts
+// as missing.
 
 // Field returns a value in nested objects, or nil.
 func Field(value any, names ...string) any {

@@ -14,8 +14,9 @@ import (
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// InlineFiles replaces the field `file` of each of a definition's volumes by `content`. A folder becomes one volume for each file in
-// it. The additional ones come last, so that the others keep their positions. If it fails, it returns the index of the volume.
+// InlineFiles replaces the field `file` by `content` in each volume of holder, which is a container or a pod. A folder becomes one volume
+// for each of its files. The additional volumes come last, so that the others keep their indexes. After an error, failed is the index of
+// the volume that caused it.
 func (s Source) InlineFiles(holder map[string]any, isPod bool) (failed int, err error) {
 	volumes, _ := holder["volumes"].([]any)
 	left := newFileBudget()
@@ -85,7 +86,7 @@ func (s Source) readVolume(volume map[string]any, file string, isPod bool, left 
 	return read, err
 }
 
-// fileBudget is what a definition may still read.
+// fileBudget counts the files and bytes that a definition may still read.
 type fileBudget struct{ files, bytes int }
 
 func newFileBudget() *fileBudget { return &fileBudget{secrets.MaxFiles, secrets.MaxFileBytes} }

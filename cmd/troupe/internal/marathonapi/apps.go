@@ -45,10 +45,10 @@ func (a *App) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*fields)(a))
 }
 
-// MarshalJSON returns Marathon's text, which also has the fields that App lacks.
+// MarshalJSON returns the JSON that Marathon has sent, which also has the fields that App lacks.
 func (a App) MarshalJSON() ([]byte, error) { return a.text, nil }
 
-// Fields returns all fields of Marathon's text, for a request that passes them on.
+// Fields returns all fields that Marathon has sent, including those that App lacks. Use it to send a definition back.
 func (a App) Fields() map[string]any {
 	fields := map[string]any{}
 	json.Unmarshal(a.text, &fields) // It was decoded before.
@@ -89,7 +89,7 @@ type Names struct {
 // Embed requests further fields of an App.
 type Embed string
 
-// The fields of App that Marathon returns only on request. A single app always has its tasks and its last failure.
+// Marathon returns these fields of App only on request. The response for a single app always has its tasks and its last failure.
 const (
 	EmbedImages        Embed = "app.images"
 	EmbedScaling       Embed = "scaling"

@@ -133,8 +133,8 @@ func (a App) HasOutdatedInstances() bool {
 	return false
 }
 
-// IsInterrupted reports whether an app has outdated instances that no deployment replaces. Updates of an app with everyAgent
-// leave some on deactivated agents.
+// IsInterrupted reports whether an app has outdated instances that no deployment replaces. An app with everyAgent never counts, because
+// even a complete update leaves its outdated instances on deactivated agents.
 func (a App) IsInterrupted() bool {
 	return len(a.Deployments) == 0 && a.Instances > 0 && !a.EveryAgent && a.HasOutdatedInstances()
 }
@@ -145,7 +145,7 @@ func (a App) IsHalted() bool {
 	return abort != nil && slices.ContainsFunc(a.Deployments, func(d struct{ ID string }) bool { return d.ID == abort.DeploymentID })
 }
 
-// IsStoppedService reports whether an app is a service of Compose without instances, or a release step.
+// IsStoppedService reports whether an app is a service of Compose with 0 instances. This includes release steps.
 func (a App) IsStoppedService() bool {
 	return a.Labels[pb.ComposeLabel] != "" && a.Instances == 0 && !a.IsComputed()
 }

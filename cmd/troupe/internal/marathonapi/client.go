@@ -35,8 +35,8 @@ func Of(service cli.Service) Client { return Client{builtin.MarathonClient{Servi
 // Define defines the flags for Marathon's address and credentials.
 func Define(set *flags.Set) Client { return Of(builtin.Marathon.Define(set)) }
 
-// Leader returns the leading master of Marathon's cluster: the cluster that the user has
-// configured, or else the one that Marathon reports. The latter gets no credentials.
+// Leader returns the leading master of the cluster that the user has configured. Without such a cluster, it returns the master that
+// Marathon reports. Requests to that master carry no credentials, because the user hasn't chosen it.
 func (c Client) Leader(ctx context.Context) (cli.Endpoint, error) {
 	if leader, err := c.Cluster.Leader(ctx); leader != nil {
 		return *leader, err

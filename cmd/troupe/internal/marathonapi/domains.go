@@ -51,8 +51,8 @@ type Route struct {
 	Versions                        []string
 }
 
-// RenewCertificates orders new certificates for a domain of an app; with an empty domain, for all. It returns the domains with their
-// present certificates.
+// RenewCertificates orders a new certificate for a domain of an app, or for all its domains if domain is empty. It returns the domains with
+// the certificates that they have before the renewal.
 func (c Client) RenewCertificates(ctx context.Context, id, domain string) ([]Domain, error) {
 	suffix := "/renew"
 	if domain != "" {
@@ -69,7 +69,7 @@ func (c Client) RenewCertificates(ctx context.Context, id, domain string) ([]Dom
 	return started.Domains, err
 }
 
-// ForgetBalancers ends the problems of the load balancers on a host.
+// ForgetBalancers makes Marathon stop reporting problems of the load balancers on a host.
 func (c Client) ForgetBalancers(ctx context.Context, host string) error {
 	return c.Call(ctx, http.MethodDelete, "/v2/balancers/"+url.PathEscape(host), nil, nil)
 }

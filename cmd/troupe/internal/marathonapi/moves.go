@@ -18,7 +18,7 @@ type Moves struct {
 	Moved       map[string]int
 }
 
-// Move is an instance that leaves its host, or is asked to.
+// Move is an instance that is leaving its host, or that would have to leave it.
 type Move struct{ TaskID, AppID, Host, State, Reason string }
 
 func (m Move) String() string {
@@ -34,12 +34,14 @@ func (c Client) Moves(ctx context.Context, agents []string) (found Moves, err er
 	return found, cmp.Or(c.Unsupported(err, "can't move instances"), err)
 }
 
-// MoveFrom begins to replace the instances on some agents. A Marathon without Moves would kill them instead.
+// MoveFrom begins to replace the instances on some agents. Call Moves first: a Marathon that lacks that route would kill the instances
+// instead.
 func (c Client) MoveFrom(ctx context.Context, agents []string) error {
 	return c.Call(ctx, http.MethodPost, "/v2/tasks/delete?replace=true&minRunningTime="+MinRunningTime, map[string][]string{"agentIds": agents}, nil)
 }
 
-// Rebalance begins to spread the instances of an app, a pod or a group. The moves in its result are those that it skips.
+// Rebalance begins to spread the instances of an app, a pod or a group. The field Moves of the result lists the apps that Marathon skips,
+// with the reasons.
 func (c Client) Rebalance(ctx context.Context, id string) (begun Moves, err error) {
 	err = c.Call(ctx, http.MethodPost, "/v2/moves/rebalance"+escaped(id)+"?minRunningTime="+MinRunningTime, nil, &begun)
 	return begun, err

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 )
 
-// PublicPorts returns the ports that the definition names on the host of each instance, for clients outside the cluster.
+// PublicPorts returns the fixed host ports of an app that clients outside the cluster can reach.
 func (s Spec) PublicPorts() (ports []int) {
 	for _, mapping := range s.Container.PortMappings {
 		if mapping.HostPort != 0 && !mapping.Private && !net.ParseIP(mapping.HostIP).IsLoopback() {
@@ -27,7 +27,7 @@ func (s Spec) PublicPorts() (ports []int) {
 	return slices.Compact(ports) // TCP and UDP can have the same number.
 }
 
-// NoteLostAddresses names the public ports that instances take with them when they leave their hosts.
+// NoteLostAddresses prints a note for each public port whose address changes because its instance moves to another host.
 func (c Client) NoteLostAddresses(ctx context.Context, out io.Writer, moves []Move) {
 	ports := map[string][]int{} // by app
 	for _, move := range moves {

@@ -8,7 +8,8 @@ import (
 	"slices"
 )
 
-// Rollout is the state of an app's new instances, and of the releases and canaries for which its deployment waits.
+// Rollout is the progress of an app's update. It includes the releases and canaries for which the deployment waits, which can belong to
+// other apps.
 type Rollout struct {
 	Ready, Failures int
 	NeverHealthy    bool
@@ -46,7 +47,7 @@ type Canaries struct {
 	Traffic          []Traffic
 }
 
-// AreIncomplete reports whether some aren't ready.
+// AreIncomplete reports whether some canaries aren't ready.
 func (c Canaries) AreIncomplete() bool { return c.Ready < c.Instances }
 
 // Traffic contains the requests that load balancers have sent to a version since the canaries have been ready.

@@ -72,7 +72,7 @@ func SpecOf(definition map[string]any) (spec Spec) {
 // IsComputed reports whether Marathon determines the number of instances.
 func (s Spec) IsComputed() bool { return s.EveryAgent || s.Autoscale != nil }
 
-// HasOnlyRelease reports whether the release has no command of its own, so that the app's command runs only as that.
+// HasOnlyRelease reports whether the app has a release without a command. Marathon then runs the app's own command as the release.
 func (s Spec) HasOnlyRelease() bool {
 	return s.Release != nil && s.Release.Cmd == nil && s.Release.Args == nil
 }
@@ -80,7 +80,8 @@ func (s Spec) HasOnlyRelease() bool {
 // IsReleaseStep reports whether an app has no instances, and runs only as a release.
 func (s Spec) IsReleaseStep() bool { return s.Instances == 0 && s.HasOnlyRelease() }
 
-// IsChecked reports whether an app certainly has a health check. An image may have none, and is then healthy as soon as it runs.
+// IsChecked reports whether an app certainly has a health check. The protocol IMAGE doesn't count: if the image defines no check, a task is
+// healthy as soon as it runs.
 func (s Spec) IsChecked() bool {
 	return slices.ContainsFunc(s.HealthChecks, func(check HealthCheck) bool { return check.Protocol != "IMAGE" })
 }

@@ -53,7 +53,7 @@ func (v Volume) IsOfOtherMember(other Volume) bool {
 	return v.MemberOf == other.MemberOf && v.MemberName != other.MemberName
 }
 
-// IsKept reports whether only `troupe volume use` can make this generation of a named volume the current one.
+// IsKept reports whether this generation is a leftover copy. Only `troupe volume use` can make such a copy current.
 func (v Volume) IsKept() bool { return v.State == "replaced" || v.State == "abandoned" }
 
 // Limit formats the size.
@@ -100,7 +100,7 @@ func (c Client) DeleteVolume(ctx context.Context, id string) (Volume, error) {
 	return c.callVolume(ctx, http.MethodDelete, id, "", nil)
 }
 
-// DeleteVolumeOnline stops the instances on a generation. It deletes the generation when it is repeated after they have stopped.
+// DeleteVolumeOnline stops the instances that use a generation. Call it again after they have stopped, to delete the generation.
 func (c Client) DeleteVolumeOnline(ctx context.Context, id string) (Volume, error) {
 	return c.callVolume(ctx, http.MethodDelete, id, "?online=true", nil)
 }
@@ -128,15 +128,15 @@ func (c Client) BeginOnlineRestore(ctx context.Context, name string, settings Vo
 	return c.callVolume(ctx, http.MethodPost, name, "::restore?online=true", settings)
 }
 
-// CommitOnlineRestore stops the instances on the volumes of some generations. It switches to all of these at once when it is
-// repeated after the instances have stopped.
+// CommitOnlineRestore stops the instances that use the volumes of some new generations. Call it again after they have stopped, to make all
+// these generations current at once.
 func (c Client) CommitOnlineRestore(ctx context.Context, id string, others ...string) (Volume, error) {
 	query := url.Values{"online": {"true"}, "with": {strings.Join(others, ",")}}
 	return c.callVolume(ctx, http.MethodPost, id, "::commit?"+query.Encode(), nil)
 }
 
-// MoveVolumes begins to move volumes, or only checks this. Without a host, Marathon chooses others. The result includes the volumes that
-// move with them.
+// MoveVolumes begins to move volumes to a host. If host is empty, Marathon chooses one. With check, Marathon only validates the request.
+// The result includes the other volumes that must move together with the named ones.
 func (c Client) MoveVolumes(ctx context.Context, names []string, host string, check bool) ([]Volume, error) {
 	for _, name := range names {
 		if err := checkVolumeID(name); err != nil {
