@@ -17,8 +17,8 @@ import (
 // the others. Files from an archive or snapshot fit no other member, so their commit also gives all others empty generations. It is one
 // change of the stored state: no member starts on a mixture, and no client has to finish it.
 
-// writerOf is memberOn for the volumes that members can write.
-func (m *Marathon) writerOf(name string) (set *pb.App, number int32) {
+// writingMember is memberOn for the volumes that members can write.
+func (m *Marathon) writingMember(name string) (set *pb.App, number int32) {
 	set, number = memberOn(name, m.usersByVolume()[name])
 	if _, isWritable := appdata.MountOf(set, name); !isWritable {
 		return nil, 0
@@ -26,22 +26,22 @@ func (m *Marathon) writerOf(name string) (set *pb.App, number int32) {
 	return set, number
 }
 
-// confirms reports whether a request for a restore has the confirmation that a member's volume may need.
-func confirms(msg *pb.ChangeVolume) bool {
+// isConfirmed reports whether a request for a restore has the confirmation that a member's volume may need.
+func isConfirmed(msg *pb.ChangeVolume) bool {
 	return msg.Empty && msg.Confirmed || !msg.Empty && msg.WholeSet
 }
 
 // refuseMemberRequest is refuseMemberRestore for the request that begins it.
 func (m *Marathon) refuseMemberRequest(name string, msg *pb.ChangeVolume) *pb.Refused {
-	if set, _ := m.writerOf(name); msg.WholeSet && (set == nil || msg.Empty) {
+	if set, _ := m.writingMember(name); msg.WholeSet && (set == nil || msg.Empty) {
 		return refuse(invalid, "The restore of a whole set needs files, and a writable volume of one of its members; `troupe volume list` shows the volumes")
 	}
-	return m.refuseMemberRestore(name, !msg.Empty, confirms(msg))
+	return m.refuseMemberRestore(name, !msg.Empty, isConfirmed(msg))
 }
 
 // refuseMemberRestore returns an error if a new generation, with or without files, endangers the database of a member.
 func (m *Marathon) refuseMemberRestore(name string, hasFiles, confirmed bool) *pb.Refused {
-	set, number := m.writerOf(name)
+	set, number := m.writingMember(name)
 	if set == nil || confirmed {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (m *Marathon) refuseMemberRestore(name string, hasFiles, confirmed bool) *p
 func (m *Marathon) volumesToEmpty(s *framework.Session, pending []*pb.VolumeRecord) (names []string, refused *pb.Refused) {
 	replaced := map[string]int32{} // numbers by set
 	for _, g := range pending {
-		set, number := m.writerOf(g.Name)
+		set, number := m.writingMember(g.Name)
 		if set == nil && g.Restored && g.Confirmed { // Its set could return, with the former files of the other members.
 			m.volumes.Abandon(volumeEffects{m, s}, g)
 			return nil, refuse(conflict, "The restore of %s was abandoned, because its member was removed meanwhile; apply the app again, and repeat the restore", g.Name)
@@ -126,7 +126,7 @@ func (m *Marathon) emptyVolumes(s *framework.Session, names []string) {
 		}
 	}
 	for _, name := range names {
-		if set, _ := m.writerOf(name); m.volumes.Current(name) == nil { // It was discarded for the overtaken restore.
+		if set, _ := m.writingMember(name); m.volumes.Current(name) == nil { // It was discarded for the overtaken restore.
 			m.requireVolumes(s, set)
 		}
 	}
@@ -137,7 +137,7 @@ func (m *Marathon) lostMemberText(g *pb.VolumeRecord) string {
 	if g.State != pb.VolumeRecord_CURRENT || !g.Created || g.Present || g.Lost || m.volumes.IsConnected(g) {
 		return ""
 	}
-	set, number := m.writerOf(g.Name)
+	set, number := m.writingMember(g.Name)
 	return ifText(set != nil, fmt.Sprintf("volume %s is on %s, which is not available. If it won't return, replace the member %s with "+
 		"`troupe volume restore %[1]s --empty --host=HOST`", g.Name, g.Host, memberName(set.GetId(), number)))
 }

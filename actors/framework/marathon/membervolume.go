@@ -8,6 +8,7 @@ import (
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // A member runs where its volumes are, so placing them places the member. Their records also determine how the member starts: that
@@ -43,120 +44,6 @@ func (a *app) definitionOn(name string) *pb.App {
 	return a.definition()
 }
 
-// The values of TROUPE_MEMBER_STATE.
-const (
-	memberNew      = "new"
-	memberJoins    = "join"
-	memberRestored = "restored"
-)
-
-// memberState returns how a member should start. Only the first volumes of a set may found a database, and only until their member
-// has been healthy. A restore likewise counts only until then.
-func (m *Marathon) memberState(set *pb.App, number int32) string {
-	has := func(origin pb.VolumeRecord_Origin) bool {
-		return slices.ContainsFunc(memberVolumes(set, number), func(name string) bool { return m.volumes.Current(name).GetOrigin() == origin })
-	}
-	switch {
-	case has(pb.VolumeRecord_ARCHIVE):
-		return memberRestored
-	case has(pb.VolumeRecord_FOUNDING), !m.isFounded(set):
-		return memberNew
-	}
-	return memberJoins
-}
-
-// isFounded reports whether a volume of a set or of its present instances, in any generation, may contain a database.
-func (m *Marathon) isFounded(set *pb.App) bool {
-	names := volumeNames(set)
-	if a := m.apps.Get(set.GetId()); a != nil {
-		for _, i := range a.instances { // An update can have changed the names.
-			names = slices.Concat(names, volumeNames(i.definition()))
-		}
-	}
-	return slices.ContainsFunc(names, func(name string) bool {
-		return slices.ContainsFunc(m.volumes.Of(name), func(g *pb.VolumeRecord) bool {
-			return g.Used && g.Origin != pb.VolumeRecord_FOUNDING && g.State != pb.VolumeRecord_DELETING && g.State != pb.VolumeRecord_DELETED
-		})
-	})
-}
-
-// beginMemberState is memberState for a launch. The first launch marks the volumes of all members, so that those that start late get
-// the same state.
-func (m *Marathon) beginMemberState(set *pb.App, number int32) string {
-	if !m.isFounded(set) {
-		for _, name := range volumeNames(set) {
-			m.changeOrigin(m.volumes.Current(name), pb.VolumeRecord_UNSPECIFIED, pb.VolumeRecord_FOUNDING)
-		}
-	}
-	state := m.memberState(set, number)
-	for _, name := range memberVolumes(set, number) {
-		if g := m.volumes.Current(name); state == memberJoins && !g.GetUsed() {
-			m.markBehind(g, true)
-		}
-	}
-	return state
-}
-
-// healthyMembers returns the numbers of an app's members that are healthy on their current volumes.
-func healthyMembers(a *app) (numbers []int32) {
-	for _, i := range a.instances {
-		if number, isMember := i.member(); isMember && i.runs() && i.healthy() && !i.record.GetWiped() {
-			numbers = append(numbers, number)
-		}
-	}
-	return numbers
-}
-
-// noteLaggingMembers marks the volumes of all but the members that were healthy last. The restore of a cluster avoids their snapshots.
-func (m *Marathon) noteLaggingMembers(a *app) {
-	healthy := healthyMembers(a)
-	for n := int32(0); len(healthy) > 0 && n < memberCount(a.current()); n++ {
-		for _, name := range memberVolumes(a.current(), n) {
-			m.markBehind(m.volumes.Current(name), !slices.Contains(healthy, n))
-		}
-	}
-}
-
-func (m *Marathon) markBehind(g *pb.VolumeRecord, behind bool) {
-	if g != nil && g.Behind != behind {
-		g.Behind = behind
-		m.journal.Keep(keyVolume+g.Uuid, g)
-	}
-}
-
-// noteHealthyMembers ends the states new and restored for the members that are healthy, and new for one that was just removed.
-func (m *Marathon) noteHealthyMembers(a *app) {
-	for _, i := range a.instances {
-		number, isMember := i.member()
-		if !isMember || !i.runs() || !i.healthy() || i.record.GetWiped() {
-			continue
-		}
-		for _, name := range memberVolumes(a.at(i.made.version), number) {
-			if g := m.volumes.Current(name); g.GetAgentId() == i.agent.id.GetValue() {
-				m.changeOrigin(g, g.Origin, pb.VolumeRecord_UNSPECIFIED)
-			}
-		}
-		for _, name := range memberVolumes(a.current(), memberCount(a.current())) {
-			m.changeOrigin(m.volumes.Current(name), pb.VolumeRecord_FOUNDING, pb.VolumeRecord_UNSPECIFIED)
-		}
-	}
-}
-
-func (m *Marathon) changeOrigin(g *pb.VolumeRecord, from, to pb.VolumeRecord_Origin) {
-	if g != nil && g.Origin == from && from != to {
-		g.Origin = to
-		m.journal.Keep(keyVolume+g.Uuid, g)
-	}
-}
-
-// originOfRestore returns the origin of a generation that is filled from an archive. The app with members may not exist yet.
-func (m *Marathon) originOfRestore(name string) pb.VolumeRecord_Origin {
-	if set, _ := m.writerOf(name); set == nil && len(m.usersByVolume()[name]) > 0 {
-		return pb.VolumeRecord_UNSPECIFIED
-	}
-	return pb.VolumeRecord_ARCHIVE
-}
-
 // memberConstraints returns the constraints for the volumes of members.
 func memberConstraints(set *pb.App) []constraint {
 	if set.GetMemberPolicy().GetShareHosts() {
@@ -178,11 +65,15 @@ func (m *Marathon) placesOfMember(set *pb.App, number int32) (places []*pb.Volum
 	return places
 }
 
+func locationOfHost(host *wire.VolumeHost) location {
+	return location{host.Host, host.Attributes, host.Domain}
+}
+
 // locationOf returns the location of a volume. If its agent is unknown, the result has only the host.
 func (m *Marathon) locationOf(g *pb.VolumeRecord) (at location, known bool) {
 	for _, host := range m.volumes.Hosts() {
 		if host.AgentId == g.AgentId {
-			return location{host.Host, host.Attributes, host.Domain}, true
+			return locationOfHost(host), true
 		}
 	}
 	if agent := m.agents[g.AgentId]; agent != nil {
@@ -266,7 +157,7 @@ func (m *Marathon) checkMemberHosts(p *problems, c change) {
 	for n, name := range unplaced {
 		before := len(taken)
 		for _, host := range m.volumes.Hosts() {
-			if at := (location{host.Host, host.Attributes, host.Domain}); len(taken) == before && allowedBy(constraints, at, taken, int(set.GetMembers())) {
+			if at := locationOfHost(host); len(taken) == before && allowedBy(constraints, at, taken, int(set.GetMembers())) {
 				taken = append(taken, at)
 			}
 		}

@@ -142,7 +142,7 @@ func (m *Marathon) lacksOtherHost(i *instance) bool {
 	}
 	constraints := constraintsOf(definition)
 	for _, host := range m.volumes.Hosts() {
-		if host.AgentId != agent && allowedBy(constraints, location{host.Host, host.Attributes, host.Domain}, others, int(definition.GetInstances())) {
+		if host.AgentId != agent && allowedBy(constraints, locationOfHost(host), others, int(definition.GetInstances())) {
 			return false
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // maxVolumeSize is the largest size in MB that resources represent exactly.
@@ -144,10 +143,8 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 	if len(msg.Host) > confine.MaxName {
 		return nil, refuse(invalid, "host: expected the name or ID of an agent, not a text of %d bytes", len(msg.Host))
 	}
-	if m.versions != nil {
-		if err := volumeFeature().Check(m.versions); err != nil {
-			return nil, refuse(invalid, "%v", err)
-		}
+	if err := m.checkFeature(namedVolumeFeature); err != nil {
+		return nil, refuse(invalid, "%v", err)
 	}
 	if refused := m.refuseMemberHost(name, msg.Host); refused != nil {
 		return nil, refused
@@ -182,7 +179,7 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 		}
 	}
 	g.Host, g.Restored, g.FormerWriter = msg.Host, !msg.Empty, m.volumes.LastWriter(current)
-	if g.Confirmed = confirms(msg); g.Restored {
+	if g.Confirmed = isConfirmed(msg); g.Restored {
 		g.Origin = m.originOfRestore(name)
 	}
 	if g.Host == "" && current.GetPresent() {
@@ -392,14 +389,4 @@ func appIDs(apps []*app) (ids []string) {
 		ids = append(ids, a.id())
 	}
 	return ids
-}
-
-// volumeFeature returns the upgrade gate of named volumes.
-func volumeFeature() version.Feature {
-	return version.Features[slices.IndexFunc(version.Features, func(f version.Feature) bool { return f.Field == "container.volumes.persistent.name" })]
-}
-
-// supportsVolumes reports whether an agent can mount named volumes.
-func (m *Marathon) supportsVolumes(agentID string) bool {
-	return m.versions == nil || version.Level(version.OfAgent(m.versions, agentID)) >= volumeFeature().Level
 }

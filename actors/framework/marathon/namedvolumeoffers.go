@@ -266,7 +266,7 @@ func (m *Marathon) movedByRestore(g *pb.VolumeRecord) []*instance {
 func (m *Marathon) suitsHost(s *framework.Session, g *pb.VolumeRecord, users []*pb.App, one *openOffer) bool {
 	agentID, place := one.offer.GetAgentId().GetValue(), placeOf(one.offer)
 	switch {
-	case !m.supportsVolumes(agentID), !m.suitsRequest(g, one.offer):
+	case !m.agentSupports(agentID, namedVolumeFeature), !m.suitsRequest(g, one.offer):
 		return false
 	case g.Host != "":
 		return (g.Host == place.host || g.Host == agentID) && !slices.ContainsFunc(m.movedByRestore(g), func(i *instance) bool {

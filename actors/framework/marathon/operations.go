@@ -22,8 +22,8 @@ import (
 const (
 	// Open operations are advanced at the end of each deployment, and at an interval that grows with the age of the newest one.
 	minOperationInterval, maxOperationInterval = 250 * time.Millisecond, 5 * time.Second
-	// operationMemory is how long clients can read the result of an operation.
-	operationMemory = 10 * time.Minute
+	// operationRetention is how long clients can read the result of an operation.
+	operationRetention = 10 * time.Minute
 	// The limits of a top-level group, for users other than the admins of /. Ended operations are forgotten to stay within them.
 	maxOperations, maxOperationBytes = 500, 32 << 20
 )
@@ -49,7 +49,7 @@ func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) 
 		return
 	}
 	op.Id = s.NewID()
-	m.stepThrough(s, op)
+	m.advanceOperation(s, op)
 	if refused := onlyRefusal(op); refused != nil {
 		m.refuseChange(s, groupOf(msg.Changes), refused)
 		return
@@ -68,10 +68,10 @@ func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) (*
 	var planned []*pb.PlannedChange
 	if msg.Kind == pb.StartOperation_APPLY && len(msg.Changes) > 0 {
 		trial := &pb.ChangeApps{DryRun: true, Images: msg.Settings.GetImages()}
-		for _, asked := range msg.Changes {
-			asked = proto.CloneOf(asked)
-			asked.AcceptedWriters = append(asked.AcceptedWriters, msg.Remove...)
-			trial.Changes = append(trial.Changes, asked)
+		for _, requested := range msg.Changes {
+			requested = proto.CloneOf(requested)
+			requested.AcceptedWriters = append(requested.AcceptedWriters, msg.Remove...)
+			trial.Changes = append(trial.Changes, requested)
 		}
 		changes, refused := m.changesOf(trial)
 		if refused == nil {
@@ -123,8 +123,8 @@ func (m *Marathon) makeRoomFor(op *pb.Operation) *pb.Refused {
 	return nil
 }
 
-// stepThrough takes the steps of an operation that are possible now. It reports whether the operation must be stored.
-func (m *Marathon) stepThrough(s *framework.Session, op *pb.Operation) bool {
+// advanceOperation takes the steps of an operation that are possible now. It reports whether the operation must be stored.
+func (m *Marathon) advanceOperation(s *framework.Session, op *pb.Operation) bool {
 	caller := m.caller
 	m.caller = op.Request.Caller
 	changed := operation.Advance(op, appsView{m, s}, func(step operation.Step) (*pb.AppsChanged, *pb.Refused) { return m.takeStep(s, step) })
@@ -189,11 +189,11 @@ func (m *Marathon) checkRestrictionsStay(changes []change) *pb.Refused {
 }
 
 func (m *Marathon) keepOperation(op *pb.Operation) {
-	m.listOperation(op)
+	m.indexOperation(op)
 	m.journal.Keep(keyOperation+op.Id, op)
 }
 
-func (m *Marathon) listOperation(op *pb.Operation) {
+func (m *Marathon) indexOperation(op *pb.Operation) {
 	m.referToWaitingImages(op)
 	if op.EndedAt == "" {
 		m.operations.open.Set(op.Id, op)
@@ -214,14 +214,14 @@ func (m *Marathon) restoreOperation(s *framework.Session, op *pb.Operation) erro
 	}
 	m.operations.newest = s.Now()
 	operation.Reload(op, s.Now())
-	m.listOperation(op)
+	m.indexOperation(op)
 	return nil
 }
 
 // watchOperations sets the timer at the end of a turn.
 func (m *Marathon) watchOperations(s *framework.Session) {
 	o := &m.operations
-	wait := operationMemory
+	wait := operationRetention
 	switch {
 	case o.open.Len() > 0 && o.isUrgent:
 		wait = 0
@@ -243,12 +243,12 @@ func (m *Marathon) operationsDue(s *framework.Session) {
 		// Without a master, tasks can't start and steps may be refused. That must not count as the failure of a version.
 		if !m.connected && (op.Request.Rollback || slices.ContainsFunc(op.Parts, func(part *pb.Part) bool { return part.State == pb.Part_WAITING })) {
 			operation.Reload(op, s.Now())
-		} else if m.stepThrough(s, op) {
+		} else if m.advanceOperation(s, op) {
 			m.keepOperation(op)
 		}
 	}
 	for _, op := range slices.Collect(m.operations.ended.Values()) {
-		if s.Now().Sub(parseMoment(op.EndedAt).time()) >= operationMemory {
+		if s.Now().Sub(parseMoment(op.EndedAt).time()) >= operationRetention {
 			m.forgetOperation(op)
 		}
 	}
@@ -292,7 +292,7 @@ func (m *Marathon) answerWithOperations(s *framework.Session, all ...*pb.Operati
 func (m *Marathon) cancelOperation(s *framework.Session, msg *pb.CancelOperation) {
 	op := m.operations.get(msg.Id)
 	operation.Cancel(op)
-	m.stepThrough(s, op)
+	m.advanceOperation(s, op)
 	m.keepOperation(op)
 	m.answerWithOperations(s, op)
 }
@@ -315,7 +315,7 @@ func (m *Marathon) resumeOperation(s *framework.Session, msg *pb.ResumeOperation
 	}
 	if part := op.Parts[msg.Part]; part.State == pb.Part_FAILING {
 		part.SecretsRestored = true
-		m.stepThrough(s, op)
+		m.advanceOperation(s, op)
 		m.keepOperation(op)
 	}
 	m.answerWithOperations(s, op)

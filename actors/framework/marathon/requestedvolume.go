@@ -11,7 +11,6 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -53,7 +52,7 @@ func (m *Marathon) refuseRequest(request *wire.VolumeRequest, fullGroups map[str
 	if g.GetRequested() {
 		return ""
 	}
-	if err := singleWriterFeature().Check(m.versions); m.versions != nil && err != nil {
+	if err := m.checkFeature(singleWriterFeature); err != nil {
 		return fmt.Sprintf("volume %s: %v", name, err)
 	}
 	switch {
@@ -140,7 +139,7 @@ func (m *Marathon) suitsRequest(g *pb.VolumeRecord, offer *mesos.Offer) bool {
 	switch {
 	case !g.Requested:
 		return true
-	case m.versions != nil && version.Level(version.OfAgent(m.versions, agentID)) < singleWriterFeature().Level:
+	case !m.agentSupports(agentID, singleWriterFeature):
 		return false
 	case g.Host != "":
 		return true
@@ -164,9 +163,4 @@ func (m *Marathon) refuseRequested(g *pb.VolumeRecord) *pb.Refused {
 			"`troupe teardown %[2]s`", g.Name, owner)
 	}
 	return nil
-}
-
-// singleWriterFeature returns the upgrade gate of volumes with a single writer.
-func singleWriterFeature() version.Feature {
-	return version.Features[slices.IndexFunc(version.Features, func(f version.Feature) bool { return f.Field == "container.volumes.persistent.singleWriter=true" })]
 }

@@ -38,7 +38,7 @@ func (c Config) validateMembers(p *problems, a *pb.App) {
 	refuseIf(a.GetEveryAgent(), "everyAgent")
 	refuseIf(a.GetUpgradeStrategy().GetCanary() != nil, "canaries: an update already replaces one member at a time")
 	refuseIf(c.ownExecutor(a) != "", "a custom executor: the agent must run the health check")
-	refuseIf(hostnameParameter(a) != "", "the parameter hostname: each member has its own name")
+	refuseIf(appdata.Parameter(a, "hostname") != "", "the parameter hostname: each member has its own name")
 	refuseIf(sharedNetwork(a).GetLabels()[routing.AddressesLabel] != "", "fixed addresses: each member needs its own")
 	refuseIf(strings.HasPrefix(a.Networks[0].GetName(), routing.SharedPrefix), "the network of another app")
 	for _, name := range []string{memberVariable, membersVariable, memberStateVariable} {
@@ -73,10 +73,6 @@ func validateMemberVolumes(p *problems, a *pb.App) {
 			}
 		}
 	}
-}
-
-func hostnameParameter(a *pb.App) string {
-	return ordered.First(a.GetContainer().GetDocker().GetParameters(), func(p *pb.Parameter) bool { return p.GetKey() == "hostname" }).GetValue()
 }
 
 // checkMembers rejects changes that a database can't follow.
@@ -116,7 +112,7 @@ func (m *Marathon) checkRemovedMember(p *problems, id string, removed int32) {
 
 // networkNames returns the names that lead to an app's instances on the network "troupe".
 func networkNames(a *pb.App) []string {
-	names := append(memberNames(a), strings.ToLower(hostnameParameter(a)))
+	names := append(memberNames(a), strings.ToLower(appdata.Parameter(a, "hostname")))
 	if isService(a) {
 		names = append(names, routing.Names(a.GetId(), sharedNetwork(a).Labels[routing.AliasesLabel])...)
 	}

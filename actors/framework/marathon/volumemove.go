@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // A move takes volumes and their apps to another host. Each report of the master advances it; volumemoveplan.go begins it, and the
@@ -204,7 +205,7 @@ func (m *Marathon) pullForMove(s *framework.Session, move *volumeMove, group mov
 		}
 		at, _ := m.locationOf(move.targets[0])
 		for _, image := range a.pulls.images {
-			p := m.ensurePull(s, a, image, &agent{id: agentIDOf(move.targets[0]), location: at})
+			p := m.ensurePull(s, a, image, &agent{id: &mesos.AgentID{Value: new(move.targets[0].AgentId)}, location: at})
 			if p.failure != "" {
 				return false, fmt.Sprintf("pull the image %s of %s: %s", imageOf(image), a.id(), p.failure)
 			}

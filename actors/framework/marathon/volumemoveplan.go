@@ -13,7 +13,6 @@ import (
 	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/version"
@@ -78,10 +77,8 @@ type movePlan struct {
 }
 
 func (m *Marathon) moveVolumes(s *framework.Session, msg *pb.ChangeVolume) actors.Message {
-	if m.versions != nil {
-		if err := version.VolumeMoves.Check(m.versions); err != nil {
-			return refuse(invalid, "%v", err)
-		}
+	if err := m.checkFeature(version.VolumeMoves); err != nil {
+		return refuse(invalid, "%v", err)
 	}
 	plan := &movePlan{m.usersByVolume(), map[string]resources.Resources{}, map[string]int64{}, map[string]*wire.VolumeHost{}}
 	var groups []movingGroup
@@ -172,15 +169,11 @@ func (m *Marathon) planMove(plan *movePlan, group movingGroup, requested string)
 			return refuse(conflict, "Volume %s is being restored; wait for that, or abandon it with `troupe volume delete %s`", g.Name, m.volumes.ID(restoring))
 		case !m.volumes.Usable(g):
 			return refuse(conflict, "Volume %s can't be moved now: %s", g.Name, cmp.Or(m.problemOf(g), "its agent hasn't reported it yet"))
-		case !m.canTransfer(g.AgentId):
+		case !m.agentSupports(g.AgentId, version.VolumeMoves):
 			return refuse(conflict, "Volume %s can't be moved until the agent on %s is upgraded", g.Name, g.Host)
 		}
 	}
 	return m.chooseHost(plan, group, requested)
-}
-
-func (m *Marathon) canTransfer(agentID string) bool {
-	return m.versions == nil || version.Level(version.OfAgent(m.versions, agentID)) >= version.VolumeMoves.Level
 }
 
 // chooseHost prefers hosts with few volumes of peers, and then those with the most free disk space, like placeVolume.
@@ -227,11 +220,11 @@ func (m *Marathon) chooseHost(plan *movePlan, group movingGroup, requested strin
 
 // fitGroup returns what remains of a host's room after new volumes and the apps of a group, or why the host doesn't suit them.
 func (m *Marathon) fitGroup(group movingGroup, volumes []*pb.VolumeRecord, host *wire.VolumeHost, room resources.Resources) (rest resources.Resources, why string) {
-	at := location{host.Host, host.Attributes, host.Domain}
+	at := locationOfHost(host)
 	switch {
 	case len(host.Room) == 0:
 		return room, "is disconnected, drained or deactivated"
-	case !m.canTransfer(host.AgentId):
+	case !m.agentSupports(host.AgentId, version.VolumeMoves):
 		return room, "needs an upgrade of its agent"
 	}
 	for _, g := range volumes {
@@ -293,5 +286,3 @@ func (m *Marathon) recheckRoom(move *volumeMove, group movingGroup) string {
 	_, why := m.fitGroup(group, nil, host, resources.New(host.Room...))
 	return why
 }
-
-func agentIDOf(g *pb.VolumeRecord) *mesos.AgentID { return &mesos.AgentID{Value: new(g.AgentId)} }

@@ -76,8 +76,7 @@ func (m *Marathon) checkWriters(p *problems, changes []change) {
 					advice = "it was deleted, so wait until its instances have ended"
 				}
 				p.at = c.at
-				p.add(fmt.Sprintf("/container/volumes(%d)/persistent/name", mount.Index),
-					"%s writes to the volume %s with the same program, and a second copy can destroy the data; %s", who, mount.Name, advice)
+				p.add(mount.Field(), "%s writes to the volume %s with the same program, and a second copy can destroy the data; %s", who, mount.Name, advice)
 			}
 		}
 	}
@@ -86,8 +85,8 @@ func (m *Marathon) checkWriters(p *problems, changes []change) {
 // checkSingleWriters rejects a second app that writes to a volume with a single writer, also in the same file.
 func (m *Marathon) checkSingleWriters(p *problems, changes []change) {
 	declares := func(a *pb.App, name string) bool {
-		mount, writes := appdata.MountOf(a, name)
-		return writes && isSingleWriter(a, a.Container.Volumes[mount.Index])
+		mount, _ := appdata.MountOf(a, name)
+		return mount.SingleWriter
 	}
 	outside, requested := m.outsideWriters(changes), map[string][]*pb.App{}
 	for _, c := range changes {
@@ -98,19 +97,19 @@ func (m *Marathon) checkSingleWriters(p *problems, changes []change) {
 				others = slices.Concat(others, outside(c, mount))
 			}
 			other := ordered.First(others, func(other *pb.App) bool { return other != c.after && (isDeclared || declares(other, mount.Name)) })
-			if other != nil && m.rights().Level(appid.Parent(mount.Name)) >= rights.Deployer { // Otherwise, the volume itself is refused.
-				p.at = c.at
-				p.add(fmt.Sprintf("/container/volumes(%d)/persistent/name", mount.Index),
-					"the volume %s allows a single writer, and %s also writes to it; give one of the two apps the mode RO, or delete it first", mount.Name, other.GetId())
-			}
-			if _, wrote := appdata.MountOf(c.before, mount.Name); !wrote && m.rights().Level(appid.Parent(mount.Name)) >= rights.Deployer {
-				if owner := m.ownerOf(m.volumes.Current(mount.Name)); owner != "" {
-					p.at = c.at
-					p.add(fmt.Sprintf("/container/volumes(%d)/persistent/name", mount.Index),
-						"the volume %s belongs to the framework %s; use the mode RO, or choose another name", mount.Name, owner)
-				}
-			}
 			requested[mount.Name] = append(requested[mount.Name], c.after)
+			if m.rights().Level(appid.Parent(mount.Name)) < rights.Deployer {
+				continue // The use of the volume is refused anyway, and the sender may not learn about its other writers.
+			}
+			p.at = c.at
+			if other != nil {
+				p.add(mount.Field(), "the volume %s allows a single writer, and %s also writes to it; give one of the two apps the mode RO, or delete it first",
+					mount.Name, other.GetId())
+			}
+			_, wrote := appdata.MountOf(c.before, mount.Name)
+			if owner := m.ownerOf(m.volumes.Current(mount.Name)); owner != "" && !wrote {
+				p.add(mount.Field(), "the volume %s belongs to the framework %s; use the mode RO, or choose another name", mount.Name, owner)
+			}
 		}
 	}
 }
@@ -118,7 +117,7 @@ func (m *Marathon) checkSingleWriters(p *problems, changes []change) {
 // omitHeldVolumes removes from the definition of a run the volumes whose single writer is an instance, and returns their names.
 func (m *Marathon) omitHeldVolumes(run *pb.App) (names []string) {
 	for _, mount := range slices.Backward(appdata.Mounts(run)) {
-		if isSingleWriter(run, run.Container.Volumes[mount.Index]) && len(m.instancesOn(mount.Name)) > 0 {
+		if mount.SingleWriter && len(m.instancesOn(mount.Name)) > 0 {
 			run.Container.Volumes, names = slices.Delete(run.Container.Volumes, mount.Index, mount.Index+1), append(names, mount.Name)
 		}
 	}
@@ -128,8 +127,8 @@ func (m *Marathon) omitHeldVolumes(run *pb.App) (names []string) {
 // releaseEffects warns once that the release of an update won't get a volume with a single writer.
 func releaseEffects(c change) (effects volumeWarnings) {
 	isWithheld := func(a *pb.App, name string) bool {
-		mount, writes := appdata.MountOf(a, name)
-		return writes && a.Release != nil && !runsItself(a) && isSingleWriter(a, a.Container.Volumes[mount.Index])
+		mount, _ := appdata.MountOf(a, name)
+		return mount.SingleWriter && a.Release != nil && !runsItself(a)
 	}
 	for _, mount := range appdata.Mounts(c.after) {
 		if isWithheld(c.after, mount.Name) && !isWithheld(c.before, mount.Name) {
@@ -197,7 +196,7 @@ func checkSecondCopy(p *problems, of, run *pb.App, request *pb.StartRun) {
 		own, running := writerOf(run, mount), writerOf(of, mount)
 		own.IsRun = true
 		switch {
-		case mount.Shared, isSingleWriter(of, of.Container.Volumes[mount.Index]):
+		case mount.Shared, mount.SingleWriter:
 		case request.Cmd == "" && len(request.Args) == 0:
 			p.add("/cmd", "expected a command, because "+danger, of.GetId(), mount.Name)
 			return

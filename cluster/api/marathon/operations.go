@@ -1,7 +1,6 @@
 package marathon
 
 import (
-	"bytes"
 	"encoding/json"
 	"maps"
 	"net/http"
@@ -66,11 +65,7 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 		Rollback, Together                         bool
 		TimeoutSeconds                             float64
 	}
-	if !g.read(w, r, func(text []byte) error {
-		decoder := json.NewDecoder(bytes.NewReader(text))
-		decoder.DisallowUnknownFields() // A misspelled rollback must not be ignored.
-		return decoder.Decode(&body)
-	}) {
+	if !g.readStrictly(w, r, &body) { // A misspelled rollback must not be ignored.
 		return
 	}
 	kind, isKnown := operationKinds[body.Kind]

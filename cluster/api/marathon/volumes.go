@@ -89,6 +89,7 @@ func (g *Gateway) readVolume(w http.ResponseWriter, r *http.Request, change *pb.
 	return ok
 }
 
+// readStrictly decodes the body of a request, and refuses unknown fields.
 func (g *Gateway) readStrictly(w http.ResponseWriter, r *http.Request, settings any) bool {
 	return g.read(w, r, func(body []byte) error {
 		decoder := json.NewDecoder(bytes.NewReader(body))

@@ -80,7 +80,7 @@ func divide(plan *pb.AppsPlanned, existing []*pb.App, remove, unlisted []string)
 			others = append(others, a)
 		default:
 			f := former{&pb.UnlistedApp{Id: a.GetId()}, a, removed, appdata.Command(a).Program().Name, appdata.HostPaths(a)}
-			f.Successors = successors(a, before, after)
+			f.Successors = operation.Successors(a, before, after)
 			for _, mount := range appdata.Mounts(a) {
 				if !isWritten[mount.Name] && !slices.Contains(f.LeftVolumes, mount.Name) {
 					f.LeftVolumes = append(f.LeftVolumes, mount.Name)
@@ -90,20 +90,6 @@ func divide(plan *pb.AppsPlanned, existing []*pb.App, remove, unlisted []string)
 		}
 	}
 	return formers, others
-}
-
-var resources = map[operation.Takeover]pb.Successor_Resource{operation.Port: pb.Successor_PORT, operation.Domain: pb.Successor_DOMAIN}
-
-// successors returns the apps that an operation starts only after it has removed a former one.
-func successors(former *pb.App, before, after map[string]*pb.App) (found []*pb.Successor) {
-	for _, successor := range operation.Successors(former, before, after) {
-		resource, isAddress := resources[successor.Takes]
-		if !isAddress && commonVolume(former, after[successor.ID]) == "" {
-			resource = pb.Successor_HOST_PATH
-		}
-		found = append(found, &pb.Successor{Id: successor.ID, Resource: resource})
-	}
-	return found
 }
 
 // commonVolume returns a named volume to which both apps write; empty if there is none.

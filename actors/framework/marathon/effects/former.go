@@ -71,7 +71,7 @@ func takeoverWarnings(created *pb.App, formers []former) (warnings []*pb.VolumeE
 		case f.app.GetMembers() > 0:
 			warnings = append(warnings, warning(taken, "replaces all members of "+f.Id+" at once, under other names; a database that stores the names "+
 				"of its members, as Patroni and etcd do, then stays down. Keep the former name"))
-		case hasStableHostname(f.app) && hasStableHostname(created) && !setsHostname(created):
+		case hasStableHostname(f.app) && hasStableHostname(created) && appdata.Parameter(created, "hostname") == "":
 			warnings = append(warnings, warning(taken, fmt.Sprintf("gets another host name than %s; if it finds its files by that name, "+
 				"as RabbitMQ does, set hostname to the output of `troupe exec %[1]s -- hostname`", f.Id)))
 		}
@@ -87,15 +87,6 @@ func hasStableHostname(a *pb.App) bool {
 	return a.GetInstances() <= 1 && slices.ContainsFunc(a.Networks, func(network *pb.Network) bool { return network.GetMode() != "host" })
 }
 
-func setsHostname(a *pb.App) bool {
-	for _, parameter := range a.GetContainer().GetDocker().GetParameters() {
-		if parameter.GetKey() == "hostname" {
-			return true
-		}
-	}
-	return false
-}
-
 // secondWriter returns the field and the reason if a new app would run the program of a former one that stays, on the same files.
 // Unlike for two apps of different files, other arguments and variables don't excuse that, because one file can declare both.
 func secondWriter(created *pb.App, formers []former) (path, text string) {
@@ -109,7 +100,7 @@ func secondWriter(created *pb.App, formers []former) (path, text string) {
 				continue
 			}
 			if theirs, writes := appdata.MountOf(f.app, own.Name); writes && theirs.Path == own.Path && !(theirs.Shared && own.Shared) {
-				return fmt.Sprintf("/container/volumes(%d)/persistent/name", own.Index),
+				return own.Field(),
 					fmt.Sprintf("%s already writes to the volume %s, and a second copy of its program can destroy the data. If you have renamed it, "+
 						"add --prune or delete %[1]s first; the volume keeps its data. To run both, declare them in one file", f.Id, own.Name)
 			}

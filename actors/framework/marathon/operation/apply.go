@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/messages/images"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -118,9 +119,9 @@ func (p *project) linkPredecessors() (others []*pb.Target) {
 		}
 		t := removal(id, former.Pod != nil)
 		for _, successor := range Successors(former, before, after) {
-			s := p.byID[successor.ID]
+			s := p.byID[successor.Id]
 			s.predecessors, s.target.Change.AcceptedWriters = append(s.predecessors, t), append(s.target.Change.AcceptedWriters, id)
-			t.Change.Successors = append(t.Change.Successors, successor.ID)
+			t.Change.Successors = append(t.Change.Successors, successor.Id)
 		}
 		if t.Change.Successors == nil {
 			others = append(others, t)
@@ -128,7 +129,7 @@ func (p *project) linkPredecessors() (others []*pb.Target) {
 		}
 		t.Definition = p.workingDefinition(id)
 		for _, other := range p.cluster.Apps("/" + strings.Split(id, "/")[1]) {
-			if definition := p.cluster.App(other).GetApp(); other != id && takeover(former, nil, definition) != None {
+			if other != id && needsResourceOf(p.cluster.App(other).GetApp(), former) {
 				t.Partners = append(t.Partners, other)
 			}
 		}
@@ -215,7 +216,9 @@ func (p *project) tiesOf(s *service) (ties []string) {
 		}
 	}
 	// Marathon chooses the host of a new volume for all apps that it knows, and lets an app wait for one that leaves a volume.
-	add("volume", writtenVolumes(s.Before, false)...)
+	for _, mount := range appdata.Mounts(s.Before) {
+		add("volume", mount.Name)
+	}
 	for _, volume := range s.After.GetContainer().GetVolumes() {
 		if name := volume.GetPersistent().GetName(); name != "" {
 			add("volume", appid.Volumes(s.target.Id, name, s.After.GetMembers())...)
@@ -313,7 +316,7 @@ func (s *service) getsNewCode() bool {
 // code identifies the images of a service, by digest if possible: one build is pushed to several repositories.
 func (s *service) code() (keys []string) {
 	for _, image := range slices.Concat(imagesOf(s.After), s.NewImages) {
-		keys = append(keys, contentOf(image))
+		keys = append(keys, digestOrName(image))
 	}
 	return keys
 }

@@ -114,7 +114,7 @@ func (o *operation) begin(part *pb.Part) *Step {
 		step.Change = change
 	case change.Changes != nil:
 		if !change.Force {
-			blocking, failing := o.inTheWay(changed)
+			blocking, failing := o.conflictingDeployments(changed)
 			change.Force = blocking == nil && failing != nil
 			part.ReplacedFailing = change.Force && !slices.ContainsFunc(part.Targets, isRemoved)
 		}
@@ -169,7 +169,7 @@ func Check(request *pb.StartOperation, c Cluster, changed, all []string) *pb.Ref
 
 // checkUnlocked refuses an operation before its first step if Marathon would refuse a later one.
 func (o *operation) checkUnlocked(changed []string) *pb.Refused {
-	blocking, _ := o.inTheWay(changed)
+	blocking, _ := o.conflictingDeployments(changed)
 	if blocking == nil || o.Request.Settings.GetForce() {
 		return nil
 	}
@@ -178,8 +178,8 @@ func (o *operation) checkUnlocked(changed []string) *pb.Refused {
 	return refused
 }
 
-// inTheWay returns the deployments of the changed apps: those that only force replaces, and those that the operation replaces.
-func (o *operation) inTheWay(changed []string) (blocking, replaced []string) {
+// conflictingDeployments returns the deployments of the changed apps: those that only force replaces, and those that the operation replaces.
+func (o *operation) conflictingDeployments(changed []string) (blocking, replaced []string) {
 	for _, id := range changed {
 		for _, deploymentID := range o.cluster.App(id).GetDeployments() {
 			switch d := o.cluster.Deployment(deploymentID); {

@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -50,15 +51,15 @@ func (o *operation) onlyApp() (*pb.AppStatus, *pb.Refused) {
 	if len(o.Request.Apps) != 1 || o.Request.Group != "" {
 		return nil, refuse(invalid, "Expected the ID of one app")
 	}
-	members, refused := o.members()
+	apps, refused := o.requestedApps()
 	if refused != nil {
 		return nil, refused
 	}
-	return members[0], nil
+	return apps[0], nil
 }
 
-// members returns the apps of the request, each after those on which it depends.
-func (o *operation) members() (members []*pb.AppStatus, refused *pb.Refused) {
+// requestedApps returns the apps of the request, each after those on which it depends.
+func (o *operation) requestedApps() (apps []*pb.AppStatus, refused *pb.Refused) {
 	ids := o.Request.Apps
 	switch group := o.Request.Group; {
 	case (group == "") == (len(ids) == 0):
@@ -73,9 +74,9 @@ func (o *operation) members() (members []*pb.AppStatus, refused *pb.Refused) {
 		if app == nil || app.App.Pod != nil && o.Request.Kind != pb.StartOperation_RESTART {
 			return nil, refuse(notFound, "App '%s' does not exist", appid.Absolute(id))
 		}
-		members = append(members, app)
+		apps = append(apps, app)
 	}
-	return dependenciesFirst(members), nil
+	return dependenciesFirst(apps), nil
 }
 
 func dependsOn(app, other *pb.AppStatus) bool {
@@ -110,17 +111,17 @@ func scaling(id string, instances int32) *pb.AppChange {
 
 // planStop stops each app after those that depend on it. With force, it first aborts the deployments whose gates would delay that.
 func (o *operation) planStop() *pb.Refused {
-	members, refused := o.members()
+	apps, refused := o.requestedApps()
 	if refused != nil {
 		return refused
 	}
-	slices.Reverse(members)
+	slices.Reverse(apps)
 	var prepared []int32
-	if gated := o.gatedDeployments(members); gated != nil && o.Request.Settings.GetForce() {
+	if gated := o.gatedDeployments(apps); gated != nil && o.Request.Settings.GetForce() {
 		prepared = []int32{o.add(&pb.Part{Aborts: gated})}
 	}
 	var changed []string
-	for i, app := range members {
+	for i, app := range apps {
 		id := app.App.GetId()
 		t := &pb.Target{Id: id, Goal: pb.Target_STOPPED}
 		switch {
@@ -133,7 +134,7 @@ func (o *operation) planStop() *pb.Refused {
 			t.Change, changed = scaling(id, 0), append(changed, id)
 		}
 		part := &pb.Part{Targets: []*pb.Target{t}, After: slices.Clone(prepared)}
-		for j, other := range members[:i] {
+		for j, other := range apps[:i] {
 			if dependsOn(other, app) {
 				part.After = append(part.After, int32(len(prepared)+j))
 			}
@@ -144,17 +145,17 @@ func (o *operation) planStop() *pb.Refused {
 		return refused
 	}
 	for _, d := range o.cluster.Deployments() { // Marathon would accept the stop of a release step, because it changes nothing.
-		if at := slices.IndexFunc(members, func(app *pb.AppStatus) bool { return awaits(d, releaseAction, app.App.GetId()) }); at >= 0 {
-			return refuse(conflict, "%s was not stopped, because the deployment %s runs its release; wait for it, or abort it with --force", members[at].App.GetId(), d.GetId())
+		if at := slices.IndexFunc(apps, func(app *pb.AppStatus) bool { return awaits(d, releaseAction, app.App.GetId()) }); at >= 0 {
+			return refuse(conflict, "%s was not stopped, because the deployment %s runs its release; wait for it, or abort it with --force", apps[at].App.GetId(), d.GetId())
 		}
 	}
 	return nil
 }
 
 // gatedDeployments returns the deployments that still have to run a release before these apps, or to try their canaries.
-func (o *operation) gatedDeployments(members []*pb.AppStatus) (gated []*pb.GatedDeployment) {
+func (o *operation) gatedDeployments(apps []*pb.AppStatus) (gated []*pb.GatedDeployment) {
 	for _, d := range o.cluster.Deployments() {
-		if !slices.ContainsFunc(members, func(app *pb.AppStatus) bool {
+		if !slices.ContainsFunc(apps, func(app *pb.AppStatus) bool {
 			id := app.App.GetId()
 			return awaits(d, releaseAction, "") && stepOf(d, id, isUpdate) > 0 || awaits(d, canaryAction, id)
 		}) {
@@ -182,10 +183,10 @@ func IsInactiveTool(app *pb.AppStatus, profiles []string) bool {
 	return isFinishedTool(app) && !slices.Contains(profiles, "*") && !haveCommon(splitList(app.App.Labels[pb.ProfilesLabel]), profiles)
 }
 
-// activeMembers is like members, without the inactive tools of a group.
-func (o *operation) activeMembers() ([]*pb.AppStatus, *pb.Refused) {
-	members, refused := o.members()
-	return slices.DeleteFunc(members, func(app *pb.AppStatus) bool {
+// activeApps is like requestedApps, without the inactive tools of a group.
+func (o *operation) activeApps() ([]*pb.AppStatus, *pb.Refused) {
+	apps, refused := o.requestedApps()
+	return slices.DeleteFunc(apps, func(app *pb.AppStatus) bool {
 		isInactive := o.Request.Group != "" && IsInactiveTool(app, o.Request.Profiles)
 		if isInactive {
 			o.note(pb.Note_INACTIVE, app.App.GetId())
@@ -196,16 +197,17 @@ func (o *operation) activeMembers() ([]*pb.AppStatus, *pb.Refused) {
 
 // planStart scales the stopped apps in one deployment. Then it restarts the finished ones, and gives those that fail another try.
 func (o *operation) planStart() *pb.Refused {
-	members, refused := o.activeMembers()
+	apps, refused := o.activeApps()
 	if refused != nil {
 		return refused
 	}
-	started, refused := o.addStart(members)
+	started, refused := o.addStart(apps)
 	if refused != nil {
 		return refused
 	}
-	o.Request.Settings = withKeptImages(o.Request.Settings)
-	for _, app := range members {
+	o.Request.Settings = cmp.Or(o.Request.Settings, &pb.ChangeApps{})
+	o.Request.Settings.KeepImages = true
+	for _, app := range apps {
 		id, version := app.App.GetId(), app.App.GetVersion()
 		t := &pb.Target{Id: id}
 		mayFail := app.LastFailure.GetVersion() == version && countRunning(app, version, false) == 0 // It may run only for a moment.
@@ -224,25 +226,17 @@ func (o *operation) planStart() *pb.Refused {
 	return nil
 }
 
-func withKeptImages(settings *pb.ChangeApps) *pb.ChangeApps {
-	if settings == nil {
-		settings = &pb.ChangeApps{}
-	}
-	settings.KeepImages = true
-	return settings
-}
-
 // addStart adds a part that gives stopped apps their last numbers of instances, and returns its index if there are any. For apps that
 // the request names, it includes the stopped ones of their groups on which they depend. Other apps stay stopped if they never had
 // instances, or have none in their Compose file.
-func (o *operation) addStart(members []*pb.AppStatus) (added []int32, refused *pb.Refused) {
+func (o *operation) addStart(apps []*pb.AppStatus) (added []int32, refused *pb.Refused) {
 	part, starts := &pb.Part{}, false
-	for _, app := range o.withDependencies(members) {
+	for _, app := range o.withDependencies(apps) {
 		definition, id := app.App, app.App.GetId()
 		if definition.GetInstances() > 0 || isComputed(definition) {
 			continue
 		}
-		isNamed, instances := o.Request.Group == "" && slices.Contains(members, app), o.cluster.History(id).LastInstances()
+		isNamed, instances := o.Request.Group == "" && slices.Contains(apps, app), o.cluster.History(id).LastInstances()
 		hasNoReplicas := isComposeService(definition) && definition.VersionInfo != nil && definition.VersionInfo.AppliedInstances != nil && definition.VersionInfo.GetAppliedInstances() == 0
 		switch {
 		case instances > 0 && (isNamed || !hasNoReplicas):
@@ -264,13 +258,13 @@ func (o *operation) addStart(members []*pb.AppStatus) (added []int32, refused *p
 }
 
 // withDependencies adds the apps in the same groups on which the named apps depend, directly or through others.
-func (o *operation) withDependencies(members []*pb.AppStatus) []*pb.AppStatus {
-	all := slices.Clone(members)
+func (o *operation) withDependencies(apps []*pb.AppStatus) []*pb.AppStatus {
+	all := slices.Clone(apps)
 	for i := 0; i < len(all) && o.Request.Group == ""; i++ {
 		if len(all[i].App.Dependencies) == 0 {
 			continue
 		}
-		for _, id := range o.cluster.Apps(appid.Parent(members[0].App.GetId())) {
+		for _, id := range o.cluster.Apps(appid.Parent(apps[0].App.GetId())) {
 			isKnown := slices.ContainsFunc(all, func(app *pb.AppStatus) bool { return app.App.GetId() == id })
 			if !isKnown && slices.ContainsFunc(all[i].App.Dependencies, func(needed string) bool { return isWithin(id, needed) }) {
 				if other := o.cluster.App(id); other != nil {
@@ -289,11 +283,11 @@ func refuseReleaseStep(id string) *pb.Refused {
 // planRestart deploys the changes, starts the stopped services of Compose, and restarts the other apps one after the other, so that a
 // failure reaches only one of them.
 func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
-	members, refused := o.activeMembers()
+	apps, refused := o.activeApps()
 	if refused != nil {
 		return refused
 	}
-	if o.Request.Together && !slices.ContainsFunc(members, func(app *pb.AppStatus) bool { return app.App.GetMembers() > 0 }) {
+	if o.Request.Together && !slices.ContainsFunc(apps, func(app *pb.AppStatus) bool { return app.App.GetMembers() > 0 }) {
 		return refuse(invalid, "Only apps with members can restart together; for others, use `troupe app stop` and `troupe app start`")
 	}
 	var previous []int32
@@ -301,7 +295,7 @@ func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
 		previous = []int32{o.addChanges(changes)}
 	}
 	var stopped []*pb.AppStatus
-	for _, app := range members {
+	for _, app := range apps {
 		switch definition := app.App; {
 		case definition.GetInstances() > 0 || isComputed(definition):
 		case isReleaseStep(definition) && o.Request.Group == "":
@@ -320,7 +314,7 @@ func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
 		o.Parts[started[0]].After, previous = previous, started
 	}
 	var ids []string // A release step has no instances, but needs those of the others.
-	for _, app := range members {
+	for _, app := range apps {
 		id, pod := app.App.GetId(), app.App.Pod != nil
 		if ids = append(ids, id); app.App.GetInstances() > 0 || isComputed(app.App) || o.Request.Group == "" && !slices.Contains(stopped, app) {
 			change := &pb.AppChange{App: reference(id, pod), Kind: pb.AppChange_RESTART, Together: o.Request.Together}

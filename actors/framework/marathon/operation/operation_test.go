@@ -256,20 +256,21 @@ func TestSuccessors(t *testing.T) {
 	own, shared, path := volume(`persistent { name: "data" }`), volume(`persistent { name: "data" shared: true }`), volume(`host_path: "/srv/db"`)
 	for _, test := range []struct {
 		removed, before, after string
-		want                   Takeover
+		want                   string
 	}{
-		{own, "", own, Volume},
-		{shared, "", own, Volume},
-		{shared, "", shared, None},
-		{own, own, own, None},
-		{own, "", volume(`mode: "RO" persistent { name: "data" }`), None},
-		{path + service, "", path, Volume},
-		{path, "", path, None},
-		{port + service, "", port, Port},
-		{`labels { key: "TROUPE_DOMAIN" value: "a.example:80/x/" }`, "", `labels { key: "TROUPE_REDIRECT" value: "b.example, A.example/x" }`, Domain},
+		{own, "", own, "VOLUME"},
+		{shared, "", own, "VOLUME"},
+		{shared, "", shared, ""},
+		{own, own, own, ""},
+		{own, "", volume(`mode: "RO" persistent { name: "data" }`), ""},
+		{path + service, "", path, "HOST_PATH"},
+		{path, "", path, ""},
+		{port + service, "", port, "PORT"},
+		{`labels { key: "TROUPE_DOMAIN" value: "a.example:80/x/" }`, "", `labels { key: "TROUPE_REDIRECT" value: "b.example, A.example/x" }`, "DOMAIN"},
 	} {
 		app := func(id, text string) *pb.App { return parse(t, &pb.App{}, `id: "`+id+`" `+text) }
-		if got := takeover(app("/s/old", test.removed), app("/s/new", test.before), app("/s/new", test.after)); got != test.want {
+		resource, takes := takeover(app("/s/old", test.removed), app("/s/new", test.before), app("/s/new", test.after))
+		if got := map[bool]string{true: resource.String()}[takes]; got != test.want {
 			t.Errorf("%+v: got %v", test, got)
 		}
 	}

@@ -82,9 +82,12 @@ func (o *operation) undo(n int) {
 	var deleted, undone []string
 	for _, t := range part.Targets {
 		reason, isRestored := reasons[t.Id]
-		if isRestored && t.Before == nil {
+		if !isRestored {
+			continue
+		}
+		if t.Before == nil {
 			deleted, undone = append(deleted, t.Id), append(undone, t.Id)
-		} else if restored := o.restoring(part, t, reason, withdrawn); isRestored && restored != nil {
+		} else if restored := o.restoring(part, t, reason, withdrawn); restored != nil {
 			rollback.Targets, undone = append(rollback.Targets, restored), append(undone, t.Id)
 		}
 	}
@@ -172,7 +175,7 @@ func (o *operation) toRestore(part *pb.Part) map[string]pb.Target_Reason {
 	}
 	// An abort undoes only untried versions. Their images haven't run, so the complete ones needn't follow.
 	sharesImage := func(a, b *pb.Target) bool {
-		return a.Before != nil && b.Before != nil && part.Failure.Kind != pb.Failure_ABORTED && contentOf(imageOf(definitions[a.Id])) == contentOf(imageOf(definitions[b.Id]))
+		return a.Before != nil && b.Before != nil && part.Failure.Kind != pb.Failure_ABORTED && digestOrName(imageOf(definitions[a.Id])) == digestOrName(imageOf(definitions[b.Id]))
 	}
 	for i := 0; i < len(restored); i++ {
 		other := restored[i]
@@ -198,16 +201,16 @@ func (o *operation) toRestore(part *pb.Part) map[string]pb.Target_Reason {
 // way to it again. That is not so if another image has started on the data.
 func isReversibleSuccessor(part *pb.Part, app *pb.App) bool {
 	return slices.ContainsFunc(part.Targets, func(former *pb.Target) bool {
-		return former.Definition != nil && isSuccessor(former, app) && canGiveWay(app, former.Definition)
+		return former.Definition != nil && isSuccessor(former, app) && canRevertTo(app, former.Definition)
 	})
 }
 
-func canGiveWay(successor, former *pb.App) bool {
+func canRevertTo(successor, former *pb.App) bool {
 	return !writesData(successor) || imageOf(successor) == imageOf(former)
 }
 
 func isSuccessor(former *pb.Target, app *pb.App) bool {
-	return !slices.Contains(former.Partners, app.GetId()) && takeover(former.Definition, nil, app) != None
+	return !slices.Contains(former.Partners, app.GetId()) && needsResourceOf(app, former.Definition)
 }
 
 // withdrawnVersions returns the versions that a rollback skips: that of the part, and those of earlier attempts of the failed app. The
@@ -299,8 +302,8 @@ func tradePorts(a, b *pb.Target) bool {
 	return takes(a, b) || takes(b, a)
 }
 
-// contentOf returns the digest in the name of an image, or else the name. One build has a repository for each of its services.
-func contentOf(image string) string { return image[strings.IndexByte(image, '@')+1:] }
+// digestOrName returns the digest in the name of an image, or else the name. One build has a repository for each of its services.
+func digestOrName(image string) string { return image[strings.IndexByte(image, '@')+1:] }
 
 // planRestore plans a rollback that a user has requested. If the app's new instances fail, it also restores the apps whose updates
 // its deployment leaves incomplete, and undoes its renames.
@@ -325,12 +328,13 @@ func (o *operation) planRestore() *pb.Refused {
 		return nil
 	}
 	planned := setOf(Apps(o.Operation))
-	for _, other := range o.cluster.Deployment(first(app.Deployments)).GetAffectedApps() {
+	deployed := o.cluster.Deployment(first(app.Deployments)).GetAffectedApps()
+	for _, other := range deployed {
 		status, h := o.cluster.App(other), o.cluster.History(other)
 		switch earlier, former := h.LastWorking(h.isStopped(0)), o.cluster.Replaced(other); {
 		case planned[other] || status == nil:
-		case former != nil && earlier == "" && !planned[former.GetId()] && canGiveWay(status.App, former):
-			change := &pb.AppChange{App: former, Kind: pb.AppChange_RESTORE, AcceptedWriters: o.cluster.Deployment(first(app.Deployments)).AffectedApps}
+		case former != nil && earlier == "" && !planned[former.GetId()] && canRevertTo(status.App, former):
+			change := &pb.AppChange{App: former, Kind: pb.AppChange_RESTORE, AcceptedWriters: deployed}
 			part.Targets = append(part.Targets, &pb.Target{Id: former.GetId(), Change: change, Reason: pb.Target_PREDECESSOR}, removal(other, false))
 			planned[former.GetId()] = true
 		case earlier != "" && !o.isComplete(status):

@@ -2,91 +2,57 @@ package operation
 
 import (
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
-// Takeover is what an app gets from a removed one, which must therefore stop first.
-type Takeover int
-
-// The kinds of Takeover. If several apply, the first one counts.
-const (
-	None Takeover = iota
-	Port
-	Domain
-	Volume // a named volume, or a path of the host
-)
-
-// Successor is an app that takes over something from a removed one.
-type Successor struct {
-	ID    string
-	Takes Takeover
-}
-
-// Successors returns the apps that replace a removed one, sorted by ID. The maps contain the definitions before and after a change,
-// by ID. Definitions need absolute IDs, but no defaults.
-func Successors(removed *pb.App, before, after map[string]*pb.App) (found []Successor) {
+// Successors returns the apps that take over a port, a domain or data from a removed app, sorted by ID. They start only after the
+// removed app has stopped. The maps contain the definitions before and after a change, by ID.
+func Successors(removed *pb.App, before, after map[string]*pb.App) (found []*pb.Successor) {
 	for _, id := range slices.Sorted(maps.Keys(after)) {
-		if takes := takeover(removed, before[id], after[id]); takes != None && id != removed.GetId() {
-			found = append(found, Successor{id, takes})
+		if resource, takes := takeover(removed, before[id], after[id]); takes && id != removed.GetId() {
+			found = append(found, &pb.Successor{Id: id, Resource: resource})
 		}
 	}
 	return found
 }
 
-// takeover returns what the change of an app takes from a removed one. Services of Compose never overlap on a port or a path of the
-// host. Other apps may, for example on a folder for logs.
-func takeover(removed, before, after *pb.App) Takeover {
+// takeover returns the first resource that the change of an app takes from a removed app. Ports and host paths count only if the
+// removed app is a Compose service. Other apps may share them, for example a folder for logs.
+func takeover(removed, before, after *pb.App) (resource pb.Successor_Resource, takes bool) {
 	isService := isComposeService(removed)
 	switch {
 	case isService && appid.Parent(removed.GetId()) == appid.Parent(after.GetId()) && haveCommon(fixedPorts(removed), without(fixedPorts(after), fixedPorts(before))):
-		return Port
+		return pb.Successor_PORT, true
 	case haveCommon(routesOf(removed), routesOf(after)):
-		return Domain
-	case isService && haveCommon(writtenPaths(removed), without(writtenPaths(after), writtenPaths(before))):
-		return Volume
+		return pb.Successor_DOMAIN, true
 	}
-	for _, name := range without(writtenVolumes(after, false), writtenVolumes(before, false)) {
-		if slices.Contains(writtenVolumes(removed, false), name) && slices.Contains(slices.Concat(writtenVolumes(removed, true), writtenVolumes(after, true)), name) {
-			return Volume
+	for _, mount := range appdata.Mounts(after) {
+		_, wrote := appdata.MountOf(before, mount.Name)
+		conflicts := func(theirs appdata.Mount) bool { return theirs.Name == mount.Name && !(theirs.Shared && mount.Shared) }
+		if !wrote && slices.ContainsFunc(appdata.Mounts(removed), conflicts) {
+			return pb.Successor_VOLUME, true
 		}
 	}
-	return None
+	return pb.Successor_HOST_PATH, isService && haveCommon(appdata.HostPaths(removed), without(appdata.HostPaths(after), appdata.HostPaths(before)))
 }
 
-// writtenVolumes returns the named volumes to which an app can write, or only those that it doesn't share.
-func writtenVolumes(a *pb.App, onlyUnshared bool) (names []string) {
-	for _, volume := range a.GetContainer().GetVolumes() {
-		if name := volume.GetPersistent().GetName(); name != "" && isWritable(volume) && !(onlyUnshared && volume.Persistent.GetShared()) {
-			names = append(names, appid.Volumes(a.GetId(), name, a.GetMembers())...)
-		}
-	}
-	return names
-}
-
-// writtenPaths returns the paths of the host with data to which an app can write.
-func writtenPaths(a *pb.App) (paths []string) {
-	for _, volume := range a.GetContainer().GetVolumes() {
-		if source := namedvolume.WrittenHostPath(volume.GetHostPath(), volume.GetMode()); path.IsAbs(source) {
-			paths = append(paths, source)
-		}
-	}
-	return paths
+// needsResourceOf reports whether an app could only be created after a removed app has stopped.
+func needsResourceOf(app, removed *pb.App) bool {
+	_, takes := takeover(removed, nil, app)
+	return takes
 }
 
 // writesData reports whether an app can write to files that outlive its tasks.
 func writesData(a *pb.App) bool {
-	return writtenPaths(a) != nil || slices.ContainsFunc(a.GetContainer().GetVolumes(), func(volume *pb.Volume) bool {
-		return (volume.Persistent != nil || volume.External != nil) && isWritable(volume)
+	return appdata.HostPaths(a) != nil || slices.ContainsFunc(a.GetContainer().GetVolumes(), func(volume *pb.Volume) bool {
+		return (volume.Persistent != nil || volume.External != nil) && volume.GetMode() != "RO"
 	})
 }
-
-func isWritable(volume *pb.Volume) bool { return !strings.EqualFold(volume.GetMode(), "RO") }
 
 // routesOf returns the domains and redirects of an app with their paths, in the form in which Marathon compares them.
 func routesOf(a *pb.App) (routes []string) {

@@ -2,6 +2,7 @@
 package appdata
 
 import (
+	"fmt"
 	"path"
 	"slices"
 
@@ -15,15 +16,20 @@ import (
 type Mount struct {
 	Name, Path string
 	Shared     bool
-	Index      int // in the volumes of the definition
+	// SingleWriter means that the app declares, or has members that imply, that no other task may write to the volume.
+	SingleWriter bool
+	Index        int // in the volumes of the definition
 }
+
+// Field returns the path of the volume's name in the definition, for errors.
+func (m Mount) Field() string { return fmt.Sprintf("/container/volumes(%d)/persistent/name", m.Index) }
 
 // Mounts returns the named volumes to which an app or one of its members can write.
 func Mounts(a *pb.App) (mounts []Mount) {
 	for i, volume := range a.GetContainer().GetVolumes() {
 		if disk := volume.Persistent; disk != nil && disk.Name != nil && volume.GetMode() != "RO" {
 			for _, name := range appid.Volumes(a.GetId(), *disk.Name, a.GetMembers()) {
-				mounts = append(mounts, Mount{name, path.Clean(volume.GetContainerPath()), disk.GetShared(), i})
+				mounts = append(mounts, Mount{name, path.Clean(volume.GetContainerPath()), disk.GetShared(), disk.GetSingleWriter() || a.GetMembers() > 0, i})
 			}
 		}
 	}
@@ -52,12 +58,15 @@ func HostPaths(a *pb.App) (paths []string) {
 
 // Command returns what the container of an app runs.
 func Command(a *pb.App) volumes.Command {
-	docker := a.GetContainer().GetDocker()
-	command := volumes.Command{Image: docker.GetImage(), Shell: a.GetCmd(), Args: a.GetArgs()}
-	for _, parameter := range docker.GetParameters() {
-		if parameter.GetKey() == "entrypoint" {
-			command.Entrypoint = parameter.GetValue()
+	return volumes.Command{Image: a.GetContainer().GetDocker().GetImage(), Entrypoint: Parameter(a, "entrypoint"), Shell: a.GetCmd(), Args: a.GetArgs()}
+}
+
+// Parameter returns the last value of a Docker parameter; empty if the app doesn't set it.
+func Parameter(a *pb.App, key string) (value string) {
+	for _, parameter := range a.GetContainer().GetDocker().GetParameters() {
+		if parameter.GetKey() == key {
+			value = parameter.GetValue()
 		}
 	}
-	return command
+	return value
 }

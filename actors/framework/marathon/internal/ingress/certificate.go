@@ -104,8 +104,8 @@ func (c *certificate) isCurrent(now time.Time) bool {
 	return c.stored.GetCertificate() != "" && now.Before(c.renewal())
 }
 
-// isRidOf reports whether it is known that a certificate no longer has a kind of problem.
-func (c *certificate) isRidOf(now time.Time, kind string) bool {
+// isFreeOf reports whether it is known that a certificate no longer has a kind of problem.
+func (c *certificate) isFreeOf(now time.Time, kind string) bool {
 	switch has := c.stored.GetCertificate() != ""; {
 	case c.source == pb.Domain_NONE:
 		return true

@@ -43,8 +43,8 @@ func (g *Ingress) Restore(now time.Time, out *journal.Journal, entry *local.Entr
 		if err := journal.Read(entry, balancer); err != nil {
 			return err
 		}
-		if key := memberKey(balancer); !g.roster.Has(key) { // An event stream can begin earlier.
-			g.roster.Set(key, &member{record: balancer, seen: now, deadline: now.Add(returnTimeout)})
+		if key := rosterKey(balancer); !g.roster.Has(key) { // An event stream can begin earlier.
+			g.roster.Set(key, &rosterEntry{record: balancer, seen: now, deadline: now.Add(returnTimeout)})
 		}
 	case strings.HasPrefix(entry.Key, keyProblem):
 		if err := journal.Read(entry, problem); err != nil {
@@ -109,7 +109,7 @@ func (g *Ingress) Track(now time.Time, out *journal.Journal, found []*pb.Problem
 func (g *Ingress) hasEnded(now time.Time, p *pb.ProblemRecord, isWanted func(id string) bool) bool {
 	if p.AppId == "" {
 		d := g.domains.Get(p.Subject)
-		return d == nil || d.certificate.isRidOf(now, p.Trouble.GetKind())
+		return d == nil || d.certificate.isFreeOf(now, p.Trouble.GetKind())
 	}
 	r := g.routes.Get(p.AppId)
 	switch kind := p.Trouble.GetKind(); {

@@ -31,8 +31,8 @@ const (
 	maxName = 500
 )
 
-// member is an entry of the roster.
-type member struct {
+// rosterEntry is an entry of the roster.
+type rosterEntry struct {
 	record *pb.BalancerRecord
 	// streams is the number of its open event streams.
 	streams int
@@ -42,33 +42,33 @@ type member struct {
 
 func routesKey(b *pb.Balancer) string { return b.GetHost() + " " + b.GetName() }
 
-// memberKey is routesKey for a balancer that fetches routes.
-func memberKey(record *pb.BalancerRecord) string {
+// rosterKey is routesKey for a balancer that fetches routes.
+func rosterKey(record *pb.BalancerRecord) string {
 	if record.FollowsEvents {
 		return record.Host
 	}
 	return record.Host + " " + record.Name
 }
 
-func (m *member) isMissing() bool { return m.record.MissingSince != 0 }
+func (m *rosterEntry) isMissing() bool { return m.record.MissingSince != 0 }
 
 // update stores a change of the record, if there is one.
-func (m *member) update(out *journal.Journal, change func(*pb.BalancerRecord)) {
+func (m *rosterEntry) update(out *journal.Journal, change func(*pb.BalancerRecord)) {
 	next := proto.CloneOf(m.record)
 	if change(next); !proto.Equal(next, m.record) {
 		m.record = next
-		out.Keep(keyBalancer+memberKey(next), next)
+		out.Keep(keyBalancer+rosterKey(next), next)
 	}
 }
 
 // enroll returns the entry of a balancer, and creates it if necessary. It returns nil if the balancer can't be stored.
-func (g *Ingress) enroll(out *journal.Journal, record *pb.BalancerRecord) *member {
-	key := memberKey(record)
+func (g *Ingress) enroll(out *journal.Journal, record *pb.BalancerRecord) *rosterEntry {
+	key := rosterKey(record)
 	if record.Host == "" || strings.Contains(record.Host, " ") || len(key) > maxName || !utf8.ValidString(key) {
 		return nil
 	}
 	if !g.roster.Has(key) && g.roster.Len() < maxBalancers {
-		g.roster.Set(key, &member{record: record})
+		g.roster.Set(key, &rosterEntry{record: record})
 		out.Keep(keyBalancer+key, record)
 	}
 	return g.roster.Get(key)
@@ -190,7 +190,7 @@ func (g *Ingress) CheckBalancers(now time.Time, out *journal.Journal, firewalls 
 }
 
 // isReplaced reports whether a missing balancer has a successor of the other type on its host.
-func (g *Ingress) isReplaced(now time.Time, m *member) bool {
+func (g *Ingress) isReplaced(now time.Time, m *rosterEntry) bool {
 	gone := m.record
 	if !m.isMissing() {
 		return false
@@ -264,7 +264,7 @@ func (g *Ingress) awaitsBalancer(now time.Time) bool {
 	return false
 }
 
-func (m *member) missingFor(now time.Time) time.Duration {
+func (m *rosterEntry) missingFor(now time.Time) time.Duration {
 	return time.Duration((inSeconds(now) - m.record.MissingSince) * float64(time.Second))
 }
 

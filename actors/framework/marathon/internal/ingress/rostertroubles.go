@@ -69,7 +69,7 @@ func addAffected(to *trouble.Trouble, id string) {
 }
 
 // absence returns nil unless a balancer is missing. If it was the last one for domains, no_balancer is the critical problem.
-func (g *Ingress) absence(now time.Time, m *member, haproxyApps func() []string) *trouble.Trouble {
+func (g *Ingress) absence(now time.Time, m *rosterEntry, haproxyApps func() []string) *trouble.Trouble {
 	b := m.record
 	if !m.isMissing() || !b.FollowsEvents && !g.HasDomains() || b.Stopped && m.missingFor(now) < restartTime {
 		return nil
@@ -112,7 +112,7 @@ func (g *Ingress) closure(b *pb.BalancerRecord) *trouble.Trouble {
 }
 
 // blockage returns nil unless the firewall of its host keeps the clients from a balancer.
-func (g *Ingress) blockage(now time.Time, m *member, haproxyApps func() []string) *trouble.Trouble {
+func (g *Ingress) blockage(now time.Time, m *rosterEntry, haproxyApps func() []string) *trouble.Trouble {
 	b := m.record
 	if b.BlockedSince == 0 {
 		return nil

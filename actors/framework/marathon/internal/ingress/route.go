@@ -70,7 +70,7 @@ type Ingress struct {
 	// Invariant: it is empty between turns.
 	dirty     ordered.Map[string, bool]
 	balancers ordered.Map[string, *balancer]         // by host and name
-	roster    ordered.Map[string, *member]           // by memberKey
+	roster    ordered.Map[string, *rosterEntry]      // by rosterKey
 	problems  ordered.Map[string, *pb.ProblemRecord] // by problemKey
 	failing   ordered.Map[string, bool]              // IDs of the apps with Route.Failing
 	vacancies ordered.Map[string, *vacancy]          // by Domain.Key
