@@ -52,7 +52,7 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 		inherited, predecessor := m.recreationEffects(c, changes)
 		planned[n].PredecessorImage = predecessor.GetContainer().GetDocker().GetImage()
 		planned[n].Volumes = slices.Concat(planned[n].Volumes, m.unusedVolumeEffects(c), m.scalingEffects(c), memberEffects(c), m.hostEffects(c),
-			m.variableEffects(c.before, c.after), inherited, copies[n], releaseEffects(c), m.overlapEffects(c, planned[n].Restart))
+			m.variableEffects(c.before, c.after), inherited, copies[n], m.singleWriterEffects(c), releaseEffects(c), m.overlapEffects(c, planned[n].Restart))
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(volumeNames(c.before)))) {
 			if _, wrote := appdata.MountOf(c.before, name); !wrote && c.after != nil && m.volumes.Current(name).GetUsed() && !slices.Contains(volumeNames(c.after), name) {
 				add(&pb.VolumeEffect{Name: name, Warning: true}, "leaves the volume %s, whose data it reads", name)

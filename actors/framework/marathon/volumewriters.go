@@ -124,6 +124,17 @@ func (m *Marathon) omitHeldVolumes(run *pb.App) (names []string) {
 	return names
 }
 
+// singleWriterEffects warns if a change removes the setting singleWriter from a volume with data. The volume keeps the setting of a
+// deleted app, so a new app can remove it, too.
+func (m *Marathon) singleWriterEffects(c change) (effects volumeWarnings) {
+	for _, mount := range m.mountsWithData(c.after) {
+		if g := m.volumes.Current(mount.Name); g.Disk.GetSingleWriter() && !g.Requested && !mount.SingleWriter && !c.unchanged() {
+			effects.add(mount.Name, "removes singleWriter from the volume %s, so other tasks can write to it at the same time", mount.Name)
+		}
+	}
+	return effects
+}
+
 // releaseEffects warns once that the release of an update won't get a volume with a single writer.
 func releaseEffects(c change) (effects volumeWarnings) {
 	isWithheld := func(a *pb.App, name string) bool {
