@@ -14,16 +14,14 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/marathon/appstate"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/termination"
 )
 
-// The states of apps and pods, for embed=state and /v2/overview.
+// The states that embed=state and /v2/overview report in addition to those of package appstate.
 const (
 	stateDown      = "down"
-	stateFailing   = "failing"
 	stateUnhealthy = "unhealthy"
-	stateDeploying = "deploying"
 	// stateAborted is only in the overview: the release or a canary of the app's last update has failed.
 	stateAborted = "update failed"
 )
@@ -31,40 +29,19 @@ const (
 // uncertainTime is how long an app doesn't count as running after a failure, because its new instance may fail, too.
 const uncertainTime = 20 * time.Second
 
-// stateOf describes the instances of an app or pod in one word.
+// stateOf refines appstate.Of with the health of the instances.
 func stateOf(status *pb.AppStatus, now time.Time) string {
-	app, failure := status.App, status.LastFailure
-	wanted, deploying := app.GetInstances(), len(status.Deployments) > 0
-	failed := wanted > 0 && hasFailed(status)
+	state, failed := appstate.Of(status), appstate.HasFailed(status)
 	switch {
-	case wanted == 0 && !deploying && (app.GetEveryAgent() || app.Autoscale != nil):
-		return "idle"
-	case wanted == 0 && !deploying:
-		return "suspended"
-	case status.Finished >= wanted && !deploying:
-		return "finished"
-	case status.Running == 0 && (failed || !deploying):
+	case state == appstate.Idle, state == appstate.Suspended, state == appstate.Finished:
+	case status.Running == 0 && (failed || state != appstate.Deploying):
 		return stateDown
-	// A failure before the app was scaled doesn't count for that deployment.
-	case failed && (deploying && failure.GetVersion() == app.GetVersion() || isRecent(failure, now)):
-		return stateFailing
-	case deploying:
-		return stateDeploying
-	case status.Unhealthy > 0:
+	case failed && isRecent(status.LastFailure, now):
+		return appstate.Failing
+	case status.Unhealthy > 0 && len(status.Deployments) == 0:
 		return stateUnhealthy
-	case status.Running+status.Finished < wanted:
-		return "waiting"
 	}
-	return "running"
-}
-
-// hasFailed reports whether an instance of the current configuration has failed. A kill on request, as in a drain, is not a failure.
-func hasFailed(status *pb.AppStatus) bool {
-	failure, app := status.LastFailure, status.App
-	if failure == nil || failure.GetState() == "TASK_KILLED" && failure.Termination.GetCause() != termination.Unhealthy {
-		return false
-	}
-	return failure.GetVersion() == app.GetVersion() || failure.GetVersion() == app.GetVersionInfo().GetLastConfigChangeAt()
+	return state
 }
 
 func isRecent(failure *pb.TaskFailure, now time.Time) bool {
@@ -101,7 +78,7 @@ type deploymentSummary struct {
 }
 
 // results are those of deployments, from the best to the worst. A deployment has the worst one of its apps.
-var results = []string{"succeeded", stateDeploying, stateFailing, "failed"}
+var results = []string{"succeeded", appstate.Deploying, appstate.Failing, "failed"}
 
 // overview handles /v2/overview, which Marathon doesn't have. It returns the states of all apps and pods without their
 // definitions, and the last deployments, newest first.
@@ -171,10 +148,10 @@ func (g *Gateway) addVersions(r *http.Request, all deploymentsByVersion, apps []
 				result = "failed"
 			case version > latest.GetVersion(): // It is newer than the app's state.
 				continue
-			case isLatest && (app.State == stateDown || app.State == stateFailing) && app.status.LastFailure.GetVersion() == version && hasFailed(app.status):
-				result = stateFailing
+			case isLatest && (app.State == stateDown || app.State == appstate.Failing) && app.status.LastFailure.GetVersion() == version && appstate.HasFailed(app.status):
+				result = appstate.Failing
 			case isLatest && deploying:
-				result = stateDeploying
+				result = appstate.Deploying
 			}
 			resized := age+1 < len(history.Versions) && history.Versions[age+1].GetInstances() != definition.GetInstances()
 			one := all.add(version, app.ID, result, resized && info.GetLastConfigChangeAt() != version)

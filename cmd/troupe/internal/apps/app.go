@@ -144,7 +144,7 @@ func newAppListCommand() *cobra.Command {
 	group := command.Flags().String("group", "", "list only the apps of this group")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			apps, err := way.Apps(ctx)
+			apps, err := way.Apps(ctx, marathonapi.EmbedLastFailure)
 			if err != nil {
 				return cli.Listed{}, err
 			}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appstate"
 	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -21,18 +22,17 @@ func (a App) Status(waits map[string]string) string {
 		return cli.Printable(a.Gate())
 	case waits[a.ID] != "":
 		return waits[a.ID]
-	case len(a.Deployments) > 0:
-		return "deploying"
-	case a.Instances == 0 && a.IsComputed():
-		return "idle"
-	case a.Instances == 0:
-		return "suspended"
-	case a.TasksFinished >= a.Instances:
-		return "finished"
-	case a.TasksRunning+a.TasksFinished < a.Instances:
-		return "starting"
 	}
-	return "running"
+	last := a.LastTaskFailure
+	status := &pb.AppStatus{
+		App:     &pb.App{Instances: new(int32(a.Instances)), Version: &a.Version, EveryAgent: new(a.IsComputed())},
+		Running: int32(a.TasksRunning), Finished: int32(a.TasksFinished), Deployments: make([]string, len(a.Deployments)),
+		LastFailure: &pb.TaskFailure{State: &last.State, Version: &last.Version, Termination: a.LastEnd()},
+	}
+	if state := appstate.Of(status); state != appstate.Waiting {
+		return state
+	}
+	return "starting" // The missing instances aren't in the launch queue, so they have been launched.
 }
 
 // GateOwner returns the app whose release or canaries Gate describes. It can be another app of the same deployment.
