@@ -26,7 +26,7 @@ type change struct {
 	// them or by a rollback, even if its definition stays the same. See image.go.
 	images                  []string
 	otherImage, keepsImages bool
-	// isPlanned marks a dry run. removed are the apps that its client will remove.
+	// isPlanned marks a dry run. removed contains the apps that the client of the dry run will remove.
 	isPlanned bool
 	removed   []string
 	// resumes means that instances of an earlier configuration are replaced, even if the definition stays the same.

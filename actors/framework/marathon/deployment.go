@@ -79,7 +79,8 @@ func (m *Marathon) noteProgress(id string) {
 	m.dirtyDeployments.Set(d.id(), true)
 }
 
-// locked returns an error if running deployments contain any of the changed apps. A deployment yields to the correction of its members.
+// locked returns an error if running deployments contain any of the changed apps. A deployment doesn't block a change that corrects its
+// failing members.
 func (m *Marathon) locked(changes []change) *pb.Refused {
 	inTheWay := slices.DeleteFunc(m.deploymentsOf(changes), func(d *deployment) bool {
 		return slices.ContainsFunc(changes, func(c change) bool { return m.locks[c.id] == d && m.correctsMembers(c) })

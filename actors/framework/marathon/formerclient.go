@@ -8,18 +8,19 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// The command of 0.1.0 converts a Compose file without the volumes that later ones give its services, such as anonymous volumes,
-// and shows no warnings of a plan. Its requests to apply can't be told from those of 0.2.0, but its plan comes first, and can.
+// The command of 0.1.0 converts Compose files without the volumes that later versions add, such as anonymous volumes. It also shows no
+// warnings of plans. Marathon can't distinguish its requests to apply from those of 0.2.0, so it refuses the plan that precedes them.
 
 // firstComposeRules is the value of pb.ComposeLabel that 0.1.0 sets. Later commands keep it for the services that 0.1.0 has created.
 const firstComposeRules = "2"
 
-// isFromFirstRelease reports whether a change in a plan is the conversion of a Compose service by 0.1.0. Later commands number their files.
+// isFromFirstRelease reports whether the command of 0.1.0 has converted a planned change from a Compose service. Later commands set the
+// field file.
 func (c change) isFromFirstRelease() bool {
 	return c.asked.GetDeclared() && c.asked.GetFile() == "" && c.after.GetLabels()[pb.ComposeLabel] == firstComposeRules
 }
 
-// formerClientProblems rejects the plans in which 0.1.0 would take a volume from a service that has it from a later command.
+// formerClientProblems rejects a plan in which the command of 0.1.0 would remove a volume that a later command has added.
 func formerClientProblems(changes []change) *problems {
 	p := &problems{}
 	for _, c := range changes {
@@ -45,7 +46,8 @@ func droppedAnonymousPath(before, after *pb.App) string {
 	return ""
 }
 
-// droppedLaterMount returns the path of a named volume that a service with later rules loses; empty if there is none.
+// droppedLaterMount returns the path of a named volume that a change removes from a service that a later command has created; empty if
+// there is none.
 func droppedLaterMount(before, after *pb.App) string {
 	if before.GetLabels()[pb.ComposeLabel] == firstComposeRules {
 		return ""

@@ -17,15 +17,15 @@ import (
 )
 
 // An app with members runs a replicated database. Each member has a number, a name, its own named volumes, and at most one instance.
-// memberDefinition describes a member as an app with these volumes, so the rules for named volumes apply to it unchanged. They also
-// keep it on its host: members are never moved or preempted.
+// memberDefinition describes a member as an ordinary app with these volumes, so the rules for named volumes apply unchanged. These rules
+// keep a member on the host of its volumes, and exempt it from moves and preemption.
 //
-// This file describes members and their tasks. memberset.go launches and stops them, membervolume.go places their volumes and
-// determines their state, memberrestore.go replaces them, and validmember.go checks definitions and changes.
+// This file describes members and their tasks. memberset.go launches and stops members, and membervolume.go places their volumes.
+// memberstate.go determines how a member starts, memberrestore.go restores volumes, and validmember.go checks changes.
 
 func hasMembers(a *pb.App) bool { return a.GetMembers() > 0 }
 
-// memberCount is limited, because a definition can be invalid.
+// memberCount returns the number of members. It clamps the number, because the definition may not be validated yet.
 func memberCount(a *pb.App) int32 { return min(max(a.GetMembers(), 0), appid.MaxMembers) }
 
 // memberName returns the host name of a member, such as etcd-1.
@@ -38,8 +38,8 @@ func memberNames(a *pb.App) (names []string) {
 	return names
 }
 
-// memberDefinition returns the definition of one member's tasks. It has no members itself, and only those constraints that select
-// agents. The others have applied to its volumes.
+// memberDefinition returns the definition of one member's tasks, which has no members itself. It keeps only the constraints that select
+// agents. Constraints that spread instances apply when the volumes are placed.
 func memberDefinition(set *pb.App, number int32) *pb.App {
 	d := proto.CloneOf(set)
 	d.Members, d.Instances, d.Constraints = nil, new(int32(1)), nil
@@ -57,7 +57,7 @@ func memberDefinition(set *pb.App, number int32) *pb.App {
 	return d
 }
 
-// taskDefinitions returns the definitions of an app's members, or its own one if it has none.
+// taskDefinitions returns the definition of each member, or only the app's definition if it has no members.
 func taskDefinitions(a *pb.App) (list []*pb.App) {
 	if !hasMembers(a) {
 		return []*pb.App{a}
@@ -68,7 +68,7 @@ func taskDefinitions(a *pb.App) (list []*pb.App) {
 	return list
 }
 
-// member returns the number of the member that an instance is; ok is false for an instance of another app.
+// member returns the instance's member number; ok is false if the instance is not a member.
 func (i *instance) member() (number int32, ok bool) {
 	return i.record.GetMember(), i.record != nil && i.record.Member != nil
 }
@@ -113,7 +113,7 @@ func (m *Marathon) launchMember(s *framework.Session, d *demand, offer *mesos.Of
 	return task
 }
 
-// completeMembers adds the defaults that differ for an app with members. It precedes the other defaults.
+// completeMembers adds the defaults that differ for an app with members. It must run before the other defaults are added.
 func completeMembers(a *pb.App) {
 	if !hasMembers(a) {
 		return
@@ -131,18 +131,19 @@ func completeMembers(a *pb.App) {
 	}
 }
 
-// memberCheckInterval is the default in seconds. The limit of disruptions depends on recent results.
+// memberCheckInterval is the default interval of a member's health check, in seconds. It is short, because the master needs recent results
+// to decide whether another member may stop.
 const memberCheckInterval = 5
 
-// adjustMembers keeps the number of instances of a changed app at that of its members, or at 0 while it is stopped. Clients can
-// change either number.
+// adjustMembers makes the numbers of instances and members equal after a client has changed one of them. A stopped app keeps its members,
+// and has 0 instances.
 func adjustMembers(c change) {
 	if !hasMembers(c.before) || !hasMembers(c.after) {
 		return
 	}
 	switch instances, inFile := c.after.GetInstances(), c.instancesInFile(); {
 	case instances == 0:
-		if inFile != nil && *inFile > 0 { // It was stopped since the file was applied, and may have been scaled before.
+		if inFile != nil && *inFile > 0 { // The app was stopped after the file was applied, so it keeps its number of members.
 			c.after.Members = c.before.Members
 		}
 	case inFile != nil, c.after.GetMembers() == c.before.GetMembers():

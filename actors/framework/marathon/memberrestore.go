@@ -13,11 +13,11 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// A restore of a member's volume concerns the whole database. An empty generation replaces one member, which then copies the data from
-// the others. Files from an archive or snapshot fit no other member, so their commit also gives all others empty generations. It is one
-// change of the stored state: no member starts on a mixture, and no client has to finish it.
+// The restore of a member's volume concerns the whole database. An empty generation replaces one member, which then copies the data from
+// the other members. Files from an archive or a snapshot don't match the data of the other members, so their commit also gives all other
+// members empty generations. The commit is one change of the stored state, so no member starts on a mixture of old and new data.
 
-// writingMember is memberOn for the volumes that members can write.
+// writingMember returns the member that can write to a volume; set is nil if there is none.
 func (m *Marathon) writingMember(name string) (set *pb.App, number int32) {
 	set, number = memberOn(name, m.usersByVolume()[name])
 	if _, isWritable := appdata.MountOf(set, name); !isWritable {
@@ -31,7 +31,7 @@ func isConfirmed(msg *pb.ChangeVolume) bool {
 	return msg.Empty && msg.Confirmed || !msg.Empty && msg.WholeSet
 }
 
-// refuseMemberRequest is refuseMemberRestore for the request that begins it.
+// refuseMemberRequest checks the request that begins a restore of a member's volume.
 func (m *Marathon) refuseMemberRequest(name string, msg *pb.ChangeVolume) *pb.Refused {
 	if set, _ := m.writingMember(name); msg.WholeSet && (set == nil || msg.Empty) {
 		return refuse(invalid, "The restore of a whole set needs files, and a writable volume of one of its members; `troupe volume list` shows the volumes")
@@ -39,7 +39,7 @@ func (m *Marathon) refuseMemberRequest(name string, msg *pb.ChangeVolume) *pb.Re
 	return m.refuseMemberRestore(name, !msg.Empty, isConfirmed(msg))
 }
 
-// refuseMemberRestore returns an error if a new generation, with or without files, endangers the database of a member.
+// refuseMemberRestore returns an error if an unconfirmed new generation of a member's volume endangers the database.
 func (m *Marathon) refuseMemberRestore(name string, hasFiles, confirmed bool) *pb.Refused {
 	set, number := m.writingMember(name)
 	if set == nil || confirmed {
@@ -63,12 +63,13 @@ func (m *Marathon) refuseMemberRestore(name string, hasFiles, confirmed bool) *p
 	return refused
 }
 
-// volumesToEmpty returns the names that the commit of some generations empties. It abandons a generation that is no longer allowed.
+// volumesToEmpty returns the volumes of other members that must be emptied when the pending generations are committed. If a pending
+// generation is no longer allowed, volumesToEmpty abandons it and refuses the commit.
 func (m *Marathon) volumesToEmpty(s *framework.Session, pending []*pb.VolumeRecord) (names []string, refused *pb.Refused) {
 	replaced := map[string]int32{} // numbers by set
 	for _, g := range pending {
 		set, number := m.writingMember(g.Name)
-		if set == nil && g.Restored && g.Confirmed { // Its set could return, with the former files of the other members.
+		if set == nil && g.Restored && g.Confirmed { // If the app is applied again, the other members would have unrelated files.
 			m.volumes.Abandon(volumeEffects{m, s}, g)
 			return nil, refuse(conflict, "The restore of %s was abandoned, because its member was removed meanwhile; apply the app again, and repeat the restore", g.Name)
 		} else if set == nil {
@@ -96,8 +97,8 @@ func (m *Marathon) volumesToEmpty(s *framework.Session, pending []*pb.VolumeReco
 	return names, nil
 }
 
-// databaseVolumes returns the writable volumes of a set's members. It includes those that removed members have left, because they are
-// used again when the set grows, unless another app, a job or a framework has taken them over.
+// databaseVolumes returns the writable volumes of a set's members. It includes the volumes of removed members, which are used again when
+// the set grows. It omits such a volume if another app, a job or a framework has taken it over.
 func (m *Marathon) databaseVolumes(set *pb.App) (names []string) {
 	largest := proto.CloneOf(set)
 	largest.Members = new(int32(appid.MaxMembers))
@@ -113,7 +114,7 @@ func (m *Marathon) databaseVolumes(set *pb.App) (names []string) {
 	return names
 }
 
-// emptyVolumes gives the volumes of members new current generations. Each is created on its present host, unless that is lost.
+// emptyVolumes gives each volume a new, empty current generation. The generation is created on the same host, unless that host is lost.
 func (m *Marathon) emptyVolumes(s *framework.Session, names []string) {
 	for _, name := range names {
 		if overtaken := m.volumes.Restoring(name); overtaken != nil {
@@ -126,7 +127,7 @@ func (m *Marathon) emptyVolumes(s *framework.Session, names []string) {
 		}
 	}
 	for _, name := range names {
-		if set, _ := m.writingMember(name); m.volumes.Current(name) == nil { // It was discarded for the overtaken restore.
+		if set, _ := m.writingMember(name); m.volumes.Current(name) == nil { // The abandoned restore has discarded the current generation.
 			m.requireVolumes(s, set)
 		}
 	}

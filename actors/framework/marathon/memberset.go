@@ -11,24 +11,26 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// Members start as soon as they lack an instance, because they wait for each other. An update only chooses which member is next. The
-// master decides when it may stop, because it also knows the drains; see package sets.
+// Members start as soon as they lack an instance, and not one by one, because they wait for each other. During an update, Marathon only
+// chooses which member is next. The master decides when that member may stop, because only the master also knows the drains; see package
+// sets.
 
 // memberSet is the state of an app whose current definition has members.
 type memberSet struct {
 	// queues contains a demand for each member, by number. The app's queue is their sum.
 	queues []*demand
-	// configuration is the target of the last update. broken contains the IDs of the tasks that weren't ready when it began, and
-	// unreached the versions of the other members that it hasn't asked to stop. A new leader begins the update again.
+	// configuration is the target of the last update. This state isn't stored, so a new leader begins the update again.
 	configuration string
-	broken        []string
-	unreached     map[int32]string
+	// broken contains the IDs of the tasks that weren't ready when the update began.
+	broken []string
+	// unreached contains the versions of the other members that the update hasn't asked to stop yet, by number.
+	unreached map[int32]string
 }
 
 // isMember reports whether the demand is for the instance of one member.
 func (d *demand) isMember() bool { return d.purpose == forInstances && d.version != nil }
 
-// demands returns those for an app's instances that can be compared with offers.
+// demands returns the demands that placement compares with offers: the app's queue, or the queues of its waiting members.
 func (a *app) demands() []*demand {
 	if a.set == nil {
 		return []*demand{a.queue}
@@ -36,7 +38,8 @@ func (a *app) demands() []*demand {
 	return slices.DeleteFunc(slices.Clone(a.set.queues), func(d *demand) bool { return !d.ready() })
 }
 
-// representative returns the demand whose reasons explain why d waits: that of the first waiting member, or d itself.
+// representative returns the demand that explains why d waits. For the queue of an app with members, this is the demand of the first
+// waiting member. Otherwise it is d itself.
 func (d *demand) representative() *demand {
 	if d.app == nil || d != d.app.queue || len(d.app.demands()) == 0 {
 		return d
@@ -44,7 +47,7 @@ func (d *demand) representative() *demand {
 	return d.app.demands()[0]
 }
 
-// queue returns the demand for an instance's successor. A member has its own, so that its failures don't delay the others.
+// queue returns the demand for an instance's successor. Each member has its own demand, so that its failures don't delay other members.
 func (i *instance) queue() *demand {
 	if number, isMember := i.member(); isMember && i.app.set != nil && int(number) < len(i.app.set.queues) {
 		return i.app.set.queues[number]
@@ -52,7 +55,7 @@ func (i *instance) queue() *demand {
 	return i.app.queue
 }
 
-// resumeMembers ends the delays of some members.
+// resumeMembers ends the launch delays of the selected members.
 func (m *Marathon) resumeMembers(a *app, selects func(*demand) bool) {
 	if a.set == nil {
 		return
@@ -76,14 +79,14 @@ func (a *app) followMembers() {
 		a.set.queues = append(a.set.queues, &demand{app: a, key: appid.Member(a.id(), n), number: n})
 	}
 	for _, removed := range a.set.queues[count:] {
-		removed.missing = 0 // for its claims
+		removed.missing = 0 // This ends the member's claims on agents.
 	}
 	if a.set.queues = a.set.queues[:count]; count == 0 {
 		a.set, a.queue.paused = nil, false
 	}
 }
 
-// balanceMembers is the equivalent of compare for an app with members. It returns the number of members to launch.
+// balanceMembers is balanceInstances for an app with members. It returns the number of members to launch.
 func (m *Marathon) balanceMembers(s *framework.Session, a *app) (launch int) {
 	current := a.current()
 	members := make([]*instance, current.GetInstances()) // by number; nil if it has no instance
@@ -105,7 +108,7 @@ func (m *Marathon) balanceMembers(s *framework.Session, a *app) (launch int) {
 		}
 		wasMissing := q.missing > 0
 		q.want(s, countTrue(n < len(members) && members[n] == nil && !awaitsOthers))
-		if launch += q.missing; q.missing > 0 && !wasMissing { // Its host may have been declined for another member.
+		if launch += q.missing; q.missing > 0 && !wasMissing { // The offer of its host may have been declined earlier.
 			m.role(current.GetRole()).more = true
 		}
 	}
@@ -113,8 +116,9 @@ func (m *Marathon) balanceMembers(s *framework.Session, a *app) (launch int) {
 	return launch
 }
 
-// nextVersion returns the definition for the next task of a member. If a member ends before an update has reached it, and another one
-// isn't ready, it returns with its former version. Otherwise a faulty version would reach a majority.
+// nextVersion returns the definition for a member's next task, which is usually the current one. The exception is a member that ends
+// before the update has reached it, while another member isn't ready. That member restarts with its former version, because a faulty
+// version could otherwise reach a majority.
 func (m *Marathon) nextVersion(a *app, number int32) *pb.App {
 	current, former := a.current(), a.at(a.set.unreached[number])
 	if former == nil || !m.isDeploying(a.id()) || a.set.configuration != configurationOf(current) || ready(a) >= int(current.GetMembers())-1 ||
@@ -129,7 +133,8 @@ func (a *app) awaitsStaleMember() bool {
 	return a.set != nil && slices.ContainsFunc(a.set.queues, func(q *demand) bool { return q.missing > 0 && q.isStale() })
 }
 
-// correctsMembers reports whether a change replaces a version that a member has, or is about to get, and with which it isn't ready.
+// correctsMembers reports whether a change replaces the current configuration while a member isn't ready with it, or waits to be launched
+// with it.
 func (m *Marathon) correctsMembers(c change) bool {
 	a := m.apps.Get(c.id)
 	if !hasMembers(c.after) || a == nil || a.set == nil || c.after.GetMembers() != c.before.GetMembers() || sameConfiguration(c.before, c.after) {
@@ -139,7 +144,7 @@ func (m *Marathon) correctsMembers(c change) bool {
 		slices.ContainsFunc(a.set.queues, func(q *demand) bool { return q.missing > 0 && !q.isStale() })
 }
 
-// isStale is instance.stale for the task that a member's demand would launch.
+// isStale reports whether a member's demand would launch an outdated configuration.
 func (d *demand) isStale() bool {
 	return configurationOf(d.version) != configurationOf(d.app.current())
 }
@@ -149,7 +154,8 @@ func (m *Marathon) restartsTogether(a *app) bool {
 	return m.isDeploying(a.id()) && slices.Contains(m.locks[a.id()].record.Together, a.id())
 }
 
-// stopNotice is the time in which load balancers can withdraw a member whose stop is granted. Marathon then kills it earlier.
+// stopNotice is how long the master waits between granting a stop and killing the member. Marathon kills the member earlier, as soon as
+// the load balancers have withdrawn it.
 const stopNotice = 30 * time.Second
 
 // updateMembers requests the stops that an update or the move of a volume needs now, and withdraws all others.
@@ -183,8 +189,8 @@ func (m *Marathon) updateMembers(s *framework.Session, a *app, members []*instan
 
 // nextToUpdate returns the outdated members that should stop now.
 //
-// Those that were broken before the update stop at once, because they may only recover together. All others wait until the updated
-// members are ready, even if they fail meanwhile: the new version may be the cause.
+// Members that were broken before the update stop at once, because they may only be able to recover together. The other members wait until
+// the updated ones are ready. This also applies to a member that fails during the update, because the new version may be the cause.
 func (a *app) nextToUpdate(members []*instance) (next []*instance) {
 	current, set := a.current(), a.set
 	isOutdated := func(i *instance) bool { return i != nil && i.stale(current) && !i.record.GetKilling() }

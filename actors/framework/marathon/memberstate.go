@@ -16,8 +16,8 @@ const (
 	memberRestored = "restored"
 )
 
-// memberState returns how a member should start. Only the first volumes of a set may found a database, and only until their member
-// has been healthy. A restore likewise counts only until then.
+// memberState returns how a member should start. Only the first volumes of a set may found a database. The states new and restored end
+// when the member has been healthy.
 func (m *Marathon) memberState(set *pb.App, number int32) string {
 	has := func(origin pb.VolumeRecord_Origin) bool {
 		return slices.ContainsFunc(memberVolumes(set, number), func(name string) bool { return m.volumes.Current(name).GetOrigin() == origin })
@@ -31,7 +31,7 @@ func (m *Marathon) memberState(set *pb.App, number int32) string {
 	return memberJoins
 }
 
-// isFounded reports whether a volume of a set or of its present instances, in any generation, may contain a database.
+// isFounded reports whether any generation of a set's volumes may contain a database.
 func (m *Marathon) isFounded(set *pb.App) bool {
 	names := volumeNames(set)
 	if a := m.apps.Get(set.GetId()); a != nil {
@@ -46,8 +46,8 @@ func (m *Marathon) isFounded(set *pb.App) bool {
 	})
 }
 
-// beginMemberState is memberState for a launch. The first launch marks the volumes of all members, so that those that start late get
-// the same state.
+// beginMemberState returns the memberState for a launch, and records it in the volumes. The first launch marks the volumes of all members
+// as founding, so that members that start late also get the state new.
 func (m *Marathon) beginMemberState(set *pb.App, number int32) string {
 	if !m.isFounded(set) {
 		for _, name := range volumeNames(set) {
@@ -78,7 +78,8 @@ func healthyMembers(a *app) (numbers []int32) {
 	return numbers
 }
 
-// noteLaggingMembers marks the volumes of all but the members that were healthy last. The restore of a cluster avoids their snapshots.
+// noteLaggingMembers marks the volumes of unhealthy members as behind, so that the restore of a cluster avoids their snapshots. While no
+// member is healthy, the marks stay as they are.
 func (m *Marathon) noteLaggingMembers(a *app) {
 	healthy := healthyMembers(a)
 	for n := int32(0); len(healthy) > 0 && n < memberCount(a.current()); n++ {
@@ -95,7 +96,8 @@ func (m *Marathon) markBehind(g *pb.VolumeRecord, behind bool) {
 	}
 }
 
-// noteHealthyMembers ends the states new and restored for the members that are healthy, and new for one that was just removed.
+// noteHealthyMembers ends the states new and restored for healthy members. It also ends the state new for the member that was removed
+// last, which must join the database if it is added again.
 func (m *Marathon) noteHealthyMembers(a *app) {
 	for _, i := range a.instances {
 		if !i.isHealthyMember() {

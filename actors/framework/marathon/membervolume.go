@@ -11,8 +11,7 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// A member runs where its volumes are, so placing them places the member. Their records also determine how the member starts: that
-// must outlast the app's own record, and hold for volumes that Marathon has only found.
+// This file places the volumes of members. A member runs where its volumes are, so this also places the member.
 
 // memberVolumes returns the absolute names of one member's volumes.
 func memberVolumes(set *pb.App, number int32) (names []string) {
@@ -24,7 +23,7 @@ func memberVolumes(set *pb.App, number int32) (names []string) {
 	return names
 }
 
-// memberOn returns the definition with members among those of a volume's apps, and the number of its member; nil if it has none.
+// memberOn returns the member that mounts a volume, given the apps that use the volume; set is nil if there is none.
 func memberOn(name string, users []*app) (set *pb.App, number int32) {
 	for _, a := range users {
 		for n := range memberCount(a.definition()) {
@@ -36,7 +35,7 @@ func memberOn(name string, users []*app) (set *pb.App, number int32) {
 	return nil, 0
 }
 
-// definitionOn returns the latest definition of those of an app's tasks that would mount a volume.
+// definitionOn returns the definition of the member that mounts a volume, or the app's latest definition if no member does.
 func (a *app) definitionOn(name string) *pb.App {
 	if set, number := memberOn(name, []*app{a}); set != nil {
 		return memberDefinition(set, number)
@@ -52,8 +51,8 @@ func memberConstraints(set *pb.App) []constraint {
 	return append(constraintsOf(set), constraint{field: "@hostname", operator: "UNIQUE"})
 }
 
-// placesOfMember returns a volume on each host that a member has, has requested, or gets if its restore is completed. The current one
-// comes first.
+// placesOfMember returns one of a member's volumes for each host that the member occupies. This includes requested hosts and the targets
+// of restores. A current generation precedes one that is being restored.
 func (m *Marathon) placesOfMember(set *pb.App, number int32) (places []*pb.VolumeRecord) {
 	for _, name := range memberVolumes(set, number) {
 		for _, g := range []*pb.VolumeRecord{m.volumes.Current(name), m.volumes.Restoring(name)} {
@@ -85,7 +84,7 @@ func (m *Marathon) locationOf(g *pb.VolumeRecord) (at location, known bool) {
 	return location{host: g.Host}, false
 }
 
-// otherMembers returns the locations of all placed members except one. complete is false if some of them have only the host.
+// otherMembers returns the locations of all placed members except one. complete is false if the attributes of a location are unknown.
 func (m *Marathon) otherMembers(set *pb.App, number int32) (others []location, complete bool) {
 	complete = true
 	for n := range memberCount(set) {
@@ -98,8 +97,8 @@ func (m *Marathon) otherMembers(set *pb.App, number int32) (others []location, c
 	return others, complete
 }
 
-// spreadsMembers reports whether a new generation at a location keeps its member apart from the others. While the attributes of
-// another member's agent are unknown, only a client can choose the host.
+// spreadsMembers reports whether a new generation at a location meets the constraints that keep members apart. If the constraints need
+// unknown attributes of another member's agent, only a host that the client has chosen is accepted.
 func (m *Marathon) spreadsMembers(g *pb.VolumeRecord, users []*app, at location) bool {
 	set, number := memberOn(g.Name, users)
 	if set == nil {
@@ -126,8 +125,8 @@ func (m *Marathon) refuseMemberHost(name, host string) *pb.Refused {
 	return nil
 }
 
-// checkMemberHosts rejects members that share a host without permission, or for which the cluster has no host. If Marathon doesn't
-// know all hosts, their volumes wait instead.
+// checkMemberHosts rejects members that share a host without permission, and members for which the cluster has no host. If Marathon
+// doesn't know all hosts, it skips the second check, and the volumes wait for a host instead.
 func (m *Marathon) checkMemberHosts(p *problems, c change) {
 	set := c.after
 	if c.before.GetMembers() >= set.GetMembers() && (!c.before.GetMemberPolicy().GetShareHosts() || set.GetMemberPolicy().GetShareHosts()) &&
@@ -170,7 +169,7 @@ func (m *Marathon) checkMemberHosts(p *problems, c change) {
 	}
 }
 
-// memberEffects marks a change of the number of members in a plan, because Marathon can't inform the database.
+// memberEffects warns if a plan changes the number of members, because Marathon can't inform the database of the change.
 func memberEffects(c change) (effects volumeWarnings) {
 	before, after := c.before.GetMembers(), c.after.GetMembers()
 	switch last := max(before, after) - 1; {
@@ -190,7 +189,8 @@ func describeMember(status *pb.VolumeStatus, g *pb.VolumeRecord, users []*app) {
 	}
 }
 
-// separationText completes the conditions for the host of a new volume; empty unless it is a member's.
+// separationText returns the end of a sentence that lists the conditions for the host of a new volume. It is empty unless the volume
+// belongs to a member that needs its own host.
 func (m *Marathon) separationText(name string) string {
 	set, _ := memberOn(name, m.usersByVolume()[name])
 	return ifText(set != nil && !set.GetMemberPolicy().GetShareHosts(), fmt.Sprintf(", and has no other member of %s", set.GetId()))

@@ -40,13 +40,14 @@ type namedVolumes struct {
 	deferred []deferredCall
 	// switching contains the names on which no task starts, because a restore is being committed.
 	switching ordered.Map[string, actors.Timer]
-	// moves contains those that haven't switched yet, by ID.
+	// moves contains the moves that haven't switched yet, by ID.
 	moves ordered.Map[string, *volumeMove]
-	// rush is the number of further requests that may follow each other at once, because the apps of a move wait for records.
+	// rush is the number of further reports that are requested almost without a pause, because moved apps wait for the records on the
+	// disks.
 	rush int
 	// failure is the error of the last request.
 	failure string
-	// requests contains those of other frameworks, by name; see requestedvolume.go.
+	// requests contains the volumes that other frameworks request, by name; see requestedvolume.go.
 	requests ordered.Map[string, volumeRequest]
 }
 

@@ -174,8 +174,8 @@ func homeOf(apps []*app) string {
 	return ""
 }
 
-// peerVolumes counts, by agent, the volumes of other members, and those of other apps that have the same group and image as an app of
-// this volume. Such apps often form a replicated database, too.
+// peerVolumes counts, by agent, the volumes that should be on other hosts than the named volume. These are the volumes of other members,
+// and of other apps with the same group and image. Such apps often form a replicated database, too.
 func (m *Marathon) peerVolumes(name string, users map[string][]*app) map[string]int {
 	peers, own := map[string]int{}, memberVolumes(memberOn(name, users[name]))
 	for other, apps := range users { // any order: it only counts
@@ -194,7 +194,8 @@ func (m *Marathon) peerVolumes(name string, users map[string][]*app) map[string]
 	return peers
 }
 
-// isSameImage compares the repositories and the digests. One build is pushed to a repository for each of its apps.
+// isSameImage reports whether two images have the same repository or the same digest. One build is pushed to a repository for each of its
+// apps.
 func isSameImage(a, b string) bool {
 	_, digest, _ := strings.Cut(a, "@")
 	return a != "" && volumes.Repository(a) == volumes.Repository(b) || digest != "" && strings.HasSuffix(b, "@"+digest)

@@ -17,23 +17,24 @@ import (
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
-// This file stores operations and carries out their steps, with the permissions that their senders had. Package operation decides.
+// This file stores operations and carries out their steps, with the permissions of their senders. Package operation chooses the steps.
 
 const (
-	// Open operations are advanced at the end of each deployment, and at an interval that grows with the age of the newest one.
+	// Open operations are advanced at the end of each deployment, and periodically. The interval grows with the age of the newest
+	// operation.
 	minOperationInterval, maxOperationInterval = 250 * time.Millisecond, 5 * time.Second
 	// operationRetention is how long clients can read the result of an operation.
 	operationRetention = 10 * time.Minute
-	// The limits of a top-level group, for users other than the admins of /. Ended operations are forgotten to stay within them.
+	// These limits apply to each top-level group, except for the admins of /. Ended operations are forgotten early to make room.
 	maxOperations, maxOperationBytes = 500, 32 << 20
 )
 
-// operations contains the open operations, oldest first, and those that have ended recently, in the order of their ends.
+// operations contains the open operations in the order of their starts, and the recently ended ones in the order of their ends.
 type operations struct {
 	open, ended ordered.Map[string, *pb.Operation]
 	timer       actors.Timer
 	due         time.Time // of the timer
-	newest      time.Time // when the last one was started or loaded
+	newest      time.Time // when the last operation was started or loaded
 	isUrgent    bool      // A deployment has ended in this turn.
 }
 
@@ -85,7 +86,8 @@ func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) (*
 	return operation.New(msg, planned, appsView{m, s})
 }
 
-// onlyRefusal returns the refusal of an operation that has changed nothing because of it; nil for other operations.
+// onlyRefusal returns the refusal of an operation's first part if all other parts were skipped; nil otherwise. Such an operation has
+// changed nothing, so it isn't stored.
 func onlyRefusal(op *pb.Operation) *pb.Refused {
 	if len(op.Parts) == 0 || slices.ContainsFunc(op.Parts[1:], func(part *pb.Part) bool { return part.State != pb.Part_SKIPPED }) {
 		return nil
@@ -93,7 +95,8 @@ func onlyRefusal(op *pb.Operation) *pb.Refused {
 	return op.Parts[0].Refusal
 }
 
-// makeRoomFor refuses an operation if the open ones of its group have reached their limits.
+// makeRoomFor refuses an operation if the open operations of its group have reached their limits. Otherwise, it forgets the ended
+// operations that exceed the limits.
 func (m *Marathon) makeRoomFor(op *pb.Operation) *pb.Refused {
 	ids := operation.Apps(op)
 	if len(ids) == 0 {
@@ -174,7 +177,8 @@ func (m *Marathon) deployStep(s *framework.Session, step operation.Step) (*pb.Ap
 	return &pb.AppsChanged{DeploymentId: d.GetId(), Version: d.GetVersion()}, nil
 }
 
-// checkRestrictionsStay refuses a rollback by the rule of halt. A predecessor that returns is compared with the apps that are deleted.
+// checkRestrictionsStay refuses an automatic rollback that would lift a restriction; halt explains why. An app that is recreated after a
+// rename is compared with the apps that the rollback deletes.
 func (m *Marathon) checkRestrictionsStay(changes []change) *pb.Refused {
 	for _, restored := range changes {
 		for _, c := range changes {
@@ -254,7 +258,8 @@ func (m *Marathon) operationsDue(s *framework.Session) {
 	}
 }
 
-// requireForOperation treats an operation with an app that the sender may not deploy like one that doesn't exist.
+// requireForOperation refuses access to an operation unless the sender may deploy all its apps. The refusal is the same as for an
+// operation that doesn't exist.
 func (m *Marathon) requireForOperation(id string) *pb.Refused {
 	if op := m.operations.get(id); op == nil || m.requireFor(rights.Deployer, operation.Apps(op)...) != nil {
 		return refuse(notFound, "Operation '%s' does not exist", id)
@@ -343,7 +348,7 @@ func (v appsView) App(id string) *pb.AppStatus {
 	}
 	status := v.m.status(a, !isPod(a.definition()))
 	status.Rollout = v.m.rollout(v.s, a)
-	for n, task := range status.Tasks { // An agent that is down doesn't report that.
+	for n, task := range status.Tasks { // An agent that is down never reports TASK_KILLING.
 		if a.instances[n].record.GetKilling() && task.GetState() == "TASK_RUNNING" {
 			task.State = new("TASK_KILLING")
 		}

@@ -28,7 +28,7 @@ type pulls struct {
 	request       *demand         // set while a pull waits for an offer
 	agents        map[string]bool // IDs of those that have completed a pull
 	full          map[string]bool // IDs of those that have failed to pull, and have no room for the new version
-	forMove       bool            // They bring the current images to the new host of a volume; see pullForMove.
+	forMove       bool            // The pulls bring the current images to the new host of a volume; see pullForMove.
 }
 
 // pull brings one image to one agent.
@@ -41,7 +41,7 @@ type pull struct {
 	task       *instance     // set while it is pullActive; not one of the app's instances
 	timer      actors.Timer  // ends pullWaiting and pullDelayed
 	delay      time.Duration // after the last failure
-	failure    string        // only for a move, which ends at the first one
+	failure    string        // set only for a move, which ends after the first failed pull
 }
 
 type pullState int

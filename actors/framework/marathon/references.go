@@ -13,8 +13,8 @@ import (
 	"github.com/troupe-project/troupe/messages/references"
 )
 
-// With Config.PublishReferences, each app has two entries among the references: one for its latest definition, and one for the pushed
-// images of all its versions.
+// With Config.PublishReferences, Marathon publishes two references for each app. The first describes its latest definition, and the second
+// lists the pushed images of all its versions.
 
 // reviewReferences marks an app whose record has changed.
 func (m *Marathon) reviewReferences(id string) {
@@ -23,7 +23,7 @@ func (m *Marathon) reviewReferences(id string) {
 	}
 }
 
-// reviewVersions marks an app that may need other versions than before, because its instances, runs or deployment have changed.
+// reviewVersions marks an app whose instances, runs or deployment have changed. This can change which versions of its images are in use.
 func (m *Marathon) reviewVersions(id string) {
 	if slices.ContainsFunc(m.journal.References(id), func(d *references.Definition) bool { return len(d.Images)+len(d.EarlierVersions) > 0 }) {
 		m.unreviewed.Set(id, true)
@@ -41,7 +41,7 @@ func (m *Marathon) restoreReferences(s *framework.Session) {
 	}
 }
 
-// updateReferences precedes the journal's Write.
+// updateReferences derives the references of the marked apps. It must be called before the journal's Write.
 func (m *Marathon) updateReferences() {
 	for id := range m.unreviewed.All() {
 		m.unreviewed.Delete(id)
@@ -67,7 +67,7 @@ func (m *Marathon) updateReferences() {
 	}
 }
 
-// referToWaitingImages keeps the pushed images of the definitions that an operation hasn't deployed yet.
+// referToWaitingImages keeps the master from removing the pushed images of definitions that an operation hasn't deployed yet.
 func (m *Marathon) referToWaitingImages(op *pb.Operation) {
 	if !m.config.PublishReferences {
 		return
@@ -105,7 +105,8 @@ func referencesOf(definition *pb.App) *references.Definition {
 	return found
 }
 
-// requireMaster refuses changes that could only be stored after the next subscription. All other requests would wait behind them.
+// requireMaster refuses changes whose references the master must confirm while Marathon is disconnected. Such a change couldn't be stored
+// until the next subscription, and all later requests would wait behind it.
 func (m *Marathon) requireMaster(changes []change) *pb.Refused {
 	for _, c := range changes {
 		if m.config.PublishReferences && !m.connected && references.NeedConfirmation(m.journal.References(c.id), []*references.Definition{referencesOf(c.after)}) {

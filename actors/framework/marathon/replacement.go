@@ -28,7 +28,8 @@ func replacementsOf(changes []change) (all []*pb.Replacement) {
 	return all
 }
 
-// replacedBy returns the earlier definition of the app of the same group that another one replaces in its deployment; nil if there is none.
+// replacedBy returns the definition of the app that the current deployment of id replaces; nil if there is none. It ignores apps of other
+// groups.
 func (m *Marathon) replacedBy(id string) *pb.App {
 	d := m.locks[id]
 	if d == nil {
@@ -41,8 +42,8 @@ func (m *Marathon) replacedBy(id string) *pb.App {
 	})
 }
 
-// inheritReplacements gives the replacement of an app that has never worked the app that this one was to replace. It returns their
-// definitions by the IDs of the deleted apps.
+// inheritReplacements handles repeated renames. If A was renamed to B, and B is renamed to C before it has worked, the new replacement
+// names A as its former app. The result then contains the definition of A under the ID of B.
 func (m *Marathon) inheritReplacements(all []*pb.Replacement) map[string]*pb.App {
 	inherited := map[string]*pb.App{}
 	for _, r := range all {
@@ -64,8 +65,8 @@ func checkSuccessors(p *problems, changes []change) {
 	}
 }
 
-// returningApps returns the former apps of a deployment whose successors are all untried, and whether one of them lacks a
-// restriction of a successor.
+// returningApps returns the former apps that the abort of a deployment recreates, because all their successors are untried.
+// liftsRestriction is true if a former app lacks a restriction that its successor has.
 func (m *Marathon) returningApps(d *deployment) (former []*pb.App, liftsRestriction bool) {
 	for _, r := range d.record.Replacements {
 		at := slices.IndexFunc(d.record.Before, func(before *pb.App) bool { return before.GetId() == r.GetFormer() && before.Version != nil })

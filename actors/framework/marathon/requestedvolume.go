@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// Other frameworks ask for volumes in their references. The master admits these requests, and each of its reports contains all of
-// them. A request has the effects of a definition: it creates and sizes its volume, and prevents a deletion.
+// Other frameworks request volumes in their references. The master admits these requests, and includes all of them in each report. A
+// request has the same effects as an app's definition: it creates and sizes the volume, and prevents its deletion.
 
 // volumeRequest is a request in the last report.
 type volumeRequest struct {
@@ -35,7 +35,7 @@ func (m *Marathon) followRequests(s *framework.Session, reported []*wire.VolumeR
 			m.meetRequest(s, msg, former.Get(msg.Name).msg)
 		}
 	}
-	var withdrawn []*pb.VolumeRecord // They have no agent, and thus no data.
+	var withdrawn []*pb.VolumeRecord // volumes that are no longer requested, and were never placed
 	for open := range v.open.Values() {
 		if g := open.record; g.Requested && g.Id == "" && g.State == pb.VolumeRecord_CURRENT && !v.requests.Has(g.Name) {
 			withdrawn = append(withdrawn, g)
@@ -46,7 +46,8 @@ func (m *Marathon) followRequests(s *framework.Session, reported []*wire.VolumeR
 	}
 }
 
-// refuseRequest returns why a request can't be met; empty if it can. fullGroups remembers the refusals by limits, which are expensive.
+// refuseRequest returns why a request can't be met; empty if it can. fullGroups caches the refusals of groups that have reached their
+// limit, because that check is expensive.
 func (m *Marathon) refuseRequest(request *wire.VolumeRequest, fullGroups map[string]string) string {
 	name, group, g := request.Name, appid.Parent(request.Name), m.volumes.Current(request.Name)
 	if g.GetRequested() {
@@ -97,7 +98,7 @@ func (m *Marathon) managedVolumes() *wire.ManagedVolumes {
 	managed := m.volumes.Request()
 	for name, request := range m.volumes.requests.All() {
 		problem := request.refusal
-		if g := m.volumes.Current(name); problem == "" && g != nil && g.Id == "" { // The master knows the later problems, also without Marathon.
+		if g := m.volumes.Current(name); problem == "" && g != nil && g.Id == "" { // The master itself reports the problems of placed volumes.
 			problem = m.problemOf(g)
 		}
 		if problem != "" {
@@ -107,8 +108,8 @@ func (m *Marathon) managedVolumes() *wire.ManagedVolumes {
 	return managed
 }
 
-// relatedRequests returns the other volumes that the definition of a request asks for: for the same member, and for the others. A
-// request with a host has none.
+// relatedRequests returns the other volumes that the same definition requests. together contains those of the same member, and apart those
+// of other members. Both are empty if the request names a host.
 func (m *Marathon) relatedRequests(name string) (together, apart []string) {
 	own := m.volumes.requests.Get(name).msg
 	if own == nil || own.Create.GetHost() != "" {
@@ -126,14 +127,14 @@ func (m *Marathon) relatedRequests(name string) (together, apart []string) {
 	return together, apart
 }
 
-// isOnHost reports whether one of some volumes is on a host, or is being restored or moved there.
+// isOnHost reports whether any of the named volumes is on a host, or is being restored or moved there.
 func (m *Marathon) isOnHost(names []string, host string) bool {
 	isThere := func(g *pb.VolumeRecord) bool { return g.GetAgentId() != "" && !g.Lost && g.Host == host }
 	return slices.ContainsFunc(names, func(name string) bool { return isThere(m.volumes.Current(name)) || isThere(m.volumes.Restoring(name)) })
 }
 
-// suitsRequest reports whether a new generation on the agent of an offer is with the other volumes of its member, and apart from
-// those of the others. It is true for volumes that no framework has asked for.
+// suitsRequest reports whether the agent of an offer suits a new generation of a requested volume. The agent must have the other volumes
+// of the same member, and none of other members. The result is true for volumes that no framework has requested.
 func (m *Marathon) suitsRequest(g *pb.VolumeRecord, offer *mesos.Offer) bool {
 	agentID := offer.GetAgentId().GetValue()
 	switch {
@@ -151,12 +152,12 @@ func (m *Marathon) suitsRequest(g *pb.VolumeRecord, offer *mesos.Offer) bool {
 	})
 }
 
-// ownerOf returns the ID of the framework that asks for a generation, which can be nil; empty if there is none.
+// ownerOf returns the ID of the framework that requests a generation; empty if there is none. g can be nil.
 func (m *Marathon) ownerOf(g *pb.VolumeRecord) string {
 	return ifText(g.GetRequested() && g.State == pb.VolumeRecord_CURRENT, m.volumes.requests.Get(g.GetName()).msg.GetFrameworkId())
 }
 
-// refuseRequested returns an error if a framework asks for a generation. It would get an empty volume after a deletion.
+// refuseRequested refuses the deletion of a generation that a framework requests, because the framework would then get an empty volume.
 func (m *Marathon) refuseRequested(g *pb.VolumeRecord) *pb.Refused {
 	if owner := m.ownerOf(g); owner != "" {
 		return refuse(conflict, "Volume %s is in use by the framework %s; remove the volume from its definitions first, or end it and its tasks with "+

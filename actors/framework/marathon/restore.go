@@ -154,7 +154,7 @@ const (
 	keyVolume     = "marathon/volume/"
 	keyRun        = "marathon/run/"
 	keyLevel      = "marathon/level"
-	// Earlier versions delete these entries, so an operation doesn't continue long after a return to one of them.
+	// Earlier versions delete the entries with this prefix. After a downgrade and a later upgrade, no outdated operation continues.
 	keyOperation = ingress.KeyPrefix + "operation/"
 )
 

@@ -23,7 +23,7 @@ type role struct {
 	more       bool                      // more apps are waiting than at the last request for offers
 	suppressed bool
 	watched    bool // The inventory needs its offers.
-	// silentChecks counts the checks for problems since its last offer or request for offers.
+	// silentChecks counts the checks for problems since the role's last offer or REVIVE.
 	silentChecks int
 	// ranks contains the waiting apps whose rank is not 0. ranked contains their IDs, highest rank first; nil after a change.
 	ranks  ordered.Map[string, int32]
@@ -266,10 +266,11 @@ func (m *Marathon) wantOffers(s *framework.Session) {
 	}
 }
 
-// checksPerRevive is about a minute.
+// checksPerRevive is the number of checks for problems, about a minute, after which a role without offers is revived again.
 const checksPerRevive = 20
 
-// reviveSilentRoles requests offers again for apps that get none. An earlier SUPPRESS can have reached the master after the REVIVE.
+// reviveSilentRoles requests offers again for waiting apps that get none. An earlier SUPPRESS may have reached the master after the
+// REVIVE.
 func (m *Marathon) reviveSilentRoles() {
 	for _, r := range m.roles.All() {
 		if r.waiting.Len() > 0 {

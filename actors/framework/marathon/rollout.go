@@ -127,7 +127,7 @@ func (m *Marathon) countFailure(s *framework.Session, i *instance) {
 // fails reports whether instances of the current version have failed, and none is ready.
 func (a *app) fails() bool { return a.record.GetFailures() > 0 && a.readyInstances() == 0 }
 
-// provenTime is how long an instance without checks must run to show that its version works, after another one has crashed.
+// provenTime is how long an instance without checks must run to show that its version works, after another instance has crashed.
 const provenTime = 10 * time.Second
 
 // isBetweenCrashes reports whether the instances of a crashing version are ready only because they have just been started.

@@ -70,8 +70,8 @@ func (m *Marathon) checkService(p *problems, c change) {
 	}
 }
 
-// isService reports whether the name of an app resolves. Members have their own names, and a common one only on request: unconnected
-// databases behind one name would split the writes.
+// isService reports whether the name of an app resolves. An app with members has a common name only on request, because clients of that
+// name could split their writes between unconnected databases.
 func isService(definition *pb.App) bool {
 	return sharedNetwork(definition) != nil && (!hasMembers(definition) || definition.GetMemberPolicy().GetCommonName())
 }

@@ -270,12 +270,12 @@ func (m *Marathon) stuckTrouble(s *framework.Session, a *app) *trouble.Trouble {
 	return quoteCheck(stuck, whyNotReady(a))
 }
 
-// recoveryChecks is the number of checks without a problem after which an app has recovered. They take symptomDelay, whatever
-// happens to the clock.
+// recoveryChecks is the number of checks without a problem after which an app has recovered. These checks take about symptomDelay.
+// Counting them is independent of changes to the clock.
 const recoveryChecks = 20
 
-// followRecoveries notes which apps haven't recovered from a problem yet. Their shortfalls are reported without a delay.
-// Otherwise the problem of a crashing app would end whenever a launch is late, or an instance runs for a moment.
+// followRecoveries notes which apps haven't recovered from a problem yet. Missing instances of these apps are reported without a delay.
+// Otherwise, the problem of a crashing app would end whenever a launch is late, or an instance runs for a moment.
 func (t *troubles) followRecoveries(found []*trouble.Trouble) {
 	for id, checks := range t.recovering.All() {
 		if t.recovering.Set(id, checks-1); checks == 1 {

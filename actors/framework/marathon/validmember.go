@@ -68,7 +68,7 @@ func validateMemberVolumes(p *problems, a *pb.App) {
 			p.add(at+"/shared", "each member has its own volume; leave it out")
 		case isNamed(volume):
 			name := appid.Volume(a.GetId(), volume.Persistent.GetName())
-			if namedvolume.CheckName(name) == nil { // Otherwise that is reported.
+			if namedvolume.CheckName(name) == nil { // validatePersistent reports an invalid name.
 				p.report(at+"/name", namedvolume.CheckName(appid.Member(name, a.GetMembers()-1)))
 			}
 		}
@@ -97,8 +97,8 @@ func (m *Marathon) checkMembers(p *problems, c change) {
 	}
 }
 
-// checkRemovedMember rejects the removal of a healthy member while one that stays is missing. The limit of the smaller set wouldn't
-// protect it.
+// checkRemovedMember rejects the removal of a healthy member while a remaining member isn't healthy. The master's limit of disruptions
+// doesn't apply, because the removed member no longer belongs to the set.
 func (m *Marathon) checkRemovedMember(p *problems, id string, removed int32) {
 	healthy := healthyMembers(m.apps.Get(id))
 	for number := range removed {
@@ -119,7 +119,7 @@ func networkNames(a *pb.App) []string {
 	return names
 }
 
-// takenMemberName returns the name of a member that also means another app or its members; empty if there is none.
+// takenMemberName returns the name of a member of set that would also resolve to the other app or its members; empty if there is none.
 func takenMemberName(set, other *pb.App) string {
 	areNeighbors := slices.ContainsFunc(networkGroups(set), func(group string) bool { return slices.Contains(networkGroups(other), group) })
 	for _, name := range memberNames(set) {
@@ -137,8 +137,8 @@ func isNumbered(name string) bool {
 	return at >= 0 && err == nil && number < appid.MaxMembers
 }
 
-// checkMemberNames rejects an app with the name of a member, and a member with the name of an app. checkSingleWriters does this for
-// their volumes.
+// checkMemberNames rejects an app with the name of a member, and a member with the name of an app. checkSingleWriters rejects such
+// conflicts between their volumes.
 func (m *Marathon) checkMemberNames(p *problems, changes []change) {
 	var all []*pb.App // after the changes; listed on first use, because most apps have no such name
 	for _, c := range changes {
@@ -159,7 +159,7 @@ func (m *Marathon) checkMemberNames(p *problems, changes []change) {
 	}
 }
 
-// definitionsAfter returns the definitions of all apps after some changes, without those that their client removes first.
+// definitionsAfter returns the definitions that all apps have after the changes. It omits the apps that the client removes first.
 func (m *Marathon) definitionsAfter(changes []change) (all []*pb.App) {
 	omitted := map[string]bool{}
 	for _, c := range changes {

@@ -84,7 +84,7 @@ func (m *Marathon) stopForSwitch(s *framework.Session, names ...string) {
 	}
 }
 
-// switchStatus is the response to a request for g that has to be repeated until the tasks on the volumes with these names have ended.
+// switchStatus is the response to a request for g that waits for the tasks on the named volumes to end. The client repeats the request.
 func (m *Marathon) switchStatus(s *framework.Session, g *pb.VolumeRecord, names ...string) *pb.VolumeStatus {
 	status := m.volumeStatus(s, g, m.usersByVolume())
 	status.Problem = "waiting for the tasks on volume " + strings.Join(names, ", ") + " to end"

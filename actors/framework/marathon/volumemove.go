@@ -12,15 +12,16 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-// A move takes volumes and their apps to another host. Each report of the master advances it; volumemoveplan.go begins it, and the
-// ledger has its effects on the disks.
+// A move takes volumes and their apps to another host. volumemoveplan.go begins a move, each report of the master advances it, and the
+// ledger changes the records on the disks. A move has these states:
 //
 //	preparing  the new generations are created
 //	copying    the target fetches the files and pulls the images, while the apps run
 //	stopping   the instances stop, a member only with the master's grant
 //	finishing  the source stops all other tasks, and the target fetches the changes
 //
-// A fault ends the move, and the apps then start on the source again. While they still run, it first waits for stalledMove.
+// A fault ends the move, and the apps then start on the source again. If the apps haven't stopped yet, the move first waits up to
+// stalledMove for a missing agent.
 const (
 	movePreparing = "preparing"
 	moveCopying   = "copying"
@@ -31,21 +32,22 @@ const (
 // stalledMove is how long a move waits for an agent that doesn't make progress.
 const stalledMove = time.Minute
 
-// The pauses between the reports during a move: while its apps are down, and otherwise.
+// The pauses between the master's reports during a move. switchReports applies while the apps are down.
 const (
 	switchReports = 25 * time.Millisecond
 	moveReports   = 250 * time.Millisecond
 )
 
-// volumeMove is the state of a move that a new leader doesn't need. It begins again with the first pass.
+// volumeMove is the state of a move that isn't stored. A new leader begins again with the first pass.
 type volumeMove struct {
 	// targets are the new generations, which have the same agent.
 	targets     []*pb.VolumeRecord
 	state, text string
-	// seconds is the sum of the times that the target has reported. since is when it or the state has last changed.
+	// seconds is the total copying time that the target has reported. since is the time of the last progress.
 	seconds int64
 	since   time.Time
-	// roomRequest is the number of the request that shows whether the apps still fit; 0 before the first pass is done.
+	// roomRequest is the number of the request whose response shows whether the apps still fit on the target; 0 until the first pass is
+	// done.
 	roomRequest uint64
 	// isUrgent means that an app is down.
 	isUrgent bool
@@ -62,7 +64,7 @@ func (move *volumeMove) hasStopped() bool {
 	return move.state == moveStopping || move.state == moveFinishing
 }
 
-// followMove adds the new generation of a move to its state.
+// followMove adds a generation to the state of its move. It ignores generations that aren't the target of a move.
 func (m *Marathon) followMove(s *framework.Session, g *pb.VolumeRecord) {
 	if g.Move == nil || g.State != pb.VolumeRecord_RESTORING {
 		return
@@ -72,7 +74,7 @@ func (m *Marathon) followMove(s *framework.Session, g *pb.VolumeRecord) {
 	m.volumes.moves.Set(g.Move.Id, move)
 }
 
-// advanceMoves follows a report. It returns the pause until the next one; 0 if no move needs one.
+// advanceMoves advances all moves after a report. It returns the pause until the next report; 0 if no move needs one.
 func (m *Marathon) advanceMoves(s *framework.Session) (pause time.Duration) {
 	for id, move := range m.volumes.moves.All() {
 		group := m.movingGroup(move.names(), m.usersByVolume())
@@ -215,8 +217,8 @@ func (m *Marathon) pullForMove(s *framework.Session, move *volumeMove, group mov
 	return done, ""
 }
 
-// stopForMove stops the instances on the volumes of a move, and reports whether all have ended. While a member waits for its grant, the
-// others continue; updateMembers asks for it.
+// stopForMove stops the instances on the volumes of a move, and reports whether all have ended. A member needs the master's grant, which
+// updateMembers requests. Until the member is being stopped, the other instances keep running.
 func (m *Marathon) stopForMove(s *framework.Session, move *volumeMove) bool {
 	var instances []*instance
 	for _, name := range move.names() {
@@ -250,7 +252,7 @@ func (m *Marathon) isHeldByMove(i *instance) bool {
 	return m.volumes.moves.Len() > 0 && slices.ContainsFunc(volumeNames(i.definition()), m.volumes.IsHeld)
 }
 
-// endMove switches to all new generations in one turn, or gives them up.
+// endMove switches to all new generations in one turn, or abandons them after a failure.
 func (m *Marathon) endMove(s *framework.Session, move *volumeMove, group movingGroup, failure string) {
 	for _, g := range move.targets {
 		switch m.volumes.Release(g); {
@@ -283,7 +285,7 @@ func (m *Marathon) needsRoom() bool {
 	return slices.ContainsFunc(m.volumes.deferred, func(d deferredCall) bool { return d.call.Kind == pb.ChangeVolume_MOVE })
 }
 
-// moveStatus returns the move of the current generation; nil if it has none, and the last one hasn't failed.
+// moveStatus returns the state of the current generation's move, or the failure of its last move; nil if there is neither.
 func (m *Marathon) moveStatus(current *pb.VolumeRecord) *pb.VolumeMoveStatus {
 	switch g := m.volumes.Incoming(current.Name); {
 	case g != nil && m.volumes.Source(g) != nil && m.volumes.moves.Has(g.Move.Id):

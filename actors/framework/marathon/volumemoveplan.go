@@ -21,15 +21,16 @@ import (
 
 // This file handles the request to move volumes. It finds a place for all of them before it changes anything.
 
-// movingGroup contains what must be on one host.
+// movingGroup contains volumes and apps that must stay together on one host.
 type movingGroup struct {
 	volumes []*pb.VolumeRecord // current generations
 	apps    []*app
-	// definitions contains that of each app, or of its member.
+	// definitions contains the definition of each app in apps. For an app with members, it is the definition of the moving member.
 	definitions []*pb.App
 }
 
-// movingGroup returns some volumes, and all that share an app, a job or a member of a framework with one of the result.
+// movingGroup returns the named volumes, and all volumes that must move with them. Volumes move together if they share an app, a job, or a
+// member of another framework, directly or through other volumes.
 func (m *Marathon) movingGroup(names []string, users map[string][]*app) (group movingGroup) {
 	for names = slices.Clone(names); len(names) > 0; names = names[1:] {
 		g := m.volumes.Current(names[0])
@@ -67,7 +68,7 @@ func (group movingGroup) awayFrom(agentID string) []*pb.VolumeRecord {
 	return slices.DeleteFunc(slices.Clone(group.volumes), func(g *pb.VolumeRecord) bool { return g.AgentId == agentID })
 }
 
-// movePlan is what the earlier groups of a request have taken.
+// movePlan contains the hosts and resources that the groups of a request have taken so far.
 type movePlan struct {
 	users map[string][]*app
 	rooms map[string]resources.Resources // by agent ID

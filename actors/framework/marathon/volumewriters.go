@@ -114,7 +114,7 @@ func (m *Marathon) checkSingleWriters(p *problems, changes []change) {
 	}
 }
 
-// omitHeldVolumes removes from the definition of a run the volumes whose single writer is an instance, and returns their names.
+// omitHeldVolumes removes from a run's definition the volumes with a single writer that an instance has mounted. It returns their names.
 func (m *Marathon) omitHeldVolumes(run *pb.App) (names []string) {
 	for _, mount := range slices.Backward(appdata.Mounts(run)) {
 		if mount.SingleWriter && len(m.instancesOn(mount.Name)) > 0 {
@@ -135,7 +135,7 @@ func (m *Marathon) singleWriterEffects(c change) (effects volumeWarnings) {
 	return effects
 }
 
-// releaseEffects warns once that the release of an update won't get a volume with a single writer.
+// releaseEffects warns that an app's releases won't get a volume with a single writer. It warns only for the change that causes this.
 func releaseEffects(c change) (effects volumeWarnings) {
 	isWithheld := func(a *pb.App, name string) bool {
 		mount, _ := appdata.MountOf(a, name)
@@ -180,7 +180,8 @@ func (m *Marathon) formerWriter(d *demand) string {
 	return ""
 }
 
-// writerOf describes an app as a writer of one of its volumes. The data is expected in those that its user has chosen.
+// writerOf describes an app as the writer of one volume. The other mounts that may contain its data are the writable ones that the user
+// has declared, so anonymous volumes are omitted.
 func writerOf(a *pb.App, mount appdata.Mount) volumes.Writer {
 	w := volumes.Writer{Command: appdata.Command(a), Volume: volumes.Mount{Source: "volume " + mount.Name, Path: mount.Path}}
 	for _, name := range sortedKeys(a.GetEnv()) {

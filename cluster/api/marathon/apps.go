@@ -116,7 +116,7 @@ func (g *Gateway) oneApp(w http.ResponseWriter, r *http.Request, id *string) {
 		if found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{Id: *id}); ok {
 			e := g.embedsOf(r)
 			e.tasks, e.lastFailure = true, true
-			if e.traffic { // It is too large for lists.
+			if e.traffic { // The series is too large for lists of apps.
 				e.series = g.traffic.Of(g.config.Now(), found.Apps[0].App.GetId())
 			}
 			web.Value(w, http.StatusOK, object{"app": g.appText(found.Apps[0], e)})
@@ -196,7 +196,7 @@ func (g *Gateway) deploy(w http.ResponseWriter, r *http.Request, force bool, cha
 	return gateway.Ask[*pb.AppsChanged](g.API, w, r, request)
 }
 
-// deploymentSettings reads the parameters of a change. force is the default of that parameter.
+// deploymentSettings reads the query parameters of a change. The argument force is the default of the parameter force.
 func deploymentSettings(w http.ResponseWriter, r *http.Request, force bool) (*pb.ChangeApps, bool) {
 	minimum, ok := minRunningTime(w, r)
 	return &pb.ChangeApps{
@@ -273,7 +273,7 @@ type embeds struct {
 	scaling, images, unusedVolumes, traffic                            bool
 	series                                                             *traffic.Series // the result for traffic
 	statsAt                                                            time.Time       // time for task statistics; zero: not requested
-	stateAt                                                            time.Time       // the same for the state
+	stateAt                                                            time.Time       // time for the state; zero: not requested
 }
 
 func (e embeds) wantsTasks() bool { return e.tasks || !e.statsAt.IsZero() }

@@ -26,7 +26,7 @@ const (
 	stateAborted = "update failed"
 )
 
-// uncertainTime is how long an app doesn't count as running after a failure, because its new instance may fail, too.
+// uncertainTime is how long an app counts as failing after a failure, because its new instance may fail, too.
 const uncertainTime = 20 * time.Second
 
 // stateOf refines appstate.Of with the health of the instances.
@@ -77,7 +77,7 @@ type deploymentSummary struct {
 	Result string `json:"result"`
 }
 
-// results are those of deployments, from the best to the worst. A deployment has the worst one of its apps.
+// results lists the results of deployments, from the best to the worst. A deployment has the worst result among its apps.
 var results = []string{"succeeded", appstate.Deploying, appstate.Failing, "failed"}
 
 // overview handles /v2/overview, which Marathon doesn't have. It returns the states of all apps and pods without their
@@ -121,14 +121,15 @@ func lookUp[Answer proto.Message](g *Gateway, r *http.Request, call proto.Messag
 	return answer
 }
 
-// isAborted reports whether an app is unchanged since its abort. The list of aborts keeps one until all apps of its
-// deployment have changed.
+// isAborted reports whether an app is unchanged since its abort. The list of aborts doesn't show this, because it keeps an abort until all
+// apps of the deployment have changed.
 func (g *Gateway) isAborted(r *http.Request, app *appSummary) bool {
 	found := lookUp[*pb.AppsFound](g, r, &pb.FindApps{Id: app.ID, Pods: app.Pod}).GetApps()
 	return len(found) > 0 && found[0].Rollout.GetAbort().GetAppId() == app.ID
 }
 
-// addVersions adds the latest version of each app, and the earlier ones of the apps that have changed last.
+// addVersions adds the deployments of the most recently changed apps from their histories. For the other apps, it adds only the latest
+// version, if that belongs to one of these deployments.
 func (g *Gateway) addVersions(r *http.Request, all deploymentsByVersion, apps []*appSummary) {
 	newestFirst := func(a, b *appSummary) int { return cmp.Compare(b.status.App.GetVersion(), a.status.App.GetVersion()) }
 	for i, app := range slices.SortedStableFunc(slices.Values(apps), newestFirst) {
@@ -146,7 +147,7 @@ func (g *Gateway) addVersions(r *http.Request, all deploymentsByVersion, apps []
 				continue // An abort has restored an earlier definition, which is not a deployment.
 			case slices.Contains(history.Failed, version), isLatest && app.State == stateAborted:
 				result = "failed"
-			case version > latest.GetVersion(): // It is newer than the app's state.
+			case version > latest.GetVersion(): // The version was created after the app's state was read.
 				continue
 			case isLatest && (app.State == stateDown || app.State == appstate.Failing) && app.status.LastFailure.GetVersion() == version && appstate.HasFailed(app.status):
 				result = appstate.Failing

@@ -1,10 +1,10 @@
-// Package effects derives what a plan means for the data of the apps outside it: those that the files no longer list, as after a
-// rename, and those of other files. It is not meant for use outside Troupe.
+// Package effects derives what a plan means for the data of apps outside the plan. These are the apps of other files, and former apps,
+// which the files no longer list, for example after a rename. It is not meant for use outside Troupe.
 //
-// Marathon calls Add for each plan. The command calls it only for the plan of a Marathon of version 0.2.0, so the rules here use
-// nothing but definitions and what that version answers. All other rules of plans are in Marathon's volumeuse.go.
+// Marathon calls Add for each plan. With Marathon 0.2.0, the command calls Add instead, so these rules use only definitions and the
+// responses of that version. All other rules of plans are in Marathon's volumeuse.go.
 //
-// No rule decides which new app is the renamed form of which former one. Each warning states facts about the two.
+// No rule guesses which former app was renamed to which new app. Each warning only states facts about a pair of apps.
 package effects
 
 import (
@@ -53,7 +53,7 @@ type former struct {
 	hostPaths []string
 }
 
-// divide returns the existing apps that the files no longer list, and the other ones that the plan doesn't change.
+// divide splits the existing apps that the plan doesn't change into former apps and all others.
 func divide(plan *pb.AppsPlanned, existing []*pb.App, remove, unlisted []string) (formers []former, others []*pb.App) {
 	isRemoved := map[string]bool{} // It has a key for each former app.
 	for _, id := range unlisted {

@@ -28,7 +28,8 @@ func leftDataWarnings(c *pb.PlannedChange, formers []former) (warnings []*pb.Vol
 			continue
 		}
 		empty, _ := appdata.MountOf(c.After, effect.Name)
-		// An app that stays still uses its data, so it only matters if the new one would have used that data, too.
+		// A former app that isn't removed keeps using its data. That data matters only if the new app runs the same program with a volume
+		// at the same path.
 		left := describeLeft(formers, "of %s, which stays in the volume %s", func(f former, mount appdata.Mount) bool {
 			return f.removed || f.program == program && mount.Path == empty.Path
 		})
@@ -40,7 +41,8 @@ func leftDataWarnings(c *pb.PlannedChange, formers []former) (warnings []*pb.Vol
 	return warnings
 }
 
-// describeLeft lists the left volumes that a function selects; empty if there are none. The format gets the app and the volume.
+// describeLeft lists the selected volumes that former apps leave behind; empty if there are none. The arguments of format are the app's ID
+// and the volume's name.
 func describeLeft(formers []former, format string, selects func(former, appdata.Mount) bool) string {
 	var items []string
 	for _, f := range formers {
@@ -57,7 +59,7 @@ func describeLeft(formers []former, format string, selects func(former, appdata.
 	return strings.Join(items, ", and ")
 }
 
-// takeoverWarnings warns if a new app gets the files of a former one too early, or under another host name.
+// takeoverWarnings warns if a new app writes to the files of a former app that still runs, or takes them over under another host name.
 func takeoverWarnings(created *pb.App, formers []former) (warnings []*pb.VolumeEffect) {
 	hostPaths := appdata.HostPaths(created)
 	for _, f := range formers {
@@ -82,13 +84,13 @@ func takeoverWarnings(created *pb.App, formers []former) (warnings []*pb.VolumeE
 	return warnings
 }
 
-// hasStableHostname reports whether an app with a named volume has a host name of its own that restarts keep.
+// hasStableHostname reports whether an app with a named volume keeps its container's host name across restarts.
 func hasStableHostname(a *pb.App) bool {
 	return a.GetInstances() <= 1 && slices.ContainsFunc(a.Networks, func(network *pb.Network) bool { return network.GetMode() != "host" })
 }
 
-// secondWriter returns the field and the reason if a new app would run the program of a former one that stays, on the same files.
-// Unlike for two apps of different files, other arguments and variables don't excuse that, because one file can declare both.
+// secondWriter returns the field and the text of a refusal if a new app would run the same program on the same files as a former app that
+// isn't removed. Different arguments or variables make no exception, because the user can declare both apps in one file.
 func secondWriter(created *pb.App, formers []former) (path, text string) {
 	program := appdata.Command(created).Program().Name
 	for _, own := range appdata.Mounts(created) {

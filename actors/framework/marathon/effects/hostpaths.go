@@ -26,7 +26,8 @@ func writersByHostPath(apps []*pb.App) hostPathWriters {
 	return writers
 }
 
-// warnings warns if an app starts to write to the files of another one with its program, as after copying or renaming a project.
+// warnings warns if an app starts to write to a host path that another app with the same program writes to. This happens after a project
+// was copied or renamed.
 func (w hostPathWriters) warnings(c *pb.PlannedChange) (warnings []*pb.VolumeEffect) {
 	for _, at := range appdata.HostPaths(c.After) {
 		if c.After.Pod != nil || slices.Contains(appdata.HostPaths(c.Before), at) {

@@ -18,8 +18,8 @@ import (
 type service struct {
 	*pb.PlannedChange
 	target *pb.Target
-	// steps are the release steps that run before it. needs are the apps and groups on which it depends, also through these steps
-	// and through other services of Compose.
+	// steps are the release steps that run before the change. needs are the apps and groups on which the service depends, directly or
+	// through these steps or other Compose services. predecessors are the removed apps that the service replaces.
 	steps, needs []string
 	predecessors []*pb.Target
 }
@@ -74,7 +74,7 @@ func (o *operation) planApply(changes []*pb.AppChange, planned []*pb.PlannedChan
 	}
 }
 
-// definition returns that of an app after the change; nil if it doesn't exist.
+// definition returns the definition that an app has after the change; nil if the app doesn't exist.
 func (p *project) definition(id string) *pb.App {
 	if s := p.byID[id]; s != nil {
 		return s.After
@@ -106,7 +106,7 @@ func (p *project) findNeeds(s *service, definition *pb.App, releases []string) {
 
 func isWithin(id, appOrGroup string) bool { return id == appOrGroup || appid.Inside(id, appOrGroup) }
 
-// linkPredecessors gives each service the removed apps that it replaces, and returns the other removed ones.
+// linkPredecessors gives each service the removed apps that it replaces. It returns the removed apps without a successor.
 func (p *project) linkPredecessors() (others []*pb.Target) {
 	before, after := map[string]*pb.App{}, map[string]*pb.App{}
 	for _, s := range p.services {
@@ -137,8 +137,8 @@ func (p *project) linkPredecessors() (others []*pb.Target) {
 	return others
 }
 
-// workingDefinition returns the definition that a rollback of a rename restores; nil if none has worked. If the former app is the
-// incomplete result of another rename, this is the one that it has replaced.
+// workingDefinition returns the definition that the rollback of a rename restores; nil if no definition has worked. If the former app is
+// itself the result of an incomplete rename, the result is the definition from before that rename.
 func (o *operation) workingDefinition(id string) *pb.App {
 	app := o.cluster.App(id)
 	if len(app.Deployments) == 0 || o.isComplete(app) {
@@ -163,7 +163,7 @@ func reference(id string, pod bool) *pb.App {
 	return &pb.App{Id: &id}
 }
 
-// connect groups the services that depend on each other or have a tie in common, directly or through others.
+// connect groups the services that depend on each other or share a tie, directly or through other services. It uses union-find.
 func (p *project) connect() (groups [][]*service) {
 	leader := make([]int, len(p.services)) // index of another service in the same group, or of itself
 	var find func(i int) int
@@ -208,14 +208,15 @@ func (p *project) connect() (groups [][]*service) {
 	return groups
 }
 
-// tiesOf names what makes other services part of the same deployment if they have it, too.
+// tiesOf returns keys for what a service may share with others. Services with a common key are changed in the same deployment.
 func (p *project) tiesOf(s *service) (ties []string) {
 	add := func(kind string, names ...string) {
 		for _, name := range names {
 			ties = append(ties, kind+" "+name)
 		}
 	}
-	// Marathon chooses the host of a new volume for all apps that it knows, and lets an app wait for one that leaves a volume.
+	// The users of a volume must be deployed together. Marathon chooses the host of a new volume to suit all apps that it knows, and lets
+	// a new writer wait until the former writer has left.
 	for _, mount := range appdata.Mounts(s.Before) {
 		add("volume", mount.Name)
 	}
@@ -264,8 +265,8 @@ func (p *project) launches(id string) bool {
 	return s != nil && (s.Before == nil || s.Restart || s.After.GetInstances() > s.Before.GetInstances())
 }
 
-// awaitedBy returns the services of Compose that must be healthy before another one or its release steps start, and that its
-// deployment doesn't wait for. It omits those whose health may depend on another change.
+// awaitedBy returns the Compose services that must be healthy before s or its release steps start, but that the deployment doesn't launch
+// and therefore doesn't wait for. It omits services whose health may depend on another change.
 func (p *project) awaitedBy(s *service) (ids []string) {
 	id := s.target.Id
 	if !isComposeService(s.After) || !p.launches(id) && !slices.Contains(s.Releases, id) {
@@ -285,9 +286,9 @@ func (p *project) awaitedBy(s *service) (ids []string) {
 	return ids
 }
 
-// serviceOfWorkers returns the service with a release whose new code a deployment without a release gets; nil if there is none. The
-// workers of an app use its data, so they must not get its new code if its migration fails. In a Compose file, only depends_on orders
-// services.
+// serviceOfWorkers returns the service for whose release a group must wait; nil if there is none. A group without a release waits if it
+// gets the same new image as that service. Such apps are workers on the service's data, and must not get the new code if the migration
+// fails. Compose services never wait in this way, because only depends_on orders them.
 func (p *project) serviceOfWorkers(group []*service) *service {
 	if slices.ContainsFunc(group, (*service).hasRelease) {
 		return nil
@@ -307,13 +308,14 @@ func (p *project) serviceOfWorkers(group []*service) *service {
 
 func (s *service) hasRelease() bool { return s.After.Release != nil || len(s.steps) > 0 }
 
-// getsNewCode reports whether an existing service gets another image that was built or pushed. Unrelated apps can share other images.
+// getsNewCode reports whether an existing service gets a new image that was built or pushed. Other images don't count, because unrelated
+// apps can share them.
 func (s *service) getsNewCode() bool {
 	isOwn := func(image string) bool { return images.IsPushed(image) || strings.Contains(image, "@") }
 	return s.Before != nil && slices.ContainsFunc(imagesOf(s.After), isOwn) && (len(s.NewImages) > 0 || !slices.Equal(imagesOf(s.Before), imagesOf(s.After)))
 }
 
-// code identifies the images of a service, by digest if possible: one build is pushed to several repositories.
+// code returns keys for the images of a service. It prefers digests, because one build is pushed to several repositories.
 func (s *service) code() (keys []string) {
 	for _, image := range slices.Concat(imagesOf(s.After), s.NewImages) {
 		keys = append(keys, digestOrName(image))

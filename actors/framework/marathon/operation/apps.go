@@ -29,7 +29,7 @@ func isReleaseStep(a *pb.App) bool {
 // isStopped reports whether an app runs nothing until it is scaled.
 func isStopped(a *pb.App) bool { return a.GetInstances() == 0 && !isComputed(a) && !isReleaseStep(a) }
 
-// isChecked reports whether an app certainly has a health check. An image may have none, and is then healthy as soon as it runs.
+// isChecked reports whether an app certainly has a health check. The protocol IMAGE doesn't count, because the image may define no check.
 func isChecked(a *pb.App) bool {
 	return slices.ContainsFunc(a.GetHealthChecks(), func(check *pb.HealthCheck) bool { return check.GetProtocol() != "IMAGE" })
 }
@@ -67,7 +67,7 @@ func isLive(task *pb.Task) bool {
 	return slices.Contains([]string{"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLING"}, task.GetState())
 }
 
-// countRunning counts the running tasks of a version, or of all others.
+// countRunning counts the running tasks of a version if same is true, and those of all other versions otherwise.
 func countRunning(app *pb.AppStatus, version string, same bool) (count int32) {
 	for _, task := range app.GetTasks() {
 		if task.GetState() == "TASK_RUNNING" && (task.GetVersion() == version) == same {
@@ -77,8 +77,8 @@ func countRunning(app *pb.AppStatus, version string, same bool) (count int32) {
 	return count
 }
 
-// isInterrupted reports whether an app has outdated instances that no deployment replaces. Updates of an app with everyAgent leave
-// some on deactivated agents.
+// isInterrupted reports whether an app has outdated instances that no deployment replaces. An app with everyAgent is exempt, because its
+// updates leave old instances on deactivated agents.
 func isInterrupted(app *pb.AppStatus) bool {
 	return len(app.Deployments) == 0 && app.App.GetInstances() > 0 && !app.App.GetEveryAgent() && slices.ContainsFunc(app.Tasks, func(task *pb.Task) bool {
 		return task.GetState() == "TASK_RUNNING" && task.GetVersion() < configurationOf(app.App) // Versions are times.
@@ -91,15 +91,16 @@ func isFailing(app *pb.AppStatus) bool {
 	return rollout.GetAbort() != nil && slices.Contains(app.Deployments, rollout.Abort.GetDeploymentId()) || rollout.GetFailures() > 0 && !isAtGate(rollout)
 }
 
-// isAtGate reports whether a deployment waits for a release or canaries. Ready and Failures then refer to old instances.
+// isAtGate reports whether a deployment waits for a release or canaries. The rollout's Ready and Failures then count old instances.
 func isAtGate(r *pb.Rollout) bool { return len(r.GetReleases())+len(r.GetCanaries()) > 0 }
 
-// awaitsPromotion reports whether only a request continues the deployment.
+// awaitsPromotion reports whether all canaries are ready, and wait for a user to promote them.
 func awaitsPromotion(r *pb.Rollout) bool {
 	return len(r.GetCanaries()) > 0 && r.PromotionAt == "" && !slices.ContainsFunc(r.Canaries, func(c *pb.CanaryStatus) bool { return c.Ready < c.Instances })
 }
 
-// endsByItself reports whether Marathon ends the current wait, so that no timeout applies.
+// endsByItself reports whether a deployment waits for a scheduled promotion or a launched release. Marathon limits these waits itself, so
+// the operation's timeout doesn't apply.
 func endsByItself(r *pb.Rollout) bool {
 	return r.GetPromotionAt() != "" || slices.ContainsFunc(r.GetReleases(), func(release *pb.Run) bool { return release.State != "waiting" })
 }
@@ -114,7 +115,8 @@ func affected(d *pb.Deployment) []string {
 // isUpdate reports whether an action does more than store a new app.
 func isUpdate(action string) bool { return !strings.HasPrefix(action, "Start") }
 
-// stepOf returns the number of the first step with a matching action for an app or a pod, counted like CurrentStep; 0 if there is none.
+// stepOf returns the number of the first step with a matching action for an app or a pod; 0 if there is none. Like CurrentStep, it counts
+// from 1.
 func stepOf(d *pb.Deployment, id string, matches func(action string) bool) int32 {
 	return int32(1 + slices.IndexFunc(d.GetSteps(), func(step *pb.Step) bool {
 		return slices.ContainsFunc(step.Actions, func(a *pb.Action) bool { return cmp.Or(a.GetApp(), a.GetPod()) == id && matches(a.GetAction()) })
@@ -160,7 +162,7 @@ func haveCommon[T comparable](a, b []T) bool {
 	return slices.ContainsFunc(a, func(one T) bool { return slices.Contains(b, one) })
 }
 
-// splitList returns the items of a label, which commas separate.
+// splitList returns the items of a comma-separated label.
 func splitList(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
 }

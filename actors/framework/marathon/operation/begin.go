@@ -11,7 +11,7 @@ import (
 
 // This file decides when and how a part begins.
 
-// isReady reports whether a waiting part can begin. It skips one that never can.
+// isReady reports whether a waiting part can begin. If the part can never begin, isReady skips it.
 func (o *operation) isReady(part *pb.Part) bool {
 	ready, removes := true, slices.ContainsFunc(part.Targets, isRemoved)
 	for _, n := range part.After {
@@ -38,8 +38,8 @@ func (o *operation) isReady(part *pb.Part) bool {
 	return true
 }
 
-// awaitHealth reports whether an app has a healthy instance, or has finished after it was healthy. It skips the part if that
-// won't happen.
+// awaitHealth reports whether an app has a healthy instance, or has finished after it was healthy. If the app won't become healthy,
+// awaitHealth skips the part.
 func (o *operation) awaitHealth(part *pb.Part, id string) bool {
 	part.Since = cmp.Or(part.Since, o.now())
 	app := o.cluster.App(id)
@@ -61,7 +61,7 @@ func skip(part *pb.Part, why *pb.Failure) {
 	dropDefinitions(part)
 }
 
-// dropDefinitions keeps only the kinds of the changes, because an operation is stored several times.
+// dropDefinitions removes the definitions that a part no longer needs. This keeps the operation small, which is stored at each step.
 func dropDefinitions(part *pb.Part) {
 	for _, t := range part.Targets {
 		if t.Change != nil {
@@ -89,7 +89,7 @@ func (o *operation) begin(part *pb.Part) *Step {
 			return nil
 		case app == nil && (isRemoved(t) || t.Goal == pb.Target_STOPPED):
 			t.Change = nil
-		case isOther && o.Request.Kind == pb.StartOperation_RESTART && t.Change.GetKind() == pb.AppChange_RESTART: // Its instances are new.
+		case isOther && o.Request.Kind == pb.StartOperation_RESTART && t.Change.GetKind() == pb.AppChange_RESTART: // Another change has already replaced the instances.
 			t.Change, t.Goal = nil, pb.Target_NONE
 		}
 		t.Before = beforeOf(app)
@@ -97,7 +97,7 @@ func (o *operation) begin(part *pb.Part) *Step {
 			step.Retry = append(step.Retry, t.Id)
 		}
 		if app != nil && usesSecret(app.App, o.Request.Secrets) || part.SecretsRestored && app != nil {
-			for _, task := range app.Tasks { // They have another value.
+			for _, task := range app.Tasks { // These tasks have another value of the secret, so their failures don't count.
 				t.Before.Tasks = append(t.Before.Tasks, task.GetId())
 			}
 		}
@@ -132,7 +132,7 @@ func (o *operation) record(part *pb.Part, begun *pb.AppsChanged, refused *pb.Ref
 	dropDefinitions(part)
 	if refused != nil {
 		part.State, part.Refusal = pb.Part_REFUSED, refused
-		o.returnPredecessors(part) // An earlier Marathon deletes them by requests of their own.
+		o.returnPredecessors(part) // With an earlier Marathon, separate requests may already have deleted the predecessors.
 		return
 	}
 	for _, t := range part.Targets {
@@ -143,7 +143,8 @@ func (o *operation) record(part *pb.Part, begun *pb.AppsChanged, refused *pb.Ref
 	}
 }
 
-// afterAllVersions makes a target wait like one whose change has created no version.
+// afterAllVersions is the version of a target without a change. It sorts after all real versions, so outcomeOfApp treats the target like a
+// change that has created no new version.
 const afterAllVersions = "~"
 
 func beforeOf(app *pb.AppStatus) *pb.Before {
@@ -158,7 +159,8 @@ func beforeOf(app *pb.AppStatus) *pb.Before {
 	}
 }
 
-// Check returns the refusal that a request would get because of deployments in progress, if it changed some of these apps.
+// Check returns the refusal that a request would get because of deployments in progress; nil if there is none. all contains the IDs of the
+// request's apps, and changed those that the request changes.
 func Check(request *pb.StartOperation, c Cluster, changed, all []string) *pb.Refused {
 	part := &pb.Part{}
 	for _, id := range all {
@@ -178,7 +180,8 @@ func (o *operation) checkUnlocked(changed []string) *pb.Refused {
 	return refused
 }
 
-// conflictingDeployments returns the deployments of the changed apps: those that only force replaces, and those that the operation replaces.
+// conflictingDeployments returns the deployments of the changed apps. The operation needs force for those in blocking, but not for those
+// in replaced.
 func (o *operation) conflictingDeployments(changed []string) (blocking, replaced []string) {
 	for _, id := range changed {
 		for _, deploymentID := range o.cluster.App(id).GetDeployments() {
@@ -194,8 +197,8 @@ func (o *operation) conflictingDeployments(changed []string) (blocking, replaced
 	return blocking, replaced
 }
 
-// replaces reports whether the operation replaces a deployment without force. That is so if it removes all apps of the deployment,
-// or if the deployment waits for failing instances of one of its apps, and no other app is left behind.
+// replaces reports whether the operation may replace a deployment without force. It may if the deployment waits for failing instances of
+// one of the operation's apps, and no other app would be left half updated. APPLY also may if it removes all apps of the deployment.
 func (o *operation) replaces(d *pb.Deployment) bool {
 	targets := map[string]*pb.Target{}
 	for _, part := range o.Parts {
@@ -212,7 +215,7 @@ func (o *operation) replaces(d *pb.Deployment) bool {
 	switch o.Request.Kind {
 	case pb.StartOperation_APPLY: // Marathon continues the changes of the other apps.
 		return removesAll || fails
-	case pb.StartOperation_ROLLBACK: // It includes the other apps that need it. Pods can't be rolled back.
+	case pb.StartOperation_ROLLBACK: // The rollback includes the other incomplete apps. Pods can't be rolled back.
 		return fails && len(d.AffectedPods) == 0
 	case pb.StartOperation_STOP:
 		return fails && hasAll && !awaits(d, releaseAction, "")

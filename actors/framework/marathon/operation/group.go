@@ -13,8 +13,8 @@ import (
 
 // This file plans the operations that stop, start and restart apps, and those with a single deployment.
 
-// addChanges adds a part that deploys changes together, and returns its index. An app for which the request has only the ID, and no
-// image, is there for its dependencies.
+// addChanges adds a part that deploys changes together, and returns its index. If the request gives an app neither a field nor an image,
+// the part doesn't wait for that app. Such an app is included only for its dependencies.
 func (o *operation) addChanges(changes []*pb.AppChange) int32 {
 	part := &pb.Part{}
 	for _, change := range changes {
@@ -58,7 +58,7 @@ func (o *operation) onlyApp() (*pb.AppStatus, *pb.Refused) {
 	return apps[0], nil
 }
 
-// requestedApps returns the apps of the request, each after those on which it depends.
+// requestedApps returns the apps of the request, each after its dependencies.
 func (o *operation) requestedApps() (apps []*pb.AppStatus, refused *pb.Refused) {
 	ids := o.Request.Apps
 	switch group := o.Request.Group; {
@@ -83,7 +83,7 @@ func dependsOn(app, other *pb.AppStatus) bool {
 	return slices.ContainsFunc(app.App.Dependencies, func(id string) bool { return isWithin(other.App.GetId(), id) })
 }
 
-// dependenciesFirst sorts apps so that each one comes after those on which it depends. It drops duplicates.
+// dependenciesFirst sorts apps so that each app follows its dependencies. It drops duplicates.
 func dependenciesFirst(all []*pb.AppStatus) (sorted []*pb.AppStatus) {
 	seen := map[string]bool{}
 	var add func(app *pb.AppStatus)
@@ -109,7 +109,8 @@ func scaling(id string, instances int32) *pb.AppChange {
 	return &pb.AppChange{App: &pb.App{Id: &id, Instances: &instances}, Kind: pb.AppChange_UPDATE, Fields: []string{"id", "instances"}}
 }
 
-// planStop stops each app after those that depend on it. With force, it first aborts the deployments whose gates would delay that.
+// planStop stops each app after the apps that depend on it. With force, it first aborts the deployments whose releases or canaries would
+// delay the stop.
 func (o *operation) planStop() *pb.Refused {
 	apps, refused := o.requestedApps()
 	if refused != nil {
@@ -172,8 +173,8 @@ func (o *operation) gatedDeployments(apps []*pb.AppStatus) (gated []*pb.GatedDep
 	return gated
 }
 
-// isFinishedTool reports whether an app is a service with profiles whose instances have all finished. It is often a tool that runs on
-// request, such as one that resets a database, and runs again only if a request names it or its profile.
+// isFinishedTool reports whether an app is a Compose service with profiles whose instances have all finished. Such a service is often a
+// tool, for example to reset a database. It therefore runs again only if a request names the service or its profile.
 func isFinishedTool(app *pb.AppStatus) bool {
 	return app.App.GetLabels()[pb.ProfilesLabel] != "" && app.Finished >= max(app.App.GetInstances(), 1)
 }
@@ -183,7 +184,7 @@ func IsInactiveTool(app *pb.AppStatus, profiles []string) bool {
 	return isFinishedTool(app) && !slices.Contains(profiles, "*") && !haveCommon(splitList(app.App.Labels[pb.ProfilesLabel]), profiles)
 }
 
-// activeApps is like requestedApps, without the inactive tools of a group.
+// activeApps is like requestedApps, but omits the inactive tools of a group.
 func (o *operation) activeApps() ([]*pb.AppStatus, *pb.Refused) {
 	apps, refused := o.requestedApps()
 	return slices.DeleteFunc(apps, func(app *pb.AppStatus) bool {
@@ -195,7 +196,7 @@ func (o *operation) activeApps() ([]*pb.AppStatus, *pb.Refused) {
 	}), refused
 }
 
-// planStart scales the stopped apps in one deployment. Then it restarts the finished ones, and gives those that fail another try.
+// planStart scales the stopped apps in one deployment. It then restarts the finished apps, and ends the launch delays of failing apps.
 func (o *operation) planStart() *pb.Refused {
 	apps, refused := o.activeApps()
 	if refused != nil {
@@ -210,7 +211,7 @@ func (o *operation) planStart() *pb.Refused {
 	for _, app := range apps {
 		id, version := app.App.GetId(), app.App.GetVersion()
 		t := &pb.Target{Id: id}
-		mayFail := app.LastFailure.GetVersion() == version && countRunning(app, version, false) == 0 // It may run only for a moment.
+		mayFail := app.LastFailure.GetVersion() == version && countRunning(app, version, false) == 0 // A running task may be about to crash again.
 		switch {
 		case app.App.GetInstances() == 0:
 			continue
@@ -226,9 +227,9 @@ func (o *operation) planStart() *pb.Refused {
 	return nil
 }
 
-// addStart adds a part that gives stopped apps their last numbers of instances, and returns its index if there are any. For apps that
-// the request names, it includes the stopped ones of their groups on which they depend. Other apps stay stopped if they never had
-// instances, or have none in their Compose file.
+// addStart adds a part that gives stopped apps their last numbers of instances. It returns the part's index, or nil if no app starts. If
+// the request names apps, the part also starts their stopped dependencies in the same group. An app that the request doesn't name stays
+// stopped if it never had instances, or has none in its Compose file.
 func (o *operation) addStart(apps []*pb.AppStatus) (added []int32, refused *pb.Refused) {
 	part, starts := &pb.Part{}, false
 	for _, app := range o.withDependencies(apps) {
@@ -280,8 +281,8 @@ func refuseReleaseStep(id string) *pb.Refused {
 	return refuse(invalid, "%s is a release step, which runs before changes of the apps that depend on it; to run it now, use `troupe execute --app=%[1]s -- COMMAND`", id)
 }
 
-// planRestart deploys the changes, starts the stopped services of Compose, and restarts the other apps one after the other, so that a
-// failure reaches only one of them.
+// planRestart deploys the changes, and starts the stopped Compose services. It then restarts the other apps one at a time, so that a
+// failure affects only one app.
 func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
 	apps, refused := o.activeApps()
 	if refused != nil {
@@ -313,7 +314,7 @@ func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
 	if started != nil {
 		o.Parts[started[0]].After, previous = previous, started
 	}
-	var ids []string // A release step has no instances, but needs those of the others.
+	var ids []string // This includes release steps, which have no instances, but need the other apps.
 	for _, app := range apps {
 		id, pod := app.App.GetId(), app.App.Pod != nil
 		if ids = append(ids, id); app.App.GetInstances() > 0 || isComputed(app.App) || o.Request.Group == "" && !slices.Contains(stopped, app) {

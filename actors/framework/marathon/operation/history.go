@@ -21,9 +21,9 @@ type History struct {
 	Images map[string][]string
 }
 
-// LastWorking returns the newest version before the current one that worked and differs from it; empty if there is none. Versions
-// of a deleted app with the same ID don't count, because they may use other data. Versions without instances count only for an app
-// that is stopped, and not if they were never started although another one was.
+// LastWorking returns the newest earlier version that worked and differs from the current one; empty if there is none. Versions of a
+// deleted app with the same ID don't count, because they may use other data. Versions without instances count only if stopped is true.
+// Among these, a configuration that has run is preferred to one that never has.
 func (h History) LastWorking(stopped bool) string {
 	var untried string
 	for i, definition := range h.Versions {
@@ -38,8 +38,8 @@ func (h History) LastWorking(stopped bool) string {
 	return untried
 }
 
-// BeforeScaling returns the newest working version with another configuration, if the given one differs from the current one only
-// in its number of instances; empty otherwise.
+// BeforeScaling returns the newest working version before the given one that has another configuration. The result is empty unless the
+// given version differs from the current one only in its number of instances.
 func (h History) BeforeScaling(version string) string {
 	at := h.index(version)
 	for i := at; i >= 0 && i < len(h.Versions); i++ {
@@ -53,7 +53,7 @@ func (h History) BeforeScaling(version string) string {
 	return ""
 }
 
-// LastInstances returns the number of instances in the newest version that has any, or that of its members. It is 0 for a release step.
+// LastInstances returns the number of members or instances in the newest version that has any. It is 0 for a release step.
 func (h History) LastInstances() int32 {
 	for _, definition := range h.Versions {
 		if isReleaseStep(definition) {
@@ -85,7 +85,7 @@ func (h History) index(version string) int {
 	return slices.IndexFunc(h.Versions, func(definition *pb.App) bool { return definition.GetVersion() == version })
 }
 
-// until omits the versions after one. An abort adds one to the apps that it undoes.
+// until omits the versions that are newer than the given one, such as the version that an abort adds when it undoes a change.
 func (h History) until(version string) History {
 	for len(h.Versions) > 1 && h.Versions[0].GetVersion() > version { // Versions are times.
 		h.Versions = h.Versions[1:]

@@ -1,7 +1,7 @@
 // Package operation contains the rules for changes of apps that take several steps: applying files, stopping, starting and
 // restarting a group, and rolling back. It is not meant for use outside Troupe.
 //
-// Marathon stores an operation, and advances it until it has ended. A command does the same with a Marathon that has no operations:
+// Marathon stores an operation, and advances it until it has ended. If Marathon is too old for operations, the command runs the same loop:
 //
 //	op, refused := operation.New(request, planned, cluster)
 //	for refused == nil && op.EndedAt == "" {
@@ -46,7 +46,7 @@ type Cluster interface {
 	Deployment(id string) *pb.Deployment
 	// Abort returns why a deployment that has created apps was undone; nil if it wasn't.
 	Abort(deploymentID string) *pb.Abort
-	// Replaced returns the earlier definition of the app that another one replaces in its deployment; nil if there is none.
+	// Replaced returns the definition of the app that the current deployment of id replaces in a rename; nil if there is none.
 	Replaced(id string) *pb.App
 	// HasActiveRelease reports whether the task of a deployment's release may still run.
 	HasActiveRelease(deploymentID string) bool
@@ -59,7 +59,8 @@ type Step struct {
 	Cancel  []*pb.CancelDeployment
 	// Retry lists the apps whose launch delays end afterward.
 	Retry []string
-	// IsAutomatic means that a failure has caused the step. It must not lift restrictions, because any deployer can cause a failure.
+	// IsAutomatic means that the step is a rollback after a failure. Such a step must not lift restrictions, because any deployer can
+	// cause a failure.
 	IsAutomatic bool
 }
 
@@ -98,8 +99,8 @@ func New(request *pb.StartOperation, planned []*pb.PlannedChange, c Cluster) (*p
 	return o.Operation, nil
 }
 
-// Advance takes the steps that are possible now, by calling send. It reports whether the operation must be stored again. That isn't
-// necessary after a part has succeeded, because the state of its apps shows that.
+// Advance takes the steps that are possible now, by calling send. It reports whether the operation must be stored again. The success of a
+// part needn't be stored, because a new leader derives it from the state of the apps.
 func Advance(op *pb.Operation, c Cluster, send func(Step) (*pb.AppsChanged, *pb.Refused)) (changed bool) {
 	o := &operation{op, c}
 	for n := 0; n < len(op.Parts); n++ { // A failed part can add its rollback.
@@ -117,8 +118,9 @@ func Advance(op *pb.Operation, c Cluster, send func(Step) (*pb.AppsChanged, *pb.
 	return changed
 }
 
-// Supersede drops the waiting parts of an earlier operation that contain apps of a later one. It reports whether there were any. If
-// the two have an app in common, it also drops the removals, because the later request may come from files that keep these apps.
+// Supersede skips the waiting parts of an earlier operation that contain apps of a later one, and reports whether it has skipped any. If
+// the operations have an app in common, Supersede also skips the waiting removals. The later request may come from files that keep the
+// removed apps.
 func Supersede(earlier, later *pb.Operation) (changed bool) {
 	taken := setOf(Apps(later))
 	isTaken := func(t *pb.Target) bool { return taken[t.Id] && t.Goal != pb.Target_NONE }
@@ -177,7 +179,7 @@ func hasSucceeded(part *pb.Part) bool {
 	return part.State == pb.Part_SUCCEEDED || part.State == pb.Part_PAUSED
 }
 
-// operation is an operation with the state by which it decides.
+// operation combines a stored operation with the state of the cluster.
 type operation struct {
 	*pb.Operation
 	cluster Cluster

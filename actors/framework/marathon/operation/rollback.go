@@ -12,8 +12,8 @@ import (
 	"github.com/troupe-project/troupe/messages/termination"
 )
 
-// This file decides what a rollback restores. Apps whose update is complete keep their new versions, which may have changed their
-// data, unless they belong together with a restored one.
+// This file decides what a rollback restores. An app whose update is complete keeps its new version, which may already have changed its
+// data. The exception is an app that is related to a restored app, for example by an image or a port.
 
 // secretsWait is how long a rollback waits for the client to restore secrets. The versions of apps don't contain their values.
 const secretsWait = 10 * time.Second
@@ -43,8 +43,8 @@ func (o *operation) noteFailure(part *pb.Part, failure *pb.Failure) {
 	}
 }
 
-// isFaultOfVersion reports whether a failure has its cause in the new version, and not in another request. A halted deployment
-// doesn't count, because only a request may end it.
+// isFaultOfVersion reports whether the new version has caused a failure, as opposed to another request. It is false for a halted
+// deployment, which only a user's request may end.
 func (o *operation) isFaultOfVersion(failure *pb.Failure) bool {
 	if failure.Kind == pb.Failure_ABORTED {
 		return failure.Abort.GetAppId() != "" && o.cluster.Deployment(failure.Abort.GetDeploymentId()) == nil
@@ -63,7 +63,7 @@ func wasUndone(t *pb.Target, app *pb.AppStatus) bool {
 	return app.Rollout.GetAbort() != nil && app.Rollout.Abort.GetDeploymentId() == t.DeploymentId
 }
 
-// undo adds the rollback of a failing part, unless that has to wait.
+// undo adds the rollback of a failing part. It waits while the client restores secrets, or a new instance is starting on a volume.
 func (o *operation) undo(n int) {
 	part := o.Parts[n]
 	if len(part.Secrets) > 0 && !part.SecretsRestored && o.elapsed(part.Since) < secretsWait {
@@ -101,7 +101,7 @@ func (o *operation) undo(n int) {
 	}
 }
 
-// holdOf returns why the lack of progress of an app must not cause a rollback; nil if it may.
+// holdOf returns why an app without progress must not be rolled back yet; nil if it can be.
 func (o *operation) holdOf(t *pb.Target) *pb.Hold {
 	app := o.cluster.App(t.Id)
 	// An old task that doesn't end is usually on a host whose loss isn't known yet.
@@ -125,7 +125,9 @@ func endedWithHost(app *pb.AppStatus) bool {
 	switch last.GetState() {
 	case "TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_GONE_BY_OPERATOR", "TASK_UNKNOWN":
 		return true
-	case "TASK_FAILED": // The built-in executor names a cause unless it has vanished itself. The version can explain that only if it recurs.
+	case "TASK_FAILED":
+		// The built-in executor reports a cause, unless the executor itself has died. That usually means a reboot, so it counts
+		// against the version only if it happens repeatedly.
 		isBuiltIn := app.App.GetExecutor() == "" || app.App.GetExecutor() == "//cmd"
 		return cause == termination.StatusLost || cause == "" && isBuiltIn && app.Rollout.GetFailures() < Tolerated
 	}
@@ -173,7 +175,7 @@ func (o *operation) toRestore(part *pb.Part) map[string]pb.Target_Reason {
 			kept = append(kept, t)
 		}
 	}
-	// An abort undoes only untried versions. Their images haven't run, so the complete ones needn't follow.
+	// An abort undoes only versions whose instances never ran. It therefore doesn't affect complete apps with the same image.
 	sharesImage := func(a, b *pb.Target) bool {
 		return a.Before != nil && b.Before != nil && part.Failure.Kind != pb.Failure_ABORTED && digestOrName(imageOf(definitions[a.Id])) == digestOrName(imageOf(definitions[b.Id]))
 	}
@@ -197,8 +199,8 @@ func (o *operation) toRestore(part *pb.Part) map[string]pb.Target_Reason {
 	return reasons
 }
 
-// isReversibleSuccessor reports whether an app has replaced another one, which the restored apps may know by its name, and can give
-// way to it again. That is not so if another image has started on the data.
+// isReversibleSuccessor reports whether an app has replaced another app in a rename that can be undone. Undoing it matters, because the
+// restored apps may use the former name. A rename can't be undone once another image has started on the data.
 func isReversibleSuccessor(part *pb.Part, app *pb.App) bool {
 	return slices.ContainsFunc(part.Targets, func(former *pb.Target) bool {
 		return former.Definition != nil && isSuccessor(former, app) && canRevertTo(app, former.Definition)
@@ -213,8 +215,8 @@ func isSuccessor(former *pb.Target, app *pb.App) bool {
 	return !slices.Contains(former.Partners, app.GetId()) && needsResourceOf(app, former.Definition)
 }
 
-// withdrawnVersions returns the versions that a rollback skips: that of the part, and those of earlier attempts of the failed app. The
-// apps of a deployment share its version, so they are skipped for all apps.
+// withdrawnVersions returns the versions that a rollback skips: the part's version, and the earlier unsuccessful versions of the failed
+// app. All apps of a deployment get the same version, so the list applies to all apps.
 func (o *operation) withdrawnVersions(part *pb.Part) []string {
 	withdrawn := []string{part.Version}
 	failed := part.Targets[slices.IndexFunc(part.Targets, func(t *pb.Target) bool { return t.Id == part.Failure.AppId })]
@@ -243,7 +245,7 @@ func (o *operation) restoring(part *pb.Part, t *pb.Target, reason pb.Target_Reas
 	}
 	restored := restoration(t.Id, version, reason)
 	restored.Retry = hasOtherSecrets
-	if step := h.Versions[at]; hasOtherSecrets && isReleaseStep(step) && isComposeService(step) { // It may have passed on the new values.
+	if step := h.Versions[at]; hasOtherSecrets && isReleaseStep(step) && isComposeService(step) { // The step may have stored the new secrets, so it runs again.
 		step = proto.CloneOf(step)
 		step.Version, step.VersionInfo, step.Labels[pb.SecretsLabel] = nil, nil, o.now()
 		restored.Change, restored.Reason = &pb.AppChange{App: step, Kind: pb.AppChange_RESTORE}, pb.Target_REPEATED
@@ -256,14 +258,15 @@ func restoration(id, version string, reason pb.Target_Reason) *pb.Target {
 	return &pb.Target{Id: id, Change: change, Reason: reason, RestoredVersion: version}
 }
 
-// returnPredecessors adds a part that creates the apps again which a part has deleted, if their successors don't exist.
+// returnPredecessors adds a part that recreates the apps that a part has deleted, if their successors don't exist.
 func (o *operation) returnPredecessors(part *pb.Part) {
 	if targets := o.returning(part, nil); targets != nil {
 		o.add(&pb.Part{Undoes: new(int32(slices.Index(o.Parts, part))), Targets: targets})
 	}
 }
 
-// returning returns the targets for the predecessors in a part that have no successor once the changes of these apps are undone.
+// returning returns the targets that recreate the deleted predecessors of a part. It omits a predecessor with a successor that exists and
+// is not in undone.
 func (o *operation) returning(part *pb.Part, undone []string) (targets []*pb.Target) {
 	for _, former := range part.Targets {
 		id := former.Definition.GetId()
@@ -282,7 +285,8 @@ func (o *operation) returning(part *pb.Part, undone []string) (targets []*pb.Tar
 	return targets
 }
 
-// portPartners returns the complete services that have exchanged a published port with one whose update has failed or was undone.
+// portPartners returns the completely updated services that have exchanged a published port with a service whose update has failed or was
+// undone.
 func portPartners(part *pb.Part) (partners []*pb.Target) {
 	for _, t := range part.Targets {
 		if t.Complete && slices.ContainsFunc(part.Targets, func(other *pb.Target) bool {
@@ -302,11 +306,12 @@ func tradePorts(a, b *pb.Target) bool {
 	return takes(a, b) || takes(b, a)
 }
 
-// digestOrName returns the digest in the name of an image, or else the name. One build has a repository for each of its services.
+// digestOrName returns the digest of an image, or its name if it has no digest. The services of one build have different repositories, but
+// the same digest.
 func digestOrName(image string) string { return image[strings.IndexByte(image, '@')+1:] }
 
-// planRestore plans a rollback that a user has requested. If the app's new instances fail, it also restores the apps whose updates
-// its deployment leaves incomplete, and undoes its renames.
+// planRestore plans a rollback that a user has requested. If the app's new instances fail, the rollback also restores the other incomplete
+// apps of that deployment, and undoes its renames.
 func (o *operation) planRestore() *pb.Refused {
 	app, refused := o.onlyApp()
 	if refused != nil {
@@ -344,8 +349,8 @@ func (o *operation) planRestore() *pb.Refused {
 	return nil
 }
 
-// addPortPartners includes the services whose last update has moved a published port to or from one that returns to a former
-// definition. Those without an earlier version are stopped.
+// addPortPartners extends the rollback of a Compose service from latest to former. It adds the services that have exchanged a published
+// port with that service in their last update. If such a service has no earlier version, it is stopped instead.
 func (o *operation) addPortPartners(part *pb.Part, latest, former *pb.App) {
 	own := &pb.Target{Before: &pb.Before{Ports: fixedPorts(latest)}, Ports: fixedPorts(former)}
 	if !isComposeService(latest) || slices.Equal(own.Ports, own.Before.Ports) {

@@ -8,14 +8,14 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// This file decides whether a deployment has succeeded or failed. Marathon itself keeps trying, and a deployment is complete as soon
-// as the instances are ready, even if they exit a moment later.
+// This file decides whether a deployment has succeeded or failed. The deployment itself doesn't show this: Marathon retries failing
+// instances forever, and completes a deployment as soon as the instances are ready, even if they exit a moment later.
 
 const (
 	// Tolerated is the number of consecutive failures of new tasks after which a part has failed.
 	Tolerated = 3
-	// FirstMoments is how long the tasks of a new app without checks are watched. Marathon makes new instances wait only if there are
-	// old ones to protect.
+	// FirstMoments is how long the tasks of a new app without checks must run before the app counts as deployed. Marathon's minimum
+	// running time doesn't cover this case, because it applies only if there are old instances.
 	FirstMoments = 3 * time.Second
 	// releaseStopTime limits the wait for the end of an aborted release, whose host may be lost.
 	releaseStopTime = time.Minute
@@ -62,8 +62,8 @@ func (o *operation) isPaused(t *pb.Target) bool {
 	return t.Goal == pb.Target_DEPLOYED && awaitsPromotion(o.cluster.App(t.Id).GetRollout())
 }
 
-// stall handles a part without progress. It fails only if a rollback follows, and no hold applies. Otherwise it continues, and
-// tells clients that they needn't wait. The timeout begins again when a lost host has returned.
+// stall handles a part without progress. The part fails only if a rollback follows and no hold applies. Without a rollback, the part
+// continues with a noted failure, so that clients stop waiting. The timeout begins again when a lost host has returned.
 func (o *operation) stall(part *pb.Part, open []*pb.Target) {
 	rollsBack := o.Request.Rollback && part.Undoes == nil
 	if rollsBack {
@@ -79,7 +79,7 @@ func (o *operation) stall(part *pb.Part, open []*pb.Target) {
 		}
 	}
 	d := o.cluster.Deployment(part.DeploymentId)
-	at := slices.IndexFunc(open, func(t *pb.Target) bool { return stepOf(d, t.Id, isUpdate) <= d.GetCurrentStep() }) // The others wait for it.
+	at := slices.IndexFunc(open, func(t *pb.Target) bool { return stepOf(d, t.Id, isUpdate) <= d.GetCurrentStep() }) // Later apps wait for this app.
 	id := open[max(at, 0)].Id
 	failure := &pb.Failure{Kind: pb.Failure_STALLED, AppId: id, Task: o.cluster.App(id).GetLastFailure()}
 	if rollsBack {
@@ -123,7 +123,7 @@ func (o *operation) outcome(t *pb.Target, app *pb.AppStatus) (done bool, failure
 	return len(app.Deployments) == 0, nil
 }
 
-// outcomeOfApp is outcome for an existing app that is being deployed. Versions are times.
+// outcomeOfApp is outcome for an existing app that is being deployed. Versions are times, so a later version compares greater.
 func (o *operation) outcomeOfApp(t *pb.Target, app *pb.AppStatus) (done bool, failure *pb.Failure) {
 	definition := app.App
 	if !slices.Contains(app.Deployments, t.DeploymentId) && definition.GetVersion() < t.Version { // An identical definition makes no new version.
@@ -165,7 +165,7 @@ func launchesNothing(t *pb.Target, definition *pb.App) bool {
 	return definition.GetInstances() == 0 || definition.GetInstances() < t.Before.GetInstances() && configurationOf(definition) == t.Before.Configuration
 }
 
-// failuresOf returns the number of consecutive failures that count against a change, and whether one of its tasks has crashed since it
+// failuresOf returns the number of consecutive failures that count against a change, and whether a task has crashed since the change
 // began.
 func failuresOf(t *pb.Target, app *pb.AppStatus, deploying bool) (count int32, hasCrashed bool) {
 	last := app.LastFailure
@@ -198,8 +198,8 @@ func (o *operation) hasSettled(t *pb.Target, app *pb.AppStatus) bool {
 	return o.elapsed(t.RunningSince) >= FirstMoments
 }
 
-// outcomeOfReplaced is outcome for an app that has a later version. If that only scales or restarts the awaited one, it is awaited
-// instead.
+// outcomeOfReplaced is outcome for an app that has a later version than the target. If the later version only scales or restarts the app,
+// the target waits for that version instead.
 func (o *operation) outcomeOfReplaced(t *pb.Target, app *pb.AppStatus) (done bool, failure *pb.Failure) {
 	h := o.cluster.History(t.Id)
 	if !slices.Contains(h.Failed, t.Version) {

@@ -1,4 +1,4 @@
-// Package appdata finds in the definition of an app where it writes its data, and with which program. All functions accept nil.
+// Package appdata reads from an app's definition where the app writes its data, and which program it runs. All functions accept nil.
 package appdata
 
 import (
@@ -16,7 +16,7 @@ import (
 type Mount struct {
 	Name, Path string
 	Shared     bool
-	// SingleWriter means that the app declares, or has members that imply, that no other task may write to the volume.
+	// SingleWriter means that no other task may write to the volume. It is always set for members.
 	SingleWriter bool
 	Index        int // in the volumes of the definition
 }
@@ -45,7 +45,7 @@ func MountOf(a *pb.App, name string) (mount Mount, found bool) {
 	return mount, false
 }
 
-// HostPaths returns the absolute paths of the host with data to which an app can write, sorted and each of them once.
+// HostPaths returns the absolute host paths to which an app can write data, sorted and without duplicates.
 func HostPaths(a *pb.App) (paths []string) {
 	for _, volume := range a.GetContainer().GetVolumes() {
 		if source := namedvolume.WrittenHostPath(volume.GetHostPath(), volume.GetMode()); path.IsAbs(source) {

@@ -104,7 +104,7 @@ func (c *certificate) isCurrent(now time.Time) bool {
 	return c.stored.GetCertificate() != "" && now.Before(c.renewal())
 }
 
-// isFreeOf reports whether it is known that a certificate no longer has a kind of problem.
+// isFreeOf reports whether a certificate is known not to have a problem of this kind.
 func (c *certificate) isFreeOf(now time.Time, kind string) bool {
 	switch has := c.stored.GetCertificate() != ""; {
 	case c.source == pb.Domain_NONE:

@@ -15,11 +15,12 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// Marathon learns the problems of domains from balancers and from the Certifier, so it can't find them for some time after
-// it or a balancer has restarted. A problem is therefore stored, and reported until its subject is seen healthy or is removed.
+// Marathon learns the problems of domains from the balancers and the Certifier. After a restart of Marathon or of a balancer, these
+// reports are missing for some time. Marathon therefore stores each problem, and reports it until the app or domain is seen healthy or is
+// removed.
 
-// KeyPrefix begins the keys of the entries of an Ingress. Earlier versions refuse to lead if they find an unknown key, except
-// with this prefix: they delete such entries, which they couldn't keep up to date.
+// KeyPrefix is the prefix of the keys that an Ingress stores. Earlier versions refuse to lead if they find an unknown key, but they delete
+// the entries with this prefix. That is intended, because they couldn't keep these entries up to date.
 const KeyPrefix = "marathon/lost/"
 
 const (
@@ -28,7 +29,7 @@ const (
 	keyFailing  = KeyPrefix + "failing"
 )
 
-// Kinds of problems that several files name.
+// The kinds of problems that are used in several files.
 const (
 	KindUnserved = "domain_unserved"
 	kindExpires  = "certificate_expires"
@@ -43,7 +44,7 @@ func (g *Ingress) Restore(now time.Time, out *journal.Journal, entry *local.Entr
 		if err := journal.Read(entry, balancer); err != nil {
 			return err
 		}
-		if key := rosterKey(balancer); !g.roster.Has(key) { // An event stream can begin earlier.
+		if key := rosterKey(balancer); !g.roster.Has(key) { // The balancer may have opened its event stream before this entry is loaded.
 			g.roster.Set(key, &rosterEntry{record: balancer, seen: now, deadline: now.Add(returnTimeout)})
 		}
 	case strings.HasPrefix(entry.Key, keyProblem):
@@ -105,7 +106,7 @@ func (g *Ingress) Track(now time.Time, out *journal.Journal, found []*pb.Problem
 	return open
 }
 
-// hasEnded reports whether a problem that wasn't found again has ended, as opposed to being invisible at the moment.
+// hasEnded reports whether a stored problem that the last check didn't find is known to be resolved.
 func (g *Ingress) hasEnded(now time.Time, p *pb.ProblemRecord, isWanted func(id string) bool) bool {
 	if p.AppId == "" {
 		d := g.domains.Get(p.Subject)
@@ -128,8 +129,8 @@ func (g *Ingress) isObserved(now time.Time, r *route) bool {
 	return g.serving(now) != nil && g.distributed(now, r.number) && !g.awaitsBalancer(now) && (g.hasBuiltin(now) || g.usesOnlyHAProxy(now))
 }
 
-// CheckRequests marks the apps that fail nearly all requests, until a balancer has seen their requests succeed. The mark is a
-// part of the route, so a restarted balancer knows what to look for.
+// CheckRequests marks the apps that fail nearly all requests. It removes the mark when a balancer has seen requests succeed again. The
+// mark is sent with the route, so that a restarted balancer also watches for the recovery.
 func (g *Ingress) CheckRequests(now time.Time, out *journal.Journal, isWanted func(id string) bool) {
 	for id, r := range g.routes.All() {
 		if !g.failing.Has(id) && isWanted(id) && g.failsRequests(now, r) {
@@ -166,7 +167,8 @@ func (g *Ingress) failsRequests(now time.Time, r *route) bool {
 	return false
 }
 
-// hasRecovered reports whether a balancer has seen the requests for an app succeed. HAProxy and earlier versions can't report that.
+// hasRecovered reports whether a balancer has seen the requests for an app succeed. HAProxy and balancers of earlier versions can't report
+// a recovery, so it is assumed for them.
 func (g *Ingress) hasRecovered(now time.Time, r *route) bool {
 	for b := range g.balancers.Values() {
 		if at := b.last.Balancer; b.isServing(now) && !at.GetHaproxy() && (!at.GetReportsRecovery() || slices.Contains(b.last.Recovered, r.sent.AppId)) {

@@ -15,10 +15,10 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// The roster contains the balancers that have ever connected, with their problems. It is stored, so neither time nor a restart
-// of Marathon ends a problem. An entry remains until another balancer replaces it, or an operator removes it.
+// The roster contains all balancers that have ever connected, with their problems. It is stored, so a problem doesn't expire, and survives
+// a restart of Marathon. An entry remains until another balancer replaces it, or an operator removes it.
 //
-// HAProxy follows the events, and may also fetch the routes for their certificates. It then has two entries.
+// A balancer for HAProxy has an entry for its event stream. It has a second entry if it also fetches routes to get their certificates.
 
 const (
 	// streamTimeout is how long a balancer can be without an event stream before it counts as missing.
@@ -27,22 +27,22 @@ const (
 	returnTimeout = 30 * time.Second
 	// startTimeout is the time that a balancer gets to open its ports.
 	startTimeout = 20 * time.Second
-	// maxName limits the texts that a balancer can have stored, in bytes.
+	// maxName limits each stored text of a balancer, in bytes.
 	maxName = 500
 )
 
-// rosterEntry is an entry of the roster.
+// rosterEntry is the state of a known balancer.
 type rosterEntry struct {
 	record *pb.BalancerRecord
-	// streams is the number of its open event streams.
+	// streams is the number of the balancer's open event streams.
 	streams int
-	// seen is the time of its last contact. Without a stream, it counts as missing from deadline on.
+	// seen is the time of the last contact. A balancer without a stream counts as missing once deadline has passed.
 	seen, deadline time.Time
 }
 
 func routesKey(b *pb.Balancer) string { return b.GetHost() + " " + b.GetName() }
 
-// rosterKey is routesKey for a balancer that fetches routes.
+// rosterKey returns the key of an entry. For a balancer that fetches routes, it equals the key in Ingress.balancers.
 func rosterKey(record *pb.BalancerRecord) string {
 	if record.FollowsEvents {
 		return record.Host
@@ -52,7 +52,7 @@ func rosterKey(record *pb.BalancerRecord) string {
 
 func (m *rosterEntry) isMissing() bool { return m.record.MissingSince != 0 }
 
-// update stores a change of the record, if there is one.
+// update applies a change to a copy of the record, and stores the copy if it differs.
 func (m *rosterEntry) update(out *journal.Journal, change func(*pb.BalancerRecord)) {
 	next := proto.CloneOf(m.record)
 	if change(next); !proto.Equal(next, m.record) {
@@ -111,7 +111,7 @@ func (g *Ingress) noteStop(now time.Time, out *journal.Journal, at *pb.Balancer)
 	}
 }
 
-// StreamOpened records an event stream, if it is that of a balancer. address is where its HTTP port can be checked.
+// StreamOpened records a new event stream, unless its client is not a balancer. Probes check the balancer's HTTP port at address.
 func (g *Ingress) StreamOpened(out *journal.Journal, msg *pb.Listen, address string) {
 	m := g.enroll(out, &pb.BalancerRecord{Host: msg.GetBalancer(), Haproxy: true, FollowsEvents: true})
 	if m == nil {
@@ -126,7 +126,7 @@ func (g *Ingress) StreamOpened(out *journal.Journal, msg *pb.Listen, address str
 	})
 }
 
-// StreamClosed records the end of such a stream.
+// StreamClosed records the end of a balancer's event stream.
 func (g *Ingress) StreamClosed(now time.Time, host string) {
 	if m := g.roster.Get(host); m != nil && m.streams > 0 {
 		m.streams--
@@ -164,8 +164,8 @@ func (g *Ingress) NoteAbsences(now time.Time, out *journal.Journal) {
 	}
 }
 
-// CheckBalancers removes replaced balancers, and finds those whose ports aren't open. Without a report of its host's firewall,
-// a balancer keeps the last result.
+// CheckBalancers removes replaced balancers, and records which balancers haven't opened their ports or are blocked by a firewall. If
+// firewalls has no report for a host, its balancers keep their last result.
 func (g *Ingress) CheckBalancers(now time.Time, out *journal.Journal, firewalls []*local.HostFirewall) {
 	for key, m := range g.roster.All() {
 		if g.isReplaced(now, m) {
@@ -189,7 +189,7 @@ func (g *Ingress) CheckBalancers(now time.Time, out *journal.Journal, firewalls 
 	}
 }
 
-// isReplaced reports whether a missing balancer has a successor of the other type on its host.
+// isReplaced reports whether the built-in balancer has replaced a missing HAProxy on the same host, or the reverse.
 func (g *Ingress) isReplaced(now time.Time, m *rosterEntry) bool {
 	gone := m.record
 	if !m.isMissing() {
@@ -202,7 +202,7 @@ func (g *Ingress) isReplaced(now time.Time, m *rosterEntry) bool {
 	if next == nil || next.streams == 0 {
 		return false
 	}
-	if gone.Haproxy { // It was restarted, and no longer fetches certificates.
+	if gone.Haproxy { // The balancer for HAProxy was restarted, and no longer fetches certificates.
 		return gone.Stopped
 	}
 	return next.record.HttpPort == gone.HttpPort || next.record.HttpPort == 0 && gone.Stopped
@@ -215,7 +215,7 @@ func (g *Ingress) blockedPorts(b *pb.BalancerRecord, closed []int32) (blocked []
 		return nil
 	}
 	plain, secure := b.HttpPort, cmp.Or(b.HttpsPort, usualHTTPS)
-	if b.Haproxy { // Its labels decide which of them an app needs.
+	if b.Haproxy { // The labels of apps decide which port HAProxy needs, so only the loss of both counts.
 		if slices.Contains(closed, plain) && slices.Contains(closed, secure) {
 			return []int32{plain, secure}
 		}
@@ -234,7 +234,8 @@ func (g *Ingress) blockedPorts(b *pb.BalancerRecord, closed []int32) (blocked []
 	return blocked
 }
 
-// forgetBalancers removes the balancers on a host that have a problem. One that is still running is added again by its next request.
+// forgetBalancers removes the balancers on a host that have a problem. A balancer that is still running is added again by its next
+// request.
 func (g *Ingress) forgetBalancers(now time.Time, out *journal.Journal, host string) (found bool) {
 	for key, m := range g.roster.All() {
 		switch r := m.record; {
@@ -253,7 +254,7 @@ func (g *Ingress) forgetBalancers(now time.Time, out *journal.Journal, host stri
 	return found
 }
 
-// awaitsBalancer reports whether a balancer that fetches routes is away, and may only be restarting.
+// awaitsBalancer reports whether a balancer that fetches routes has stopped serving so recently that it may only be restarting.
 func (g *Ingress) awaitsBalancer(now time.Time) bool {
 	for key, m := range g.roster.All() {
 		b := g.balancers.Get(key)

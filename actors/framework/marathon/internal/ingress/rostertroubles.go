@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// This file reports the problems of balancers. The loss of one is a warning while another one remains for its clients.
+// This file reports the problems of balancers. The loss of a balancer is only a warning while another balancer can serve its clients.
 
 const (
 	balancerUnit  = "troupe-lb"
@@ -46,7 +46,8 @@ func (g *Ingress) BalancerTroubles(now time.Time, haproxyApps func() []string) (
 	return found
 }
 
-// UnreachableTroubles reports the apps of groups while no balancer is reachable, because groups don't see the problems of balancers.
+// UnreachableTroubles reports each app with a domain in a group while no balancer is reachable. Users who are limited to groups don't see
+// the problems of the balancers themselves.
 func (g *Ingress) UnreachableTroubles(now time.Time, isWanted func(id string) bool) (found []*trouble.Trouble) {
 	if !g.HasDomains() || g.isReachable(now) || now.Before(g.withdrawals.notBefore) {
 		return nil
@@ -68,7 +69,8 @@ func addAffected(to *trouble.Trouble, id string) {
 	}
 }
 
-// absence returns nil unless a balancer is missing. If it was the last one for domains, no_balancer is the critical problem.
+// absence returns the problem of a missing balancer; nil if it isn't missing. The loss of the last balancer for domains stays a warning,
+// because no_balancer reports the outage as critical.
 func (g *Ingress) absence(now time.Time, m *rosterEntry, haproxyApps func() []string) *trouble.Trouble {
 	b := m.record
 	if !m.isMissing() || !b.FollowsEvents && !g.HasDomains() || b.Stopped && m.missingFor(now) < restartTime {
@@ -87,7 +89,7 @@ func (g *Ingress) absence(now time.Time, m *rosterEntry, haproxyApps func() []st
 	default:
 		state = "is disconnected; HAProxy there doesn't learn of new tasks"
 	}
-	if b.FollowsEvents { // It may run without the unit.
+	if b.FollowsEvents { // The balancer for HAProxy may run without the systemd unit.
 		one.Next = text.ShellLine("ssh", b.Host) + " journalctl _COMM=troupe --lines=20"
 	}
 	if isDown && !g.hasOtherHAProxy(b.Host) {
@@ -100,7 +102,7 @@ func (g *Ingress) absence(now time.Time, m *rosterEntry, haproxyApps func() []st
 	return one
 }
 
-// closure returns nil unless a balancer has failed to open its ports.
+// closure returns the problem of a balancer that has failed to open its ports; nil otherwise.
 func (g *Ingress) closure(b *pb.BalancerRecord) *trouble.Trouble {
 	if b.ClosedSince == 0 || !g.HasDomains() {
 		return nil
@@ -111,7 +113,7 @@ func (g *Ingress) closure(b *pb.BalancerRecord) *trouble.Trouble {
 	}
 }
 
-// blockage returns nil unless the firewall of its host keeps the clients from a balancer.
+// blockage returns the problem of a balancer whose ports the host's firewall closes; nil otherwise.
 func (g *Ingress) blockage(now time.Time, m *rosterEntry, haproxyApps func() []string) *trouble.Trouble {
 	b := m.record
 	if b.BlockedSince == 0 {
@@ -148,7 +150,7 @@ func (g *Ingress) isReachable(now time.Time) bool {
 	return false
 }
 
-// hasOtherHAProxy reports whether clients can reach HAProxy on other hosts for all groups that it serves on this one.
+// hasOtherHAProxy reports whether reachable HAProxy instances on other hosts serve all groups that HAProxy serves on this host.
 func (g *Ingress) hasOtherHAProxy(host string) bool {
 	var others int
 	var served []string

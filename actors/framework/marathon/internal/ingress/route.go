@@ -124,7 +124,7 @@ const (
 	maxRoutesWait = 2 * time.Second
 	// balancerTimeout is the time without a request after which a balancer counts as disconnected.
 	balancerTimeout = 10 * time.Second
-	// reportLifetime is how long the last request of a disconnected balancer is kept, which shows whether it is outdated.
+	// reportLifetime is how long the last request of a disconnected balancer is kept. The request shows which routes the balancer has.
 	reportLifetime = 24 * time.Hour
 )
 

@@ -133,9 +133,9 @@ func (l *Ledger) fullerCopy(current *Entry) *Entry {
 	})
 }
 
-// hasLaterWrites reports whether a replaced copy has writes that were unknown when it was replaced, for example because its task
-// continued during a partition. No request has given them up. The disk's own counter and clock are compared with what the
-// decision has recorded.
+// hasLaterWrites reports whether a replaced copy has writes that were unknown when it was replaced, for example because its task continued
+// during a partition. No user has agreed to lose these writes. The function compares the disk's counter and last use with the values that
+// were recorded at the replacement.
 func (l *Ledger) hasLaterWrites(g *Entry) bool {
 	current, r := l.Current(g.Name), g.Seen
 	known := ordered.First(current.GetPredecessors(), func(p *wire.Predecessor) bool { return p.Id == g.Id })
@@ -165,7 +165,7 @@ func (l *Ledger) Choose(s Scheduler, g *Entry) {
 			continue
 		}
 		if other != g && l.hasLaterWrites(other) && other.Seen.State == wire.DiskRecord_REPLACED {
-			continue // An earlier request has replaced it, so this one doesn't give up its later writes.
+			continue // This request doesn't agree to lose the later writes of a copy that an earlier request has replaced.
 		}
 		p := ordered.First(predecessors, func(p *wire.Predecessor) bool { return p.Id == other.Id })
 		if p == nil {

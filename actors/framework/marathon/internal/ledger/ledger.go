@@ -256,7 +256,7 @@ func (l *Ledger) Returning() []string { return l.report.GetReturning() }
 // Hosts returns all registered agents; nil if they are unknown or too many.
 func (l *Ledger) Hosts() []*wire.VolumeHost { return l.report.GetHosts() }
 
-// DiskQuota returns the megabytes that a top-level role may still reserve, if the last report was requested with the room.
+// DiskQuota returns the megabytes that a top-level role may still reserve. Only a report that was requested with WithRoom has quotas.
 func (l *Ledger) DiskQuota(role string) (left int64, isLimited bool) {
 	quota := ordered.First(l.report.GetQuotas(), func(quota *wire.DiskQuota) bool { return quota.Role == role })
 	return quota.GetLeft(), quota != nil

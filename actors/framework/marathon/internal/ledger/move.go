@@ -11,20 +11,21 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// A move is a restore that the agent of the current entry feeds. Only its two ends are stored: the new entry, and the switch.
+// A move is a restore whose files come from the agent of the current entry, the source. It ends with three steps:
 //
 //	Hold     no further task starts on the source
 //	Close    the source's record names the target, so its agent stops all tasks and refuses new ones; the last pass follows
 //	Switch   the decision; tasks start on the target when the source's record shows that it was replaced
 //
-// A new leader forgets Hold and Close, so the source opens again, and no result of an earlier last pass counts.
+// Only the new entry and the switch are stored. A new leader forgets Hold and Close, so the source opens again, and the last pass must be
+// repeated.
 
 // Incoming returns the entry to which the volume with a name is being moved; nil if there is none.
 func (l *Ledger) Incoming(name string) *Entry {
 	return ordered.First(l.Of(name), func(g *Entry) bool { return g.State == Restoring && g.Move != nil })
 }
 
-// Source returns the entry that is being moved to g; nil if it is no longer the current one.
+// Source returns the entry that is being moved to g; nil if that entry is no longer current.
 func (l *Ledger) Source(g *Entry) *Entry {
 	if current := l.Current(g.Name); g.State == Restoring && g.Move != nil && current.GetId() == g.Move.Source {
 		return current
@@ -49,10 +50,10 @@ func (l *Ledger) IsHeld(name string) bool {
 // Close ends all tasks on the source of a held move.
 func (l *Ledger) Close(s Scheduler, g *Entry) { l.lastPasses[g.Uuid] = s.NewID() }
 
-// Release takes back Hold and Close, for an entry in any state.
+// Release undoes Hold and Close. The entry can be in any state.
 func (l *Ledger) Release(g *Entry) { delete(l.lastPasses, g.Uuid) }
 
-// closedFor returns the persistence ID of the entry for which the current one is closed; empty if it is open.
+// closedFor returns the persistence ID of the move's target if the current entry is closed; empty if it is open.
 func (l *Ledger) closedFor(current *Entry) string {
 	if g := l.Incoming(current.Name); l.lastPasses[g.GetUuid()] != "" && l.Source(g) == current {
 		return g.Id
@@ -60,7 +61,7 @@ func (l *Ledger) closedFor(current *Entry) string {
 	return ""
 }
 
-// transfer returns the present pass of an entry; nil unless it is the target of a move.
+// transfer returns the pass that the agents should run for g; nil unless g is the target of a move.
 func (l *Ledger) transfer(g *Entry) *wire.VolumeTransfer {
 	if g.Move == nil || l.Source(g) == nil || !g.Created {
 		return nil
@@ -99,7 +100,7 @@ func (l *Ledger) Progress(g *Entry) (p Progress) {
 	default:
 		p.Obstacle = cmp.Or(l.damage(source), l.dispute(source))
 	}
-	// The switch must know the last count of the source, or its writes would appear to be missing.
+	// The switch records the source's final counter. With an earlier counter, the target would appear to lack writes.
 	p.Complete = p.Obstacle == "" && pass.Last && p.Status.GetDone() && !l.found(source).RecordPending && l.found(source).HasFiles == l.found(g).HasFiles
 	return p
 }
@@ -116,7 +117,7 @@ func (l *Ledger) Switch(s Scheduler, g *Entry) {
 	s.Keep(g)
 }
 
-// FailMove ends the move to an entry, and keeps the reason with the current one.
+// FailMove abandons the target of a move, and stores the reason in the current entry.
 func (l *Ledger) FailMove(s Scheduler, g *Entry, reason string) {
 	if current := l.Current(g.Name); current != nil {
 		current.MoveFailure = fmt.Sprintf("the move of %s to %s has failed: %s", g.Name, g.Host, reason)
@@ -126,7 +127,7 @@ func (l *Ledger) FailMove(s Scheduler, g *Entry, reason string) {
 	l.Abandon(s, g)
 }
 
-// formerPlace returns the entry whose disk has yet to record the switch to the current one; nil if there is none.
+// formerPlace returns the source of a switched move until its disk has recorded the switch; nil otherwise.
 func (l *Ledger) formerPlace(current *Entry) *Entry {
 	if current.Move == nil {
 		return nil
@@ -138,7 +139,7 @@ func (l *Ledger) formerPlace(current *Entry) *Entry {
 	return ordered.First(l.Of(current.Name), isSource)
 }
 
-// finishMove ends the move to the current entry when both disks know the switch.
+// finishMove ends the move to the current entry when the source's disk has recorded the switch.
 func (l *Ledger) finishMove(s Scheduler, current *Entry) {
 	if current.Move != nil && l.formerPlace(current) == nil {
 		current.Move = nil
@@ -146,7 +147,7 @@ func (l *Ledger) finishMove(s Scheduler, current *Entry) {
 	}
 }
 
-// moving returns a text while a move keeps tasks from starting on the current entry.
+// moving returns why a move keeps tasks from starting on the current entry; empty if it doesn't.
 func (l *Ledger) moving(g *Entry) string {
 	switch former := l.formerPlace(g); {
 	case former != nil && !former.Present:

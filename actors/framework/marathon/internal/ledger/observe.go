@@ -213,8 +213,8 @@ func hasUnknownData(g *Entry, r *wire.DiskRecord) bool {
 	return !volumes.Contains(g.Seen, r) && !isLastCount || wasUsedAfter(r, g.Seen.LastUse)
 }
 
-// wasUsedAfter reports whether a record shows a use after a known one, apart from the last counts of its task. Both times are from
-// the clock of the copy's host. The counter doesn't show such a use if the agent was stopped or hung meanwhile.
+// wasUsedAfter reports whether a record's last use is later than a known one by more than a task needs to end. Both times are from the
+// clock of the copy's host. The counter misses such a use if the agent was stopped or hung at that time.
 func wasUsedAfter(r *wire.DiskRecord, known int64) bool {
 	return known > 0 && r.GetLastUse() > known+volumes.LateSeconds
 }
