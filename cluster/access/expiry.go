@@ -19,7 +19,7 @@ type expiredError string
 
 func (e expiredError) Error() string { return string(e) }
 
-// Is makes the error a final refusal, like that of a wrong secret.
+// Is makes callers treat an expired token like a wrong secret, so that they don't retry.
 func (expiredError) Is(target error) bool { return target == errUnproved }
 
 func expiryOf(principal string, token *local.AccessToken) expiredError {
@@ -37,11 +37,11 @@ func (p Principal) RefuseExpired(w http.ResponseWriter) bool {
 	return p.expired != ""
 }
 
-// usePeriod is the time before a token's expiry in which a request shows that it is in use. It includes a month before the two weeks
-// of the warning, so that the token of a monthly job is reported in time.
+// usePeriod is the time before a token's expiry in which a request marks the token as in use. The warning begins two weeks before the
+// expiry. usePeriod begins a month earlier, so that the token of a monthly job is reported in time.
 const usePeriod = 45 * 24 * time.Hour
 
-// noteUse stores that a token is in use. That takes one write for each token, and the request doesn't wait for it.
+// noteUse stores that a token is in use. It writes once for each token, in the background.
 func (s *Store) noteUse(principal string, token *local.AccessToken) {
 	if token.InUse || token.Expires == 0 || time.Until(time.Unix(token.Expires, 0)) > usePeriod {
 		return

@@ -146,9 +146,9 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 	})
 }
 
-// identify tries the authenticators in order, and returns the first authenticated principal with its grants. If these
-// are needed but unknown, only undecided is set. If no master has answered, only unverified is set. For an expired
-// token, only expired is set.
+// identify tries the authenticators in order, and returns the first authenticated principal with its grants. Otherwise the result has
+// no name, and a field gives the reason: undecided if the grants are needed but unknown, unverified if no master has responded, and
+// expired for an expired token.
 func (g *Guard) identify(authenticators []Authenticator, realm string, r *http.Request) (who Principal, challenges []string) {
 	if proof := r.Header.Get("Authorization"); proof != "" {
 		client, _ := netip.ParseAddrPort(r.RemoteAddr) // The zero value, for an invalid address, is treated as one host.

@@ -128,7 +128,7 @@ func refuseUndecided(w http.ResponseWriter, who Principal) {
 	respond(w, http.StatusServiceUnavailable, "No leader elected: "+errUndecided.Error())
 }
 
-// setCode is like web.SetCode, whose package imports this one.
+// setCode is a copy of web.SetCode. Package web imports this package, so it can't be called here.
 func setCode(w http.ResponseWriter, code string) {
 	if _, enabled := w.Header()[calls.CodeHeader]; enabled {
 		w.Header().Set(calls.CodeHeader, code)

@@ -31,7 +31,7 @@ func (m *Master) backup(w http.ResponseWriter, r *http.Request) {
 	web.SendFile(w, &file, int64(file.Len()))
 }
 
-// copyState returns all that the masters store. It asks the registrar, because the view contains only a part.
+// copyState returns the masters' whole state. It asks the registrar, because the view contains only a part.
 func (m *Master) copyState(ctx context.Context) (registry.Backup, error) {
 	copied, err := askRegistrar[*local.RegistryCopied](ctx, m, &local.CopyRegistry{})
 	if err != nil {
@@ -46,8 +46,8 @@ func (m *Master) copyState(ctx context.Context) (registry.Backup, error) {
 	}}, nil
 }
 
-// memories returns the stored data of frameworks, if the masters have a quorum. The leaders of frameworks are not part
-// of a backup.
+// frameworkData returns the data that frameworks have stored in the masters' quorum. A backup doesn't record which instance of a
+// framework leads.
 func (m *Master) memories(ctx context.Context) (kept []*local.FrameworkData, err error) {
 	if m.config.Quorum == nil {
 		return nil, nil

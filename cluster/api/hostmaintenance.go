@@ -10,7 +10,8 @@ import (
 	"github.com/troupe-project/troupe/messages/version"
 )
 
-// hostMaintenance handles local.HostMaintenancePath. The master's refusals are outcomes in a response with the status 200.
+// hostMaintenance handles local.HostMaintenancePath. If the master refuses a change, the response has the status 200, and its body
+// contains the refusal.
 func (m *Master) hostMaintenance(w http.ResponseWriter, r *http.Request) {
 	if !m.ready(w, r) || !web.Allow(w, r, http.MethodGet, http.MethodPost) {
 		return

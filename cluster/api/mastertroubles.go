@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// lookupTimeout keeps busy actors from delaying the metrics, which count the problems.
+// lookupTimeout keeps a busy actor from delaying a request for metrics, which include the number of problems.
 const lookupTimeout = time.Second
 
 // lookups contains the problems for which the master asks its actor or the registrar.

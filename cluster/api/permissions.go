@@ -145,7 +145,7 @@ func (m *Master) onlyServices(r *http.Request) error {
 
 func adminOfRoot(r *http.Request) error { return access.Rights(r).Require(rights.Admin, "/") }
 
-// inAnyGroup requires a level in at least one group. It leaves the groups to the handler, because the body names the objects.
+// inAnyGroup requires a level in at least one group. The handler must check the level for the objects that the body names.
 func inAnyGroup(level rights.Level, rule string) func(*http.Request) error {
 	return func(r *http.Request) error {
 		if len(access.Rights(r).Groups(level)) == 0 {

@@ -113,8 +113,8 @@ func (m *Master) firewallTroubles() (found []*trouble.Trouble) {
 	return found
 }
 
-// firewalls returns the web ports that the hosts of registered agents close. If several agents report one name, such as
-// localhost, an open port counts.
+// firewalls returns the web ports that are closed on the hosts of registered agents. Several agents can report the same name, such as
+// localhost. A port then counts as closed only if all of them report it.
 func (m *Master) firewalls() (all []*local.HostFirewall) {
 	closed := map[string][]int32{}
 	for _, host := range m.view.HostReports() {

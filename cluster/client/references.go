@@ -14,7 +14,8 @@ import (
 // publicationTimeout is the default time that the master waits for its registry.
 const publicationTimeout = 20 * time.Second
 
-// publishReferences sends a request in the background. It belongs to the current subscription, even if another one follows.
+// publishReferences sends a request in the background. The request carries the ID of the current stream, even if the framework
+// subscribes again in the meantime.
 func (s *Scheduler) publishReferences(messenger actors.Messenger, from actors.PID, request *wire.PublishReferences) {
 	stream, master := s.subscription()
 	go func() {
@@ -44,7 +45,8 @@ func (s *Scheduler) subscription() (stream, master string) {
 	return s.stream.id, s.stream.at
 }
 
-// isBelow reports whether a master is known to have a lower level. A refusal doesn't show this: it can come from an outdated standby.
+// isBelow reports whether a master's version is known to be below a level of version.Features. A refused call doesn't prove this,
+// because an outdated standby may have sent the refusal.
 func (s *Scheduler) isBelow(master string, level int) bool {
 	e := s.send(askFor)
 	defer s.end(e)

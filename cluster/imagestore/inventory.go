@@ -32,7 +32,7 @@ type Use struct {
 	Ended time.Time
 }
 
-// Framework is the kind of a user that is none of the built-in services.
+// Framework is the kind of a user that isn't a built-in service.
 const Framework = "framework"
 
 // inventory relates the images of a moment to their tags and users. It is ordered by repository, newest first.

@@ -205,8 +205,8 @@ func (c *call) putManifest() error {
 	if err != nil {
 		return err
 	}
-	// The tag follows its image, so that it never names one that a majority lacks. The image gets a new version with it, which wins
-	// against a removal that has seen the image without the tag.
+	// The tag is committed after its image, so that it never names an image that a majority lacks. The same commit gives the image a
+	// new version. That version overrides a concurrent removal, which has seen the image without the tag.
 	var rest []*record
 	if c.name != image.Name {
 		rest = append(rest, c.pushed(record{key: key{Kind: tagKind, Name: c.name}, Target: image.Name}))

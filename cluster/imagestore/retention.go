@@ -32,9 +32,9 @@ func (s *Store) survey(ctx context.Context, users Users) (inventory, error) {
 	return s.inventory(uses), nil
 }
 
-// plan returns the result of removing the chosen images with their tags, and the records to commit for it. Parts go with
-// their last index. The records begin with the remaining tags of these repositories: a failed push can have moved one away from
-// a removed image on a minority of the masters, and it must not return with their loss.
+// plan returns the result of removing the chosen images with their tags, and the records to commit. A part is removed with the last
+// index that contains it. The records also repeat the remaining tags of the affected repositories. A failed push may have moved such a
+// tag on only a minority of the masters. If those masters were lost, the tag would name the removed image again.
 func (s *Store) plan(all, chosen inventory) (removal images.Removal, records []*record) {
 	removed, affected := map[*item]bool{}, map[string]bool{}
 	for _, image := range chosen {

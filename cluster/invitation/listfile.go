@@ -163,7 +163,8 @@ func (d Directory) ownCertificate() *x509.Certificate {
 	return certificate
 }
 
-// holderOf returns the name of the host with a certificate. If a master's host has issued its own, the name follows the common name.
+// holderOf returns the name of the host that holds a certificate. Usually that is the common name. The first master issues its own
+// certificate with a fixed common name, and its host's name is the second DNS name.
 func holderOf(certificate *x509.Certificate) string {
 	if certificate.Subject.CommonName == firstCertificate && len(certificate.DNSNames) > 1 {
 		return certificate.DNSNames[1]

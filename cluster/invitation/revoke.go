@@ -132,8 +132,8 @@ type delivery struct {
 	err      error
 }
 
-// spread applies revocations at all masters. Until the first delivery has ended the invitations, a host can renew its certificate, so
-// it revokes such hosts again, and updates them in hosts.
+// spread applies revocations at all masters. A host can renew its certificate until the first delivery has ended the invitations.
+// spread then revokes that host again, and replaces its element of hosts.
 func (s *Server) spread(ctx context.Context, masters []string, hosts []*local.JoinedHost) (warnings []string, err error) {
 	for renewed := true; renewed; {
 		if warnings, err = s.deliverToAll(ctx, masters, hosts); err != nil {
@@ -153,8 +153,8 @@ func (s *Server) spread(ctx context.Context, masters []string, hosts []*local.Jo
 	return warnings, nil
 }
 
-// deliverToAll exchanges revocations for the lists of all masters. A master that can't be reached is an error, unless the
-// registry has them: it then reads them before it leads, and receives them from the leader before that.
+// deliverToAll sends revocations to all masters, and merges the lists that they return. An unreachable master is an error unless the
+// registry has the revocations. In that case, the master receives them from the leader, or reads them before it leads.
 func (s *Server) deliverToAll(ctx context.Context, masters []string, hosts []*local.JoinedHost) (warnings []string, err error) {
 	own, err := s.mergeCopy(ctx, exchange{Hosts: hosts, Stored: true})
 	if err != nil {

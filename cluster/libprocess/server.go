@@ -86,8 +86,8 @@ func (s *Server) Before(next http.Handler) http.Handler {
 	})
 }
 
-// ServeHTTP receives a message. Peers ignore the response, which is only useful for debugging. Without a lasting
-// connection, they send their queued messages on a new one, and close it immediately.
+// ServeHTTP receives a message. Peers ignore the response, which is only useful for debugging. A peer without a lasting connection
+// opens a new one, sends its queued messages, and closes it immediately.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r, finish := s.config.Transport.OneWay(r)
 	defer finish()

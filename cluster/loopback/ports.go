@@ -70,7 +70,7 @@ func claim(first, n int) (err error) {
 
 // listen opens and closes the ports.
 func listen(first, n int) error {
-	// A process that starts meanwhile would keep them open until its exec.
+	// A child process that is forked in the meantime would keep the listeners open until its exec.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	for port := first; port < first+n; port++ {

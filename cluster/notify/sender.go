@@ -38,7 +38,7 @@ type Sender struct {
 	Policy func() egress.Policy
 	Log    zerolog.Logger
 
-	// finding is set during a search for problems, which writes nextFind.
+	// finding is set during a search for problems. The search writes nextFind before it clears finding.
 	finding  atomic.Bool
 	nextFind time.Time
 	tls      *tls.Config // nil: the host's certificate authorities

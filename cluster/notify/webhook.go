@@ -78,14 +78,15 @@ func (s *Sender) webhookBody(message *alerts.SendMessage, now time.Time) []byte 
 		body.CommonLabels, body.CommonAnnotations = common(body.CommonLabels, alert.Labels), common(body.CommonAnnotations, alert.Annotations)
 		body.Alerts = append(body.Alerts, alert)
 	}
-	if body.CommonLabels != nil { // Services route the whole message by it.
+	if body.CommonLabels != nil { // Receivers route the whole message by this label.
 		body.CommonLabels["severity"] = strings.ToLower(highest.String())
 	}
 	encoded, _ := json.Marshal(body) // These types can't fail.
 	return encoded
 }
 
-// severityOf returns at least the severity that was delivered, because a pager must get the end of a problem that it has got as critical.
+// severityOf returns the severity of a problem, or the delivered one if that is higher. Receivers route messages by severity, and a
+// pager that has received a critical alert must also receive its end.
 func severityOf(p *alerts.Problem) trouble.Severity {
 	if len(p.Notifications) > 0 {
 		return max(p.Trouble.Severity, p.Notifications[0].Severity)

@@ -152,7 +152,8 @@ func (b *streamedBody) result() error {
 	return errBody
 }
 
-// sentSince returns since when an instance has had the complete request that began at a time; false if it hasn't.
+// sentSince returns the time at which the instance has received the whole request, or false if it hasn't yet. For a request without a
+// streamed body, that time is began.
 func (b *streamedBody) sentSince(began time.Time) (time.Time, bool) {
 	if b == nil {
 		return began, true

@@ -12,7 +12,8 @@ import (
 // This file finds the versions of apps that fail nearly all requests. The balancer decides, because only it sees paths and clients.
 
 const (
-	// A sample lasts at least sampleTime, and has at least sampleSize requests. outageSamples failed ones in a row are an outage.
+	// A sample lasts at least sampleTime, and has at least sampleSize requests. An outage begins after outageSamples consecutive
+	// samples have failed.
 	sampleTime    = 30 * time.Second
 	sampleSize    = 5
 	outageSamples = 2
@@ -22,15 +23,15 @@ const (
 	outageForgotten = 10 * time.Minute
 )
 
-// patience contains the times after which a request without a response counts.
+// patience decides how a request without a response counts, depending on how long it has waited.
 type patience struct {
-	// With usual, it fails if its client leaves. If clients leave earlier, but after least, it is only abandoned.
+	// If the client leaves after usual, the request has failed. If it leaves between least and usual, the request is abandoned.
 	least, usual time.Duration
-	// With longest, it fails although its client still waits.
+	// After longest, the request has failed, even if its client still waits.
 	longest time.Duration
 }
 
-// defaultPatience counts clients with a timeout of ten seconds as usual, and allows long polls of ten minutes.
+// defaultPatience counts a request as failed if a client with a timeout of ten seconds gives up. It allows long polls of ten minutes.
 var defaultPatience = patience{least: 1500 * time.Millisecond, usual: 9 * time.Second, longest: 11 * time.Minute}
 
 // result is what a request shows about an instance.
@@ -39,7 +40,7 @@ type result int
 const (
 	succeeded result = iota
 	failed
-	// abandoned means that an impatient client has left. It takes manySources of them to show an outage.
+	// abandoned means that an impatient client has left. Such requests show an outage only if they come from manySources clients.
 	abandoned
 )
 
@@ -56,9 +57,9 @@ type outage struct {
 	failedSamples int
 	lastError     time.Time
 	answered      bool // A request has succeeded since lastError.
-	// assumed means that the outage lasts only because no requests have shown its end.
+	// assumed means that no recent request has confirmed the outage, and none has shown its end.
 	assumed bool
-	// marked is Route.Failing.
+	// marked is the last value of Route.Failing.
 	marked bool
 }
 
@@ -99,8 +100,9 @@ func (o *outage) add(now time.Time, r result, path string, client netip.Addr) {
 
 func (o *outage) end() { *o = outage{marked: o.marked} }
 
-// mark sets Route.Failing. The outage that Marathon knows also applies after a restart, and to new versions, until requests
-// succeed. They get additional time, because requests that hang fail only when their clients leave.
+// mark records Route.Failing. If Marathon knows an outage that this version doesn't have, as after a restart or a deployment, the
+// version assumes it until requests succeed. The first sample then begins later, because a hanging request fails only when its client
+// leaves.
 func (o *outage) mark(now time.Time, failing bool) {
 	if failing && !o.marked && !o.lasts() {
 		*o = outage{sample: sample{began: now.Add(sampleTime)}, lastError: now.Add(sampleTime), failedSamples: outageSamples, assumed: true}
@@ -142,7 +144,7 @@ func withSource[T comparable](known []T, source T) []T {
 	return append(known, source)
 }
 
-// observer counts the result of a request for the version of its last attempt. It stays valid after the exchange.
+// observer counts the result of a request for the version that got the last attempt. It can be used after the exchange has ended.
 type observer struct {
 	version  *versionMetrics // nil: unknown
 	path     string
@@ -179,12 +181,14 @@ func (o observer) addUnanswered(sent, now time.Time) {
 	}
 }
 
-// promisesBody reports whether a response counts only when its body has ended. The body of a stream has no length.
+// promisesBody reports whether a response is successful and announces a body of a known length. Such a response is counted when its
+// body has ended. A stream has no length, and is counted at its header.
 func promisesBody(response *http.Response) bool {
 	return response.ContentLength > 0 && resultOf(response.StatusCode) == succeeded
 }
 
-// observeBody counts such a response. interrupted is the error of the read that has waited since the given time; nil if all succeeded.
+// observeBody counts a response for which promisesBody is true. interrupted is the error of the last read of the body, or nil. That
+// read began at since.
 func (x *exchange) observeBody(interrupted error, since time.Time) {
 	switch {
 	case interrupted == nil:
@@ -196,7 +200,7 @@ func (x *exchange) observeBody(interrupted error, since time.Time) {
 	}
 }
 
-// watchSilence counts a request after the longest patience, unless the timer is stopped.
+// watchSilence starts a timer that counts the request as unanswered after patience.longest.
 func (x *exchange) watchSilence(sent time.Time) *time.Timer {
 	o := x.observer()
 	return time.AfterFunc(o.patience.longest, func() { o.addUnanswered(sent, time.Now()) })

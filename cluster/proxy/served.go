@@ -15,10 +15,11 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// servedQuerySize is the size up to which a request for routes gets counts. Marathon refuses one with more than 128 KB.
+// servedQuerySize is the size of a query from which no further counts are added. Marathon refuses a request of more than 128 KB.
 const servedQuerySize = 32 << 10
 
-// served contains the counts of the last interval that haven't been sent to Marathon; see package traffic.
+// served contains the counts of the last interval that haven't been sent to Marathon; see package traffic. They count each request of
+// a client once. The counts for a canary can't replace them, because those count each attempt, and only during a deployment.
 type served struct {
 	mu     sync.Mutex
 	end    time.Time // zero: there is nothing to send

@@ -79,8 +79,8 @@ func (m *metrics) useVersions(id string, route *pb.Route) {
 	}
 }
 
-// traffic returns the counts of the apps with a canary, and the versions with an outage. The versions of an app are next to each other.
-// recovered contains the failing apps with a version that works.
+// traffic returns the counts of the apps with a canary, and an entry without counts for each version with an outage. The entries of an
+// app are adjacent. recovered contains the apps that Marathon has marked as failing, and that have a working version.
 func (m *metrics) traffic(now time.Time) (counts []*pb.TrafficCounts, recovered []string) {
 	for _, app := range m.apps {
 		works := false

@@ -132,7 +132,7 @@ func ReadWholeBackup(in io.Reader) (whole Backup, err error) {
 	if err != nil {
 		return whole, fmt.Errorf("%w: %w", ErrDamagedBackup, err)
 	}
-	read.Entries = withoutReferences(read.Entries) // An earlier command copies them from the log of a master.
+	read.Entries = withoutReferences(read.Entries) // A backup has references if an earlier version has copied it from a master's log.
 	for _, part := range parts {
 		if n := len(read.Frameworks); n > 0 && read.Frameworks[n-1].Framework == part.Framework {
 			read.Frameworks[n-1].Entries = append(read.Frameworks[n-1].Entries, part.Entries...)

@@ -9,8 +9,8 @@ import (
 	"github.com/troupe-project/troupe/messages/references"
 )
 
-// withoutReferences returns the entries for a backup, in which the references of all frameworks are missing. Frameworks keep their
-// later definitions during a restore, so the master must not rely on the earlier ones.
+// withoutReferences removes the references of frameworks from the entries of a backup, and marks them as missing. A restore of the
+// masters doesn't change the frameworks' definitions, so references from the time of the backup would be outdated.
 func withoutReferences(entries []*local.Entry) (kept []*local.Entry) {
 	for _, entry := range entries {
 		if strings.HasPrefix(entry.GetKey(), references.KeyPrefix) {

@@ -12,8 +12,8 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// Definitions contains the apps that will run on restored volumes, by ID. They determine what must fit the files. A snapshot
-// can't: it knows only the apps of its time, and only those of their volumes that were saved.
+// Definitions contains the apps that will run on restored volumes, by ID. They determine which other volumes and secrets must match
+// the restored files. A snapshot can't determine this, because it records only the apps and the saved volumes of its time.
 type Definitions map[string]*marathon.App
 
 // mounts returns the named volumes of an app, by their absolute names.
@@ -29,7 +29,7 @@ func (d Definitions) mounts(id string) map[string]*marathon.PersistentVolume {
 	return found
 }
 
-// memberOn returns the number of an app's member that mounts a volume, and the mount; nil if it has none.
+// memberOn returns the number of the app's member that mounts a volume, and the mount. The mount is nil if no member does.
 func (d Definitions) memberOn(id, volume string) (number int, mount *marathon.Volume) {
 	for _, v := range d[id].GetContainer().GetVolumes() {
 		if name := v.GetPersistent().GetName(); name != "" && d[id].GetMembers() > 0 {
@@ -41,7 +41,7 @@ func (d Definitions) memberOn(id, volume string) (number int, mount *marathon.Vo
 	return 0, nil
 }
 
-// Writer returns the ID of the app and the number of its member that writes to a volume. The ID is empty for other volumes.
+// Writer returns the ID of the app and the number of the member that writes to a volume. The ID is empty if no member does.
 func (d Definitions) Writer(volume string) (set string, number int) {
 	for _, id := range d.Users(volume) {
 		if number, mount := d.memberOn(id, volume); mount != nil && mount.GetMode() != "RO" {
@@ -62,7 +62,8 @@ func (d Definitions) Users(volumes ...string) (ids []string) {
 	return ids
 }
 
-// isLive reports whether a volume is declared to need no common moment with others. As in Marathon, the first app with the field decides.
+// isLive reports whether a volume is declared as live, so that its snapshots need not match those of other volumes. As in Marathon,
+// the first app with the field `backup` decides.
 func (d Definitions) isLive(volume string) bool {
 	for _, id := range d.Users(volume) {
 		if backup := d.mounts(id)[volume].Backup; backup != nil {
@@ -72,8 +73,8 @@ func (d Definitions) isLive(volume string) bool {
 	return false
 }
 
-// Companions returns the sorted names of the other volumes that need the same moment as a volume: those of its apps, and so on for
-// their apps. Each member counts as an app.
+// Companions returns the sorted names of the other volumes that must be restored to the same moment as a volume. These are the volumes
+// that share an app with it, directly or through further volumes. Each member counts as a separate app.
 func (d Definitions) Companions(volume string) []string {
 	if d.isLive(volume) {
 		return nil
@@ -109,7 +110,8 @@ func AtMomentOf(list []*snapshots.Snapshot, one *snapshots.Snapshot, volumes []s
 	return found, missing
 }
 
-// Secrets returns the sorted names of the secrets that the tasks on volumes receive. Those for pulling images don't reach them.
+// Secrets returns the sorted names of the secrets that the tasks on these volumes receive. It omits the secrets for pulling images,
+// which tasks don't receive.
 func (d Definitions) Secrets(volumes ...string) []string {
 	names := map[string]bool{}
 	for _, id := range d.Users(volumes...) {
@@ -122,8 +124,8 @@ func (d Definitions) Secrets(volumes ...string) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// ChangedSecrets returns a warning if volumes get the files of a time, and their apps have secrets that are newer; empty otherwise.
-// changed contains the time of each secret's last change. All times are in seconds since 1970.
+// ChangedSecrets returns a warning if a secret of the volumes' apps has changed after moment, the time of the restored files.
+// Otherwise the result is empty. changed contains the time of each secret's last change. All times are in seconds since 1970.
 func (d Definitions) ChangedSecrets(volumes []string, moment int64, changed map[string]int64) string {
 	names := slices.DeleteFunc(d.Secrets(volumes...), func(name string) bool { return changed[name] <= moment })
 	if len(names) == 0 {

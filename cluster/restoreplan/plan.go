@@ -1,6 +1,6 @@
-// Package restoreplan finds what else must fit the files of a snapshot: the other volumes of its apps, and their secrets. Masters
-// use it for the web UI. Commands call it themselves, because they also restore without a cluster, or in one of version 0.2.0. It
-// is not meant for use outside Troupe.
+// Package restoreplan finds what must match the files of a restored snapshot: the other volumes of its apps, and their secrets.
+// Masters use it for the web UI. Commands call it themselves, because they also restore without a cluster, or in a cluster of version
+// 0.2.0. It is not meant for use outside Troupe.
 //
 //	apps := restoreplan.Define(listed)
 //	plan := apps.Plan(status.Snapshots, chosen)
@@ -54,11 +54,11 @@ func ChangeTimes(stored []*local.SecretInfo) map[string]int64 {
 	return changed
 }
 
-// Plan contains the other volumes that need the moment of a snapshot.
+// Plan lists the other volumes that must be restored to the moment of a snapshot.
 type Plan struct {
-	// Companions are their names.
+	// Companions contains the names of these volumes.
 	Companions []string `json:"companions,omitempty"`
-	// Found contains their snapshots of that moment, and Missing the names of those that have none.
+	// Found contains the companions' snapshots of that moment. Missing names the companions without such a snapshot.
 	Found   []*snapshots.Snapshot `json:"-"`
 	Missing []string              `json:"missing,omitempty"`
 }

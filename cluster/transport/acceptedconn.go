@@ -95,9 +95,9 @@ func Linked(request context.Context) {
 	}
 }
 
-// OneWay declares that the client of a request may close its connection without reading the response. This affects neither
-// the request nor those that have arrived after it. The context of the returned request ends only with the transport, or
-// with a call of finish, which must precede the handler's return.
+// OneWay declares that the client of a request may close its connection without reading the response. The server still handles this
+// request and the following ones. The context of the returned request ends only when the transport stops or finish is called. The
+// handler must call finish before it returns.
 func (t *Transport) OneWay(r *http.Request) (_ *http.Request, finish func()) {
 	if v, ok := r.Context().Value(visitorKey{}).(*acceptedConn); ok {
 		v.oneWay.Store(true)

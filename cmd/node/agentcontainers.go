@@ -440,7 +440,9 @@ func fillInGPUs(given []*mesos.Resource, options AgentOptions) ([]*mesos.Resourc
 		}
 	}
 	count, err := options.GPU.Count(asked)
-	if options.GPU.Failure != nil { // With fewer resources, the agent would lose its ID and its tasks. The master doesn't offer them.
+	// Keep the previous number, because with fewer resources the agent would lose its ID and its tasks. The master doesn't offer the
+	// GPUs of a failing driver.
+	if options.GPU.Failure != nil {
 		count = gpusOf(checkpoint.PreviousAgent(options.Agent.GetWorkDir()))
 	}
 	if err != nil || asked != nil || count == 0 {

@@ -66,8 +66,8 @@ func dataDirectories(options AgentOptions, config *local.AgentConfig) []string {
 	return directories
 }
 
-// fillingDisks reports the file systems of these directories that are almost full, will be full soon, or are read-only.
-// largestVolumes lists those of a device, and is nil on a master.
+// fillingDisks reports the file systems of these directories that are almost full, will be full soon, or are read-only. largestVolumes
+// lists the largest volumes on a device. It is nil on a master.
 func fillingDisks(largestVolumes func(device uint64) string, directories ...string) finder {
 	histories := map[uint64]*diskHistory{} // by device
 	return func(context.Context) (found []*trouble.Trouble) {
@@ -112,7 +112,7 @@ func (h *diskHistory) check(now time.Time, directory string, usage diskUsage, la
 	flag := "-h"
 	if h.isFull && inodes > bytes {
 		one.Text, flag = fmt.Sprintf("the disk of %s uses %d%% of its inodes", directory, inodes), "-i"
-		largestVolumes = "" // They may have few files.
+		largestVolumes = "" // The largest volumes need not have the most files.
 	}
 	one.Next = text.ShellLine("df", flag, directory) + trouble.OnThatHost
 	if highest >= criticalPercent {

@@ -72,8 +72,8 @@ const (
 	startsCounted = 10 * time.Minute
 )
 
-// frequentStarts records the start of an agent, and reports an agent that starts again and again, because it crashes or
-// its host resets. After forget, this start doesn't count.
+// frequentStarts records the start of an agent. find reports an agent that starts repeatedly, because it crashes or its host resets.
+// forget removes this start from the record.
 func frequentStarts(workDir string, now time.Time) (find finder, forget func()) {
 	file := filepath.Join(workDir, "starts") // seconds since 1970, one per line
 	content, _ := text.ReadFile(file)        // Without the file, this is the first start.

@@ -71,8 +71,8 @@ func (r *running) end(deadline <-chan struct{}) []*trouble.Trouble {
 type finder func(context.Context) []*trouble.Trouble
 
 const (
-	// monitorInterval is the time between two checks. Other periodic work of a node uses it with sleep.UntilNext, because waking an
-	// idle process costs more than most checks.
+	// monitorInterval is the time between two checks. Other periodic work of a node passes it to sleep.UntilNext, so that all of it
+	// runs at the same moment. Waking an idle process costs more than most checks.
 	monitorInterval = 4 * time.Second
 	// monitorTimeout is the time limit of a finder, so that an unavailable host doesn't delay the report of other
 	// problems.
@@ -169,8 +169,9 @@ const (
 	clockTolerance = 10 * time.Second
 )
 
-// compareWithLeader compares this host's clock and version with those of the master, if there is one. With a wrong clock,
-// certificates are rejected, and times in logs are misleading. An outdated leader can't know that it is.
+// compareWithLeader compares this host's clock and version with those of the leading master, if there is one. With a wrong clock,
+// certificates are rejected, and times in logs are misleading. Agents report an outdated leader, because the leader doesn't know later
+// versions.
 func compareWithLeader(client *http.Client, page func() (string, error)) finder {
 	var last time.Time     // time of the last comparison
 	var compared string    // the master of the last comparison
@@ -365,7 +366,7 @@ func endingCertificates(files *transport.TLS) finder {
 			found.Severity = trouble.Severity_CRITICAL
 			found.Text = fmt.Sprintf("its certificate %s expired at %s, and new connections fail", path, end.UTC().Format(time.RFC3339))
 		}
-		found.Reason = found.Text // It is the same for the certificate of an authority on all hosts.
+		found.Reason = found.Text // The certificate of an authority has the same text on all hosts, so their problems share a cause.
 		return []*trouble.Trouble{found}
 	}
 }

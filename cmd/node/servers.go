@@ -22,7 +22,7 @@ import (
 // health checks. The leading master's node resolves their names for its actor.
 
 const (
-	// serversInterval is the time between two comparisons of the names, and serversRetry applies until the masters are known.
+	// serversInterval is the time between two checks for changed servers. Until the masters are known, that time is serversRetry.
 	serversInterval = 2 * time.Second
 	serversRetry    = 100 * time.Millisecond
 	// serversAge is how long the addresses of a name are used.
@@ -60,7 +60,7 @@ func (f *front) servers(ctx context.Context, names *serverNames) *routing.Server
 	return servers
 }
 
-// serverNames is a cache of addresses. A name keeps them while it can't be resolved.
+// serverNames caches the addresses of names. If a name can't be resolved, its last addresses are used.
 type serverNames struct {
 	addresses map[string][]netip.Addr
 	resolved  time.Time

@@ -31,7 +31,8 @@ type termServices struct {
 
 	mu     sync.Mutex           // held while stored is read or written
 	stored *local.KnownServices // nil: not read yet
-	// outdated lists the servers that prevent each feature of the master's actor, as last sent to it. mu protects it.
+	// outdated contains the outdated servers for each feature that the master's actor checks. The actor receives the versions only
+	// when this list changes. mu protects it.
 	outdated []string
 	// masters contains the masters that were last asked for their versions; nil before that.
 	masters atomic.Pointer[[]*local.ServerVersion]
@@ -57,7 +58,7 @@ func (f *front) missingServices(ctx context.Context) []*trouble.Trouble {
 	for _, one := range term.All() {
 		if missing := missingService(one); missing != nil {
 			found = append(found, missing)
-		} else if isLongMissing(one) { // It is a master or an unknown client, so no problem ends.
+		} else if isLongMissing(one) { // It is a master or an unknown client. Neither has a problem here that its removal would resolve.
 			term.Update(func(known *trouble.Services) { known.Stopped(one.Name) })
 		}
 	}
@@ -65,7 +66,7 @@ func (f *front) missingServices(ctx context.Context) []*trouble.Trouble {
 	return found
 }
 
-// upgradeWait is how long a missing server counts for the upgrade gate.
+// upgradeWait is how long a missing server of an earlier version prevents the use of new features.
 const upgradeWait = 24 * time.Hour
 
 func isLongMissing(one trouble.Missing) bool {

@@ -157,7 +157,8 @@ func unfinishedUpgrade(versions *local.ClusterVersions) []*trouble.Trouble {
 // upgradeTime is how long an unfinished upgrade is only a notice.
 const upgradeTime = time.Hour
 
-// outdatedLeader is the problem of an agent whose leading master, at the given page, has had an older version for some time.
+// outdatedLeader returns the problem of an agent whose leading master has an earlier version. page is the master's URL, and lasted is
+// the time since the agent has noticed this.
 func outdatedLeader(page, reported string, lasted time.Duration) *trouble.Trouble {
 	host := page
 	if at, err := url.Parse(page); err == nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 )
 
-// storeDeparture gives up the agent's ID. For a retired agent, one rename also records the reason, so that a crash can't
-// separate the two.
+// storeDeparture removes the link to the agent's ID. For a retired agent, it renames the link instead. One rename both gives up the ID
+// and records the retirement, so a crash can't separate the two.
 func (s *Store) storeDeparture(b *batch, op *operation, msg *local.StoreDeparture) {
 	latest := s.meta(slavesFolder, latestLink)
 	if msg.GetRetired() {

@@ -42,7 +42,7 @@ type container struct {
 	cancel context.CancelFunc
 	// gone is closed after all processes and files of the container were removed.
 	gone chan struct{}
-	// reportedEarly is closed if the container's end was reported before that; see limitWait.
+	// reportedEarly is closed if the container's end was reported before its cleanup; see limitWait.
 	reportedEarly chan struct{}
 	waitLimited   sync.Once
 	// pipedInput is a session without outputs; see openInput.

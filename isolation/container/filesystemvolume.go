@@ -227,7 +227,8 @@ func fillIfEmpty(tree *os.File, spec *shim.Spec, path string, begin func() bool)
 		return err
 	}
 	defer source.Close()
-	// A server with root_squash refuses owners. This is tested first, because the next launch would use an incomplete copy.
+	// A server with root_squash doesn't let root set owners. This is tested before the copy, because the next launch would use an
+	// incomplete one.
 	info, err := source.Stat(".")
 	if err != nil {
 		return err

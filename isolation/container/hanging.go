@@ -23,8 +23,7 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// This file handles file servers that don't respond. The agent reports them, and doesn't wait for the killed containers that
-// they block: even after SIGKILL, a process exits only when the server has its unwritten data.
+// This file finds and reports the servers of network file systems that don't respond.
 
 // networkTypes are the file systems with a server. FUSE is missing, because a query of it could keep the agent from exiting.
 var networkTypes = []string{"nfs", "nfs4", "cifs", "smb3"}
@@ -33,7 +32,7 @@ var networkTypes = []string{"nfs", "nfs4", "cifs", "smb3"}
 type fileServer struct {
 	// names are the mount points and volumes, for messages.
 	names []string
-	// paths lead to the mounts of the host. containers have further ones.
+	// paths contains the server's mounts on the host, and containers its mounts in containers.
 	paths      []string
 	containers []volumeMount
 }
@@ -43,11 +42,12 @@ type volumeMount struct {
 	target  string
 }
 
-// serverQueries contains the servers that haven't answered their last query. A server has at most one at a time.
+// serverQueries contains the servers that haven't answered their last query. At most one query of a server runs at a time.
 type serverQueries struct {
-	// timeout is the time after which a server counts as hanging, and for which a killed container is always awaited.
+	// timeout is the time after which a server counts as hanging. It is also the least time for which a killed container is awaited.
 	timeout time.Duration
-	// hostProcess is a process with the host's mounts, of which those with these types have a server.
+	// hostProcess is the folder in /proc of a process with the host's mounts. types contains the file systems that have a server.
+	// Tests replace both.
 	hostProcess string
 	types       []string
 
@@ -62,7 +62,7 @@ func newServerQueries() *serverQueries {
 type serverQuery struct {
 	// since is the beginning of the first query without an answer.
 	since time.Time
-	// failed means that the query has ended, as it does on a mount with the option `soft`.
+	// running is false after a query has failed, as it does on a mount with the option `soft`.
 	failed bool
 }
 
@@ -196,8 +196,9 @@ func serverOf(device, options string) string {
 	return strings.TrimSuffix(server, ":")
 }
 
-// limitWait is called when a container is killed. If a hanging file server delays its end, the end is reported early, so that
-// the task can be replaced and the agent drained. The container is cleaned up when the server responds.
+// limitWait is called when a container is killed. Even after SIGKILL, a process exits only when its file servers have its unwritten
+// data. If a server hangs, limitWait reports the container's end early, so that the task can be replaced and the agent drained. The
+// container is cleaned up when the server responds.
 func (ct *container) limitWait() {
 	ct.waitLimited.Do(func() {
 		go func() {
@@ -220,8 +221,8 @@ func (ct *container) limitWait() {
 	})
 }
 
-// stopPermanently reports whether the container's programs can never run again. It kills all processes, which the shim does only
-// after the first one has exited.
+// stopPermanently kills all processes of the container, and reports whether its programs can never run again. The shim can't be relied
+// on for this, because it kills the other processes only after the first one has exited.
 func (ct *container) stopPermanently() bool {
 	c := ct.containerizer
 	c.mu.Lock()
@@ -266,7 +267,7 @@ func (ct *container) reportEarly(why string) {
 	close(ct.reportedEarly)
 }
 
-// takeLaunched returns the function for the result of the launch. It has no effect after reportEarly.
+// takeLaunched returns the function that receives the result of the launch. After reportEarly, the returned function does nothing.
 func (ct *container) takeLaunched() func(pid uint32, err error) {
 	ct.containerizer.mu.Lock()
 	defer ct.containerizer.mu.Unlock()

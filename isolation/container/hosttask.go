@@ -74,7 +74,8 @@ func (ct *container) writeScript(script string, account *host.Account) error {
 	return errors.Join(err, account.Own(file), file.Close())
 }
 
-// unpack returns an environment in which the encrypted variables replace their carrier, and moves a script from it to its file.
+// unpack returns the environment for a submitted task. It replaces hosttask.SealedVariable by the decrypted variables, and moves the
+// value of hosttask.ScriptVariable to a file.
 func (ct *container) unpack(environment *mesos.Environment, account *host.Account) (*mesos.Environment, error) {
 	if hosttask.Submitter(ct.order.GetLabels()) == "" {
 		return environment, nil

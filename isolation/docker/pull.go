@@ -25,7 +25,7 @@ import (
 	"github.com/troupe-project/troupe/messages/units"
 )
 
-// pull ensures that the engine has the image, and gives a failure its cause.
+// pull ensures that the engine has the image. Its error has a cause of package termination.
 func (ct *dockerContainer) pull() error {
 	err := ct.provideImage()
 	if err != nil && strings.Contains(err.Error(), syscall.ENOSPC.Error()) { // The engine's API has no code for a full disk.

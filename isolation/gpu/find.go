@@ -171,14 +171,15 @@ func registerLibraries(launch *container.Launch, driver []File) error {
 	if err := errors.Join(os.WriteFile(file.Host, content, 0o644), os.Chmod(file.Host, 0o644)); err != nil {
 		return fmt.Errorf("add the driver to the cache of the dynamic loader: %w", err)
 	}
-	// Unlike a mount, a link lets ldconfig replace the cache. All of them come first, so that they never change a volume.
+	// The cache is a link, because ldconfig couldn't replace a mount. These mounts precede those of volumes, so that they never create
+	// files in a volume.
 	link := shim.Mount{Type: shim.Symlink, Source: extended, Target: cache}
 	launch.Spec.Mounts = slices.Concat(readOnlyMounts(append(InSystemFolders(driver), file)), []shim.Mount{link}, launch.Spec.Mounts)
 	return nil
 }
 
-// InSystemFolders returns the libraries of the Driver with further paths, which dynamic loaders and ldconfig search by default.
-// Debian and musl use /usr/lib, and Fedora /usr/lib64.
+// InSystemFolders returns the libraries in a result of Driver, with paths in the folders that dynamic loaders and ldconfig search by
+// default. Debian and musl use /usr/lib, and Fedora uses /usr/lib64.
 func InSystemFolders(driver []File) (files []File) {
 	for _, file := range driver {
 		if name, isLibrary := strings.CutPrefix(file.Container, libraryFolder); isLibrary {

@@ -37,8 +37,8 @@ func (p *Pool) Troubles(ctx context.Context, registered int) []*trouble.Trouble 
 	}}
 }
 
-// accept returns an error unless the GPUs that the driver has listed include those of the pool. If the driver failed at the
-// start of the agent, they become those of the pool. The caller holds p.mu.
+// accept returns an error unless the driver has listed all GPUs of the pool. If the driver failed at the start of the agent, accept
+// first fills the pool with the listed GPUs. The caller holds p.mu.
 func (p *Pool) accept(found []Device, registered int) error {
 	if p.options.Failure != nil {
 		options := Options{Devices: p.options.Devices, Host: found}

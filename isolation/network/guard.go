@@ -24,7 +24,8 @@ import (
 )
 
 const (
-	// retryInterval is the time after a failure, and between two polls of the table without GuardOptions.TableChanged.
+	// retryInterval is the pause after a failure. Without GuardOptions.TableChanged, it is also the time between two polls of the
+	// table.
 	retryInterval = time.Second
 	// reportInterval is the time after which the host is read and reported without an event.
 	reportInterval = 15 * time.Second
@@ -73,7 +74,8 @@ type GuardOptions struct {
 	ClosePrivate bool
 	// AgentID returns "" until the agent has registered.
 	AgentID func() string
-	// Report passes a report to the leading master, and returns the requested table; nil if the guard has it, or needs none.
+	// Report passes a report to the leading master, and returns the requested table. The table is nil if the guard already has it, or
+	// needs none.
 	Report func(context.Context, routing.PortReport) (*routing.PortTable, error)
 	// TableChanged makes the guard call Report; nil: it polls while a container depends on the table.
 	TableChanged <-chan struct{}

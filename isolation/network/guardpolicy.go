@@ -129,7 +129,8 @@ func (g *Guard) portsFor(c *guarded) (open []netip.AddrPort, closed []firewall.P
 		byAgent[agent.ID] = g.addressesOf(agent)
 		for _, r := range agent.Ranges {
 			byRange[r] = append(byRange[r], byAgent[agent.ID]...)
-			// After a failover and a restart of this agent, neither has the addresses of an agent that has not returned.
+			// After a failover and a restart of this agent, neither the master nor this agent knows the addresses of an agent that
+			// hasn't returned. Its ranges are then closed at every address.
 			isAnywhere[r] = isAnywhere[r] || agent.Away && len(agent.Addresses) == 0
 		}
 	}

@@ -165,7 +165,7 @@ func (m *Mounts) unlock(id string) {
 	delete(m.locked, id)
 }
 
-// claim is what a container that uses a volume excludes; see namedvolume.Mount.
+// claim describes which other users a container excludes from a volume; see namedvolume.Mount.
 type claim struct {
 	exclusive    string
 	singleWriter bool

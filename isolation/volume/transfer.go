@@ -58,8 +58,8 @@ type Sender struct {
 	out       *frameWriter
 }
 
-// Send writes a pass, or the reason for its failure. after is the ID of the last pass that the target has completed. Unless that is the
-// previous one, all files are sent.
+// Send writes a pass, or the reason for its failure. after is the ID of the last pass that the target has completed. If that isn't the
+// pass that this Sender has last sent, all files are sent again.
 func (s *Sender) Send(ctx context.Context, pass *wire.VolumeTransfer, after string, to io.Writer) error {
 	restart := after == "" || after != s.completed
 	s.completed, s.out = "", &frameWriter{to: bufio.NewWriterSize(to, 4*chunkSize)}
@@ -121,7 +121,8 @@ func (s *Sender) sendFiles(ctx context.Context, pass *wire.VolumeTransfer, resta
 	return volume.Hostnames, nil
 }
 
-// lockMoving waits until no container uses the source of a last pass. Its record keeps later ones from starting.
+// lockMoving waits until no container uses the source of a last pass, and locks it. The volume's record keeps further containers from
+// starting.
 func (m *Mounts) lockMoving(ctx context.Context, pass *wire.VolumeTransfer) (unlock func(), err error) {
 	directory, _, err := m.Find(ctx, pass.Source)
 	if err != nil {
@@ -200,7 +201,7 @@ func (e entry) frame() *wire.TransferFrame {
 	return frame
 }
 
-// frameWriter repeats its first error.
+// frameWriter writes frames and computes their checksum. After an error, all further writes return that error.
 type frameWriter struct {
 	mu       sync.Mutex
 	to       *bufio.Writer

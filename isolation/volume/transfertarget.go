@@ -65,7 +65,7 @@ func (r *Receiver) Receive(ctx context.Context, pass *wire.VolumeTransfer, from 
 			}
 			err = cmp.Or(err, restoreHostnames(directory, hostnames))
 		}
-		if err == nil { // After an earlier pass, this shortens the last one.
+		if err == nil { // Syncing each pass leaves less to write in the last one, during which the app is stopped.
 			err = unix.Syncfs(int(parent.Fd()))
 		}
 		if err == nil && root != "" {
@@ -187,7 +187,7 @@ func (r *Receiver) changeContent(frame *wire.TransferFrame, from io.Reader, buff
 	return err
 }
 
-// closeFile also lets the disk write the file while the next ones arrive.
+// closeFile closes the open file, and starts writing it to disk while the next files arrive.
 func (r *Receiver) closeFile() error {
 	file := r.open
 	if r.open = nil; file == nil {
@@ -226,7 +226,8 @@ func (r *Receiver) addEntry(frame *wire.TransferFrame, files map[int64]*mirrored
 	return nil
 }
 
-// checkTree returns an error unless each name is new, and in a directory of the list. No path then leads through a link.
+// checkTree returns an error unless each name occurs once, and its parent is a directory in the list. This ensures that no path leads
+// through a symbolic link.
 func checkTree(entries []entry) error {
 	isDirectory := map[string]bool{}
 	for i, e := range slices.Backward(entries) {

@@ -25,12 +25,13 @@ import (
 )
 
 const (
-	// Measuring reads all directories, so it takes only one part of the time in measureShare, with pauses between these limits.
+	// Measuring reads all directories. The pause afterwards is therefore measureShare times as long as the measurement, but between
+	// minPause and maxPause.
 	measureShare       = 100
 	minPause, maxPause = 10 * time.Second, time.Hour
 	// A volume is reported from oversizedPercent of its size until it fits again, so that the problem doesn't flap.
 	oversizedPercent = 110
-	// mostNamed is the number of volumes that Largest names.
+	// maxNamed is the number of volumes that Largest names.
 	mostNamed   = 3
 	usageFormat = 1
 )
@@ -43,7 +44,8 @@ type Usage struct {
 	mu       sync.Mutex
 	measured map[string]measurement // by directory
 
-	// Only Troubles uses these fields: the last list of volumes that could be read, and the content of the file.
+	// known is the last list of volumes that could be read, and stored is the content of the file. Only Troubles uses them, so they
+	// need no lock.
 	known  map[string]*resources.Resource
 	stored map[string]measurement
 }
@@ -57,7 +59,8 @@ type measurement struct {
 	name   string
 }
 
-// usageFile contains the volumes that are reported, because the first measurement of the next agent can take minutes.
+// usageFile contains the oversized volumes. After a restart, the agent keeps reporting them until it has measured them again, which
+// can take minutes.
 type usageFile struct {
 	Format  int                    `json:"format"`
 	Volumes map[string]measurement `json:"volumes"`
@@ -108,8 +111,8 @@ func (u *Usage) measure(ctx context.Context) {
 	}
 }
 
-// describe returns the name of a volume for users, and the size in bytes that it should keep; 0 if it has none. A generation that
-// tasks don't use has none, because it can neither grow nor get another size.
+// describe returns the name of a volume for users, and its size limit in bytes, or 0 if it has none. A generation that tasks don't use
+// has no limit, because it can neither grow nor be resized.
 func describe(directory string, r *resources.Resource) (name string, size uint64) {
 	label, isNamed := namedvolume.LabelOf(r)
 	if !isNamed {

@@ -17,7 +17,7 @@ const maxHolders = 3
 type demand struct {
 	role string
 	need resources.Quantities
-	// hosts contains those to which the task is limited; empty: it can run on all.
+	// hosts contains the hosts on which the task may run; empty: it may run on any host.
 	hosts []string
 }
 
@@ -55,7 +55,7 @@ func (s *snapshot) explainDemand(d demand) *Explanation {
 	return e
 }
 
-// smallHosts returns a reason for each host of a limited demand that would be too small even without other tasks.
+// smallHosts returns a reason for each host in d.hosts that would be too small even without other tasks.
 func (s *snapshot) smallHosts(d demand) (reasons []*Reason) {
 	for _, a := range s.agents {
 		for _, q := range d.need {

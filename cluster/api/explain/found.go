@@ -8,13 +8,14 @@ import (
 	"github.com/troupe-project/troupe/messages/alerts"
 )
 
-// Found returns the problems for the alerter, and the sessions of those of its observers that are agents or frameworks.
+// Found returns the problems for the alerter. It also returns the sessions of the requested observers, if these are agents, frameworks
+// or apps.
 func (t *Troubles) Found(ctx context.Context, request *alerts.FindProblems) *alerts.ProblemsFound {
 	s := t.visibleSnapshot(nil)
 	found := &alerts.ProblemsFound{Troubles: t.find(ctx, s)}
 	s.addHostNames(found.Troubles)
 	for _, one := range found.Troubles {
-		one.Text, one.Output, one.Reason = "", "", "" // They can contain output of tasks.
+		one.Text, one.Output, one.Reason = "", "", "" // These fields can contain output of tasks.
 	}
 	if len(request.Observers) == 0 {
 		return found
@@ -29,8 +30,9 @@ func (t *Troubles) Found(ctx context.Context, request *alerts.FindProblems) *ale
 	return found
 }
 
-// sessions returns Observer.session for all agents and frameworks, by name. Of several with one name, a connected one counts.
-// It also contains the apps that have a task on a disconnected agent, because their frameworks only know its last state.
+// sessions returns Observer.session for all agents and frameworks, by name. The session of a disconnected one is empty. If several
+// have the same name, a connected one takes precedence. An app with a task on a disconnected agent also has an empty session, because
+// its framework knows only the task's last state.
 func (s *snapshot) sessions() map[string]string {
 	sessions := map[string]string{}
 	add := func(name string, connected bool, registered float64) {

@@ -16,7 +16,8 @@ import (
 // This file finds what a framework lacks other than offers. The allocator sees only the effects: a framework without its volumes
 // declines all offers, and one without its token is disconnected.
 
-// lackedToken returns why the token of a disconnected framework no longer lets it subscribe; empty if it does, or if that is unknown.
+// tokenProblem returns why the token of a disconnected framework no longer lets it subscribe. The result is empty if the token is
+// sufficient, or if the grants are unknown.
 func (s *snapshot) lackedToken(f *view.Framework, now time.Time) string {
 	info := f.Fact.Framework
 	if f.Fact.Connected || !access.IsToken(info.GetPrincipal()) || s.grantees == nil {
@@ -46,7 +47,8 @@ func (s *snapshot) lackedToken(f *view.Framework, now time.Time) string {
 	return ""
 }
 
-// needs returns the reasons for what a framework lacks, and the cause of the allocator's refusals that they explain.
+// needs returns the reasons for what a framework lacks. explained is the cause of the allocator's refusals that follow from these
+// reasons, and which the caller therefore omits.
 func (s *snapshot) needs(f *view.Framework, now time.Time) (reasons []*Reason, explained string) {
 	if token := s.lackedToken(f, now); token != "" {
 		return []*Reason{because("token", "%s", token)}, "inactive"

@@ -90,8 +90,9 @@ const (
 	kindUnattended    = "app_unattended"
 )
 
-// unattendedApps returns the apps of a disconnected Marathon whose tasks have all ended or are unreachable. The master keeps an
-// ended task until its framework has acknowledged the end. Apps that had ended earlier are in Marathon's last report.
+// unattendedApps returns the apps of a disconnected Marathon whose tasks have all ended or are unreachable. The master still has the
+// tasks that ended after the disconnection, because Marathon hasn't acknowledged them. Apps that failed earlier are in Marathon's last
+// report.
 func (s *snapshot) unattendedApps(f *view.Framework) (found []*trouble.Trouble) {
 	if secrets.IsConfined(f.Fact.Framework.Labels) || s.hasNamesake(f) {
 		return nil
@@ -118,7 +119,7 @@ func (s *snapshot) unattendedApps(f *view.Framework) (found []*trouble.Trouble) 
 	return found
 }
 
-// appOf returns the ID of a task's app; empty if it isn't one of Marathon.
+// appOf returns the ID of a task's app; empty if the task doesn't belong to Marathon.
 func appOf(task *view.Task) string {
 	if !strings.Contains(task.GetTaskId().GetValue(), ".instance-") {
 		return ""

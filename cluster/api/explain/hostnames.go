@@ -68,8 +68,9 @@ func (s *snapshot) indexHosts() {
 	}
 }
 
-// listedNames returns the hostname of an agent by each other name of its host: its address, the name with which it has joined, and
-// its own name if it is listed by address. It omits the hostname of any agent, and a name that several hostnames share.
+// listedNames maps the other names of a host to the hostname of its agent. These names are the host's address, the name with which it
+// has joined, and its own name if the agent's hostname is an address. The map omits a name that is ambiguous, or that is itself the
+// hostname of an agent.
 func (s *snapshot) listedNames() map[string]string {
 	listed, isHostname := map[string]string{}, map[string]bool{}
 	add := func(hostname, ip, machine string) {
@@ -101,7 +102,7 @@ func (s *snapshot) listedNames() map[string]string {
 	return listed
 }
 
-// ServeHostNames handles GET /host-names, by which commands accept all names of a host.
+// ServeHostNames handles GET /host-names. Commands use the response to accept any name of a host.
 func (h *Handler) ServeHostNames(w http.ResponseWriter, r *http.Request) {
 	if h.Ready(w, r) && web.Allow(w, r, http.MethodGet) {
 		web.Value(w, http.StatusOK, h.snapshot(access.Rights(r)).listedNames())

@@ -17,7 +17,8 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
-// observerOf returns the name of a framework as an observer. A deployer's framework can't pass for a service with its name.
+// observerOf returns the name of a framework as an observer. A confined framework is named by its ID, so that it can't impersonate a
+// service by taking its name.
 func observerOf(f *view.Framework) string {
 	if secrets.IsConfined(f.Fact.Framework.Labels) {
 		return "framework " + f.ID()
@@ -25,7 +26,7 @@ func observerOf(f *view.Framework) string {
 	return nameOfFramework(f)
 }
 
-// reportedBy returns a copy of a problem that an agent or a framework has reported. Its texts begin with that source.
+// reportedBy returns a copy of a problem that an agent or a framework has reported, with the source at the beginning of its texts.
 func reportedBy(source string, reported *trouble.Trouble) *trouble.Trouble {
 	one := proto.CloneOf(reported)
 	kinds.UpgradeReported(one)
@@ -38,8 +39,8 @@ func withSource(source string, one *trouble.Trouble) *trouble.Trouble {
 	return one
 }
 
-// identify completes the hosts, keys and observers of troubles. Until then, Key contains their source, if any. Keys must never
-// change, because the alerter would announce open problems again.
+// identify completes the hosts, keys and observers of troubles. Before the call, Key contains only the source of a trouble, if any.
+// The format of keys must never change, because the alerter would announce open problems again.
 func (s *snapshot) identify(all []*trouble.Trouble) {
 	seen := map[string]int{}
 	for _, one := range all {

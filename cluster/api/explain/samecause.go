@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
-// Kinds that have rules of their own.
+// The rules in this file treat these kinds specially.
 const (
 	kindServiceFailing    = "service_failing"
 	kindVolumeUnavailable = "volume_unavailable"
@@ -48,7 +48,7 @@ func assignCauses(all []*trouble.Trouble) {
 	}
 }
 
-// firstOnEachHost returns for each host the selected trouble whose kind comes first in the table.
+// firstOnEachHost returns one trouble of the selected kinds for each host. Of several, it chooses the one with the lowest kinds.Rank.
 func firstOnEachHost(all []*trouble.Trouble, selected func(kinds.Kind) bool) map[string]*trouble.Trouble {
 	first := map[string]*trouble.Trouble{}
 	for _, one := range all {
@@ -62,7 +62,8 @@ func firstOnEachHost(all []*trouble.Trouble, selected func(kinds.Kind) bool) map
 	return first
 }
 
-// lostHostOf returns the trouble that stands for a lost host, if this loss explains one. Work only depends on agents.
+// lostHostOf returns the trouble of a lost host that has caused another trouble, or nil. The problems of tasks and services follow
+// only from a lost agent, not from a lost master on the same host.
 func lostHostOf(one *trouble.Trouble, lost map[string]*trouble.Trouble) *trouble.Trouble {
 	kind := kinds.Of(one)
 	needsAgent := kind.Layer == kinds.Work || one.Kind == kindServiceFailing
@@ -104,7 +105,8 @@ func shareServices(all []*trouble.Trouble) {
 	}
 }
 
-// follow gives the troubles of one kind the cause of a critical one of the other kinds that has the same observer.
+// follow assigns a cause to the troubles of the kind consequence. They get the cause of a critical trouble that has one of causeKinds
+// and the same observer.
 func follow(all []*trouble.Trouble, consequence string, causeKinds ...string) {
 	causes := map[string]string{} // by observer
 	for _, one := range all {
@@ -119,11 +121,12 @@ func follow(all []*trouble.Trouble, consequence string, causeKinds ...string) {
 	}
 }
 
-// shareVolumes gives a job that waits for a volume the cause of that volume's problem. Chronos doesn't know its host.
+// shareVolumes gives a job that waits for a volume the cause of that volume's problem. The job's problem has no host, because Chronos
+// doesn't know where the volume is.
 func shareVolumes(all []*trouble.Trouble) {
 	causes := map[string]string{} // by volume
 	for _, one := range all {
-		// The problem of a waiting app replaces that of its volume.
+		// If an app waits for the volume, only the app's problem is reported.
 		if one.Volume != "" && (one.Kind == kindVolumeUnavailable || one.Kind == kindWaits && one.Cause != one.Key) {
 			causes[one.Volume] = one.Cause
 		}
@@ -165,7 +168,7 @@ func shareDisks(all []*trouble.Trouble) {
 	}
 }
 
-// manyAlike is the number of apps or jobs with the same reason from which they share a cause. Hosts always share it.
+// manyAlike is the least number of apps or jobs with the same reason that share a cause. Hosts with the same reason always do.
 const manyAlike = 3
 
 // shareReasons gives one cause to the troubles of one kind that have the same reason.
@@ -188,8 +191,8 @@ func shareReasons(all []*trouble.Trouble) {
 	}
 }
 
-// withoutRemovedHosts omits the services of hosts that an operator has removed. Their agents and masters are reported
-// until they are removed, too.
+// withoutRemovedHosts omits the missing services of hosts that an operator has removed. It keeps the problems of their agents and
+// masters, which need their own removal.
 func (s *snapshot) withoutRemovedHosts(all []*trouble.Trouble) []*trouble.Trouble {
 	return slices.DeleteFunc(all, func(one *trouble.Trouble) bool {
 		if len(one.Hosts) != 1 || kinds.Of(one).Grouping != kinds.OptionalService {

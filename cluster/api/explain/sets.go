@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-project/troupe/messages/text"
 )
 
-// The causes of reasons about the limits of sets.
+// These causes of a Reason concern the disruption limits of sets.
 const (
 	// DisruptionLimit means that a drain or the stop of a task waits for a member.
 	DisruptionLimit = "disruption_limit"
@@ -42,7 +42,7 @@ func (s *snapshot) waitingStop(f *view.Framework, task *view.Task) *Reason {
 	return nil
 }
 
-// waitsFor returns a reason that names the member, if the requester may view its set.
+// waitsFor returns the reason for a wait. It names the awaited member only if the user may view the member's set.
 func (s *snapshot) waitsFor(cause, prefix string, obstacle *sets.Obstacle) *Reason {
 	isOwner := func(f *view.Framework) bool { return f.ID() == obstacle.FrameworkId }
 	if !slices.ContainsFunc(slices.Concat(s.registered, s.completed), isOwner) || s.who.SeesOnlyGroups() && s.who.Level(obstacle.Group) < rights.Viewer {

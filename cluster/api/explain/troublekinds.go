@@ -265,7 +265,8 @@ func deactivatedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 // abandonedAfter is longer than the waits of `troupe host` between two steps.
 const abandonedAfter = 30 * time.Minute
 
-// hostMaintenance returns the maintenance of `troupe host`. It prevents all others, and only a command continues it.
+// hostMaintenance reports a maintenance of `troupe host` that is in progress. It blocks all other maintenances, and makes no progress
+// unless a command is running.
 func hostMaintenance(s *snapshot, now time.Time) []*trouble.Trouble {
 	ongoing := s.view.HostMaintenance(s.who)
 	if ongoing == nil {

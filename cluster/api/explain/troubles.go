@@ -22,9 +22,9 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
 )
 
-// Troubles serves GET /trouble, which Mesos doesn't have. It returns the problems in the cluster, most severe first.
-// Package kinds lists them. Without a leading master, each master responds with what it
-// knows. With group=cause, the problems with one cause share an entry. With all=true, the number of entries is not limited.
+// Troubles serves GET /trouble, which Mesos doesn't have. It returns the problems in the cluster, most severe first. Package kinds
+// lists the kinds of problems. Without a leading master, each master responds with what it knows. With group=cause, the problems with
+// one cause share an entry. With all=true, the number of entries is not limited.
 type Troubles struct {
 	*Handler
 	// Own returns problems detected by this master's node, such as a missing ZooKeeper server. Nil: there is no
@@ -195,7 +195,8 @@ func (t *Troubles) explainWaiting(ctx context.Context, s *snapshot, all []*troub
 		if f == nil || one.Kind != kindNoOffers && one.Kind != kindWaits && one.Lacks == "" {
 			continue
 		}
-		if one.Kind == "job_waits" && len(one.Hosts) > 0 { // What other hosts have doesn't help it.
+		// The job is limited to these hosts, so the cluster's free resources explain nothing.
+		if one.Kind == "job_waits" && len(one.Hosts) > 0 {
 			continue
 		}
 		need := [3]string{one.Observer, one.Kind, one.Lacks}

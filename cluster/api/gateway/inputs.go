@@ -36,7 +36,8 @@ func CheckInputs(ctx context.Context, leader rest.Client, changes []exposure.Cha
 		return nil
 	case status == http.StatusConflict:
 		return web.Refuse(http.StatusForbidden, rest.Refusal(err).Text())
-	case status == http.StatusForbidden && isBelow(ctx, leader, version.References.Level): // It has no code for that refusal.
+	// An earlier master refuses without CodeNotService.
+	case status == http.StatusForbidden && isBelow(ctx, leader, version.References.Level):
 		return nil
 	case (status == http.StatusBadRequest || status == http.StatusNotFound) && isBelow(ctx, leader, inputsLevel):
 		return nil
@@ -47,7 +48,7 @@ func CheckInputs(ctx context.Context, leader rest.Client, changes []exposure.Cha
 // inputsLevel is the level in version.Features of the first release with InputsPath.
 const inputsLevel = 4
 
-// isBelow reports whether the leading master is known to have a lower level.
+// isBelow reports whether the leading master's version is known to be below a level of version.Features.
 func isBelow(ctx context.Context, leader rest.Client, level int) bool {
 	leader.Header = http.Header{version.Header: {version.Reported()}}
 	header, err := leader.Call(ctx, http.MethodGet, "/health", nil, nil)

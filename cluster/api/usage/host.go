@@ -16,7 +16,7 @@ import (
 // hostPeriod is the time for which the history of a host has one sample.
 const hostPeriod = time.Minute
 
-// Load is what all processes of one or several hosts use, also those that are not tasks.
+// Load is the usage of one or several hosts. It includes the processes that are not tasks.
 type Load struct {
 	CPUs      float64 `json:"cpus"`
 	CPUsTotal float64 `json:"cpus_total"`
@@ -40,7 +40,7 @@ type LoadSample struct {
 type Loads struct {
 	// Hosts contains the latest measurements by agent ID.
 	Hosts map[string]Load `json:"hosts"`
-	// Samples are the sums of these hosts in the last hour, oldest first, at an Interval in seconds.
+	// Samples are the sums for these hosts in the last hour, oldest first. Interval is the time between two samples, in seconds.
 	Samples  []LoadSample `json:"samples"`
 	Interval float64      `json:"interval"`
 }
@@ -66,7 +66,7 @@ type Host struct {
 	mu      sync.Mutex
 	latest  Load
 	samples []LoadSample
-	count   float64 // of the measurements in the last sample
+	count   float64 // the number of measurements in the last sample
 }
 
 // Run measures the host at each interval until ctx ends.
@@ -82,7 +82,8 @@ func (h *Host) Run(ctx context.Context) {
 	}
 }
 
-// hostReading has the CPU time since the start of the host instead of Load.CPUs.
+// hostReading is one measurement. Load.CPUs is unset, because it is the difference of two readings. busy and ticks are the used and
+// the total CPU time since the host has started.
 type hostReading struct {
 	Load
 	busy, ticks float64
@@ -113,7 +114,7 @@ func (h *Host) add(at time.Time, load Load) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	start := at.Truncate(hostPeriod).Unix()
-	// Later samples exist after a correction of the clock.
+	// The list can contain later samples if the clock was set back.
 	h.samples = slices.DeleteFunc(h.samples, func(one LoadSample) bool { return one.Time > start || one.Time < start-int64(keep.Seconds()) })
 	if len(h.samples) == 0 || h.samples[len(h.samples)-1].Time != start {
 		h.samples, h.count = append(h.samples, LoadSample{Time: start}), 0

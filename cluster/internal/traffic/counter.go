@@ -1,8 +1,8 @@
 // Package traffic provides the requests, errors and latency of each app in the last hour, for the web UI.
 //
-// A load balancer has a Counter for each app. At the end of each Interval, it takes their counts, and adds them to its
-// requests for routes. Marathon's API adds up those of all balancers in a History. No decision depends on these
-// numbers, so they are neither stored nor sent again, and no actor receives them.
+// A load balancer has a Counter for each app. At the end of each Interval, it sends the counts with its requests for routes.
+// Marathon's API adds up the counts of all balancers in a History. No decision depends on these numbers, so they are neither stored
+// nor sent again, and no actor receives them.
 package traffic
 
 import (
@@ -17,7 +17,7 @@ import (
 // Interval is the period of a count. All balancers count between its multiples, so that their counts can be added up.
 const Interval = 10 * time.Second
 
-// Buckets is the length of TrafficCounts.latencies, whose last element then begins at 46 seconds.
+// Buckets is the length of TrafficCounts.latencies. The last bucket begins at 46 seconds.
 const Buckets = 64
 
 // Bucket returns the index in TrafficCounts.latencies that counts a request.

@@ -24,8 +24,8 @@ const (
 // History contains the counts of the last hour. The zero value is empty. It is safe for concurrent use.
 type History struct {
 	mu sync.Mutex
-	// intervals contains the apps with requests by the end of the interval, in seconds since 1970. An interval that no
-	// balancer has reported is missing.
+	// intervals contains the samples by the end of their interval, in seconds since 1970, and by app. It omits apps without requests,
+	// and intervals that no balancer has reported.
 	intervals map[int64]map[string]*sample
 }
 
@@ -99,7 +99,8 @@ type Series struct {
 	Requests []uint64 `json:"requests"`
 	// Errors are the responses with a status of 500 or more, including those of the balancer.
 	Errors []uint64 `json:"errors"`
-	// The times until the header of the response are rounded up by at most a fifth. Without requests, they are 0.
+	// MedianMillis and P95Millis measure the time until the header of the response. They are rounded up by at most a fifth, and are 0
+	// for an interval without requests.
 	MedianMillis []float32 `json:"medianMillis"`
 	P95Millis    []float32 `json:"p95Millis"`
 }

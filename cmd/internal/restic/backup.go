@@ -32,8 +32,8 @@ var lostLock = []string{"unable to refresh lock", "failed to refresh", "error wh
 // abortedBackup is the error of a backup that has failed although the target responds.
 type abortedBackup struct{ error }
 
-// LeftUnusedData reports whether the backup with this error may have filled the target. If the target was unreachable instead,
-// the next attempt can use what was uploaded.
+// LeftUnusedData reports whether a failed backup may have filled the target with data that no snapshot uses. It returns false if the
+// target was unreachable, because the next attempt can use what was uploaded.
 func LeftUnusedData(err error) bool { return errors.As(err, new(abortedBackup)) }
 
 // dataTags returns the tags for the data of a snapshot.

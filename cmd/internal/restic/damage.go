@@ -18,9 +18,9 @@ func (r Repository) failedAtRespondingTarget(ctx context.Context, err error) boo
 	return errors.As(err, new(failure)) && r.responds(ctx)
 }
 
-// diagnose is the only source of ErrDamaged. It follows a run that has ended with err, and reads the same data again with commands that
-// write neither to the target nor to this host. A failure of these between two responses of the target is damage, whatever restic
-// prints. The result is nil if the data is readable.
+// diagnose decides whether a run has failed with err because the repository is damaged. It reads the same data again with commands
+// that write neither to the target nor to this host. If they fail, and the target responds before and afterwards, it returns
+// ErrDamaged, whatever restic prints. If they succeed, it returns nil. No other function returns ErrDamaged.
 func (r Repository) diagnose(ctx context.Context, err error, commands ...[]string) error {
 	if !r.failedAtRespondingTarget(ctx, err) {
 		return err

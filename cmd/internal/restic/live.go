@@ -13,9 +13,9 @@ import (
 // maxPasses ends the backup of a folder whose entries never stop changing.
 const maxPasses = 4
 
-// saveLiveFolder repeats the backup until no directory has changed during a pass. restic lists a directory before it reads the files,
-// so one that is renamed in between, such as a finished dump, is missing under both names. Not all versions report that. A further pass
-// reads only the changes. The earlier ones never get a mark, and Prune removes them.
+// saveLiveFolder repeats the backup until no directory has changed during a pass. restic lists a directory before it reads the files.
+// If a file is renamed in between, as a finished dump is, the snapshot lacks it under both names, and not all versions of restic
+// report that. A further pass reads only the changes. The snapshots of earlier passes get no mark, so Prune removes them.
 func (r Repository) saveLiveFolder(ctx context.Context, snapshot *snapshots.Snapshot, folder string, parent Parent) error {
 	key, added, before := snapshot.Key, int64(0), hashDirectories(ctx, folder)
 	for pass := 1; ; pass++ {
@@ -31,8 +31,8 @@ func (r Repository) saveLiveFolder(ctx context.Context, snapshot *snapshots.Snap
 	}
 }
 
-// hashDirectories returns a hash of all names in a folder, and of the times at which its directories were modified. restic reports
-// those that can't be read.
+// hashDirectories returns a hash of all names in a folder, and of the modification times of its directories. It ignores unreadable
+// directories, because restic reports them.
 func hashDirectories(ctx context.Context, folder string) uint64 {
 	hash := fnv.New64a()
 	_ = filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {

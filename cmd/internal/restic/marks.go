@@ -134,7 +134,8 @@ func (r Repository) Delete(ctx context.Context, list []*snapshots.Snapshot) erro
 	return r.forget(ctx, list, nil)
 }
 
-// unmarkedAge is the age from which another cluster's snapshot without a mark is removed. Until then, it may be about to get one.
+// unmarkedAge is the age at which Prune removes another cluster's snapshot that has no mark. A younger snapshot may still get its
+// mark.
 const unmarkedAge = 7 * 24 * time.Hour
 
 // Prune is like Delete. It also removes abandoned snapshots without a mark, and then the data that no snapshot uses. The cluster
@@ -148,13 +149,15 @@ func (r Repository) Prune(ctx context.Context, list []*snapshots.Snapshot, owner
 	}
 	_, err := r.run(ctx, call{args: []string{"prune", "--quiet"}})
 	if r.failedAtRespondingTarget(ctx, err) {
-		// restic copies the used parts of files before it deletes any, which fails on a full target. The next prune does that.
+		// restic repacks partly used files before it deletes any, which fails on a full target. This run only deletes, and leaves the
+		// repacking to the next prune.
 		_, err = r.run(ctx, call{args: []string{"prune", "--quiet", "--max-repack-size=0"}})
 	}
 	return cmp.Or(r.diagnose(ctx, err, []string{"check"}), err)
 }
 
-// forget removes the snapshots of a list. If isAbandoned isn't nil, it selects further ones among those without a mark.
+// forget removes the snapshots of a list. If isAbandoned isn't nil, forget also removes each snapshot without a mark for which it
+// returns true.
 func (r Repository) forget(ctx context.Context, list []*snapshots.Snapshot, isAbandoned func(stored) bool) error {
 	all, incomplete, err := r.stored(ctx)
 	if err != nil {

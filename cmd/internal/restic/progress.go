@@ -10,13 +10,14 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 )
 
-// limits are times without progress.
+// limits contains the times for which a run may make no progress.
 type limits struct {
-	// After doubt, a second restic tests whether the target responds. After contact, that test fails.
+	// After doubt, a second restic tests whether the target responds. That test fails if it makes no progress for contact.
 	doubt, contact time.Duration
-	// retries ends a restic that keeps reporting errors although the target responds.
+	// After retries, a restic is ended if it keeps reporting errors although the target responds.
 	retries time.Duration
-	// stall ends any restic. It is less than the two minutes after which an idle Go program collects its garbage, which looks like work.
+	// After stall, any restic is ended. It must be less than two minutes: an idle Go program then collects its garbage, which looks
+	// like work.
 	stall time.Duration
 }
 
@@ -28,15 +29,16 @@ const (
 	repeatedWarnings = 3
 )
 
-// work is what a process has done since its start. restic's own reports are no measure: few commands have them, and they stand still
-// during a slow upload.
+// work is what a process has done since its start. restic's own progress reports are unsuitable: few commands print them, and they
+// don't advance during a slow upload.
 type work struct {
 	// bytes counts reads and writes of files, pipes and sockets.
 	bytes     int64
 	processor time.Duration
 }
 
-// exceeds reports whether the difference is more than the timers of a waiting process cause.
+// exceeds reports whether a process has made progress since an earlier measurement. The thresholds ignore the work that the timers of
+// a waiting process cause.
 func (w work) exceeds(earlier work) bool {
 	return w.bytes-earlier.bytes >= 4<<10 || w.processor-earlier.processor >= 100*time.Millisecond
 }
@@ -63,14 +65,15 @@ func (w *watch) Write(p []byte) (int, error) {
 // stall is a period without progress.
 type stall struct {
 	began time.Time
-	// warnings is the number of samples in which restic has printed one.
+	// warnings is the number of samples in which restic has printed a warning.
 	warnings            int
 	tested, unreachable bool
 }
 
 func (s stall) isRetrying() bool { return s.warnings >= repeatedWarnings }
 
-// run returns the reason to end restic, or nil when the context ends. Work that comes with a warning is a failed attempt, not progress.
+// run samples the work of restic. It returns the reason to end restic, or nil when the context ends. Work in a sample with a warning
+// is a failed attempt, and doesn't count as progress.
 func (w *watch) run(ctx context.Context, measure func() (work, error)) error {
 	var (
 		counted work
@@ -96,7 +99,8 @@ func (w *watch) run(ctx context.Context, measure func() (work, error)) error {
 	return nil
 }
 
-// patience returns how long a stall may last. A run that has worked for long has more to lose, so it outlasts a restart of the target.
+// patience returns how long a stall may last. Ending a long run loses more work, so such a run waits longer, for example for a restart
+// of the target.
 func (w *watch) patience(s stall, worked time.Duration) time.Duration {
 	switch {
 	case w.call.isContact && s.isRetrying():

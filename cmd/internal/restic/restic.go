@@ -6,8 +6,8 @@
 // restic also stores a snapshot if it can't read all files, or has lost its lock. Each complete snapshot therefore gets a
 // mark: a second, tiny snapshot whose tags describe the first one (marks.go). Nothing without a mark is listed.
 //
-// The versions of restic differ in their messages, and in how long they retry. This package therefore observes instead: a run
-// without progress is ended (progress.go), and data that can't be read from a responding target is damage (damage.go).
+// The versions of restic differ in their messages, and in how long they retry, so this package relies on neither. It ends a run that
+// makes no progress (progress.go). It reports damage if data can't be read although the target responds (damage.go).
 package restic
 
 import (
@@ -28,7 +28,7 @@ type Repository struct {
 	// Background gives restic a low priority.
 	Background bool
 
-	// Tests replace the program in the PATH, and defaultLimits.
+	// Tests set program to replace the restic in the PATH, and limits to replace defaultLimits.
 	program string
 	limits  *limits
 }

@@ -38,8 +38,8 @@ type output struct {
 	warnings string
 }
 
-// failure is the error of a run that may be due to the repository's content. It wasn't canceled, killed or locked out, and the target
-// isn't known to be unreachable.
+// failure is the error of a run that may have failed because of the repository's content. Runs that were canceled, killed or blocked
+// by a lock return other errors, and so do runs whose target is known to be unreachable.
 type failure string
 
 func (f failure) Error() string { return string(f) }
@@ -130,8 +130,8 @@ func start(command *exec.Cmd) (exited <-chan error, err error) {
 	return results, <-results
 }
 
-// stop interrupts restic, and then kills it. It doesn't wait for one that is stuck in a file system: that process executes no further
-// instruction.
+// stop interrupts restic, and kills it after stopTimeout. A killed process that is stuck in a file system can't execute further
+// instructions, so stop doesn't keep waiting for it.
 func stop(process *os.Process, exited <-chan error) {
 	_ = process.Signal(os.Interrupt) // It may have exited.
 	select {

@@ -18,8 +18,8 @@ import (
 // statusUnread is the exit status of a backup that has stored a snapshot without some files.
 const statusUnread = 3
 
-// unreadFiles filters restic's error output. It turns the reports of --json into text, and omits those of files that were removed
-// from a live folder. It sees every line, whereas only both ends of the output are kept.
+// unreadFiles filters restic's error output. It turns the reports of --json into text, and omits the reports of files that were
+// removed from a live folder. It must precede the warningLog, which drops the middle of a long output.
 type unreadFiles struct {
 	// live is the folder whose files may be removed or renamed during the backup; empty: none may.
 	live string

@@ -61,7 +61,7 @@ func summarize(warnings string) string {
 	return summary
 }
 
-// retryNotice is no longer true when a warning becomes part of an error.
+// retryNotice matches restic's announcement of a retry, which would be misleading in a final error.
 var retryNotice = pattern.Of(` returned error, retrying after \S+:`)
 
 func shorten(line string) string {

@@ -87,9 +87,10 @@ func (s *Spec) enterPIDs() (pids, error) {
 // reservedPIDs is the ID at which Linux continues when it has reached its limit.
 const reservedPIDs = 300
 
-// firstPID returns the ID of the command in a namespace whose process 1 has the ID init on the host. As that is unique, so is the
-// result. Its descendants get the following IDs. Steps of the golden ratio leave the most room for them: with 4 million IDs, the
-// commands of two namespaces whose processes 1 are 100 apart differ by more than 10,000.
+// firstPID returns the ID of the command in a new namespace. init is the ID that the namespace's process 1 has on the host. Different
+// values of init give different results. The command's descendants get the following IDs, so the results should be far apart.
+// Multiples of the golden ratio achieve this: with 4 million IDs, values of init that are up to 100 apart give results that differ by
+// more than 10,000.
 func firstPID(init, limit uint64) uint64 {
 	count := limit - reservedPIDs
 	step := count * 618_033_989 / 1e9

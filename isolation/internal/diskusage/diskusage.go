@@ -39,8 +39,8 @@ func Of(ctx context.Context, paths []string) (sum uint64, err error) {
 // LastWrite returns the time of the latest change to the content of a file or directory below a path, in seconds since 1970.
 // It skips directories that the caller may not read.
 //
-// A write sets both the modification time and the change time, so the earlier one counts. Programs can set the first to any value,
-// and chown(1) or a copy of the files sets the second.
+// A write sets both the modification time and the change time, so the earlier of the two counts. Either alone can be too late:
+// programs can set the modification time to any value, and chown(1) or a copy sets the change time.
 func LastWrite(path string) (last int64, err error) {
 	ignore := func(err error) error {
 		if errors.Is(err, fs.ErrPermission) {

@@ -31,9 +31,9 @@ const (
 type Client struct {
 	View      *view.OfMaster
 	Transport http.RoundTripper
-	// Scheme replaces that of each request.
+	// Scheme replaces the scheme of each request.
 	Scheme string
-	// Proven means that all agents are authenticated. Only then do they get the credentials of clients.
+	// Proven means that all agents are authenticated. Otherwise the credentials of clients aren't sent to agents.
 	Proven bool
 }
 
@@ -64,8 +64,8 @@ func (c *Client) Get(ctx context.Context, client *http.Request, address, path st
 	return c.SendFor(client, request)
 }
 
-// Collect reads JSON from a path for each agent ID, with the client's credentials. It returns the successful responses
-// in any order.
+// Collect reads JSON from several agents with the client's credentials. paths contains the path for each agent ID. It returns the
+// successful responses in any order.
 func Collect[Response any](c *Client, r *http.Request, paths map[string]string) (responses []Response) {
 	ctx, cancel := context.WithTimeout(r.Context(), Timeout)
 	defer cancel()

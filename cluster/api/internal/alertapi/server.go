@@ -115,7 +115,7 @@ func (s *Server) findProblems(ctx context.Context, request *alerts.FindProblems)
 	return found
 }
 
-// eventKinds contains the names of events in Receiver.events.
+// eventKinds maps the kinds of events to their names in Receiver.events.
 var eventKinds = map[string]string{trouble.KindDeploymentFinished: alerts.Deployments, trouble.KindRunFinished: alerts.Jobs}
 
 func (s *Server) recentEvents() (events []*trouble.Trouble) {
@@ -133,7 +133,7 @@ func (s *Server) recentEvents() (events []*trouble.Trouble) {
 	return events
 }
 
-// masterObserver precedes the address of a member of the quorum in the observer of its host's problems.
+// masterObserver is the prefix of an observer that is a member of the quorum. The member's address follows.
 const masterObserver = "master "
 
 func (s *Server) masterObservers(ctx context.Context) (all []*alerts.Observer) {

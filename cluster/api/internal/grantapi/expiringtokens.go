@@ -27,7 +27,7 @@ func (s *Server) ExpiringTokens(ctx context.Context) (found []*trouble.Trouble, 
 }
 
 // tokenTroubles returns a problem for each group of a token, so that the receivers of each group are notified. The problems last until
-// the token is revoked: its expiry is what they warn of, so it must not resolve them.
+// the token is revoked. They warn of the expiry, so the expiry must not resolve them.
 func tokenTroubles(grantee *local.Grantee, now time.Time) (found []*trouble.Trouble) {
 	token := grantee.Token
 	expires := time.Unix(token.GetExpires(), 0)

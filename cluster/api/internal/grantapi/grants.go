@@ -200,7 +200,7 @@ func (s *Server) createToken(w http.ResponseWriter, r *http.Request) {
 	web.Value(w, http.StatusOK, credential)
 }
 
-// Grantees returns all users and tokens with grants, unless the registry is slow to provide them.
+// Grantees returns all users and tokens with grants. known is false if the registry doesn't provide them within a second.
 func (s *Server) Grantees() (all []*local.Grantee, known bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

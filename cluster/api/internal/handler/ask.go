@@ -25,7 +25,8 @@ func Ask[Response actors.Message](ctx context.Context, messenger actors.Messenge
 // loadTimeout limits the wait of AskWhenLoaded.
 const loadTimeout = 5 * time.Second
 
-// AskWhenLoaded sends a request to an actor that reads its entries in the registry a moment after the master has recovered.
+// AskWhenLoaded repeats a request while the actor responds with calls.NotLoaded. The alerter and the snapshotter do so until they have
+// read their entries, a moment after the master has recovered.
 func AskWhenLoaded(ctx context.Context, messenger actors.Messenger, actor actors.PID, request actors.Message) (actors.Message, error) {
 	for began := time.Now(); ; {
 		answer, err := messenger.Ask(ctx, actor, request)

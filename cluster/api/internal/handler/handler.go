@@ -72,7 +72,7 @@ func IsConfidential(r *http.Request) bool {
 	return client.Addr().Unmap().IsLoopback() || own != nil && own.AddrPort().Addr().Unmap() == client.Addr().Unmap()
 }
 
-// Reason returns the cause of an error without the address, which is already in the message.
+// Reason returns the cause of a failed request. It omits the address, which the caller's message already contains.
 func Reason(ctx context.Context, err error) string {
 	if ctx.Err() != nil {
 		return "timeout"
@@ -83,7 +83,7 @@ func Reason(ctx context.Context, err error) string {
 	return err.Error()
 }
 
-// Permitted reports whether there is no refusal. Otherwise it responds with status 403.
+// Permitted reports whether refusal is nil. Otherwise it sends the refusal, by default with the status 403.
 func Permitted(w http.ResponseWriter, refusal error) bool {
 	if complete, is := refusal.(*web.Refusal); is {
 		complete.Send(w)

@@ -9,8 +9,8 @@ import (
 	"github.com/troupe-project/troupe/messages/version"
 )
 
-// Versions returns those of the masters, of the instances of services, and of the instances of a framework. If it is nil, all features
-// are available.
+// Versions returns the versions of the masters, of the instances of services, and of the instances of the named framework. If the
+// function is nil, all features are available.
 type Versions func(ctx context.Context, framework string) *local.ClusterVersions
 
 // Check returns an error if a server lacks a feature.

@@ -30,10 +30,10 @@ type Server struct {
 	// IsRevoked reports whether a host was revoked; nil: none was.
 	IsRevoked func(hostname string) bool
 	Versions  handler.Versions
-	// KindByName returns the kind of a service. Marathon also gets the result of Firewalls.
+	// KindByName returns the kind of a service. Only Marathon receives the result of Firewalls with the versions.
 	KindByName func(framework string) string
 	Firewalls  func() []*local.HostFirewall
-	// Leads requires the leading master, and Ready one that has also recovered.
+	// Leads requires that this master leads. Ready requires that it has also recovered.
 	Leads, Ready handler.Precondition
 	// NameMasters adds the addresses of all masters to a response.
 	NameMasters func(http.ResponseWriter)

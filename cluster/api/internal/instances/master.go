@@ -12,7 +12,8 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// Timeouts for the master's actor. It stores references and stops in the registry, and can hold a request for volumes in addition.
+// These timeouts apply to the master's actor. It writes to the registry before it responds to references and stops. It can hold a
+// request for volumes, so that time is added to volumesTimeout.
 const (
 	volumesTimeout  = 5 * time.Second
 	registryTimeout = 20 * time.Second

@@ -63,7 +63,6 @@ func digestOf(messages ...proto.Message) string {
 	return fmt.Sprintf("%.16x", hash.Sum(nil))
 }
 
-// allVersions returns the versions of all nodes.
 func (s *Server) allVersions(ctx context.Context, framework string) *local.ClusterVersions {
 	versions := &local.ClusterVersions{}
 	if s.Versions != nil {

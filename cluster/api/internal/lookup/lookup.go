@@ -1,5 +1,5 @@
-// Package lookup keeps the problems that the leading master finds by asking an actor. If the actor doesn't respond, they stay as they were,
-// so that a slow one resolves no alerts.
+// Package lookup keeps the problems that the leading master finds by asking an actor. If the actor doesn't respond, the last problems
+// stay, so that a slow actor doesn't resolve their alerts.
 package lookup
 
 import (
@@ -13,14 +13,15 @@ import (
 // Observer is the observer of the problems that any leading master finds.
 const Observer = "master"
 
-// ErrSkipped means that a lookup had no reason to ask. It has no problems, and doesn't show that its actor responds.
+// ErrSkipped means that a lookup had no reason to ask its actor. The lookup then has no problems, and counts neither as a success nor
+// as a failure.
 var ErrSkipped = errors.New("the lookup was skipped")
 
 // Problems contains the results of one kind of lookup in a term. The zero value has none.
 type Problems struct {
 	mu                sync.Mutex
 	found             []*trouble.Trouble
-	succeeded, failed bool // ever
+	succeeded, failed bool // at least once in this term
 }
 
 // Refresh returns the result of find, or the previous one if it fails. The caller must not change it.

@@ -30,7 +30,7 @@ import (
 
 // Server handles the requests for secrets on the leading master. Its handlers return errors instead of sending them.
 type Server struct {
-	// Store is nil if this master stores no secrets. Only Missing can then be called.
+	// Store is nil if this master stores no secrets. Missing is then the only method that may be called.
 	*secretstore.Store
 	View *view.OfMaster
 	// Messenger reaches Actor, the master's actor.
@@ -180,7 +180,8 @@ func (s *Server) delete(w http.ResponseWriter, r *http.Request, name string) err
 	return nil
 }
 
-// checkUnused refuses a secret that a task or a stored definition needs. Services keep track of their internal ones.
+// checkUnused refuses a secret that a task or a stored definition needs. It doesn't search the definitions for an internal secret,
+// because the service that owns it knows whether it is needed.
 func (s *Server) checkUnused(ctx context.Context, name string) error {
 	info := &local.SecretInfo{Name: name}
 	s.View.AddSecretUsers([]*local.SecretInfo{info}, s.ServicePrincipals)

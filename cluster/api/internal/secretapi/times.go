@@ -26,7 +26,8 @@ const (
 	TimesPath = "/secret-times"
 	// tokenDigestHeader authenticates the master, with the digest that the agent has sent to it in its registration.
 	tokenDigestHeader = "Troupe-Token-Digest"
-	// timesTimeout limits the delay of a request by agents that don't respond, and timesRetry how often that happens.
+	// timesTimeout limits how long a request waits for agents that don't respond. After a failure, an agent isn't asked again for
+	// timesRetry.
 	timesTimeout = 3 * time.Second
 	timesRetry   = 30 * time.Second
 )
@@ -43,7 +44,7 @@ func TimesHandler(times func() map[string]int64, tokenDigest []byte) http.Handle
 	}
 }
 
-// Current lists the secrets. Those whose values a restore has replaced count as changed.
+// Current lists the secrets. A secret whose value was replaced by a restore counts as changed.
 func (s *Server) Current(ctx context.Context) ([]*local.SecretInfo, error) {
 	s.noticeRestored(ctx)
 	return s.Store.List(ctx)

@@ -92,8 +92,8 @@ func (s *Server) ServeValue(w http.ResponseWriter, r *http.Request) error {
 	return sendValue(w, r, value)
 }
 
-// activeTask returns the task for which an agent asks, or nil. The master sends a launch during its turn and updates the view at the
-// end of it, so the agent can be faster. A response of the master to any question shows that this turn is over.
+// activeTask returns the task for which an agent asks, or nil. The master's actor sends a launch before it updates the view, so the
+// agent's request can arrive first. The actor's response to any message shows that it has sent the update.
 func (s *Server) activeTask(ctx context.Context, request secretstore.TaskRequest) *mesos.Task {
 	find := func() *mesos.Task {
 		return s.View.ActiveTask(request.AgentID, request.FrameworkID, request.TaskID, request.ExecutorID)

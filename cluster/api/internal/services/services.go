@@ -1,5 +1,5 @@
-// Package services finds the frameworks whose APIs the master makes available in its own, such as Marathon, and sends requests to them.
-// Any framework can claim any address and kind, so only those of the principals that an operator has named are services.
+// Package services finds the services, and sends requests to them. A service is a framework, such as Marathon, whose API the master
+// provides below /services. Any framework can claim any address and kind, so only the frameworks of --service_principals count.
 package services
 
 import (
@@ -75,8 +75,8 @@ func (d *Directory) Find(who rights.Set) []Service {
 	return slices.CompactFunc(found, func(a, b Service) bool { return a.Name == b.Name })
 }
 
-// resolve returns the name of the service that a path means. A kind stands for the only service of that kind, unless one has this name.
-// Disconnected services count, so that clients don't turn to another one during a failover.
+// resolve returns the name of the service that a path means. If no service has the name, and exactly one has it as its kind, the path
+// means that service. Disconnected services count, so that clients don't reach another service during a failover.
 func (d *Directory) resolve(who rights.Set, name string) string {
 	var ofKind []string
 	for _, fact := range d.View.RegisteredFrameworks() {
@@ -94,7 +94,8 @@ func (d *Directory) resolve(who rights.Set, name string) string {
 	return name
 }
 
-// mayUse reports whether a user may read from a service. Only the built-in ones know groups.
+// mayUse reports whether a user may read from a service. Users who are limited to groups may use only the built-in services, because
+// other services don't check groups.
 func mayUse(who rights.Set, name, kind string) bool {
 	return who.CheckService(name) == nil || who.MayIn(rights.GetEndpoint, "/services/"+name, "/") ||
 		kind != "" && who.MaySomewhere(rights.GetEndpoint, "/services/"+name)

@@ -23,8 +23,8 @@ type restorePlan struct {
 	Warning string `json:"warning"`
 }
 
-// planRestore handles GET /snapshots/plan. It considers only the apps and secrets that the caller may view, so the result is that of
-// `troupe volume restore` and reveals nothing of other groups.
+// planRestore handles GET /snapshots/plan. It considers only the apps and secrets that the caller may view, as `troupe volume restore`
+// does. The response therefore reveals nothing about other groups.
 func (s *Server) planRestore(w http.ResponseWriter, r *http.Request) error {
 	who := access.Rights(r)
 	one, status, err := s.findSnapshot(r, web.Query(r).Get("id"), rights.Deployer)
@@ -51,7 +51,7 @@ func (s *Server) planRestore(w http.ResponseWriter, r *http.Request) error {
 	apps := restoreplan.Define(slices.DeleteFunc(defined, func(app restoreplan.App) bool { return who.Level(path.Dir(app.ID)) < rights.Viewer }))
 	stored = slices.DeleteFunc(stored, func(secret *local.SecretInfo) bool { return who.Level(secrets.Owner(secret.Name)) < rights.Viewer })
 	plan := restorePlan{apps.Plan(status.Snapshots, one), apps.ChangedSecrets([]string{one.Volume}, one.Time, restoreplan.ChangeTimes(stored))}
-	if len(plan.Companions) > 0 { // The command reports the secrets of the volumes that the user then chooses.
+	if len(plan.Companions) > 0 { // This replaces the warning about secrets, which the command prints for the chosen volumes.
 		flags := "--together or --alone"
 		if len(plan.Missing) > 0 {
 			flags = "--alone, because not all have a snapshot of that moment"

@@ -85,7 +85,7 @@ func New(config Config) *Server {
 	return &Server{Config: config, began: time.Now(), leases: map[string]*lease{}, measurements: map[string]*measurement{}}
 }
 
-// unprotectedTime is how long a master leads before it notes volumes without a backup.
+// unprotectedTime is how long a master leads before it reports that volumes have no snapshots.
 const unprotectedTime = time.Hour
 
 // Troubles returns the problems that the snapshotter has reported, or a notice if volumes have no snapshots.

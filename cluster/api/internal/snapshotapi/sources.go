@@ -34,8 +34,8 @@ func volumeLabels(total resources.Resources) map[string]namedvolume.Label {
 	return labels
 }
 
-// volumeManagers returns the names of the Marathon frameworks that have volumes on an agent or are connected, the usual name first.
-// Without any, it returns the usual name, so that a request fails with an explanation.
+// volumeManagers returns the names of the Marathon frameworks that are connected or have volumes on an agent. The name "marathon"
+// comes first. If there is no such framework, the result is that name, so that a request to it fails with an explanation.
 func (s *Server) volumeManagers() (names []string, haveVolumes bool) {
 	owners := map[string]bool{}
 	for _, a := range s.View.Agents(nil) {
@@ -79,7 +79,9 @@ func (s *Server) surveyVolumes(ctx context.Context) *snapshots.Surveyed {
 			survey.Error = "the volumes are unknown: " + strings.ToValidUTF8(err.Error(), "?")
 			return survey
 		}
-		for _, v := range found.Volumes { // Snapshots have only the name of their volume, so the first framework keeps it.
+		// A snapshot doesn't record the framework of its volume. If several frameworks use a name, only the first one's volume is
+		// saved.
+		for _, v := range found.Volumes {
 			if managerOf[v.Name] = cmp.Or(managerOf[v.Name], name); managerOf[v.Name] == name {
 				all = append(all, v)
 			}

@@ -29,7 +29,8 @@ func isFormer(f view.Published) bool {
 	return f.Fact.References == references.State_UNPUBLISHED && service.IsFormer(f.Fact.Framework)
 }
 
-// formerImages fails for a framework that isn't a service, because it may still be Marathon or Chronos.
+// formerImages returns the images in the definitions of a service. It fails if the framework's principal isn't that of a service,
+// because the framework may still be Marathon or Chronos and need its images.
 func (x *Index) formerImages(ctx context.Context, info *mesos.FrameworkInfo) (uses []imagestore.Use, err error) {
 	switch name := info.GetName(); service.ClaimedKind(info) {
 	case service.Marathon:
@@ -72,7 +73,7 @@ func (x *Index) imagesOfJobs(ctx context.Context, scheduler string) (uses []imag
 	return uses, nil
 }
 
-// imagesOfBatchJobs returns those of the jobs that wait or run.
+// imagesOfBatchJobs returns the pushed images of the jobs that wait or run.
 func (x *Index) imagesOfBatchJobs(ctx context.Context, scheduler string) (uses []imagestore.Use, err error) {
 	jobs, err := x.activeBatchJobs(ctx, scheduler)
 	for _, status := range jobs {
@@ -166,8 +167,8 @@ type formerServices struct {
 	expiry time.Time
 }
 
-// formerJobs returns the jobs of Chronos. While it doesn't respond, its last list counts. Reading the lists is limited to one
-// percent of the time.
+// formerJobs returns the jobs of each Chronos of version 0.2.0. If one doesn't respond, its last list is used. A list is reused long
+// enough that reading takes at most one percent of the time.
 func (x *Index) formerJobs(ctx context.Context, frameworks []view.Published) (all []exposure.Workload) {
 	known := &x.former
 	known.mu.Lock()

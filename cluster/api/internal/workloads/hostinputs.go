@@ -32,7 +32,7 @@ func (x *Index) MayChange(r *http.Request, kind, name string) error {
 	if leader, found := x.Access.Grants.LeaderAsService(); found {
 		return gateway.CheckInputs(r.Context(), leader, changes)
 	}
-	if !x.HasServices { // This master is no service, and no group has apps or jobs.
+	if !x.HasServices { // Without services, no group has apps or jobs.
 		return nil
 	}
 	return uncheckedInput(changes[0].Input, errors.New("this master doesn't lead, and has no credential of a service for asking the leader"))
@@ -52,7 +52,7 @@ func (x *Index) ServeInputs(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// checkInputs returns a *web.Refusal with a status if a change isn't allowed, or with 503 if that is unknown.
+// checkInputs returns a *web.Refusal with the given status if a change isn't allowed. The status is 503 if the master can't decide.
 func (x *Index) checkInputs(ctx context.Context, changes []exposure.Change, status int) error {
 	if x.View.CatchUp(ctx); !x.View.Self().GetRecovered() && len(changes) > 0 {
 		return uncheckedInput(changes[0].Input, errors.New("the master is recovering"))
@@ -79,8 +79,8 @@ func uncheckedInput(input exposure.Input, cause error) error {
 		"or ask an admin of / to make the change", input, cause))
 }
 
-// workloads returns the known definitions, and the active tasks with access to their hosts. unknown says why those of a former
-// service are missing.
+// workloads returns the known definitions, and the active tasks with access to their hosts. unknown is the error of a service of
+// version 0.2.0 whose definitions couldn't be read.
 func (x *Index) workloads(ctx context.Context, published []view.Published) (all []exposure.Workload, unknown error) {
 	for _, one := range published {
 		if !isFormer(one) {

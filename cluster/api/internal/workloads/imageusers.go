@@ -49,7 +49,8 @@ func (x *Index) Uses(ctx context.Context) (uses []imagestore.Use, unknown error)
 	return uses, unknown
 }
 
-// imagesOfReferences trusts only services to name apps and jobs, and only Marathon to remove earlier versions.
+// imagesOfReferences returns the images that a framework has published. Only a service's definitions count as apps or jobs. Only
+// Marathon can remove earlier versions, so those of other frameworks count like current ones.
 func (x *Index) imagesOfReferences(one view.Published) (uses []imagestore.Use) {
 	name, kind := one.Fact.Framework.GetName(), x.Services.KindOf(one.Fact.Framework)
 	add := func(user images.User, list []string) {

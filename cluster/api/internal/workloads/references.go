@@ -44,7 +44,8 @@ type Services interface {
 // publicationWait is how long a request waits for a service that has just subscribed.
 const publicationWait = 3 * time.Second
 
-// awaitReferences returns the registered frameworks with their references.
+// awaitReferences returns the registered frameworks with their references. It waits briefly for connected services that haven't
+// published theirs yet.
 func (x *Index) awaitReferences(ctx context.Context) []view.Published {
 	ctx, cancel := context.WithTimeout(ctx, publicationWait)
 	defer cancel()

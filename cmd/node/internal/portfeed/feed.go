@@ -1,5 +1,5 @@
-// Package portfeed connects the actor of an agent to the readers of the port table: the guard of its containers, and its policy
-// on addresses. It keeps the agent's part of the table, and subscribes to what they request.
+// Package portfeed connects the actor of an agent to the readers of the port table: the guard of its containers, and its policy on
+// outgoing requests. It keeps the agent's part of the table, and subscribes to the parts that these readers request.
 //
 //	feed := portfeed.New(sendToAgent)
 //	guard := network.NewGuard(network.GuardOptions{Report: feed.Report, TableChanged: feed.Changed()})
@@ -82,7 +82,8 @@ func (f *Feed) notify() {
 func (f *Feed) Report(ctx context.Context, report routing.PortReport) (*routing.PortTable, error) {
 	host, subscription := porttable.ReportOf(report)
 	f.mu.Lock()
-	if subscription == nil && f.sent.Subscription != nil { // The hosts rarely change, and there can be thousands.
+	// Stay subscribed to the hosts. They rarely change, and a new subscription would transfer thousands.
+	if subscription == nil && f.sent.Subscription != nil {
 		subscription = &routing.PortSubscription{}
 	}
 	f.send(&local.HostChanged{Report: host, Subscription: subscription})
@@ -133,7 +134,8 @@ func (f *Feed) send(msg *local.HostChanged) {
 	}
 }
 
-// read calls try with f.mu held, now and after each message, until it succeeds. isFormer means that the master sends no table.
+// read calls try until it succeeds: immediately, and after each message. It holds f.mu during each call. isFormer means that the
+// master sends no table, so the caller must use f.Former.
 func (f *Feed) read(ctx context.Context, try func() bool) (isFormer bool, err error) {
 	for {
 		f.mu.Lock()

@@ -29,7 +29,8 @@ type Former struct {
 	nextPoll *time.Timer
 }
 
-// report calls pollDue when the table should be requested again. The guard sends one report at a time.
+// report sends a report to the master, and returns its table. It calls pollDue when the table should be requested again. nextPoll
+// needs no lock, because the guard sends one report at a time.
 func (f *Former) report(ctx context.Context, report routing.PortReport, pollDue func()) (table *routing.PortTable, err error) {
 	if f.nextPoll != nil {
 		f.nextPoll.Stop()

@@ -28,13 +28,14 @@ import (
 
 const (
 	tokenHeader = "Troupe-Transfer-Token"
-	// The source can receive a pass later than the target. It waits for passDelay before it refuses a request, which is then repeated.
+	// The source can receive a pass later than the target. It therefore waits up to passDelay before it refuses a request. The target
+	// repeats a refused request after retryPause.
 	passDelay      = 3 * time.Second
 	retryPause     = 5 * time.Millisecond
 	reportInterval = time.Second
 )
 
-// Worker has the transfers of an agent. All fields are required.
+// Worker runs the transfers of an agent. All exported fields are required.
 type Worker struct {
 	Volumes *volume.Mounts
 	HTTP    *http.Client
@@ -47,7 +48,7 @@ type Worker struct {
 
 // transfer is one side of a move.
 type transfer struct {
-	// Worker.mu protects the present pass, which is nil after the last one, and its context.
+	// pass is the present pass, and nil after the last one. Worker.mu protects pass, ctx and cancel.
 	pass   *wire.VolumeTransfer
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -137,7 +138,7 @@ func (w *Worker) run(ctx context.Context, t *transfer, pass *wire.VolumeTransfer
 
 func (w *Worker) fetch(ctx context.Context, t *transfer, pass *wire.VolumeTransfer) error {
 	t.receiver.Bytes.Store(0)
-	// Only the connection has this limit. The sync at the end can take much longer.
+	// TransferSilence limits only the waits for the source. The sync at the end can take much longer.
 	connection, disconnect := context.WithCancelCause(ctx)
 	defer disconnect(nil)
 	silence := time.AfterFunc(volume.TransferSilence, func() { disconnect(fmt.Errorf("it has sent nothing for %v", volume.TransferSilence)) })
@@ -175,7 +176,7 @@ func (w *Worker) open(ctx context.Context, t *transfer, pass *wire.VolumeTransfe
 	}
 }
 
-// watchedReader runs a timer during each read.
+// watchedReader runs the timer silence during each read, so that the time between reads doesn't count.
 type watchedReader struct {
 	io.Reader
 	silence *time.Timer

@@ -53,7 +53,8 @@ func (c *conditions) test(f field, holds bool) bool {
 	return true
 }
 
-// nftSteps returns several steps only for a verdict map whose key is unknown or the source.
+// nftSteps converts a rule to at most one step. A verdict map has a step for each verdict if its key is unknown or is the source
+// address.
 func (v visit) nftSteps(conn *nftables.Conn, r *nftables.Rule) (steps []step) {
 	var c conditions
 	var loaded field
@@ -75,7 +76,9 @@ func (v visit) nftSteps(conn *nftables.Conn, r *nftables.Rule) (steps []step) {
 			loaded.value = applyMask(loaded.value, e)
 		case *expr.Cmp: // A prefix, such as that of an interface's name, is shorter than the field.
 			applies = c.test(loaded, compares(loaded.value[:min(len(loaded.value), len(e.Data))], e))
-			if e.Op != expr.CmpOpGte { // The end of a range may follow. Otherwise a load does, which the library omits if it is unknown.
+			// Only after >= can a second comparison of the same field follow, for the end of a range. Otherwise the field is reset,
+			// because the library omits a following load that it doesn't know.
+			if e.Op != expr.CmpOpGte {
 				loaded = field{}
 			}
 		case *expr.Range:

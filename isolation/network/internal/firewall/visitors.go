@@ -12,8 +12,8 @@ import (
 // This file finds out whether the visitors of a web site can reach a port. It follows the first packet of a connection through
 // the input chains. If a rule has an unknown condition, it assumes the result that leaves the port open.
 //
-// A rule that accepts only some sources opens the port if it also names the port, as for the servers of a CDN. Otherwise it
-// is for trusted hosts, and not for visitors.
+// A rule that accepts only some sources opens the port if it also names the port, as a rule for the servers of a CDN does. If it names
+// no port, it is assumed to be for trusted hosts, and doesn't open the port to visitors.
 
 // Entrance is an address of the host with its interface.
 type Entrance struct {
@@ -59,9 +59,9 @@ func ClosedPorts(entrances []Entrance, ports ...uint16) (closed []uint16, err er
 
 // conditions describes how the conditions of a rule, and of the jumps to it, apply to a visit.
 type conditions struct {
-	// uncertain means that they hold for only some visitors, or are unknown.
+	// uncertain means that the conditions hold for only some visitors, or are unknown.
 	uncertain bool
-	// restricted means that they hold for only some sources, which don't include stranger.
+	// restricted means that the conditions hold for only some sources, which don't include stranger.
 	restricted bool
 	namePort   bool
 }
@@ -80,7 +80,7 @@ type step struct {
 // chainReader returns the steps of a chain.
 type chainReader func(name string) []step
 
-// accepting is a chain that can't be read.
+// accepting replaces the steps of a chain that can't be read.
 var accepting = []step{{Verdict: expr.Verdict{Kind: expr.VerdictAccept}}}
 
 func isRejected(all chainReader, first string, dropsByPolicy bool) bool {
