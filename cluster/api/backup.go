@@ -37,7 +37,7 @@ func (m *Master) copyState(ctx context.Context) (registry.Backup, error) {
 	if err != nil {
 		return registry.Backup{}, err
 	}
-	frameworks, err := m.memories(ctx)
+	frameworks, err := m.frameworkData(ctx)
 	if err != nil {
 		return registry.Backup{}, fmt.Errorf("failed to read the stored data of frameworks: %w", err)
 	}
@@ -48,7 +48,7 @@ func (m *Master) copyState(ctx context.Context) (registry.Backup, error) {
 
 // frameworkData returns the data that frameworks have stored in the masters' quorum. A backup doesn't record which instance of a
 // framework leads.
-func (m *Master) memories(ctx context.Context) (kept []*local.FrameworkData, err error) {
+func (m *Master) frameworkData(ctx context.Context) (stored []*local.FrameworkData, err error) {
 	if m.config.Quorum == nil {
 		return nil, nil
 	}
@@ -62,8 +62,8 @@ func (m *Master) memories(ctx context.Context) (kept []*local.FrameworkData, err
 	}
 	for _, one := range copied.GetFrameworks() {
 		if len(one.Entries) > 0 {
-			kept = append(kept, &local.FrameworkData{Framework: one.Framework, Principal: one.Principal, Entries: one.Entries})
+			stored = append(stored, &local.FrameworkData{Framework: one.Framework, Principal: one.Principal, Entries: one.Entries})
 		}
 	}
-	return kept, nil
+	return stored, nil
 }

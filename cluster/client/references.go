@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// publicationTimeout is the default time that the master waits for its registry.
-const publicationTimeout = 20 * time.Second
+// registryTimeout is the default time that the master waits for its registry.
+const registryTimeout = 20 * time.Second
 
 // publishReferences sends a request in the background. The request carries the ID of the current stream, even if the framework
 // subscribes again in the meantime.
@@ -20,7 +20,7 @@ func (s *Scheduler) publishReferences(messenger actors.Messenger, from actors.PI
 	stream, master := s.subscription()
 	go func() {
 		call := &local.InstanceCall{Call: &local.InstanceCall_PublishReferences{PublishReferences: request}}
-		answer, _, err := s.askInstances(call, "", stream, publicationTimeout)
+		answer, _, err := s.askInstances(call, "", stream, registryTimeout)
 		response := answer.GetReferencesPublished()
 		switch {
 		case err == nil && response != nil:
@@ -35,16 +35,6 @@ func (s *Scheduler) publishReferences(messenger actors.Messenger, from actors.PI
 	}()
 }
 
-// subscription returns the ID of the current stream, and the address of its master. Both are empty without a subscription.
-func (s *Scheduler) subscription() (stream, master string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.stream == nil {
-		return "", ""
-	}
-	return s.stream.id, s.stream.at
-}
-
 // isBelow reports whether a master's version is known to be below a level of version.Features. A refused call doesn't prove this,
 // because an outdated standby may have sent the refusal.
 func (s *Scheduler) isBelow(master string, level int) bool {
@@ -53,4 +43,24 @@ func (s *Scheduler) isBelow(master string, level int) bool {
 	node := rest.Client{HTTP: s.http, URL: s.config.Scheme + "://" + master, Header: http.Header{version.Header: {version.Reported()}}}
 	header, err := node.Call(e, http.MethodGet, "/health", nil, nil)
 	return err == nil && version.Level(header.Get(version.Header)) < level
+}
+
+// stopMembers sends a request in the background, like publishReferences.
+func (s *Scheduler) stopMembers(messenger actors.Messenger, from actors.PID, request *wire.StopMembers) {
+	stream, master := s.subscription()
+	go func() {
+		call := &local.InstanceCall{Call: &local.InstanceCall_StopMembers{StopMembers: request}}
+		answer, _, err := s.askInstances(call, "", stream, registryTimeout)
+		response := &wire.StopsDecided{Sequence: request.Sequence, Error: "unexpected response"}
+		switch {
+		case err == nil && answer.GetStopsDecided() != nil:
+			response = answer.GetStopsDecided()
+		case err == nil:
+		case statusOf(err) < http.StatusInternalServerError && s.isBelow(master, version.Sets.Level):
+			response.Error = version.Sets.Name + " can't be used until the cluster is upgraded; upgrade the master at " + master
+		default:
+			response.Error = err.Error()
+		}
+		messenger.Send(from, response)
+	}()
 }

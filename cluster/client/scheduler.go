@@ -339,13 +339,19 @@ func (s *Scheduler) takesBatches() bool {
 	return s.stream != nil && s.stream.batches
 }
 
-func (s *Scheduler) streamID() string {
+// subscription returns the ID of the current stream, and the address of its master. Both are empty without a subscription.
+func (s *Scheduler) subscription() (stream, master string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stream == nil {
-		return ""
+		return "", ""
 	}
-	return s.stream.id
+	return s.stream.id, s.stream.at
+}
+
+func (s *Scheduler) streamID() string {
+	stream, _ := s.subscription()
+	return stream
 }
 
 // maxExplanation limits the size of the response.

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -18,7 +19,7 @@ import (
 
 // tokenProblem returns why the token of a disconnected framework no longer lets it subscribe. The result is empty if the token is
 // sufficient, or if the grants are unknown.
-func (s *snapshot) lackedToken(f *view.Framework, now time.Time) string {
+func (s *snapshot) tokenProblem(f *view.Framework, now time.Time) string {
 	info := f.Fact.Framework
 	if f.Fact.Connected || !access.IsToken(info.GetPrincipal()) || s.grantees == nil {
 		return ""
@@ -50,7 +51,7 @@ func (s *snapshot) lackedToken(f *view.Framework, now time.Time) string {
 // needs returns the reasons for what a framework lacks. explained is the cause of the allocator's refusals that follow from these
 // reasons, and which the caller therefore omits.
 func (s *snapshot) needs(f *view.Framework, now time.Time) (reasons []*Reason, explained string) {
-	if token := s.lackedToken(f, now); token != "" {
+	if token := s.tokenProblem(f, now); token != "" {
 		return []*Reason{because("token", "%s", token)}, "inactive"
 	}
 	if !f.Fact.Connected || len(f.Fact.AwaitedVolumes) == 0 {
@@ -75,6 +76,40 @@ func waitingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 				Text: "framework " + name + " is waiting: " + awaited.Problem,
 			})
 		}
+	}
+	return found
+}
+
+// publicationTime is how long a framework may take to publish its references after a failover or a subscription.
+const publicationTime = 10 * time.Second
+
+// missingReferences returns the frameworks that block the removal of images, because the master doesn't know what they need.
+func missingReferences(s *snapshot, now time.Time) (found []*trouble.Trouble) {
+	for _, f := range s.registered {
+		since, rejection := max(s.self.ElectedTime, f.Fact.RegisteredTime, f.Fact.ReregisteredTime), f.Fact.ReferencesRejection
+		if f.Fact.References != references.State_MISSING || rejection == "" && now.Sub(atSeconds(since)) < publicationTime {
+			continue
+		}
+		name, group := nameOfFramework(f), secrets.FrameworkGroup(f.Fact.Framework)
+		effect := "no images are removed"
+		if group != "" {
+			effect = "no images of " + group + " are removed"
+		}
+		if !secrets.IsConfined(f.Fact.Framework.Labels) {
+			effect += ", and deployers can't change secrets, images or volumes that it may use"
+		}
+		cause := "it hasn't published them"
+		if rejection != "" {
+			cause = "the master has rejected them: " + rejection
+		} else if !f.Fact.Connected {
+			if cause = "start it"; len(f.Tasks)+len(f.Unreachable) == 0 {
+				cause += " (if it will never run again: " + command("teardown", f.ID()) + ")"
+			}
+		}
+		found = append(found, &trouble.Trouble{
+			Kind: "references_missing", Key: name + ": ", Observer: observerOf(f), Group: group, Since: since, Next: command("why", f.ID()),
+			Text: "the references of framework " + name + " are unknown, so " + effect + "; " + cause,
+		})
 	}
 	return found
 }

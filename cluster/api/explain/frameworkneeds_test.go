@@ -49,7 +49,7 @@ func TestFrameworkWithoutItsToken(t *testing.T) {
 		"its token ci was replaced after its last subscription": token("deployer", &local.AccessToken{Created: 150}),
 	} {
 		s := (&Handler{View: w.view, Grantees: func() ([]*local.Grantee, bool) { return grantees, true }}).snapshot(nil)
-		if got := s.lackedToken(s.registered[0], night); got != want {
+		if got := s.tokenProblem(s.registered[0], night); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 		if got := lines(missingFrameworks(s, night)); !strings.Contains(got, want) {

@@ -59,7 +59,7 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		if info := f.Fact.Framework; s.hasNamesake(f) {
 			gone.Text += ", and " + replacedAdvice(f)
 			gone.Next = "troupe restore --help"
-		} else if cause := cmp.Or(cause, s.lackedToken(f, now)); cause != "" {
+		} else if cause := cmp.Or(cause, s.tokenProblem(f, now)); cause != "" {
 			gone.Text += " (" + cause + ")"
 		} else if service.ClaimedKind(info) != "" && info.GetHostname() != "" {
 			gone.Hosts, gone.Unit = []string{info.GetHostname()}, units.Of(service.ClaimedKind(info))

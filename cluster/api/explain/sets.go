@@ -23,11 +23,10 @@ func (s *snapshot) heldDrain(a *view.Agent) *Reason {
 	if held.GetObstacle() == nil {
 		return nil
 	}
-	reason := s.waitsFor(DisruptionLimit, "its drain waits for ", held.Obstacle)
 	if held.Failed {
-		reason = s.waitsFor(DrainFailed, "its drain has failed after ten minutes without progress; it waited for ", held.Obstacle)
+		return s.waitsFor(DrainFailed, "its drain has failed after ten minutes without progress; it waited for ", held.Obstacle)
 	}
-	return reason
+	return s.waitsFor(DisruptionLimit, "its drain waits for ", held.Obstacle)
 }
 
 // waitingStop returns why the stop of a task waits; nil if it doesn't.

@@ -165,6 +165,9 @@ func (s *Server) receiverURL(ctx context.Context, secret string) ([]byte, error)
 
 // egressPolicy returns the policy for the current masters and agents.
 func (s *Server) egressPolicy() egress.Policy {
+	if s.Egress == nil {
+		return egress.Policy{}
+	}
 	var addresses []string
 	var taskPorts [][2]uint16
 	if s.Members != nil {
@@ -177,9 +180,6 @@ func (s *Server) egressPolicy() egress.Policy {
 				taskPorts = append(taskPorts, ports)
 			}
 		}
-	}
-	if s.Egress == nil {
-		return egress.Policy{}
 	}
 	return s.Egress(addresses, taskPorts)
 }

@@ -9,12 +9,18 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Precondition reports whether a request may proceed. Otherwise it responds.
@@ -91,4 +97,51 @@ func Permitted(w http.ResponseWriter, refusal error) bool {
 		web.Refuse(http.StatusForbidden, refusal.Error()).Send(w)
 	}
 	return refusal == nil
+}
+
+// Ask returns an actor's response, which must arrive within a timeout.
+func Ask[Response actors.Message](ctx context.Context, messenger actors.Messenger, actor actors.PID, request actors.Message, timeout time.Duration) (Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	reply, err := messenger.Ask(ctx, actor, request)
+	response, ok := reply.(Response)
+	if err == nil && !ok {
+		err = errors.New("unexpected response")
+	}
+	return response, err
+}
+
+// loadTimeout limits the wait of AskWhenLoaded.
+const loadTimeout = 5 * time.Second
+
+// AskWhenLoaded repeats a request while the actor responds with calls.NotLoaded. The alerter and the snapshotter do so until they have
+// read their entries, a moment after the master has recovered.
+func AskWhenLoaded(ctx context.Context, messenger actors.Messenger, actor actors.PID, request actors.Message) (actors.Message, error) {
+	for began := time.Now(); ; {
+		answer, err := messenger.Ask(ctx, actor, request)
+		response, _ := answer.(interface{ GetError() string })
+		if response == nil || response.GetError() != calls.NotLoaded || time.Since(began) > loadTimeout || !sleep.For(ctx, loadTimeout/100) {
+			return answer, err
+		}
+	}
+}
+
+// Versions returns the versions of the masters, of the instances of services, and of the instances of the named framework. If the
+// function is nil, all features are available.
+type Versions func(ctx context.Context, framework string) *local.ClusterVersions
+
+// Check returns an error if a server lacks a feature.
+func (v Versions) Check(ctx context.Context, feature version.Feature) error {
+	if v == nil {
+		return nil
+	}
+	return feature.Check(v(ctx, ""))
+}
+
+// Require is like Check, but returns a *web.Refusal. Call it before storing entries with which an earlier master couldn't lead.
+func (v Versions) Require(ctx context.Context, feature version.Feature) error {
+	if err := v.Check(ctx, feature); err != nil {
+		return web.Refuse(http.StatusConflict, err.Error())
+	}
+	return nil
 }

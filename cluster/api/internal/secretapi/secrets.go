@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
@@ -36,7 +37,7 @@ type Server struct {
 	// Messenger reaches Actor, the master's actor.
 	Messenger         actors.Messenger
 	Actor             actors.PID
-	Agents            Agents
+	Agents            *agentapi.Client
 	Inputs            Inputs
 	Versions          handler.Versions
 	Access            *access.Guard
@@ -45,13 +46,6 @@ type Server struct {
 	Log               zerolog.Logger
 
 	survey survey
-}
-
-// Agents reaches and authenticates agents; see agentapi.Client.
-type Agents interface {
-	http.RoundTripper
-	Address(id string) string
-	CheckToken(agent, token string) *web.Refusal
 }
 
 // Inputs protects the secrets that workloads use; see workloads.Index.

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // sendToService returns a service's own secret, or a certificate for the load balancers. With passwords_of=GROUP, it
@@ -115,4 +116,26 @@ func sendValue(w http.ResponseWriter, r *http.Request, value []byte) error {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	_, _ = w.Write(value) // The client may have disconnected.
 	return nil
+}
+
+// provideEnvironmentKey creates the secret for the environments of package hosttask when a service first asks for it.
+func (s *Server) provideEnvironmentKey(r *http.Request) error {
+	if _, err := s.Store.Get(r.Context(), hosttask.KeySecret); !errors.Is(err, secretstore.ErrNotFound) {
+		return err
+	}
+	if err := s.Versions.Require(r.Context(), version.StoredSecrets); err != nil {
+		return err
+	}
+	return s.Store.Generate(r.Context(), hosttask.KeySecret)
+}
+
+// sendEnvironmentKey sends the key of a submitter to the agent of its task.
+func (s *Server) sendEnvironmentKey(w http.ResponseWriter, r *http.Request, submitter string) error {
+	value, err := s.Store.Get(r.Context(), hosttask.KeySecret)
+	if errors.Is(err, secretstore.ErrNotFound) {
+		return web.Refuse(http.StatusNotFound, "the masters no longer have the key of the environment; submit the job again")
+	} else if err != nil {
+		return err
+	}
+	return sendValue(w, r, hosttask.Key(value, submitter))
 }

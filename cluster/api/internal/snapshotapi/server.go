@@ -11,17 +11,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
+	"github.com/troupe-project/troupe/cluster/api/internal/services"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/view"
-	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/imagestore"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/messages/local"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -32,8 +30,8 @@ type Config struct {
 	// Messenger reaches Snapshotter, which is zero if this master takes no snapshots.
 	Messenger   actors.Messenger
 	Snapshotter actors.PID
-	Agents      Agents
-	Services    Services
+	Agents      *agentapi.Client
+	Services    *services.Directory
 	Secrets     Secrets
 	// Images is nil if the master stores none.
 	Images *imagestore.Store
@@ -41,20 +39,6 @@ type Config struct {
 	CopyState func(context.Context) (registry.Backup, error)
 	Versions  handler.Versions
 	Principal func(*http.Request) string
-}
-
-// Agents reaches and authenticates agents; see agentapi.Client.
-type Agents interface {
-	http.RoundTripper
-	Address(id string) string
-	CheckToken(agent, token string) *web.Refusal
-}
-
-// Services identifies and reaches Marathon, Chronos and the batch queue; see services.Directory.
-type Services interface {
-	KindOf(*mesos.FrameworkInfo) string
-	Ask(ctx context.Context, name, path string, into proto.Message) error
-	Call(ctx context.Context, name, method, path string, request any) ([]byte, error)
 }
 
 // Secrets stores the credentials of the repository; see secretapi.Server.

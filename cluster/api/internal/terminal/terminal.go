@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/agentapi"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
@@ -49,15 +50,9 @@ var Rights = []rights.Action{rights.LaunchNestedSession, rights.LaunchSessionUnd
 type Server struct {
 	View   *view.OfMaster
 	Access *access.Guard
-	Agents Agents
+	Agents *agentapi.Client
 
 	tickets expiring.Map[string, *target]
-}
-
-// Agents reaches the agents of tasks; see agentapi.Client.
-type Agents interface {
-	Address(id string) string
-	SendFor(client, request *http.Request) (*http.Response, error)
 }
 
 // target is the container for which a ticket was issued.
