@@ -32,7 +32,7 @@ const (
 	// A volume is reported from oversizedPercent of its size until it fits again, so that the problem doesn't flap.
 	oversizedPercent = 110
 	// maxNamed is the number of volumes that Largest names.
-	mostNamed   = 3
+	maxNamed    = 3
 	usageFormat = 1
 )
 
@@ -130,9 +130,8 @@ func (u *Usage) Troubles(context.Context) (found []*trouble.Trouble) {
 	if present, err := u.volumes(); err == nil {
 		u.known = present
 	}
-	all := u.known
-	for _, directory := range slices.Sorted(maps.Keys(all)) {
-		name, size := describe(directory, all[directory])
+	for _, directory := range slices.Sorted(maps.Keys(u.known)) {
+		name, size := describe(directory, u.known[directory])
 		m := u.compare(directory, size)
 		if m.OversizedSince == 0 {
 			continue
@@ -142,13 +141,13 @@ func (u *Usage) Troubles(context.Context) (found []*trouble.Trouble) {
 			Text: fmt.Sprintf("volume %s uses %s, but its size is %s, so it can fill the disk", name, roughSize(m.Bytes), roughSize(size)),
 			Next: text.ShellLine("du", "--max-depth=2", "-h", directory) + trouble.OnThatHost,
 		}
-		if namedvolume.Reserved(all[directory]) {
+		if namedvolume.Reserved(u.known[directory]) {
 			one.Text += "; if it needs that space, raise its size in the definition of its app"
 			one.Volume, one.Next = name, "troupe volume list"
 		}
 		found = append(found, one)
 	}
-	u.store(all)
+	u.store()
 	return found
 }
 
@@ -170,9 +169,9 @@ func (u *Usage) compare(directory string, size uint64) measurement {
 }
 
 // store forgets the volumes that were destroyed, and updates the file. If the disk is full, the next call tries again.
-func (u *Usage) store(all map[string]*resources.Resource) {
+func (u *Usage) store() {
 	u.mu.Lock()
-	maps.DeleteFunc(u.measured, func(directory string, _ measurement) bool { return all[directory] == nil })
+	maps.DeleteFunc(u.measured, func(directory string, _ measurement) bool { return u.known[directory] == nil })
 	reported := maps.Clone(u.measured)
 	u.mu.Unlock()
 	maps.DeleteFunc(reported, func(_ string, m measurement) bool { return m.OversizedSince == 0 })
@@ -192,7 +191,7 @@ func (u *Usage) Largest(device uint64) string {
 	all = slices.DeleteFunc(all, func(m measurement) bool { return m.name == "" || m.device != device || m.Bytes < 1<<20 })
 	slices.SortFunc(all, func(a, b measurement) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.name, b.name)) })
 	var names []string
-	for _, m := range all[:min(len(all), mostNamed)] {
+	for _, m := range all[:min(len(all), maxNamed)] {
 		names = append(names, m.name+" ("+roughSize(m.Bytes)+")")
 	}
 	return strings.Join(names, ", ")

@@ -47,7 +47,7 @@ func (c *conditions) test(f field, holds bool) bool {
 	case f.isSource:
 		c.addSource(holds)
 	default:
-		c.namePort = c.namePort || f.isPort
+		c.namesPort = c.namesPort || f.isPort
 		return holds
 	}
 	return true
@@ -162,7 +162,7 @@ func (v visit) load(e expr.Any) field {
 func (v visit) matches(c *conditions, e *expr.Match) bool {
 	switch info := e.Info.(type) {
 	case *xt.Tcp:
-		c.namePort = c.namePort || info.DstPorts != [2]uint16{0, 0xffff}
+		c.namesPort = c.namesPort || info.DstPorts != [2]uint16{0, 0xffff}
 		return matchesProbe(info, v.port)
 	case *xt.ConntrackMtinfo3:
 		if info.MatchFlags&^uint16(xt.ConntrackStateAlias) == uint16(xt.ConntrackState) {
@@ -174,7 +174,7 @@ func (v visit) matches(c *conditions, e *expr.Match) bool {
 		}
 	case *xt.Unknown:
 		if ports, isInverted := destinationsOfMultiport(*info); e.Name == "multiport" && ports != "" {
-			c.namePort = true
+			c.namesPort = true
 			return listsPort(ports, v.port) != isInverted
 		}
 	}
@@ -242,7 +242,7 @@ func (v visit) legacyStep(line string, rules []string) (s step, applies bool) {
 		case "-p":
 			holds = value == "tcp"
 		case "--dport", "--dports":
-			holds, s.namePort = listsPort(value, v.port), true
+			holds, s.namesPort = listsPort(value, v.port), true
 		case "--state", "--ctstate":
 			holds = strings.Contains(value, "NEW")
 		case "--dst-type":

@@ -63,7 +63,8 @@ type conditions struct {
 	uncertain bool
 	// restricted means that the conditions hold for only some sources, which don't include stranger.
 	restricted bool
-	namePort   bool
+	// namesPort means that a condition tests the destination port.
+	namesPort bool
 }
 
 // addSource adds a condition on the source.
@@ -94,8 +95,8 @@ func follow(all chainReader, name string, outer conditions, depth int) expr.Verd
 		return expr.VerdictAccept
 	}
 	for _, s := range all(name) {
-		c := conditions{outer.uncertain || s.uncertain, outer.restricted || s.restricted, outer.namePort || s.namePort}
-		isForVisitors, kind := !c.restricted || c.namePort, s.Kind
+		c := conditions{outer.uncertain || s.uncertain, outer.restricted || s.restricted, outer.namesPort || s.namesPort}
+		isForVisitors, kind := !c.restricted || c.namesPort, s.Kind
 		if s.Chain != "" {
 			if kind = follow(all, s.Chain, c, depth+1); kind == expr.VerdictAccept {
 				return kind
