@@ -10,8 +10,8 @@ package main
 import (
 	"golang.org/x/tools/go/analysis/multichecker"
 
-	"github.com/troupe-project/troupe/cmd/lint/channels"
 	"github.com/troupe-project/troupe/cmd/lint/imports"
+	"github.com/troupe-project/troupe/cmd/lint/internal/channels"
 	"github.com/troupe-project/troupe/cmd/lint/purity"
 )
 

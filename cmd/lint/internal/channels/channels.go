@@ -1,5 +1,5 @@
 // Package channels checks that daemons open connections only in the files of a list. Simulations and recordings don't see
-// a call between nodes that bypasses the actors. It is not meant for use outside Troupe.
+// a call between nodes that bypasses the actors.
 package channels
 
 import (
@@ -18,7 +18,7 @@ import (
 const (
 	module = "github.com/troupe-project/troupe/"
 	// self is the folder of this package.
-	self = "cmd/lint/channels"
+	self = "cmd/lint/internal/channels"
 )
 
 // Analyzer reports calls in files that are not listed, and entries of the list that have become unnecessary.
