@@ -276,8 +276,8 @@ export async function follow(changed) {
   }
 }
 
-/** Returns the name that all tasks of an app or job share. Those of members have a number in their own name. @param {Task} task */
+/** Returns the name that all tasks of an app or job share. The name of a member's task includes its number, so the shared name is taken from its ID. @param {Task} task */
 export const commonName = ({id, name}) => /-\d/.test(name) && /^(.*)\.instance-[^.]*\._app\b/.exec(id)?.[1].split('_').reverse().join('.') || name;
 
-/** Returns the instances of an app, or the runs of a job. @param {string} framework @param {string} name their own or their common one */
+/** Returns the instances of an app, or the runs of a job. @param {string} framework @param {string} name of the tasks, or their commonName */
 export const tasksNamed = (framework, name) => [...cluster.tasks.values()].filter((task) => task.framework === framework && (task.name === name || commonName(task) === name));

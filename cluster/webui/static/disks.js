@@ -1,8 +1,7 @@
 // The space that files use on the disks of agents. The resource “disk” only counts what tasks have requested.
 
-import {h} from './dom.js';
 import {bytes} from './format.js';
-import {bar} from './parts.js';
+import {bar, meter} from './parts.js';
 import {read} from './request.js';
 
 /** @typedef {{agent_id: string, used_bytes: number, total_bytes: number}} Disk */
@@ -11,7 +10,7 @@ import {read} from './request.js';
 let disks = new Map();
 let lastRequest = {query: '', time: 0};
 
-/** Measures the disks of some agents, or of all. The master refuses the latter in a large cluster. @param {string[]} agents */
+/** Measures the disks of some agents, or of all. In a large cluster, the master refuses to measure all. @param {string[]} agents */
 export async function readDisks(...agents) {
   const query = selecting(agents);
   if (query === lastRequest.query && Date.now() - lastRequest.time < 30_000) return;
@@ -28,13 +27,12 @@ export const selecting = (agents) => agents.length > 0 ? `?${new URLSearchParams
 export const diskOf = (agent) => disks.get(agent);
 
 /**
- * Returns the meter of one agent, or on its own pages that of the only one; undefined without a measurement.
+ * Returns the meter for the disk of an agent; undefined without a measurement. The pages that an agent serves omit its ID.
  * @param {number} allocated in MB @param {string} [agent]
  */
 export function diskMeter(allocated, agent) {
   const disk = agent ? disks.get(agent) : [...disks.values()][0];
   if (!disk) return undefined;
   const {used_bytes: used, total_bytes: total} = disk;
-  return h('div', {class: 'meter'}, h('div', {class: 'name'}, 'Disk'),
-    h('p', null, h('strong', null, bytes(used)), ` of ${bytes(total)} used`, allocated > 0 && `, ${bytes(allocated * 2 ** 20)} allocated`), bar(used / (total || 1)));
+  return meter('Disk', bytes(used), [` of ${bytes(total)} used`, allocated > 0 && `, ${bytes(allocated * 2 ** 20)} allocated`], bar(used / (total || 1)));
 }

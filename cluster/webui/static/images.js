@@ -23,7 +23,7 @@ const remove = (image) => ask({
   act: () => send('DELETE', `/images/${image.repository}@${image.digest}`),
 });
 
-/** Shows each user once. One that only needs the image for a rollback is marked. @param {Image} image */
+/** Lists the apps and jobs that use an image, and marks those that need it only for a rollback. @param {Image} image */
 function usedBy({users = [], expires}) {
   if (users.length === 0) return h('span', {class: 'empty'}, expires ? `unused, expires ${time(seconds(expires)).slice(0, 10)}` : 'unused');
   return [...Map.groupBy(users, ({id}) => id)].map(([id, uses]) => {

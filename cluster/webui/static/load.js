@@ -4,13 +4,13 @@ import {chart} from './chart.js';
 import {diskOf, readDisks, selecting} from './disks.js';
 import {h} from './dom.js';
 import {bytes, number} from './format.js';
-import {bar} from './parts.js';
+import {bar, meter} from './parts.js';
 import {read} from './request.js';
 
 /** @typedef {{cpus: number, cpus_total: number, mem: number, mem_total: number}} Load */
 
 /** The maximum number of hosts that the master measures for one request. */
-export const mostMeasured = 200;
+export const maxMeasured = 200;
 
 /** In the format of /host-usage, with its query. @type {{query: string, hosts: Record<string, Load>, samples: (Load & {time: number})[], interval: number}|undefined} */
 let found;
@@ -42,12 +42,12 @@ export const percentage = (share) => share !== undefined && h('span', {class: 's
 export function loadCharts(...agents) {
   if (found?.query !== selecting(agents) || found.samples.length === 0) return null;
   const {hosts, samples, interval} = found;
-  const meter = (/** @type {string} */ title, /** @type {'cpus'|'mem'} */ name) => {
+  const used = (/** @type {string} */ title, /** @type {'cpus'|'mem'} */ name) => {
     const [format, total] = [name === 'mem' ? bytes : number, /** @type {const} */ (`${name}_total`)];
     const sum = (/** @type {keyof Load} */ key) => format(Object.values(hosts).reduce((sum, host) => sum + host[key], 0), 1);
-    return h('div', {class: 'meter'}, h('div', {class: 'name'}, title), h('p', null, h('strong', null, sum(name)), ` of ${sum(total)} used`), chart(`${title} used`, {
+    return meter(title, sum(name), ` of ${sum(total)} used`, chart(`${title} used`, {
       unit: name === 'mem' ? 'bytes' : 'number', points: samples.map((one) => ({at: 1000 * one.time, value: one[name], limit: one[total]})), step: 1000 * interval, limit: 'total', low: true,
     }));
   };
-  return h('div', {class: 'meters', 'data-key': 'load'}, meter('CPUs', 'cpus'), meter('Memory', 'mem'));
+  return h('div', {class: 'meters', 'data-key': 'load'}, used('CPUs', 'cpus'), used('Memory', 'mem'));
 }

@@ -88,7 +88,7 @@ const isIn = (entry) => entry.includes(place().parts[0]);
 function find(path, query) {
   const [first, id, ...rest] = ['hosts', 'slaves'].includes(path[0]) ? ['agents', ...path.slice(1)] : path;
   switch (first ?? '') {
-    case '': case 'home': return [...query.keys()].some((name) => /^(\w+-tasks|failed-in)/.test(name)) ? taskList : overview; // It had their tables.
+    case '': case 'home': return [...query.keys()].some((name) => /^(\w+-tasks|failed-in)/.test(name)) ? taskList : overview; // Old links select the tables of tasks, which the overview used to show.
     case 'problems': return troubleList;
     case 'search': return search(query.get('for') ?? '');
     case 'batch': return id ? oneBatchJob(id) : batchList();

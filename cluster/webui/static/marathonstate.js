@@ -155,7 +155,7 @@ export function follow(changed) {
       });
     }
   };
-  const recheck = setInterval(() => { // The end of this state has no event.
+  const recheck = setInterval(() => { // Marathon sends no event when an app stops failing.
     for (const {id, state} of marathon.apps.values()) if (state === 'failing') dirty.add(id);
     update();
   }, 5000);

@@ -6,7 +6,7 @@ import {cluster, readAgent, readAgents, usage} from './cluster.js';
 import {h} from './dom.js';
 import {ago, counted, measured, number, seconds} from './format.js';
 import {frameworkState} from './frameworks.js';
-import {loadCharts, loads, mostMeasured, percentage, readLoad} from './load.js';
+import {loadCharts, loads, maxMeasured, percentage, readLoad} from './load.js';
 import {stateOf} from './marathonstate.js';
 import {badge, heading, link, loading, to} from './parts.js';
 import {read} from './request.js';
@@ -17,12 +17,12 @@ import {causes, readTroubles, severityKind, troublesOf, troubleTable} from './tr
 
 /** @typedef {{id: string, pod?: boolean, state: string, running: number, instances: number}} App */
 /** @typedef {{version: string, apps: string[], author?: string, scaled?: boolean, result: string}} Deployment */
-/** @typedef {{group: string, name: string, href: string, note: string, state: [string, string]}} Workload an app or a job */
+/** @typedef {{group: string, name: string, href: string, note: string, state: [string, string], isJob?: boolean}} Workload an app or a job */
 
 /** The maximum lengths of the lists. */
-const most = {problems: 4, groups: 20, workloads: 12, hosts: 6, deployments: 5};
+const limits = {problems: 4, groups: 20, workloads: 12, hosts: 6, deployments: 5};
 
-/** The latest responses. A part whose request has failed has its error instead, so that no outdated state looks good. */
+/** The latest responses. After a failed request, the error replaces the value, so that the page shows no outdated state. */
 const parts = {
   /** @type {{value?: Record<string, number>, error?: string}} */
   metrics: {},
@@ -52,7 +52,7 @@ const list = (rows, titles) => h('table', null,
   titles && h('thead', null, h('tr', null, titles.map((title, i) => h('th', {scope: 'col', class: i > 1 && 'number'}, title)))),
   h('tbody', null, rows.map((cells) => h('tr', null, cells.map((cell, i) => h('td', {class: i > 1 && 'number'}, cell))))));
 
-/** A job that rests shows the result of its last run. @param {import('./chronosstate.js').Job} job */
+/** A job that isn't running shows the result of its last run. @param {import('./chronosstate.js').Job} job */
 const jobResult = (job) => stateOfJob(job)[1] === 'over' && job.last && !job.disabled ? lastResult(job) : stateOfJob(job);
 
 /** @returns {Workload[]} */
@@ -61,31 +61,31 @@ const workloads = () => [
     group: groupOf(app.id), name: app.id.slice(app.id.lastIndexOf('/') + 1), href: app.pod ? '#/apps' : pathOf('apps', app.id),
     note: app.instances > 0 && app.state !== 'finished' ? `${number(app.running)}/${number(app.instances)}` : '', state: stateOf(app),
   })),
-  ...(parts.jobs.error ? [] : [...chronos.jobs.values()]).map((job) => ({group: job.group || '/', name: job.name, href: to('jobs', job.name), note: 'job', state: jobResult(job)})),
+  ...(parts.jobs.error ? [] : [...chronos.jobs.values()]).map((job) => ({group: job.group || '/', name: job.name, href: to('jobs', job.name), note: 'job', state: jobResult(job), isJob: true})),
 ];
 
 /** @param {Workload[]} all */
 function workloadCard(all) {
   const urgency = (/** @type {Workload} */ {state}) => Math.min(2, kinds.indexOf(state[1]));
   const groups = [...Map.groupBy(all.sort((a, b) => urgency(a) - urgency(b)), ({group}) => group)].sort(([a, [x]], [b, [y]]) => urgency(x) - urgency(y) || compare(a, b));
-  const jobs = all.filter(({note}) => note === 'job').length;
-  const pageOf = (/** @type {string} */ group, /** @type {Workload[]} */ members) => members.every(({note}) => note === 'job') ? '#/jobs' : group === '/' ? '#/apps' : pathOf('group', group);
+  const jobs = all.filter(({isJob}) => isJob).length;
+  const pageOf = (/** @type {string} */ group, /** @type {Workload[]} */ members) => members.every(({isJob}) => isJob) ? '#/jobs' : group === '/' ? '#/apps' : pathOf('group', group);
   const errors = [['Marathon', parts.apps.error], ['Chronos', parts.jobs.error]].filter(([, error]) => error);
   return card('Apps and jobs', [all.length > jobs && counted(all.length - jobs, 'app'), jobs > 0 && counted(jobs, 'job')].filter(Boolean).join(', '), has('marathon') && link('#/apps', 'All apps'),
     errors.map(([name, error]) => h('p', null, badge(`No states from ${name}`, 'warn'), ' ', h('small', null, error))),
     all.length + errors.length === 0 && (has('marathon') && !parts.apps.value || has('chronos') && !chronos.known ? loading() : empty('No apps or jobs yet.')),
-    groups.slice(0, most.groups).map(([group, members]) => h('div', {class: 'group'},
+    groups.slice(0, limits.groups).map(([group, members]) => h('div', {class: 'group'},
       h('h3', null, link(pageOf(group, members), group === '/' ? 'No group' : group)),
-      h('ul', null, members.slice(0, most.workloads).map(({name, href, note, state}) => h('li', null, h('a', {href, title: name}, name), h('small', null, note), badge(...state))),
-        members.length > most.workloads && h('li', null, link(pageOf(group, members.slice(most.workloads)), `${number(members.length - most.workloads)} more`))))),
-    groups.length > most.groups && empty(link(has('marathon') ? '#/apps' : '#/jobs', counted(groups.length - most.groups, 'more group'))));
+      h('ul', null, members.slice(0, limits.workloads).map(({name, href, note, state}) => h('li', null, h('a', {href, title: name}, name), h('small', null, note), badge(...state))),
+        members.length > limits.workloads && h('li', null, link(pageOf(group, members.slice(limits.workloads)), `${number(members.length - limits.workloads)} more`))))),
+    groups.length > limits.groups && empty(link(has('marathon') ? '#/apps' : '#/jobs', counted(groups.length - limits.groups, 'more group'))));
 }
 
 /** Without Marathon and Chronos, the frameworks are what runs. */
 function frameworkCard() {
   const [used, all] = [usage('framework'), [...cluster.frameworks].filter(([, {completed}]) => !completed).sort(([, a], [, b]) => Number(!!a.active) - Number(!!b.active))];
   return card('Frameworks', cluster.known && number(all.length), link('#/frameworks', 'All frameworks'), !cluster.known ? loading() : all.length === 0 ? empty('No frameworks are registered.') :
-    list(all.slice(0, most.groups).map(([id, framework]) => [link(to('frameworks', id), framework.framework_info.name || id), frameworkState(framework), counted(used.get(id)?.tasks ?? 0, 'task')])));
+    list(all.slice(0, limits.groups).map(([id, framework]) => [link(to('frameworks', id), framework.framework_info.name || id), frameworkState(framework), counted(used.get(id)?.tasks ?? 0, 'task')])));
 }
 
 const resultKinds = /** @type {Record<string, string>} */ ({succeeded: 'good', deploying: 'warn'});
@@ -94,7 +94,7 @@ const resultKinds = /** @type {Record<string, string>} */ ({succeeded: 'good', d
 function deploymentCard({apps, deployments}) {
   const appLink = (/** @type {string} */ id) => apps.some((app) => app.id === id && !app.pod) ? link(pathOf('apps', id), id) : id;
   return card('Last deployments', null, link('#/deployments', 'In progress'), deployments.length === 0 ? empty('No deployments yet.') :
-    list(deployments.slice(0, most.deployments).map(({version, apps: ids, author, scaled, result}) => [
+    list(deployments.slice(0, limits.deployments).map(({version, apps: ids, author, scaled, result}) => [
       [ids.slice(0, 2).map((id, i) => [i > 0 && ', ', appLink(id)]), ' ',
         h('small', null, [ids.length > 2 && `and ${number(ids.length - 2)} more`, scaled && 'scaled', author && `by ${author}`].filter(Boolean).join(' '))],
       badge(result, resultKinds[result] ?? 'bad'), ago(seconds(version)),
@@ -105,9 +105,9 @@ function deploymentCard({apps, deployments}) {
 function firstAgents() {
   const all = [...cluster.agents.values()];
   const rank = (/** @type {import('./cluster.js').Agent} */ {id, active, deactivated, drain, used, total}) => deactivated || drain ? 2 : !active ? 3 :
-    all.length <= most.hosts ? 0 : all.length > mostMeasured ? Math.max(used.cpus / total.cpus || 0, used.mem / total.mem || 0) : Math.max(...loads.map(({share}) => share(id) ?? 0));
-  if (all.length <= mostMeasured) all.sort((a, b) => compare(a.host, b.host) || a.port - b.port);
-  return all.map((agent) => ({agent, rank: rank(agent)})).sort((a, b) => b.rank - a.rank).slice(0, most.hosts).map(({agent}) => agent);
+    all.length <= limits.hosts ? 0 : all.length > maxMeasured ? Math.max(used.cpus / total.cpus || 0, used.mem / total.mem || 0) : Math.max(...loads.map(({share}) => share(id) ?? 0));
+  if (all.length <= maxMeasured) all.sort((a, b) => compare(a.host, b.host) || a.port - b.port);
+  return all.map((agent) => ({agent, rank: rank(agent)})).sort((a, b) => b.rank - a.rank).slice(0, limits.hosts).map(({agent}) => agent);
 }
 
 function hostCard() {
@@ -122,7 +122,7 @@ function hostCard() {
   const allocated = measured.filter(({name}) => name !== 'disk' && metrics?.[`master/${name}_total`]).map(({name, title, format}) =>
     `${title} ${format(metrics?.[`master/${name}_used`] ?? 0)} of ${format(metrics?.[`master/${name}_total`] ?? 0)}`);
   return card('Hosts', (metrics || cluster.known) && `${counted(active, 'host')} active`, link('#/agents', 'All hosts'), loadCharts(),
-    rows.length > 0 ? list(rows.slice(0, most.hosts), ['Host', 'State', ...loads.map(({title}) => title)]) : cluster.known ? empty(noAgents) : loading(),
+    rows.length > 0 ? list(rows.slice(0, limits.hosts), ['Host', 'State', ...loads.map(({title}) => title)]) : cluster.known ? empty(noAgents) : loading(),
     allocated.length > 0 && h('p', null, h('small', null, `Allocated to tasks: ${allocated.join(', ')}`)));
 }
 
@@ -142,7 +142,7 @@ function backupCard() {
       newest.time - oldest.time > 3600 && [` The oldest is that of ${oldest.volume ?? 'the state'}: `, ago(oldest.time), '.']));
 }
 
-/** Returns the answer to “is everything all right?”, as soon as all parts are known. @param {Workload[]} all */
+/** Returns the badge for the state of the whole cluster. It says “All is well” only when all parts are known. @param {Workload[]} all */
 function verdict(all) {
   const problems = parts.problems.error ? undefined : causes();
   if (!problems || cluster.trouble) return (parts.problems.error || cluster.trouble) && badge('State unknown', 'warn');
@@ -169,7 +169,7 @@ export const overview = {
       pending.delete(name);
       changed();
     };
-    const selected = cluster.agents.size > mostMeasured ? firstAgents().map(({id}) => id) : []; // none: all
+    const selected = cluster.agents.size > maxMeasured ? firstAgents().map(({id}) => id) : []; // none: all
     readLoad(...selected).then(changed);
     if (has('marathon')) update('apps', () => read('/v2/overview'));
     if (has('chronos')) update('jobs', readJobs);
@@ -182,7 +182,7 @@ export const overview = {
     return h('div', {class: 'overview'},
       heading('Overview', verdict(all) || null, link('#/tasks', running === undefined ? 'All tasks' : `${counted(running, 'task')} running`)),
       parts.problems.error ? card('Problems', null, null, empty(parts.problems.error)) : problems.length === 0 ? h('div', {hidden: true}) :
-        card('Problems', problems.length > most.problems && `the first ${most.problems} of ${number(problems.length)}`, link('#/problems', 'All problems'), troubleTable(problems.slice(0, most.problems), true)),
+        card('Problems', problems.length > limits.problems && `the first ${limits.problems} of ${number(problems.length)}`, link('#/problems', 'All problems'), troubleTable(problems.slice(0, limits.problems), true)),
       h('div', {class: 'cards'},
         h('div', null, has('marathon') || has('chronos') ? workloadCard(all) : frameworkCard(), parts.apps.value && deploymentCard(parts.apps.value)),
         h('div', null, hostCard(), backupCard())));

@@ -89,10 +89,12 @@ export const meters = (total, used, offered = amounts(), disk) => h('div', {clas
   if (name === 'disk' && disk) return disk;
   const [all, taken, open] = [total[name], used[name], offered[name]];
   if (all === 0) return null;
-  return h('div', {class: 'meter'},
-    h('div', {class: 'name'}, title), h('p', null, h('strong', null, format(taken)), ` of ${format(all)} allocated`, open > 0 && `, ${format(open)} offered`),
-    bar(taken / all, open / all));
+  return meter(title, format(taken), [` of ${format(all)} allocated`, open > 0 && `, ${format(open)} offered`], bar(taken / all, open / all));
 }));
+
+/** Shows a figure with a text after it, above a bar or a chart. @param {string} title @param {string} figure @param {any} text @param {any} graphic */
+export const meter = (title, figure, text, graphic, kind = '') =>
+  h('div', {class: `meter ${kind}`.trim()}, h('div', {class: 'name'}, title), h('p', null, h('strong', null, figure), text), graphic);
 
 /** @param {number} used @param {number} [offered] @param {number} [failed] parts of 1 */
 export const bar = (used, offered = 0, failed = 0) => h('div', {class: 'bar', 'aria-hidden': 'true'},

@@ -12,7 +12,7 @@ import {table} from './table.js';
 /** @typedef {{id: string, volume?: string, persistence_id?: string, time: number, bytes?: number, owner?: string, manual?: boolean}} Snapshot */
 /** @typedef {{used?: number, last?: number, snapshots: Snapshot[], setUp: boolean}} Usage */
 
-/** Reads the snapshots of this cluster, oldest first. Without a response, nothing is known. */
+/** Reads the snapshots of this cluster, oldest first. If the master doesn't respond, `unknown` is set. */
 export async function readBackups() {
   /** @type {{settings?: any, snapshots?: Snapshot[], problem?: string, damaged?: boolean, unknown?: boolean, sizes?: {agent_id: string, persistence_id: string, bytes?: number}[]}} */
   const {snapshots: all = [], sizes = [], ...status} = apart ? {unknown: true} : await read('/snapshots?sizes=true').catch(() => ({unknown: true}));
@@ -107,7 +107,7 @@ function restore({name, snapshots}, selected = snapshots[snapshots.length - 1].i
 /** Whether the user may save and restore a generation. @param {Volume} volume */
 const isChangeable = (volume) => volume.setUp && ['ready', 'unavailable'].includes(volume.state) && mayChange(volume.name);
 
-/** The restore of a member empties the other ones, and only the command does that. @param {Volume} volume */
+/** Restoring the volume of a member empties the volumes of the other members, which only the command can do. @param {Volume} volume */
 const isRestorable = (volume) => isChangeable(volume) && volume.member === undefined && volume.snapshots.length > 0;
 
 /** @param {Volume} volume */

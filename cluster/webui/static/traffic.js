@@ -3,6 +3,7 @@
 import {chart} from './chart.js';
 import {h} from './dom.js';
 import {number, time} from './format.js';
+import {meter} from './parts.js';
 
 /** @typedef {{interval: number, times: number[], requests: number[], errors: number[], medianMillis: number[], p95Millis: number[]}} Traffic */
 
@@ -15,15 +16,15 @@ export function trafficCharts({interval, times, requests, errors, medianMillis, 
   const [last, lastBusy] = [all[all.length - 1], busy[busy.length - 1]];
   const latest = time(times[last]).slice(11, 16);
   /** @param {string} title @param {string} figure @param {string} text @param {number[]} indexes @param {(i: number) => number} value @param {string} [kind] */
-  function meter(title, figure, text, indexes, value, kind = '') {
+  function series(title, figure, text, indexes, value, kind = '') {
     const plot = chart(title, {unit: 'number', points: indexes.map((i) => ({at: times[i] * 1000, value: value(i), limit: 0})), step: interval * 1000, limit: '', deployments});
-    plot?.setAttribute('aria-label', `${title}: up to ${number(Math.max(...indexes.map(value)))}`); // It has no limit.
-    return h('div', {class: `meter ${kind}`}, h('div', {class: 'name'}, title), h('p', null, h('strong', null, figure), ` ${text}`), plot);
+    plot?.setAttribute('aria-label', `${title}: up to ${number(Math.max(...indexes.map(value)))}`); // The default label names a limit.
+    return meter(title, figure, ` ${text}`, plot, kind);
   }
   return all.length > 0 && h('section', {'aria-label': 'Traffic in the last hour', 'data-key': 'traffic'},
     h('div', {class: 'heading'}, h('h2', null, 'Traffic in the last hour'), busy.length > 0 && h('small', {class: 'legend'}, h('span', {class: 'deployment'}, 'deployment'))),
     busy.length === 0 ? h('p', {class: 'empty'}, 'No requests.') : h('div', {class: 'meters large traffic'},
-      meter('Requests per second', number(requests[last] / interval), `at ${latest}; ${number(sum(requests))} in all`, all, (i) => requests[i] / interval),
-      meter('Errors (5xx) per second', number(errors[last] / interval), `at ${latest}; ${number(sum(errors))} in all (${number(100 * sum(errors) / sum(requests), 1)}%)`, all, (i) => errors[i] / interval, 'errors'),
-      meter('Latency in ms', number(p95Millis[lastBusy]), `for 95% of requests, median ${number(medianMillis[lastBusy])}`, busy, (i) => p95Millis[i])));
+      series('Requests per second', number(requests[last] / interval), `at ${latest}; ${number(sum(requests))} in all`, all, (i) => requests[i] / interval),
+      series('Errors (5xx) per second', number(errors[last] / interval), `at ${latest}; ${number(sum(errors))} in all (${number(100 * sum(errors) / sum(requests), 1)}%)`, all, (i) => errors[i] / interval, 'errors'),
+      series('Latency in ms', number(p95Millis[lastBusy]), `for 95% of requests, median ${number(medianMillis[lastBusy])}`, busy, (i) => p95Millis[i])));
 }

@@ -4,6 +4,7 @@ import {chart, legend} from './chart.js';
 import {cluster, commonName, tasksNamed} from './cluster.js';
 import {h} from './dom.js';
 import {bytes, isOver, number, stateKind} from './format.js';
+import {meter} from './parts.js';
 import {read} from './request.js';
 
 /** Reads the usage of a task regularly. @param {string} framework @param {string} id */
@@ -94,17 +95,17 @@ export function lastHour(framework, name) {
       }
       const rows = [...sums].sort(([a], [b]) => a - b);
       if (rows.length > 1 && running > 1) rows.pop(); // Other agents may not have sent their sample yet.
-      const meter = (/** @type {string} */ title, /** @type {number} */ column, /** @type {'bytes'|'number'} */ unit) => {
+      const used = (/** @type {string} */ title, /** @type {number} */ column, /** @type {'bytes'|'number'} */ unit) => {
         const points = rows.map(([at, sum]) => ({at, value: sum[column], limit: sum[column + 1]}));
         const {value = 0, limit = 0} = running > 0 && points.at(-1) || {};
         const format = unit === 'bytes' ? bytes : number;
-        return h('div', {class: 'meter'}, h('div', {class: 'name'}, title), h('p', null, h('strong', null, format(value)), limit > 0 && ` of ${format(limit)} requested`),
+        return meter(title, format(value), limit > 0 && ` of ${format(limit)} requested`,
           chart(title, {unit, points, step, limit: 'requested', deployments, restarts: exits.slice(-200)}));
       };
       return h('section', {'aria-label': 'Usage in the last hour', 'data-key': 'usage'},
         h('div', {class: 'heading'}, h('h2', null, 'Usage in the last hour'),
           exits.length > 0 && h('p', {class: 'empty'}, `${number(exits.length)} ${exits.length === 1 ? 'instance' : 'instances'} exited`), legend()),
-        h('div', {class: 'meters large'}, meter('Memory', 0, 'bytes'), meter('CPUs', 2, 'number')));
+        h('div', {class: 'meters large'}, used('Memory', 0, 'bytes'), used('CPUs', 2, 'number')));
     },
   };
 }
