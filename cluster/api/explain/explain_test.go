@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -387,5 +388,15 @@ func TestValuesInTexts(t *testing.T) {
 				text = rest
 			}
 		}
+	}
+}
+
+// The tasks with a name include those that have long been replaced, so a failure without its time would seem current.
+func TestFailureOfNamedTaskHasItsTime(t *testing.T) {
+	w := newWorld(t, agentFact("S1"), frameworkFact("F", "shop"), failure("web.1", "web", 48*time.Hour),
+		taskFact("F", "web.2", "web", mesos.TaskState_TASK_RUNNING, 0, ""))
+	want := "it failed: exited with status 3 (at " + night.Add(-48*time.Hour).UTC().Format(time.RFC3339) + ")"
+	if got := w.explain("task", "web")[0].Reasons; len(got) != 1 || got[0].Text != want {
+		t.Errorf("got %+v, want %q", got, want)
 	}
 }

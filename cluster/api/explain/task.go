@@ -58,6 +58,12 @@ func (s *snapshot) explainTask(f *view.Framework, task *view.Task) *Explanation 
 
 func (s *snapshot) explainName(f *view.Framework, tasks []*view.Task) *Explanation {
 	e := &Explanation{About: "task", Name: tasks[0].GetName(), Reasons: s.obstacles(tasks)}
+	for _, reason := range e.Reasons { // The task may have failed long ago, and its successor may be running.
+		task := tasks[slices.IndexFunc(tasks, func(task *view.Task) bool { return task.GetTaskId().GetValue() == reason.Task })]
+		if ended := currentStatus(task).GetTimestamp(); ended != 0 && task.GetState().IsTerminal() {
+			reason.Text += " (at " + moment(ended) + ")"
+		}
+	}
 	var counts view.States
 	for _, task := range tasks {
 		counts[task.GetState()]++

@@ -51,6 +51,16 @@ func TestWhyNamesTheOutputOfAFailedCheck(t *testing.T) {
 	}
 }
 
+func TestWhyShowsTheAgeOfAFailure(t *testing.T) {
+	var app shownApp
+	app.LastTaskFailure.State, app.LastTaskFailure.Host = "TASK_FAILED", "node1"
+	app.LastTaskFailure.Timestamp = time.Now().Add(-73 * time.Hour).UTC().Format(time.RFC3339)
+	e := &explain.Explanation{}
+	if app.explainFailure(e); len(e.Reasons) != 1 || !strings.Contains(e.Reasons[0].Text, ", 3d ago on node1, ") {
+		t.Errorf("got %+v", e.Reasons)
+	}
+}
+
 func TestColumnOfClients(t *testing.T) {
 	ports := shownPorts{
 		{TaskID: "a", Port: 1, Access: routing.AccessCluster}, {TaskID: "a", Port: 2, Access: routing.AccessCluster},

@@ -269,7 +269,11 @@ func (a shownApp) explainFailure(e *explain.Explanation) {
 		case a.LastEnd().NeverStarted():
 			advice = "Correct the setting that the message names, or " + back
 		}
-		e.Because("failed", fmt.Sprintf("the last finished instance, on %s, ended as %s: %s", failure.Host, failure.State, text.FirstLine(failure.Message)),
+		where := "on " + failure.Host
+		if failed, err := time.Parse(time.RFC3339, failure.Timestamp); err == nil {
+			where = cli.Age(float64(failed.Unix())) + " ago " + where
+		}
+		e.Because("failed", fmt.Sprintf("the last finished instance, %s, ended as %s: %s", where, failure.State, text.FirstLine(failure.Message)),
 			advice).Task = failure.TaskID
 	}
 }
