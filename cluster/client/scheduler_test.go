@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/loopback"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
@@ -427,12 +428,11 @@ func TestInstancesLearnMasters(t *testing.T) {
 
 // A framework with a long retry delay resubscribes as soon as the master is back, not half a minute later.
 func TestReturningMasterIsDetected(t *testing.T) {
-	port, err := net.Listen("tcp", "127.0.0.1:0")
+	number, err := loopback.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	address := port.Addr().String()
-	port.Close()
+	address := fmt.Sprint("127.0.0.1:", number)
 	messenger := make(mailbox, 10)
 	master := NewScheduler(Config{Masters: []string{address}})
 	defer master.Close()
@@ -440,8 +440,9 @@ func TestReturningMasterIsDetected(t *testing.T) {
 	if refused, ok := messenger.next(t).(*wire.SchedulerCallRefused); !ok {
 		t.Fatalf("got %v, want an error", refused)
 	}
-	if port, err = net.Listen("tcp", address); err != nil {
-		t.Skip("another program uses the port: ", err)
+	port, err := net.Listen("tcp", address)
+	if err != nil {
+		t.Fatal(err)
 	}
 	defer port.Close()
 	if back, ok := messenger.next(t).(*local.MasterDetected); !ok || !back.GetSame() || back.GetPid() != messenger.Self().Text() {

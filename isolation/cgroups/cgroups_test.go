@@ -333,7 +333,7 @@ func TestMemoryPressure(t *testing.T) {
 	}
 	var disk unix.Statfs_t
 	if err := unix.Statfs(a.Work, &disk); err != nil || disk.Type == unix.TMPFS_MAGIC {
-		t.Skipf("the kernel can't free memory of files in %s (%v)", a.Work, err)
+		hosttest.Need(t, fmt.Sprintf("a temporary directory on a disk, because the kernel can't free the memory of files in %s (%v)", a.Work, err))
 	}
 	writer.Command.Value = new("for i in 1 2 3 4 5 6; do dd if=/dev/zero of=file$i bs=1M count=32 conv=fsync; done; exec sleep 1000")
 	a.start(writer)

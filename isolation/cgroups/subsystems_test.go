@@ -33,6 +33,9 @@ func hierarchyWith(t *testing.T, subsystem string) string {
 		t.Fatal(err)
 	}
 	if err := syscall.Mount("cgroup", target, "cgroup", 0, subsystem); err != nil {
+		if subsystem == "net_cls" { // The guest can't test it, because v2 doesn't have it.
+			hosttest.Need(t, "the cgroup v1 subsystem net_cls: "+err.Error())
+		}
 		t.Skipf("this host doesn't support the cgroup v1 subsystem %s (%v); the guest tests it with v2", subsystem, err)
 	}
 	t.Cleanup(func() {

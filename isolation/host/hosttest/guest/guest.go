@@ -55,7 +55,7 @@ func Test(t *testing.T, options Options) {
 		t.Skip("this is the guest")
 	}
 	if !static() {
-		t.Skip("this test binary is not static; build it with CGO_ENABLED=0")
+		hosttest.Need(t, "a static test binary; build it with CGO_ENABLED=0")
 	}
 	qemu, err := exec.LookPath("qemu-system-x86_64")
 	if err != nil {
