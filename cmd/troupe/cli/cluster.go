@@ -189,8 +189,8 @@ func (c *Cluster) detect(ctx context.Context, orDefault bool) (*Endpoint, error)
 	return c.leader, nil
 }
 
-// withGivenCredential returns the leader with the credential in the command's --credential, if it knows it. That of a
-// service is unknown to the masters. An expired token is known, so the command fails with that reason.
+// withGivenCredential returns the leader with the credential of the command's --credential, if the leader knows that credential. The
+// masters don't know the credentials of services. An expired token counts as known, so that the command reports the expiry.
 func (c *Cluster) withGivenCredential(ctx context.Context, leader Endpoint) Endpoint {
 	_, _, inAddress := c.access.set.Login()
 	if usesFlag := c.access.set == c.set; usesFlag || inAddress && !*c.master.defaultCredential || !c.set.Changed("credential") {

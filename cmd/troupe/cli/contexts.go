@@ -30,8 +30,8 @@ type contextsFile struct {
 	Contexts map[string]map[string]string
 }
 
-// sshFlag contains the destinations of ssh through which a context connects, separated by commas. Version 0.2.0 refuses a file
-// with unknown settings in a context, so the file has these values in a section of that name.
+// sshFlag names the flag with the comma-separated SSH destinations of a context. The file stores its values in a separate section with the
+// same name, because version 0.2.0 refuses unknown settings inside a context.
 const sshFlag = "ssh"
 
 // ContextFlags are the flags that a context can set.

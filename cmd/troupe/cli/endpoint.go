@@ -471,8 +471,8 @@ func (c *Complaint) Suffix() string {
 	return ": " + c.last
 }
 
-// frameworksFor returns the frameworks whose names contain a text, such as marathon, or else those of that kind. Commands therefore
-// don't turn to a second Marathon while the usual one is disconnected.
+// frameworksFor returns the frameworks whose names contain a kind, such as marathon. If there are none, it returns the frameworks that
+// have declared that kind. Names take precedence, so that commands don't turn to a second Marathon while the usual one is disconnected.
 func frameworksFor(text string, listed *masterv1.Response) []*masterv1.Response_GetFrameworks_Framework {
 	var named, declared []*masterv1.Response_GetFrameworks_Framework
 	for _, f := range listed.GetGetFrameworks().GetFrameworks() {
@@ -493,8 +493,9 @@ func frameworksFor(text string, listed *masterv1.Response) []*masterv1.Response_
 
 func isNamed(name, text string) bool { return strings.Contains(strings.ToLower(name), text) }
 
-// ServiceURLs returns the addresses of the active frameworks whose names contain a text, or else of those of that kind. Any framework
-// can claim an address, so don't send credentials there. After a failover, it waits until they have re-registered.
+// ServiceURLs returns the addresses of the active frameworks whose names contain a text, such as marathon. If no name does, it uses the
+// frameworks that have declared that kind. Any framework can claim an address, so don't send credentials there. After a failover,
+// ServiceURLs waits until the frameworks have re-registered.
 func (e Endpoint) ServiceURLs(ctx context.Context, name string) ([]string, error) {
 	for began := time.Now(); ; {
 		answer, err := e.MasterCall(ctx, masterv1.Call_GET_FRAMEWORKS)

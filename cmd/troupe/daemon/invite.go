@@ -115,7 +115,8 @@ func definePrivateFlag(set *flags.Set) *bool {
 	return set.Bool("private", false, "make the services listen only at the address that other hosts use, also after later calls")
 }
 
-// listenIP returns the address at which the services listen if other hosts use the given one.
+// listenIP returns the address at which the services listen. address is the one that other hosts connect to. The services listen only
+// there if private is set, or was set in an earlier invite or join.
 func listenIP(address string, private bool) (string, error) {
 	content, _ := os.ReadFile(filepath.Join(configDir, "agent.yaml")) // It may not exist yet.
 	if _, lines, found := strings.Cut(string(content), accessBegin); !private && (!found || strings.HasPrefix(lines, "ip: "+allAddresses+"\n")) {
@@ -207,7 +208,7 @@ func openCluster(ctx context.Context, address, listen string, isFixed bool) erro
 	_, reader := hosts.Credentials(name)
 	awaitAgentID(ctx)
 	agent := []string{"hostname: " + agentName(address), "advertise_ip: " + address}
-	if listen != allAddresses { // The default is on the loopback interface.
+	if listen != allAddresses { // By default, the agent looks for its master on the loopback interface.
 		agent = append(agent, "master: "+masterAt(listen))
 	}
 	if err := errors.Join(
@@ -272,7 +273,7 @@ func renewCertificate() (renewed bool, err error) {
 // localMaster returns the address of this host's master.
 func localMaster() string { return masterAt(serviceMaster().Lookup("ip").Value.String()) }
 
-// masterAt returns the address at which this host reaches its master, if that listens at an IP address.
+// masterAt returns the address at which this host reaches its own master. listen is the value of the master's flag --ip.
 func masterAt(listen string) string {
 	if ip := net.ParseIP(listen); ip == nil || ip.IsUnspecified() {
 		listen = "127.0.0.1"

@@ -127,8 +127,8 @@ func reinstateAgent(command *cobra.Command) error {
 	return err
 }
 
-// awaitRetirement reports whether this host's agent was marked as gone. An agent that the master has just removed gets some
-// seconds to store that.
+// awaitRetirement reports whether this host's agent was marked as gone. If the master has just removed the agent, it waits some seconds
+// for the agent to store that.
 func awaitRetirement(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -140,7 +140,8 @@ func awaitRetirement(ctx context.Context) bool {
 	return checkpoint.IsRetired(agentWorkDir())
 }
 
-// startServices enables and restarts services, which include the agent. It registers even if it was marked as gone.
+// startServices enables and restarts services, which must include the agent. It first removes the agent's mark as gone, so that the agent
+// registers again.
 func startServices(services ...string) error {
 	if err := checkpoint.Reinstate(agentWorkDir()); err != nil {
 		return err
@@ -327,7 +328,7 @@ type listedAgent struct {
 	Active            bool
 }
 
-// listAgents returns the agents of this host's cluster, and its own one if the master lists it.
+// listAgents returns the agents of this host's cluster. own is the agent of this host, or nil if the master doesn't list it.
 func listAgents(ctx context.Context) (all []listedAgent, own *listedAgent, err error) {
 	leader, err := hostClusterLeader(ctx)
 	if err != nil {

@@ -31,7 +31,7 @@ func newAgentsCommand() *cobra.Command {
 	}
 	set := flags.On(command.Flags())
 	state := set.Text("state", "", "filter by state: "+strings.Join(agentStates, ", "))
-	otherNames := map[string][]string{} // the arguments, by the hostnames that they mean
+	otherNames := map[string][]string{} // The arguments, by the hostname of the agent that they refer to.
 	cli.List[listedAgent]{
 		Thing: "agent",
 		Columns: []cli.Column[listedAgent]{

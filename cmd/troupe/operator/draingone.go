@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 )
 
-// listLeftVolumes prints the persistent volumes that the cluster loses with some agents, and reports whether one of them
-// may be the only copy of its data.
+// listLeftVolumes prints the persistent volumes on agents that are to be marked as gone. It reports whether a volume may be the only copy
+// of its data.
 func listLeftVolumes(ctx context.Context, out io.Writer, leader cli.Endpoint, marathon apps.Marathons, agents []*agent) (losesData bool) {
 	known, err := volumes.ByAgent(ctx, marathon, leader)
 	for _, a := range agents {

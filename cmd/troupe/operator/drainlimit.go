@@ -16,7 +16,7 @@ import (
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
-// startDrain sends the call of Mesos, unless the drain must ignore the limits of sets.
+// startDrain begins a drain with the call of Mesos. That call can't ignore the limits of sets, so ignoreLimits uses an endpoint of Troupe.
 func startDrain(ctx context.Context, leader cli.Endpoint, drain *masterv1.Call_DrainAgent, ignoreLimits bool) error {
 	if ignoreLimits {
 		err := leader.Exchange(ctx, http.MethodPost, "/drain?ignore_disruption_limit=true", bytes.NewReader(codec.AppendJSON(nil, drain)), nil)
@@ -27,7 +27,8 @@ func startDrain(ctx context.Context, leader cli.Endpoint, drain *masterv1.Call_D
 	return leader.Call(ctx, &masterv1.Call{Type: masterv1.Call_DRAIN_AGENT.Enum(), DrainAgent: drain}, nil)
 }
 
-// reasonOf returns the master's text about an agent for one cause; empty if it has none, or can't be asked.
+// reasonOf returns the reason with the given cause in the master's explanation of an agent. It returns an empty string if there is none,
+// or if the request fails.
 func reasonOf(ctx context.Context, leader cli.Endpoint, a *agent, cause string) string {
 	var answer explain.Answer
 	if leader.Get(ctx, "/explain?"+url.Values{"agent": {agentID(a)}}.Encode(), &answer) != nil {
@@ -61,7 +62,7 @@ type drainNotes struct {
 	printed map[string]string // by agent ID
 }
 
-// notesInterval is longer than changeInterval, because an explanation involves the allocator.
+// notesInterval is longer than changeInterval, because each explanation queries the allocator.
 const notesInterval = 2 * time.Second
 
 func (n *drainNotes) update(ctx context.Context, leader cli.Endpoint, agents []*agent) {

@@ -34,7 +34,7 @@ such as marathon. Nothing is stopped or deleted. If the service connects again, 
 			return leader.Exchange(command.Context(), http.MethodPost, "/forget-service?"+url.Values{"service": {service}, "host": {name}}.Encode(), nil, nil)
 		}
 		if err = forget(host); cli.IsNotFound(err) && slices.ContainsFunc(hostnames.Read(command.Context(), leader).Others(host), func(name string) bool { return forget(name) == nil }) {
-			err = nil // Each service chooses the name that it reports.
+			err = nil // The service has registered under another name of its host.
 		}
 		if err == nil {
 			_, err = fmt.Fprintf(command.OutOrStdout(), "%s on %s is no longer expected\n", service, host)

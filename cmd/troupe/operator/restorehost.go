@@ -20,14 +20,14 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 )
 
-// A single master and its schedulers each store their state in a directory, which no request can replace. On their host,
-// `troupe restore --kit` therefore stops the troupe-* services, and replaces these files.
+// A single master and its schedulers each store their state in a local directory, and have no API to replace that state. `troupe restore
+// --kit` therefore runs on their host, stops the troupe-* services, and replaces the files.
 
 // hostService is a troupe-* service with the state of the master or of a framework.
 type hostService struct {
 	unit, framework, workDir string
 	active                   bool
-	// elsewhere means that its configuration selects another storage than workDir.
+	// isRemote is true if the service stores its state in a quorum or in ZooKeeper instead of workDir.
 	elsewhere bool
 }
 
@@ -44,7 +44,7 @@ func systemctl(args ...string) error {
 	return nil
 }
 
-// findService reads the configuration of a daemon. The daemon reports errors in it.
+// findService reads the configuration of a daemon. It ignores errors in the file, which the daemon itself reports.
 func findService(daemon, framework, workDir string) hostService {
 	config := struct {
 		WorkDir string `yaml:"work_dir"`
@@ -78,11 +78,11 @@ func findSingleMaster() *singleMaster {
 	return s
 }
 
-// errNoQuorum refuses a cluster whose state can be replaced in neither way.
+// errNoQuorum refuses a cluster whose state can be replaced neither through a quorum nor in the files of this host.
 var errNoQuorum = cli.Refused(errors.New("--kit requires masters with a built-in quorum, and the level admin in /; " +
 	"for a single troupe-master, run the command with sudo on its host"))
 
-// read returns the state of the cluster, after it has checked that the leader is this master.
+// read returns the state of the cluster. It returns errNoQuorum unless the leader is the master on this host.
 func (s *singleMaster) read(ctx context.Context, leader cli.Endpoint) (registry.Backup, error) {
 	ctx, cancel := context.WithTimeout(ctx, mastersTimeout)
 	defer cancel()
@@ -136,8 +136,8 @@ func (s *singleMaster) check(state registry.Backup) error {
 	return nil
 }
 
-// replace gives the services a state, and restarts them. Each keeps its former file. The master is the last one, because its state
-// records that the restore has begun.
+// replace writes a state into the files of the services, and restarts the services. The former files are kept. The master's file is
+// written last, because its state tells a repeated command that the state is restored.
 func (s *singleMaster) replace(state registry.Backup) (err error) {
 	units := []string{s.master.unit}
 	for _, one := range s.schedulers {

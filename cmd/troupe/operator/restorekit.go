@@ -114,7 +114,7 @@ func (k kitRestore) run(command *cobra.Command, r restore) error {
 	return nil
 }
 
-// kitTarget is the cluster whose state a kit replaces. It has either masters or single.
+// kitTarget is the cluster whose state a kit replaces. masters is set for a built-in quorum, and single otherwise.
 type kitTarget struct {
 	leader  cli.Endpoint
 	state   registry.Backup
@@ -125,7 +125,8 @@ type kitTarget struct {
 // installationTime is how long the services of a new host may take to start and register.
 const installationTime = 15 * time.Second
 
-// awaitTarget reads the cluster. The services of this host may just have been started.
+// awaitTarget reads the state of the cluster. On the host of a single master, it waits for an agent, because the services may just have
+// been started.
 func (k kitRestore) awaitTarget(ctx context.Context) (kitTarget, error) {
 	single := findSingleMaster()
 	for began := time.Now(); ; {

@@ -80,8 +80,8 @@ func serveUI(command *cobra.Command, handler http.Handler, page string) error {
 	return nil
 }
 
-// leaderProxy passes requests to the master that leads at the moment. Other users of this machine can connect to it, so it
-// doesn't add the command's credential.
+// leaderProxy passes requests to the master that leads at the moment. It doesn't add the command's credential, because other users of this
+// machine can connect to the proxy.
 func leaderProxy(ctx context.Context, leader cli.Endpoint, source election.Source) http.Handler {
 	var address atomic.Pointer[string]
 	address.Store(&leader.Address)
@@ -99,7 +99,8 @@ func leaderProxy(ctx context.Context, leader cli.Endpoint, source election.Sourc
 	return &httputil.ReverseProxy{
 		Transport: transport, FlushInterval: -1,
 		Rewrite: func(r *httputil.ProxyRequest) {
-			// The master checks the browser's Host and Origin, and chooses cookies that the browser accepts without TLS.
+			// The browser's Host is kept, because the master compares it with Origin. X-Forwarded-Proto makes the master set cookies that
+			// the browser accepts without TLS.
 			r.Out.URL.Scheme, r.Out.URL.Host = leader.Scheme, *address.Load()
 			r.Out.Header.Set("X-Forwarded-Proto", "http")
 		},

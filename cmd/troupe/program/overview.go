@@ -9,7 +9,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// firstCommands are those of a team's first week, in the order of use. With them, `troupe --help` fits on one screen.
+// firstCommands are the commands that a new team needs, in the order of use. `troupe --help` lists only these, so that it fits on one
+// screen.
 var firstCommands = [][2]string{
 	{"host add", "Install a cluster on your servers, through SSH"},
 	{"secret set", "Store a password or key"},

@@ -101,7 +101,7 @@ func (f *simulateFlags) record(ctx context.Context, options cluster.Options, tal
 
 // runCluster simulates one cluster with all checkers. If out is not nil, it receives a recording.
 func runCluster(ctx context.Context, options cluster.Options, out io.Writer, tally *tally) (err error) {
-	if !options.Volumes && options.Alerts == nil && !options.Snapshotter { // These have their own.
+	if !options.Volumes && options.Alerts == nil && !options.Snapshotter { // These workloads add their own checkers.
 		options.Recorders = []actors.Recorder{checks.New()}
 	}
 	if out != nil {

@@ -170,7 +170,7 @@ func (c Client) Wait(ctx context.Context, id uint32) (*pb.Status, error) {
 	}
 }
 
-// Selection is a job, or some of its items. For the number of an item, the queue returns a job with only that item.
+// Selection is a job, or some of its items. ID can also be the number of an item; the queue then returns the job with only that item.
 type Selection struct {
 	ID    uint32
 	text  string
@@ -192,7 +192,7 @@ func ParseSelection(word string) (Selection, error) {
 // Contains reports whether an item of the job is selected.
 func (s Selection) Contains(item *pb.Item) bool { return s.text == "" || s.items.Contains(item.Index) }
 
-// Selects reports whether an item of any job is selected.
+// Selects reports whether an item is selected, by its index or by its number. Unlike Contains, it also compares the job.
 func (s Selection) Selects(status *pb.Status, item *pb.Item) bool {
 	return s.ID == status.Id && s.Contains(item) || s.text == "" && status.FirstNumber != 0 && s.ID == status.Number(item)
 }

@@ -63,7 +63,7 @@ processes. The program's output goes to standard error.`,
 				return fmt.Errorf("can't run %s: %w", args[0], errors.Unwrap(err))
 			}
 		}
-		ctx, stop := signal.NotifyContext(command.Context(), syscall.SIGHUP) // The program is in no process group of the terminal.
+		ctx, stop := signal.NotifyContext(command.Context(), syscall.SIGHUP) // The program has its own session, so it doesn't receive the terminal's SIGHUP.
 		defer stop()
 		measured, err := b.run(ctx)
 		if ctx.Err() != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// meter counts the offers and launches in the turns of a master, for a duration after the first subscription. Only the
-// goroutine of its trace.Listener may use it until that is closed.
+// meter observes the messages of a master, and counts offers and launches. The measurement begins with the first subscription. Until the
+// trace.Listener is closed, only the listener's goroutine may use the meter.
 type meter struct {
 	actors.Silence
 	duration time.Duration
@@ -30,7 +30,7 @@ type meter struct {
 	// outstanding contains the batches with unanswered offers, ordered by their numbers.
 	outstanding []*sentBatch
 	responses   histogram
-	// disturbed means that an agent has lost its connection.
+	// reconnected is true if an agent has registered again during the measurement, which makes the result invalid.
 	disturbed bool
 }
 
@@ -110,7 +110,8 @@ func (m *meter) declined(decline *local.DeclineOffers) {
 
 func (m *meter) answered(batch *sentBatch, n int) { m.responses.add(m.now.Sub(batch.sent), int64(n)) }
 
-// remove ends the outstanding offers with the numbers from first to before end, and calls removed for each batch.
+// remove ends the outstanding offers whose numbers are in [first, end). It calls removed for each affected batch, with the number of
+// offers.
 func (m *meter) remove(first, end uint64, removed func(batch *sentBatch, n int)) {
 	i := sort.Search(len(m.outstanding), func(i int) bool { return m.outstanding[i].end() > first })
 	for first < end && i < len(m.outstanding) && m.outstanding[i].First < end {

@@ -12,8 +12,8 @@ import (
 // gracePeriod is the time between SIGTERM and SIGKILL.
 const gracePeriod = 3 * time.Second
 
-// runProgram runs a framework until it exits or ctx ends. It has its own process group, so that its children end with it, as
-// those of a script or of `go run`.
+// runProgram runs a framework until it exits or ctx ends. The framework gets its own process group, so that the children of a script or of
+// `go run` are stopped with it.
 func runProgram(ctx context.Context, line []string, master string, output io.Writer) error {
 	command := exec.CommandContext(ctx, line[0], line[1:]...)
 	command.Env = append(os.Environ(), "MESOS_MASTER="+master)

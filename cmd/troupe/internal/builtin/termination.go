@@ -2,14 +2,14 @@ package builtin
 
 import "github.com/troupe-project/troupe/messages/termination"
 
-// Termination is a termination.Termination in the JSON of Marathon's API, whose names differ from those for encoding/json.
+// Termination is a termination.Termination in Marathon's API. The generated type can't decode it, because its JSON tags have other names.
 type Termination struct {
 	Cause      string
 	ExitStatus *int32
 	Signal     int32
 }
 
-// Or returns the termination. Earlier versions of Marathon report only the message.
+// Or converts t. If t is nil, Or derives the termination from the message, which is all that earlier versions of Marathon report.
 func (t *Termination) Or(message string) *termination.Termination {
 	if t == nil {
 		return termination.Stored(nil, message)

@@ -16,11 +16,11 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 )
 
-// Table contains the hostname of an agent by each other name of its host.
+// Table maps each alternative name of a host to the hostname of the host's agent.
 type Table map[string]string
 
-// Read returns the table. It is empty for masters of Mesos or of earlier versions, and after errors, which the command's own
-// requests report.
+// Read returns the table of a cluster. The table is empty for masters of Mesos or of earlier versions. Errors are ignored, because the
+// command's next request reports them.
 func Read(ctx context.Context, leader cli.Endpoint) (table Table) {
 	if leader.Get(ctx, "/host-names", &table) != nil {
 		return nil
@@ -28,7 +28,7 @@ func Read(ctx context.Context, leader cli.Endpoint) (table Table) {
 	return table
 }
 
-// Listed returns the words, with each other name of a host replaced by the hostname of its agent.
+// Listed returns the words, with each alternative name of a host replaced by the hostname of its agent.
 func (t Table) Listed(words ...string) (listed []string) {
 	for _, word := range words {
 		listed = append(listed, cmp.Or(t[word], word))
@@ -36,7 +36,7 @@ func (t Table) Listed(words ...string) (listed []string) {
 	return listed
 }
 
-// Others returns the other names of the host that a word means.
+// Others returns all names of the host that word refers to, except word itself.
 func (t Table) Others(word string) []string {
 	listed := cmp.Or(t[word], word)
 	names := []string{listed}
@@ -48,7 +48,7 @@ func (t Table) Others(word string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return name == word })
 }
 
-// Listed reads the table if there are words, and applies it.
+// Listed is like Table.Listed. It reads the table only if there are words.
 func Listed(ctx context.Context, leader cli.Endpoint, words ...string) []string {
 	if len(words) == 0 {
 		return words
@@ -56,7 +56,7 @@ func Listed(ctx context.Context, leader cli.Endpoint, words ...string) []string 
 	return Read(ctx, leader).Listed(words...)
 }
 
-// Chooser is cli.Chooser for a list of hosts.
+// Chooser is like cli.Chooser, but accepts all names of the hosts in the list.
 func Chooser(ctx context.Context, leader cli.Endpoint, list string) func(values ...string) bool {
 	return cli.Chooser(strings.Join(Listed(ctx, leader, cli.SplitList(list)...), ","))
 }

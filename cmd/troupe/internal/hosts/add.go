@@ -62,21 +62,21 @@ type addition struct {
 	given   settings
 	network netip.Prefix
 
-	// machines are those that the user has named. pending are those among them that aren't hosts yet.
+	// machines are the servers that the user has named. pending are the machines that aren't hosts of the cluster yet.
 	machines, pending []*machine
-	// hosts are those of the cluster. Without one, they are empty, and inviter is nil.
+	// hosts is empty and inviter is nil until the cluster exists. inviter is the host of a master, and runs `troupe invite`.
 	hosts   []*host
 	inviter *host
-	// promoted get a master, in addition to the first newMasters of pending.
+	// promoted are existing hosts that get a master. newMasters is the number of pending machines that still have to get one.
 	promoted   []*host
 	newMasters int
-	// wanted are the settings of new machines.
+	// wanted contains all settings for new machines: the defaults, the inviter's shared settings, and --set.
 	wanted    settings
 	addresses map[*machine]string
 	packages  sync.Map // *remote.Package by *machine
 }
 
-// prepare finds out what is left to do, and checks all that could fail.
+// prepare determines the remaining steps, and runs all checks. It installs nothing.
 func (a *addition) prepare(ctx context.Context, destinations []string, isNew bool) error {
 	if err := a.inspectAll(ctx, destinations); err != nil {
 		return err
@@ -111,7 +111,7 @@ func (a *addition) prepare(ctx context.Context, destinations []string, isNew boo
 	if err != nil {
 		return cli.Refused(err)
 	}
-	required := "" // An older host could get a master later, and downgrade the cluster.
+	required := "" // A host with an older version could get a master later, and downgrade the cluster.
 	if a.inviter != nil {
 		required = a.inviter.machine.facts["version"]
 	}
@@ -144,7 +144,7 @@ func (a *addition) inspectAll(ctx context.Context, destinations []string) error 
 	return errors.Join(problems...)
 }
 
-// findCluster sets the hosts of the cluster that the machines join, unless they form a new one.
+// findCluster sets a.hosts and a.inviter. It leaves them empty if the machines form a new cluster.
 func (a *addition) findCluster(ctx context.Context, isNew bool) (err error) {
 	members := where(a.machines, func(m *machine) bool { return !m.isNew() })
 	for _, m := range members {
@@ -184,7 +184,7 @@ func (a *addition) hostOf(m *machine) *host {
 	return nil
 }
 
-// bindAll remembers the destinations of the machines that are hosts.
+// bindAll saves the SSH destinations of the machines that are hosts of the cluster.
 func (a *addition) bindAll() (err error) {
 	for _, m := range a.machines {
 		if h := a.hostOf(m); h != nil {
@@ -253,7 +253,7 @@ func (a *addition) install(ctx context.Context) error {
 
 // start makes an installed machine a host.
 func (a *addition) start(ctx context.Context, m *machine) error {
-	// Executors of running tasks may use the loopback interface.
+	// Only a new machine is limited to its private address. On others, running executors may use the loopback interface.
 	h, private := a.hostOf(m), m.isNew() && isPrivate(a.addresses[m])
 	if a.inviter != nil && (h == nil || !h.hasMaster() || h.master.Joining) {
 		asMaster := h == nil && a.newMasters > 0 || h != nil && h.hasMaster()
@@ -279,7 +279,7 @@ func (a *addition) start(ctx context.Context, m *machine) error {
 	return err
 }
 
-// awaitHosts waits until machines are listed with an agent, and updates this computer's files.
+// awaitHosts waits until the agents of the machines have registered. It then updates the destinations and contexts on this computer.
 func (a *addition) awaitHosts(ctx context.Context, machines []*machine) error {
 	err := eventually(ctx, func() (err error) {
 		if _, a.hosts, err = a.list(ctx); err != nil {

@@ -16,11 +16,11 @@ import (
 type servicePort struct {
 	protocol string
 	number   int
-	// setting changes the number; empty if it is fixed.
+	// setting is the DAEMON.FLAG that changes the port. It is empty if the port is fixed.
 	setting string
 }
 
-// clusterPorts are the ports at which hosts reach each other, and localPorts those for the host itself or for clients of apps.
+// clusterPorts are the ports at which hosts reach each other. localPorts serve the host itself, or the clients of apps.
 var (
 	clusterPorts = []servicePort{{"tcp", 5050, ""}, {"tcp", 5051, ""}, {"tcp", 8443, ""}, {"tcp", 4443, ""}, {"udp", 5052, "agent.network_port"}}
 	localPorts   = []servicePort{
@@ -41,7 +41,7 @@ func (m *machine) checkSystem(wanted settings) error {
 	}
 	for _, port := range slices.Concat(clusterPorts, localPorts) {
 		if value, isSet := wanted[port.setting]; isSet {
-			port.number, _ = strconv.Atoi(strings.Trim(value, `"`)) // The daemon checks it.
+			port.number, _ = strconv.Atoi(strings.Trim(value, `"`)) // The daemon rejects an invalid value.
 		}
 		if !strings.Contains(m.facts[port.protocol]+"\n", fmt.Sprintf(":%04X\n", port.number)) {
 			continue
@@ -56,7 +56,7 @@ func (m *machine) checkSystem(wanted settings) error {
 	return errors.Join(problems...)
 }
 
-// clockTolerance includes the delays of an inspection.
+// clockTolerance is the largest accepted difference between two clocks. It allows for the time that an inspection takes.
 const clockTolerance = 10 * time.Second
 
 // checkClocks returns an error if the clocks of machines differ, which invalidates certificates and shifts schedules.

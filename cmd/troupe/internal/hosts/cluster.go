@@ -21,9 +21,9 @@ import (
 
 // cluster is the cluster that a command works on.
 type cluster struct {
-	// selection contains the flags that select it, such as --context=prod.
+	// selection contains the flags that select the cluster, such as --context=prod.
 	selection []string
-	// out gets the progress and the result, and notes the warnings.
+	// out receives the progress and the result. notes receives the warnings.
 	out, notes io.Writer
 	dialer     remote.Dialer
 }
@@ -49,11 +49,11 @@ type servers struct {
 	leader   cli.Endpoint
 	marathon apps.Marathons
 	chronos  jobs.Chronos
-	// services finds the others.
+	// services finds Marathon and Chronos through the leader.
 	services *cli.Cluster
 }
 
-// find returns the cluster's servers. It reads the context again, whose masters can change during a command.
+// find returns the cluster's servers. It reads the context at each call, because a command can add or remove masters.
 func (c *cluster) find(ctx context.Context) (servers, error) {
 	set := flags.On(pflag.NewFlagSet("", pflag.ContinueOnError))
 	master, way, marathon := cli.DefineMasterFlags(set), cli.DefineAccessFlags(set), apps.DefineMarathons(set)
@@ -92,12 +92,12 @@ func eventually(ctx context.Context, attempt func() error) error {
 	}
 }
 
-// quiet returns the cluster for commands whose output isn't shown.
+// quiet returns a copy of c that discards all output.
 func (c *cluster) quiet() *cluster {
 	return &cluster{selection: c.selection, out: io.Discard, notes: io.Discard}
 }
 
-// troupe runs a command for operators or for volumes in this process, such as drain, on this cluster.
+// troupe runs another command of troupe, such as drain or volume move. The command runs in this process, and uses the selected cluster.
 func (c *cluster) troupe(ctx context.Context, args ...string) error {
 	root := &cobra.Command{Use: "troupe", SilenceErrors: true, SilenceUsage: true}
 	root.AddCommand(append(operator.Commands(), volumes.NewCommand())...)

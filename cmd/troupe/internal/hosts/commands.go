@@ -1,6 +1,6 @@
-// Package hosts contains `troupe host`, with which a laptop installs, maintains and removes the hosts of a cluster. The commands
-// are thin: they run invite, join and revoke on the hosts through SSH, and drain and others in this process. They keep no state
-// of their own except the SSH destinations, so a repetition finds out from the hosts and the masters what is left to do.
+// Package hosts contains `troupe host`, with which a laptop installs, maintains and removes the hosts of a cluster. The commands run
+// invite, join and revoke on the hosts through SSH, and commands such as drain in this process. They store only the SSH destinations. A
+// repeated command asks the hosts and the masters which steps remain.
 package hosts
 
 import "github.com/spf13/cobra"

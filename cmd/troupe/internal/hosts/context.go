@@ -23,7 +23,7 @@ const sshSetting = "ssh"
 func contextsOf(contexts *cli.Contexts, authority string) []string {
 	var found []string
 	for _, name := range append([]string{contexts.Current}, slices.Sorted(maps.Keys(contexts.Contexts))...) {
-		certificate, _ := os.ReadFile(contexts.Contexts[name]["ssl_ca_file"]) // Other clusters may have none.
+		certificate, _ := os.ReadFile(contexts.Contexts[name]["ssl_ca_file"]) // A context without TLS has no such file.
 		if digest(string(certificate)) == authority && !slices.Contains(found, name) {
 			found = append(found, name)
 		}
@@ -38,7 +38,7 @@ func (c *cluster) useContext(ctx context.Context, name string) error {
 	return err
 }
 
-// enter selects a working context for the cluster of some machines. If there is none, it creates one.
+// selectContext selects a working context for the cluster that the machines belong to. If there is none, it creates one.
 func (c *cluster) enter(ctx context.Context, members []*machine) error {
 	contexts, err := cli.ReadContexts()
 	if err != nil {
@@ -61,7 +61,7 @@ var notInName = pattern.Of(`[^a-z0-9]+`)
 
 // clientName returns a new name for this computer's credential.
 func clientName() string {
-	name, _ := os.Hostname() // The random part is sufficient.
+	name, _ := os.Hostname() // Without a host name, the random suffix still makes the name unique.
 	name, _, _ = strings.Cut(strings.ToLower(name), ".")
 	name = strings.Trim(notInName().ReplaceAllString(name, "-"), "-")
 	return fmt.Sprintf("%.40s-%s", cmp.Or(name, "client"), strings.ToLower(rand.Text()[:6]))
@@ -89,7 +89,7 @@ func (c *cluster) createContext(ctx context.Context, contexts *cli.Contexts, mas
 		}
 		return c.useContext(ctx, name)
 	}
-	if err := set("--" + sshSetting + "=" + master.Destination); err != nil && set() != nil { // Version 0.2.0 can't relay connections.
+	if err := set("--" + sshSetting + "=" + master.Destination); err != nil && set() != nil { // Hosts with version 0.2.0 have no relay, so try a direct connection.
 		c.selection = nil
 		return errors.Join(err, c.quiet().troupe(ctx, "context", "remove", "--", name))
 	}
@@ -97,7 +97,8 @@ func (c *cluster) createContext(ctx context.Context, contexts *cli.Contexts, mas
 	return nil
 }
 
-// updateContexts gives all contexts of the cluster its present masters, and their destinations if they connect through SSH.
+// updateContexts writes the addresses of the present masters into all contexts of the cluster. A context that connects through SSH also
+// gets the destinations of these masters.
 func updateContexts(all []*host) error {
 	var masters, destinations []string
 	for _, h := range where(all, (*host).hasMaster) {
@@ -112,7 +113,7 @@ func updateContexts(all []*host) error {
 	for _, name := range contextsOf(contexts, all[0].authority) {
 		values := maps.Clone(contexts.Contexts[name])
 		if !slices.ContainsFunc(cli.SplitList(values["master"]), func(address string) bool { return slices.Contains(masters, address) }) {
-			continue // It uses a proxy or names of the user's choice.
+			continue // The context uses a proxy, or host names that the user has chosen.
 		}
 		if values["master"] = strings.Join(masters, ","); values[sshSetting] != "" && len(destinations) > 0 {
 			values[sshSetting] = strings.Join(destinations, ",")

@@ -15,9 +15,9 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
 )
 
-// destinations contains how this computer logs in to the hosts of one cluster, by their addresses. The cluster doesn't store
-// this, because users and the aliases of ssh differ between computers. It is only a cache: the masters know which hosts exist,
-// and a host is identified after each login.
+// destinations contains the SSH logins for the hosts of one cluster, by the address of the host. The cluster doesn't store them, because
+// user names and the aliases of ssh differ between computers. The file is only a cache: the masters know which hosts exist, and each login
+// checks which host it has reached.
 type destinations map[string]login
 
 type login struct {
@@ -27,7 +27,7 @@ type login struct {
 	Removed bool `json:"removed,omitempty"`
 }
 
-// addressOf returns the address of the host with a name, or else that name.
+// addressOf returns the address of the host with a name. It returns an unknown name unchanged.
 func (d destinations) addressOf(name string) string {
 	for address, known := range d {
 		if known.Name == name {
@@ -37,7 +37,8 @@ func (d destinations) addressOf(name string) string {
 	return name
 }
 
-// authorityOf returns the digest of a cluster's CA certificate. It identifies the cluster, unlike private addresses and the names of contexts.
+// authorityOf returns the digest of a cluster's CA certificate. The digest identifies the cluster, whereas two clusters can have the same
+// private addresses or context name.
 func authorityOf(ctx context.Context, leader cli.Endpoint) (string, error) {
 	certificate, err := leader.Read(ctx, "/join")
 	if cli.IsNotFound(err) {
@@ -46,7 +47,7 @@ func authorityOf(ctx context.Context, leader cli.Endpoint) (string, error) {
 	return digest(string(certificate)), err
 }
 
-// digest returns a short name for a certificate; empty without one.
+// digest returns a short hash of a certificate, or an empty string if the certificate is empty.
 func digest(certificate string) string {
 	if certificate = strings.TrimSpace(certificate); certificate == "" {
 		return ""

@@ -19,18 +19,19 @@ import (
 
 // host is a host with an agent, a master or both.
 type host struct {
-	// address is the one that other hosts use, and the same for all laptops. name is the host name; without one, the address.
+	// address is the address at which other hosts reach this host, so it is the same on all laptops. name is the host name, or the address
+	// if the name is unknown.
 	address, name string
-	// agentID is empty without an agent. agent is nil unless that agent is registered.
+	// agentID is empty if the host has no agent. agent is also nil while the agent is unreachable or recovering.
 	agentID string
 	agent   *masterv1.Response_GetAgents_Agent
 	// master is nil without a master.
 	master *local.QuorumMember
-	// destination is empty if this computer doesn't know it.
+	// destination is the argument for ssh. It is empty if this computer has never logged in to the host.
 	destination string
-	// authority identifies its cluster; see authorityOf.
+	// authority identifies the host's cluster; see authorityOf.
 	authority string
-	// ssh and machine are set by connect.
+	// machine is nil until the command has connected to the host.
 	ssh     *remote.Host
 	machine *machine
 }
@@ -40,7 +41,7 @@ func (h *host) String() string { return cli.Printable(h.name) }
 // agentAddress returns the address of a registered agent, with its port.
 func (h *host) agentAddress() string { return actors.AddressOf(h.agent.GetPid()) }
 
-// isCalled reports whether a user means the host by a word.
+// hasName reports whether an argument of the user refers to the host.
 func (h *host) isCalled(word string) bool {
 	return word != "" && slices.Contains([]string{h.address, h.name, h.destination, h.agentID, h.agent.GetAgentInfo().GetHostname()}, word)
 }
@@ -60,7 +61,7 @@ func listHosts(ctx context.Context, leader cli.Endpoint) ([]*host, error) {
 	var absent struct {
 		Agents []absentAgent `json:"lost_slaves"`
 	}
-	// They are read first, so that an agent that registers between the requests is in both lists instead of none.
+	// Absent agents are read first. An agent that registers between the two requests is then in both lists instead of in neither.
 	if err := leader.Get(ctx, "/slaves?impeded=true", &absent); err != nil {
 		return nil, err
 	}
@@ -113,7 +114,7 @@ func withoutPort(address string) string {
 	return name
 }
 
-// named returns the host that a user means by a word; nil if there is none.
+// hostNamed returns the host that an argument refers to, or nil.
 func named(all []*host, word string) (*host, error) {
 	found := where(all, func(h *host) bool { return h.isCalled(word) })
 	if len(found) > 1 {
@@ -122,8 +123,8 @@ func named(all []*host, word string) (*host, error) {
 	return cmp.Or(found...), nil
 }
 
-// choose connects to the hosts that arguments name; without arguments, to all. A word is the name of a host whose destination
-// is known, or else a destination.
+// choose connects to the hosts that the arguments name, or to all hosts if there are no arguments. An argument is treated as an SSH
+// destination, unless it names a host whose destination is known.
 func (c *cluster) choose(ctx context.Context, all []*host, words []string) ([]*host, error) {
 	chosen := all
 	if len(words) > 0 {
@@ -149,7 +150,7 @@ func (c *cluster) choose(ctx context.Context, all []*host, words []string) ([]*h
 	return chosen, nil
 }
 
-// connect sets the field ssh of a host. It checks that the destination still leads there.
+// connect sets h.machine. It checks that the saved destination still leads to the host.
 func (c *cluster) connect(ctx context.Context, h *host) error {
 	if h.ssh != nil {
 		return nil
@@ -161,7 +162,7 @@ func (c *cluster) connect(ctx context.Context, h *host) error {
 	return err
 }
 
-// identify connects to a destination, returns which of the hosts it is, and remembers that.
+// identify connects to a destination, and returns the host that it leads to. It saves the destination for that host.
 func (c *cluster) identify(ctx context.Context, among []*host, destination string) (*host, error) {
 	m, err := c.inspect(ctx, destination)
 	if err != nil {

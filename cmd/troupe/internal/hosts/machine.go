@@ -12,18 +12,19 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 )
 
-// machine is what a destination reports about itself. It may have no package, or any version.
+// machine is a server that the command has logged in to, with the results of its inspection. The server may have any version of Troupe, or
+// none.
 type machine struct {
 	*remote.Host
 	name, bootID string
-	// authority is that of its cluster; empty if it has neither invited nor joined.
+	// authority identifies the machine's cluster. It is empty if the machine has neither invited nor joined.
 	authority string
-	// addresses are those of its interfaces, and advertised the one that its daemons are configured with; it can be empty.
+	// addresses are the addresses of its interfaces. advertised is the advertise_ip of its agent, and can be empty.
 	addresses  []string
 	advertised string
-	// hasKey means that it has the authority's key, like the hosts of masters.
+	// hasKey is true if the machine has the private key of the cluster's CA, as the hosts of masters do.
 	hasKey, runsMaster bool
-	// ahead is the difference between its clock and that of this computer.
+	// clockOffset is how far the machine's clock is ahead of this computer's.
 	ahead time.Duration
 	// facts contains all results of the inspection.
 	facts map[string]string
@@ -31,7 +32,7 @@ type machine struct {
 
 func (m *machine) String() string { return cli.Printable(m.name) }
 
-// is reports whether the machine is a host of a cluster.
+// is reports whether the machine is the host h.
 func (m *machine) is(h *host) bool {
 	return m.authority == h.authority && (h.address == m.advertised || m.advertised == "" && (h.address == m.name || slices.Contains(m.addresses, h.address)))
 }
@@ -56,7 +57,7 @@ for daemon in $daemons; do fact "$daemon.yaml" cat "/etc/troupe/$daemon.yaml"; d
 fact version ` + remote.InstalledVersion + `
 fact time date +%s`
 
-// inspect connects to a destination. It waits for the steps of an interrupted command.
+// inspect connects to a destination, and inspects the server. If a step of an interrupted command still runs there, inspect waits for it.
 func (c *cluster) inspect(ctx context.Context, destination string) (*machine, error) {
 	ssh, err := c.dialer.Dial(ctx, destination)
 	if err != nil {

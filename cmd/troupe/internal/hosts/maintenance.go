@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 )
 
-// maintenance is a command's part in the one maintenance that the masters store; see local.HostMaintenance. It names hosts by their
+// maintenance is the client for the maintenance that the masters store; see local.HostMaintenance. The stored record names hosts by their
 // addresses, which are the same on all laptops.
 //
 //	m := c.newMaintenance()
@@ -33,9 +33,9 @@ type maintenance struct {
 	// ignoreLimits is --ignore_disruption_limit.
 	ignoreLimits bool
 
-	// record is the masters' last response; nil before begin.
+	// record is the maintenance in the masters' last response. It is nil before begin.
 	record *local.HostMaintenance
-	// current is nil at first, and after a request has failed.
+	// current caches the servers. A failed request resets it, because the leader may have changed.
 	current *servers
 }
 
@@ -48,7 +48,7 @@ func (c *cluster) newMaintenance() *maintenance {
 // errOutdated means that the masters can't store a maintenance.
 var errOutdated = errors.New("the masters must be upgraded first; run `troupe host upgrade`")
 
-// storedMaintenance returns the one in progress, or nil.
+// storedMaintenance returns the maintenance in progress, or nil.
 func storedMaintenance(ctx context.Context, leader cli.Endpoint) (*local.HostMaintenance, error) {
 	stored := &local.SetHostMaintenance{}
 	if err := leader.Get(ctx, local.HostMaintenancePath, stored); err != nil && rest.StatusOf(err) != http.StatusNotFound {
@@ -67,14 +67,14 @@ func (m *maintenance) begin(ctx context.Context, action local.HostMaintenance_Ac
 	return err
 }
 
-// advance waits until the masters give a host a phase. A phase that it has passed has no effect.
+// advance waits until the masters let a host enter a phase. Requesting a phase that the host has passed has no effect.
 func (m *maintenance) advance(ctx context.Context, h *host, wanted *local.MaintainedHost) error {
 	wanted.Name = h.address
 	isLast := wanted.Phase == local.MaintainedHost_DONE && m.record.Completed() == len(m.record.Hosts)-1
 	decision, err := m.request(ctx, &local.ChangeHostMaintenance{
 		Id: m.record.Id, Change: &local.ChangeHostMaintenance_Advance{Advance: wanted}, IgnoreDisruptionLimit: m.ignoreLimits,
 	})
-	if isLast && decision.GetOutcome() == local.HostMaintenanceDecided_CONFLICT { // The response to the first attempt may have been lost.
+	if isLast && decision.GetOutcome() == local.HostMaintenanceDecided_CONFLICT { // An earlier attempt, whose response was lost, has ended the maintenance.
 		m.record.Host(h.address).Phase = wanted.Phase
 		return nil
 	}
@@ -106,7 +106,7 @@ func (m *maintenance) request(ctx context.Context, request *local.ChangeHostMain
 	return decision, err
 }
 
-// obstacle is a state that a command waits for to end. override is the flag that ignores it; optional.
+// obstacle is a temporary state that the command waits out. override is the flag that ignores the obstacle, and can be empty.
 type obstacle struct{ reason, override string }
 
 func (o obstacle) Error() string { return o.reason }
@@ -122,7 +122,7 @@ const (
 	noticeDelay = 3 * time.Second
 )
 
-// await calls check with the cluster's servers until it succeeds. See retry.
+// await calls check with the cluster's servers until check succeeds or returns a permanent error.
 func (m *maintenance) await(ctx context.Context, check func(context.Context, servers) error) error {
 	return m.retry(ctx, func() error {
 		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
@@ -145,7 +145,8 @@ func (m *maintenance) await(ctx context.Context, check func(context.Context, ser
 	})
 }
 
-// retry calls attempt until it succeeds, or its error is permanent. Other errors are expected while a host is down.
+// retry calls attempt until it succeeds, its error is permanent, or the timeout has passed. Other errors are expected while a host is
+// down.
 func (m *maintenance) retry(ctx context.Context, attempt func() error) error {
 	printed := map[string]bool{}
 	for began := time.Now(); ; {

@@ -13,7 +13,8 @@ import (
 
 // This file has the steps with which a machine joins a cluster, and gets or loses a master.
 
-// wantedMasters returns the number of masters for a cluster. Two would fail when either host does.
+// wantedMasters returns the number of masters for a cluster. It is never two, because two masters lose their quorum when either host
+// fails.
 func wantedMasters(hosts int) int {
 	if hosts >= 3 {
 		return 3
@@ -21,7 +22,8 @@ func wantedMasters(hosts int) int {
 	return 1
 }
 
-// connectToMaster connects to the host of a running master, which can invite and revoke others. It prefers one that is connected.
+// connectToMaster connects to the host of a running master, which can invite and revoke other hosts. It prefers a host that is already
+// connected, and then one whose destination is known.
 func (c *cluster) connectToMaster(ctx context.Context, among []*host) (*host, error) {
 	masters := where(among, (*host).isFollowing)
 	h := cmp.Or(slices.Concat(
@@ -51,20 +53,21 @@ func (c *cluster) choosePromoted(ctx context.Context, among []*host, count int) 
 }
 
 const (
-	// found starts a cluster. Its master has a quorum from the start, so further masters cause no pause. The other services start
-	// when TLS is set up.
+	// createCluster starts the first host. Its master begins as a quorum of one, so adding masters later causes no pause. The other
+	// services start after the invitation has set up TLS.
 	found = `
 systemctl --quiet enable --now troupe-master
 systemctl --quiet enable troupe-marathon troupe-chronos
 troupe invite --master --advertise_ip="$address" --private="$private" > /dev/null
 systemctl --quiet enable --now troupe-agent troupe-marathon troupe-chronos troupe-lb`
 
-	// dataDir is a function that prints the work directory of a daemon.
+	// dataDir defines a shell function that prints the work directory of a daemon.
 	dataDir = `
 data_dir() { troupe config show "$1" --defaults="/usr/share/troupe/$1.yaml" 2> /dev/null | sed -n 's/^work_dir=//p' | grep '^/.'; }
 `
 
-	// stopMaster also sets its log aside, with which it could neither join again nor create another cluster.
+	// stopMaster stops the master and the schedulers, and renames the master's log. With that log, the master could neither join again nor
+	// create another cluster.
 	stopMaster = dataDir + `
 systemctl --quiet disable --now troupe-marathon troupe-chronos troupe-batch troupe-master
 data=$(data_dir master)
@@ -76,7 +79,7 @@ printf %s "$token" | troupe join "$master" --token=- --again --private="$private
 `
 )
 
-// invitation returns the values for the script join. They are valid until the next revocation.
+// invitation returns the values for joinCluster. The token is valid until the next revocation.
 func invitation(ctx context.Context, inviter *host, asMaster, private bool) (remote.Values, error) {
 	output, err := inviter.ssh.Run(ctx, `troupe invite --master="$as_master"`, remote.Values{"as_master": fmt.Sprint(asMaster)})
 	if err != nil {
@@ -89,7 +92,8 @@ func invitation(ctx context.Context, inviter *host, asMaster, private bool) (rem
 	return remote.Values{"master": master, "token": token, "private": fmt.Sprint(private)}, nil
 }
 
-// join makes an installed machine a host of the inviter's cluster, or changes its role there. It must have no voting master.
+// join makes an installed machine a host of the inviter's cluster, or changes its role in that cluster. The machine must not run a voting
+// master.
 func (c *cluster) join(ctx context.Context, inviter *host, m *machine, asMaster, private bool) error {
 	defer cli.ShowActivity(func() string { return m.String() + " is joining" })()
 	values, err := invitation(ctx, inviter, asMaster, private)
@@ -97,7 +101,7 @@ func (c *cluster) join(ctx context.Context, inviter *host, m *machine, asMaster,
 		return err
 	}
 	script := stopMaster + join
-	if m.authority == "" { // Otherwise its operator may have stopped the balancer.
+	if m.authority == "" { // On an existing host, the operator may have disabled the balancer.
 		script = stopMaster + "systemctl --quiet enable troupe-lb" + join
 	}
 	output, err := m.Run(ctx, script+"! systemctl --quiet is-enabled troupe-lb || systemctl start troupe-lb", values)
@@ -108,7 +112,7 @@ func (c *cluster) join(ctx context.Context, inviter *host, m *machine, asMaster,
 	return m.inspect(ctx)
 }
 
-// relay prints the output of a step.
+// printOutput prints the output of a step, with the machine's name before each line.
 func (c *cluster) relay(m *machine, output string) {
 	for line := range strings.Lines(output) {
 		c.report("%s: %s", m, cli.Printable(strings.TrimSpace(line)))
@@ -126,14 +130,16 @@ func (c *cluster) promote(ctx context.Context, inviter *host, promoted []*host) 
 	return nil
 }
 
-// resign removes the master of a host, and replaces the masters' credential and key there by a credential of its own.
+// resign removes the master of a host, and deletes the key of the CA there. The host then joins again, which replaces the masters'
+// credential by one for an agent.
 const resign = `
 [ -z "$member" ] || troupe masters remove "$member" > /dev/null
 ` + stopMaster + `
 rm -f /etc/troupe/ssl/ca.key
 ` + join
 
-// demote leaves only the agent on a host. The leader must be able to read the secrets.
+// demote stops the master of a host, and keeps its agent. The host loses the key of the secrets, so the leader must already be able to
+// read them.
 func (c *cluster) demote(ctx context.Context, leader, h *host) error {
 	c.report("%s: stopping its master, because two masters would fail when either host does", h)
 	values, err := invitation(ctx, leader, false, false)

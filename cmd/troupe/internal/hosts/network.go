@@ -37,7 +37,7 @@ func (m *machine) isOnContainerBridge(address string) (found bool) {
 		for route := range strings.Lines(m.facts["routes"]) {
 			var name, unused string
 			var network, mask uint32
-			fmt.Sscanf(route, "%s %x %s %s %s %s %s %x", &name, &network, &unused, &unused, &unused, &unused, &unused, &mask) // The header has no bridge's name.
+			fmt.Sscanf(route, "%s %x %s %s %s %s %s %x", &name, &network, &unused, &unused, &unused, &unused, &unused, &mask) // Errors are ignored, because the header line matches no bridge.
 			if name+"/bridge" == bridge {
 				contains, isDefault = contains || ip&mask == network, isDefault || mask == 0
 			}
@@ -47,11 +47,12 @@ func (m *machine) isOnContainerBridge(address string) (found bool) {
 	return found
 }
 
-// candidates returns the addresses at which other hosts may reach a machine: all in a network, if that is valid.
+// candidates returns the addresses at which other hosts may reach a machine. If network is valid, it returns only the addresses in that
+// network.
 func (m *machine) candidates(ctx context.Context, network netip.Prefix) []string {
 	all := m.ipv4()
 	if name, err := m.Hostname(ctx); err == nil && !slices.ContainsFunc(all, func(address string) bool { return !isPrivate(address) }) {
-		ips, _ := net.DefaultResolver.LookupIP(ctx, "ip4", name) // A jump host may be the only one that resolves it.
+		ips, _ := net.DefaultResolver.LookupIP(ctx, "ip4", name) // This fails if only a jump host can resolve the name.
 		for _, ip := range ips {
 			if ip.IsGlobalUnicast() && !isPrivate(ip.String()) { // The machine is behind NAT.
 				all = append(all, ip.String())
@@ -69,7 +70,8 @@ func (m *machine) candidates(ctx context.Context, network netip.Prefix) []string
 const (
 	endProbe = `systemctl stop troupe-probe 2> /dev/null || true`
 
-	// startProbe responds with the boot ID at $targets, because the same private address can lead to different machines.
+	// startProbe listens at $targets, and responds with the boot ID. The ID is needed because the same private address can lead to
+	// different machines.
 	startProbe = `
 set --
 for target in $targets; do set -- "$@" "--listen=$target"; done
@@ -77,7 +79,8 @@ systemd-run --quiet --collect --unit=troupe-probe --property=RuntimeMaxSec=120 \
 	systemd-socket-activate --accept --inetd "$@" cat /proc/sys/kernel/random/boot_id
 timeout 20 bash -c 'until true < "/dev/tcp/${0%:*}/${0#*:}"; do sleep 0.05; done 2> /dev/null' "$target"`
 
-	// connectTo prints the $targets that respond with a line, and that line, and the $services that accept a connection.
+	// connectTo prints each of the $targets that responds, followed by its response. It also prints each of the $services that accepts a
+	// connection.
 	connectTo = `
 try() { timeout 5 bash -c '{ [ -z "$1" ] || read -r "$1" && echo "$0 $line"; } < "/dev/tcp/${0%:*}/${0#*:}"' "$@" 2> /dev/null || true; }
 for target in $targets; do try "$target" line & done
@@ -97,7 +100,7 @@ func targets(addresses ...string) (all []string) {
 	return all
 }
 
-// reach contains the results of a probe.
+// probeResult contains the results of a probe.
 type reach struct {
 	candidates map[*machine][]string
 	// responses contains the output of connectTo on each machine.
@@ -142,7 +145,7 @@ func probe(ctx context.Context, all, added []*machine, services []string, networ
 	}))
 }
 
-// failures returns an error for each machine that misses one of the targets. bootID is that of the machine behind them.
+// failures returns an error for each machine that hasn't reached all targets. bootID is the expected response, and is empty for services.
 func (r reach) failures(machines []*machine, targets []string, bootID string) error {
 	var problems []error
 	for _, from := range machines {
@@ -175,8 +178,8 @@ func (r reach) choose(all, added []*machine, private bool) (map[*machine]string,
 	return chosen, nil
 }
 
-// chooseAddresses returns the addresses of new machines, and prefers a private network. all also contains some machines of their
-// cluster, and existing all its hosts.
+// chooseAddresses returns the addresses for the added machines, and prefers a private network. all contains the added machines and the
+// connected hosts of their cluster. existing contains all hosts of that cluster.
 func chooseAddresses(ctx context.Context, all, added []*machine, existing []*host, network netip.Prefix) (map[*machine]string, error) {
 	if len(added) == 0 {
 		return nil, nil
@@ -206,7 +209,7 @@ func chooseAddresses(ctx context.Context, all, added []*machine, existing []*hos
 	return nil, errors.Join(append(problems, errors.New("connect all hosts to one network, and let their firewalls admit each other at "+clusterPortsText))...)
 }
 
-// onEach calls a function for some machines at a time, and returns all errors.
+// onEach calls a function concurrently for each machine, and returns all errors.
 func onEach(machines []*machine, do func(*machine) error) error {
 	const limit = 8 // A jump host refuses more than ten logins at once.
 	errs, turns := make([]error, len(machines)), make(chan struct{}, limit)

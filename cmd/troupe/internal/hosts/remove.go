@@ -68,11 +68,11 @@ type removal struct {
 	// leaving has neither an agent nor a master if an earlier call has removed them.
 	leaving *host
 	staying []*host
-	// promoted get a master.
+	// promoted are the staying hosts that get a master.
 	promoted []*host
 }
 
-// findHost sets the host that a word means, and connects to it unless it is lost.
+// findHost sets r.leaving and r.staying. Without --lost, it also connects to the leaving host.
 func (r *removal) findHost(ctx context.Context, word string) error {
 	servers, all, err := r.list(ctx)
 	if r.servers = servers; err != nil {
@@ -94,7 +94,7 @@ func (r *removal) findHost(ctx context.Context, word string) error {
 		r.leaving, err = r.identify(ctx, slices.Concat(all, former), word)
 	case slices.Contains(former, h):
 		var m *machine
-		if m, err = r.inspect(ctx, h.destination); err == nil && m.is(h) { // Otherwise it is uninstalled already.
+		if m, err = r.inspect(ctx, h.destination); err == nil && m.is(h) { // Otherwise Troupe is already uninstalled there.
 			h.ssh, h.machine = m.Host, m
 		}
 	default:
@@ -107,7 +107,7 @@ func (r *removal) findHost(ctx context.Context, word string) error {
 	return err
 }
 
-// formerHosts returns hosts whose agent and master were removed, as far as this computer or an unfinished removal knows them.
+// formerHosts returns the hosts that the masters no longer list, but that the saved destinations or an unfinished removal contain.
 func formerHosts(ctx context.Context, leader cli.Endpoint, all []*host) (former []*host, err error) {
 	authority := all[0].authority
 	known, err := readDestinations(authority)
@@ -131,7 +131,7 @@ func formerHosts(ctx context.Context, leader cli.Endpoint, all []*host) (former 
 	return former, nil
 }
 
-// run makes the changes. Each step finds out whether it is still needed.
+// run removes the host. Each step checks whether it is still needed, so that the command can be repeated.
 func (r *removal) run(ctx context.Context) error {
 	h, record := r.leaving, r.newMaintenance()
 	if err := record.begin(ctx, local.HostMaintenance_REMOVE, "", h); err != nil {
@@ -188,12 +188,13 @@ func (r *removal) refresh(ctx context.Context) error {
 	})
 }
 
-// handOver gives the staying hosts the right number of masters, and all that the other masters have.
+// handOver removes the leaving host's master, and gives the staying hosts the right number of masters. Before a master is removed, the
+// others get its images.
 func (r *removal) handOver(ctx context.Context) error {
-	if err := r.refresh(ctx); err != nil { // The contexts need a master that an interrupted call has added.
+	if err := r.refresh(ctx); err != nil { // An interrupted call may have added a master that the contexts lack.
 		return err
 	}
-	if r.lost { // It would count against each majority.
+	if r.lost { // The lost master would count as a failed member while new ones are added.
 		if err := r.removeMaster(ctx); err != nil {
 			return err
 		}
@@ -230,7 +231,7 @@ func (r *removal) handOver(ctx context.Context) error {
 	return r.refresh(ctx)
 }
 
-// copyImages completes the pushed images on the staying masters, since a push has reached only a majority.
+// copyImages makes each staying master fetch all pushed images. A push guarantees only that a majority has them.
 func (r *removal) copyImages(ctx context.Context) error {
 	defer cli.ShowActivity(func() string { return "copying images between the masters" })()
 	for _, h := range where(r.staying, (*host).isFollowing) {
@@ -253,8 +254,8 @@ func (r *removal) removeMaster(ctx context.Context) error {
 	return r.refresh(ctx)
 }
 
-// awaitSecrets returns the host of the leading master, when that is a staying one and has decrypted the key of the secrets. Only
-// then may other hosts lose their keys.
+// awaitSecrets waits until the master of a staying host leads and can read the secrets, and returns that host. Only then may other hosts
+// lose their keys.
 func (r *removal) awaitSecrets(ctx context.Context) (leader *host, err error) {
 	err = eventually(ctx, func() error {
 		if err := r.refresh(ctx); err != nil {
@@ -289,7 +290,7 @@ func (r *removal) removeAgent(ctx context.Context) error {
 	return err
 }
 
-// revoke ends the host's credentials, and the cluster's wait for its services.
+// revoke revokes the host's credentials, and stops the cluster from reporting the host's services as missing.
 func (r *removal) revoke(ctx context.Context) error {
 	master, err := r.connectToMaster(ctx, r.staying)
 	if err != nil {
@@ -299,19 +300,19 @@ func (r *removal) revoke(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("revoke the credentials on %w", err)
 	}
-	if r.lost { // It names what stays valid. On other hosts, the next step deletes that.
+	if r.lost { // The output names the keys that stay on the host. Without --lost, the next step deletes them.
 		fmt.Fprint(r.out, output)
 	}
 	for _, service := range []string{"lb", "dns", "marathon", "chronos"} {
 		for _, name := range slices.Compact([]string{r.leaving.address, r.leaving.name}) {
-			_ = r.quiet().troupe(ctx, "forget", service, name) // Most aren't missing. For the others, `troupe trouble` shows this command.
+			_ = r.quiet().troupe(ctx, "forget", service, name) // This fails for services that aren't missing. After other failures, `troupe trouble` shows the command.
 		}
 	}
 	return nil
 }
 
-// uninstall deletes the keys last, and leaves nothing by which a later installation would look for this cluster. It deletes no file of the
-// user, and no key of an earlier cluster (ca.key.replaced-*), which may be the only copy.
+// uninstall removes the package, and all files that would lead a later installation to this cluster. It deletes the keys last. It keeps
+// the files of the user, and the keys of earlier clusters (ca.key.replaced-*), which may be the only copies.
 const uninstall = dataDir + `
 if command -v troupe > /dev/null; then
 	data=$(data_dir agent)

@@ -23,9 +23,10 @@ import (
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
-// This file has the checks before a removal, and the moves of volumes, which share theirs.
+// This file has the checks before a removal. It also moves the volumes, because the check and the move use the same command.
 
-// check returns an error if the removal can't succeed. It prints what would be left behind, and reports whether there is any.
+// check returns an error if the removal can't succeed. It warns of the data and domains that would be left behind, and reports whether
+// there are any.
 func (r *removal) check(ctx context.Context) (leavesSomething bool, err error) {
 	h := r.leaving
 	switch {
@@ -69,7 +70,8 @@ func (r *removal) warn(warnings []string) bool {
 	return len(warnings) > 0
 }
 
-// checkMasters connects to the hosts that revoke the leaving one, and that get or lose a master.
+// checkMasters chooses the hosts that get a master. It connects to all hosts that the removal needs: those that get or lose a master, and
+// the one that revokes the leaving host.
 func (r *removal) checkMasters(ctx context.Context) (err error) {
 	// An interrupted call may have added a master a moment ago.
 	isJoining := func(h *host) bool { return h.master.GetJoining() }
@@ -100,7 +102,7 @@ func (r *removal) onlyCopies(ctx context.Context) ([]volumes.Hosted, error) {
 	return where(volumes.WithOthers(known[r.leaving.agentID], r.leaving.agent.GetTotalResources()), volumes.Hosted.IsOnlyCopy), err
 }
 
-// moveVolumes runs `troupe volume move` with a flag for all volumes of the host. Marathon chooses their new hosts.
+// moveVolumes runs `troupe volume move` for all volumes of the host, with --check or --yes as the flag. Marathon chooses the new hosts.
 func (r *removal) moveVolumes(ctx context.Context, flag string) error {
 	left, err := r.onlyCopies(ctx)
 	if err != nil || len(left) == 0 {
@@ -117,7 +119,8 @@ func (r *removal) moveVolumes(ctx context.Context, flag string) error {
 	return r.troupe(ctx, line...)
 }
 
-// awaitSwitches waits for moves of an interrupted call whose volumes have left the host, but which that host hasn't recorded yet.
+// awaitSwitches waits for the moves of an interrupted call. Their volumes are already listed on the new host, but the leaving host must
+// still record the switch on its disk.
 func (r *removal) awaitSwitches(ctx context.Context) error {
 	return eventually(ctx, func() error {
 		marathon, err := apps.Reach(ctx, r.marathon, r.leader)
@@ -177,7 +180,7 @@ type demand struct {
 func demandOf(move marathonapi.Move, tasks []*mesos.Task) demand {
 	d := demand{app: move.AppID}
 	for _, task := range tasks {
-		if id := task.GetTaskId().GetValue(); id == move.TaskID || strings.HasPrefix(id, move.TaskID+".") { // A pod has several.
+		if id := task.GetTaskId().GetValue(); id == move.TaskID || strings.HasPrefix(id, move.TaskID+".") { // An instance of a pod has several tasks.
 			d.CPUs += cli.Scalar(task.GetResources(), "cpus")
 			d.Mem += cli.Scalar(task.GetResources(), "mem")
 		}
@@ -185,7 +188,7 @@ func demandOf(move marathonapi.Move, tasks []*mesos.Task) demand {
 	return d
 }
 
-// withoutRoom places the largest demands first, and returns those that fit nowhere. It changes both lists.
+// withoutRoom places the largest demands first, and returns the demands that fit on no host. It modifies both arguments.
 func withoutRoom(demands []demand, free []preflight.Demand) []demand {
 	slices.SortStableFunc(demands, func(a, b demand) int { return cmp.Or(cmp.Compare(b.Mem, a.Mem), cmp.Compare(b.CPUs, a.CPUs)) })
 	var unplaced []demand
@@ -208,16 +211,16 @@ func (r *removal) domainWarnings(ctx context.Context, marathon marathonapi.Clien
 		own = slices.Concat(own, m.addresses)
 	}
 	if r.leaving.destination != "" {
-		name, _ := (&remote.Host{Destination: r.leaving.destination}).Hostname(ctx) // Without it, only NAT isn't noticed.
+		name, _ := (&remote.Host{Destination: r.leaving.destination}).Hostname(ctx) // After an error, only the public address of a host behind NAT is missed.
 		public, _ := net.DefaultResolver.LookupHost(ctx, name)
 		own = append(own, public...)
 	}
 	for _, app := range defined {
 		if app.Labels[pb.DomainLabel] != "" { // A list of apps lacks their domains.
-			app, _ = marathon.App(ctx, app.ID, marathonapi.EmbedDomains) // It may have been deleted.
+			app, _ = marathon.App(ctx, app.ID, marathonapi.EmbedDomains) // The app may have been deleted.
 		}
 		for _, domain := range app.Domains {
-			addresses, _ := net.DefaultResolver.LookupHost(ctx, domain.Name) // It may not be in DNS yet.
+			addresses, _ := net.DefaultResolver.LookupHost(ctx, domain.Name) // The domain may not be in DNS yet.
 			if i := slices.IndexFunc(addresses, func(address string) bool { return slices.Contains(own, address) }); i >= 0 {
 				warnings = append(warnings, fmt.Sprintf("the domain %s points to %s (%s); change its DNS records to the other hosts", domain.Name, r.leaving, addresses[i]))
 			}
@@ -227,7 +230,7 @@ func (r *removal) domainWarnings(ctx context.Context, marathon marathonapi.Clien
 	return slices.Compact(warnings)
 }
 
-// withData prints the lines of $paths that are files, or folders with content.
+// listPathsWithData prints the lines of $paths that are files, or folders with content.
 const withData = `
 printf '%s\n' "$paths" | while IFS= read -r path; do
 	if [ -f "$path" ] || [ -d "$path" -a -n "$(ls -A "$path" 2> /dev/null | head -n 1)" ]; then printf '%s\n' "$path"; fi

@@ -23,11 +23,12 @@ import (
 // action is what the loop does to each host.
 type action interface {
 	kind() local.HostMaintenance_Action
-	// prepare returns the target of the maintenance. It changes nothing in the cluster.
+	// prepare returns the target of the maintenance, which describes the package of an upgrade. It changes nothing in the cluster.
 	prepare(ctx context.Context, r *rolling) (target string, err error)
-	// isComplete reports whether the host no longer needs the action. state contains its boot ID from before.
+	// isComplete reports whether the host no longer needs the action. bootID is the host's present boot ID, and state has the one from
+	// before the action.
 	isComplete(h *host, state *local.MaintainedHost, bootID string) bool
-	// perform returns when the action is complete. It has no effect on a host for which it is.
+	// perform applies the action, and waits until it is complete. It has no effect on a host that no longer needs the action.
 	perform(ctx context.Context, r *rolling, h *host, state *local.MaintainedHost) error
 }
 
@@ -35,7 +36,7 @@ type action interface {
 type rolling struct {
 	*maintenance
 	action action
-	// target is that of the maintenance, and hosts are connected.
+	// target is the result of action.prepare. hosts are the chosen hosts, which are all connected.
 	target string
 	hosts  []*host
 
@@ -82,7 +83,7 @@ func (r *rolling) run(ctx context.Context, words []string) error {
 	if r.target, err = r.action.prepare(ctx, r); err != nil {
 		return err
 	}
-	if stored != nil { // If it is another one, the refusal comes first.
+	if stored != nil { // If the stored maintenance is a different one, the refusal must precede the announcements.
 		if err := r.begin(ctx, r.action.kind(), r.target, r.hosts...); err != nil {
 			return err
 		}
@@ -131,7 +132,8 @@ func (r *rolling) connectAll(ctx context.Context, all []*host, words []string, s
 	})
 }
 
-// announce prints the outages to expect. Before a new maintenance, it also asks about them or saves the masters' state.
+// announce prints the outages to expect. Before a new upgrade, it also saves the masters' state. Before a new reboot, it asks the user to
+// confirm the outages.
 func (r *rolling) announce(ctx context.Context, all []*host, isNew bool) error {
 	left := where(r.hosts, func(h *host) bool {
 		state := r.record.Host(h.address)
@@ -165,8 +167,8 @@ func (r *rolling) announce(ctx context.Context, all []*host, isNew bool) error {
 
 func (h *host) hasMaster() bool { return h.master != nil }
 
-// store begins the maintenance at the masters, unless they have it. While they are too old for that, an upgrade has a record
-// only in this process. It needs none to continue, because it then changes no agent's state, and each host knows its package.
+// store begins the maintenance at the masters, unless they already have it. If the masters are too old to store one, an upgrade keeps its
+// record in this process. Such an upgrade can still be repeated: it changes no agent's state, and each host records its installed package.
 func (r *rolling) store(ctx context.Context) error {
 	if r.record.GetId() != "" {
 		return nil
@@ -185,7 +187,8 @@ func (r *rolling) store(ctx context.Context) error {
 	return nil
 }
 
-// enter is advance, also for a maintenance that isn't stored. It returns the host's state, which another command may have advanced further.
+// enter is like advance, but also works for a maintenance that the masters don't store. It returns the host's state, which another command
+// may have advanced further.
 func (r *rolling) enter(ctx context.Context, h *host, wanted *local.MaintainedHost) (*local.MaintainedHost, error) {
 	if r.record.Id != "" {
 		err := r.advance(ctx, h, wanted)
@@ -218,8 +221,9 @@ func (r *rolling) maintainNext(ctx context.Context) error {
 	return nil
 }
 
-// nextHost returns the one among chosen whose turn it is. all contains their present roles. A missing master comes first, because
-// the others must stay up for it, and the leader last, so that it hands over only once, and never to an earlier version.
+// nextHost returns the chosen host whose turn it is. all has the present roles of the hosts. A missing master comes first, because the
+// other masters can't go down until it has returned. The leader comes after the other masters, so that it hands over only once, and never
+// to an earlier version.
 func nextHost(record *local.HostMaintenance, chosen, all []*host) *host {
 	rank := func(h *host) int {
 		switch now := hostAt(all, h.address); {
@@ -238,7 +242,7 @@ func nextHost(record *local.HostMaintenance, chosen, all []*host) *host {
 	return slices.MinFunc(left, func(a, b *host) int { return cmp.Or(rank(a)-rank(b), cli.Natural(a.address, b.address)) })
 }
 
-// hostAt returns a host without a master and an agent if the list has none with the address.
+// hostAt returns the host with an address. If the list has none, the result has neither a master nor an agent.
 func hostAt(all []*host, address string) *host {
 	return cmp.Or(append(where(all, func(h *host) bool { return h.address == address }), &host{address: address})...)
 }
@@ -283,7 +287,7 @@ func (r *rolling) maintain(ctx context.Context, h *host) error {
 	return err
 }
 
-// takeDown returns when the host may go down.
+// takeDown prepares a host, and waits until the host may go down.
 func (r *rolling) takeDown(ctx context.Context, h *host, bootID string) (*local.MaintainedHost, error) {
 	r.report("%s: preparing", h)
 	preparing := &local.MaintainedHost{Phase: local.MaintainedHost_PREPARING, BootId: bootID}
@@ -307,7 +311,7 @@ func (r *rolling) takeDown(ctx context.Context, h *host, bootID string) (*local.
 	if err != nil || state.Phase > local.MaintainedHost_DOWN {
 		return state, err
 	}
-	return state, r.await(ctx, func(ctx context.Context, s servers) error { // A master may have failed during that wait.
+	return state, r.await(ctx, func(ctx context.Context, s servers) error { // A master may have failed while enter was waiting.
 		all, err := listHosts(ctx, s.leader)
 		return cmp.Or(err, checkQuorum(all, hostAt(all, h.address)))
 	})
@@ -315,7 +319,7 @@ func (r *rolling) takeDown(ctx context.Context, h *host, bootID string) (*local.
 
 const readBootID = `current=$(cat /proc/sys/kernel/random/boot_id); echo "$current"`
 
-// bootID waits for the host, and for the steps of an interrupted command.
+// bootID returns the boot ID of a host. It waits until the host is reachable, and has finished the steps of an interrupted command.
 func (r *rolling) bootID(ctx context.Context, h *host) (id string, err error) {
 	err = r.retry(ctx, func() (err error) {
 		id, err = h.ssh.Run(ctx, readBootID, nil)

@@ -22,7 +22,8 @@ import (
 
 // Each check returns an obstacle while the loop must wait.
 
-// checkReady checks that a host whose agent is deactivated has nothing left that the action would harm. Before a reboot, it begins the moves.
+// checkReady checks that the action would harm neither the quorum nor the tasks on a host. The host's agent must be deactivated. Before a
+// reboot, checkReady also begins to move the instances.
 func (r *rolling) checkReady(ctx context.Context, s servers, h *host) error {
 	all, err := listHosts(ctx, s.leader)
 	if err != nil {
@@ -46,7 +47,8 @@ func (r *rolling) checkReady(ctx context.Context, s servers, h *host) error {
 // errReactivated means that an operator or another command has reactivated the agent since it was prepared.
 var errReactivated = errors.New("the agent was reactivated")
 
-// checkLost checks that an agent that isn't registered is lost. After a failover, its tasks are only unknown.
+// checkLost checks that an unregistered agent is really lost. After a failover, the agent may only be about to register again, and still
+// run tasks.
 func (r *rolling) checkLost(ctx context.Context, s servers, h *host) error {
 	agents, err := s.leader.MasterCall(ctx, masterv1.Call_GET_AGENTS)
 	isOwn := func(info *mesos.AgentInfo) bool { return info.GetId().GetValue() == h.agentID }
@@ -57,7 +59,8 @@ func (r *rolling) checkLost(ctx context.Context, s servers, h *host) error {
 	return err
 }
 
-// checkQuorum refuses to take a master that the quorum needs, unless the cluster has too few masters to avoid that.
+// checkQuorum returns an obstacle if the quorum needs the master of h because another master is absent. A cluster with fewer than three
+// masters always loses its quorum, so it passes if none is absent.
 func checkQuorum(all []*host, h *host) error {
 	masters := where(all, (*host).hasMaster)
 	absent := where(masters, func(h *host) bool { return !h.isFollowing() })
@@ -67,7 +70,7 @@ func checkQuorum(all []*host, h *host) error {
 	return obstacle{reason: fmt.Sprintf("the masters would lose their quorum, because the master of %s doesn't follow the leader; see `troupe masters`", names(absent))}
 }
 
-// isFollowing is also true for the leader.
+// isFollowing reports whether the host's master is connected and has a vote. This includes the leader.
 func (h *host) isFollowing() bool {
 	return h.master.GetLeading() || h.master.GetPresent() && !h.master.Joining
 }
@@ -83,8 +86,8 @@ func frameworksOf(ctx context.Context, leader cli.Endpoint, kind string) (ids []
 	return ids, err
 }
 
-// checkBatch waits for the batch jobs that would start again or fail. A reboot stops all of them. An upgrade stops only their
-// steps, which are sessions of the agent.
+// checkBatch checks that the action would interrupt no batch job. A reboot stops all jobs on the host. An upgrade stops only their steps,
+// which run as sessions of the agent.
 func (r *rolling) checkBatch(ctx context.Context, s servers, h *host) error {
 	queues, err := frameworksOf(ctx, s.leader, service.Batch)
 	if err != nil || len(queues) == 0 || r.ignoreBatch || len(h.agent.AllocatedResources) == 0 {
@@ -166,7 +169,7 @@ func (r *rolling) readWorkloads(ctx context.Context, s servers) (w workloads, er
 		w.pods, err = s.marathon.Client().Pods(ctx)
 	}
 	if err != nil {
-		r.current = nil // Its address may have been that of the former leading master.
+		r.current = nil // Marathon's address may have led through the former leading master.
 		return w, obstacle{"the apps are unknown: " + err.Error(), "--ignore_apps=/"}
 	}
 	return w, nil
@@ -235,7 +238,8 @@ func (w workloads) runsElsewhere(id string, h *host) bool {
 	})
 }
 
-// outage describes what the reboot of a host means for the app of an instance; empty if the app has or can get an instance elsewhere.
+// outage describes the downtime that the reboot of h causes for the app of an instance. It returns an empty string if the app has an
+// instance on another host, or can get one.
 func (w workloads) outage(move marathonapi.Move, all []*host, h *host) string {
 	isConstrained := slices.ContainsFunc(w.apps, func(a marathonapi.App) bool {
 		return a.ID == move.AppID && slices.ContainsFunc(a.Constraints, func(c []string) bool { return len(c) > 2 && c[1] != "GROUP_BY" && c[1] != "MAX_PER" })
@@ -253,7 +257,8 @@ func (w workloads) outage(move marathonapi.Move, all []*host, h *host) string {
 	return ""
 }
 
-// hasOtherAgent also counts absent agents, because all are absent for a moment after a failover.
+// hasOtherAgent reports whether another host can run tasks. It also counts absent agents, because all agents are absent for a moment after
+// a failover.
 func hasOtherAgent(all []*host, h *host) bool {
 	return slices.ContainsFunc(all, func(other *host) bool {
 		return other.address != h.address && other.agentID != "" && !other.agent.GetDeactivated()
@@ -284,7 +289,8 @@ func (r *rolling) expectedOutages(ctx context.Context, s servers, all, chosen []
 	return slices.Compact(lines), nil
 }
 
-// checkMoves replaces the instances of a host elsewhere. It accepts one that can't move only if that causes no outage, or an announced one.
+// checkMoves asks Marathon to replace the instances of h on other hosts, and checks that they have left. An instance that can't move may
+// stay if its app also runs elsewhere, or if the command has announced its outage.
 func (r *rolling) checkMoves(ctx context.Context, s servers, all []*host, h *host) error {
 	w, err := r.readWorkloads(ctx, s)
 	if err != nil || len(w.apps)+len(w.pods) == 0 {

@@ -22,7 +22,7 @@ type settings map[string]string
 // defaultSettings are those of all new hosts.
 var defaultSettings = settings{"agent.close_private_ports": "true"}
 
-// sharedMark ends the lines of settings that new hosts copy from a master's host.
+// sharedMark ends each line that --set has written. New hosts copy the marked lines from the host that invites them.
 const sharedMark = " # also for hosts that `troupe host add` adds later"
 
 var flagName = pattern.Of(`^[a-z][a-z0-9_]*$`)
@@ -42,13 +42,13 @@ func parseSettings(texts []string) (settings, error) {
 		case slices.Contains(ownFlags, flag):
 			return nil, fmt.Errorf("flag --set=%s: this command sets that flag for each host; to choose their addresses, use --network", name)
 		}
-		quoted, _ := json.Marshal(value) // YAML has the same strings.
+		quoted, _ := json.Marshal(value) // A JSON string is also valid YAML.
 		parsed[name] = string(quoted)
 	}
 	return parsed, nil
 }
 
-// with returns the settings with those of others, which take precedence.
+// with returns a copy of s in which the values of others take precedence.
 func (s settings) with(others settings) settings {
 	all := maps.Clone(s)
 	maps.Copy(all, others)
@@ -69,8 +69,8 @@ func (m *machine) sharedSettings() settings {
 	return shared
 }
 
-// applyTo returns the configuration of a daemon with these settings. They come first, so that they are outside the lines
-// of invite and join, and replace earlier values of their flags.
+// applyTo returns the content of a daemon's configuration file with the settings, and without earlier values of the same flags. The
+// settings come first, so that they are outside the block that invite and join replace.
 func (s settings) applyTo(daemon, content string) string {
 	var lines []string
 	for _, name := range slices.Sorted(maps.Keys(s)) {
@@ -95,7 +95,7 @@ func (s settings) applyTo(daemon, content string) string {
 	return strings.TrimSuffix(strings.Join(lines, "\n"), "\n")
 }
 
-// writeSettings replaces a configuration if it is valid, and restarts its daemon if that runs.
+// writeSettings replaces a configuration file if the new content is valid. It restarts the daemon if the daemon is running.
 const writeSettings = `
 file=/etc/troupe/$daemon.yaml
 trap 'rm -f "$file.new"' EXIT

@@ -90,7 +90,8 @@ func (u *upgrade) perform(ctx context.Context, r *rolling, h *host, _ *local.Mai
 	})
 }
 
-// backUp saves the masters' state next to the contexts. It precedes the maintenance, so that a restore doesn't bring that back.
+// backUp saves the masters' state next to the file with the contexts. It runs before the maintenance begins, so that restoring the backup
+// doesn't bring the maintenance back.
 func (r *rolling) backUp(ctx context.Context) error {
 	folder, err := userfile.OfContext("backups", r.hosts[0].authority)
 	if err == nil {

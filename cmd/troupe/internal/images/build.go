@@ -93,7 +93,7 @@ func (b Build) dockerfile() (string, error) {
 // FullName returns the name of a repository in definitions.
 func FullName(repository string) string { return images.Name{Repository: repository}.String() }
 
-// Run builds the image, and pushes it to a target of the form REPOSITORY[:TAG]. Unless it moves the tag, the caller does that later.
+// Run builds the image, and pushes it to a target of the form REPOSITORY[:TAG]. If movesTag is false, the caller must call MoveTag later.
 func (b Build) Run(ctx context.Context, leader cli.Endpoint, log io.Writer, target string, movesTag bool) (Pushed, error) {
 	built, err := b.Make(ctx, leader, log, target)
 	if err != nil {

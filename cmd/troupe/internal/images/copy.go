@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 )
 
-// CopyTo returns when a master has all pushed images, except those that are lost already. It requests each file there, because
-// a master fetches a missing one before it responds.
+// CopyTo makes a master fetch all pushed images that it lacks, except incomplete ones. It requests each file from that master, because a
+// master fetches a missing file before it responds.
 func CopyTo(ctx context.Context, leader, master cli.Endpoint) error {
 	all, err := List(ctx, leader)
 	if err != nil {

@@ -32,7 +32,7 @@ type push struct {
 	progress progress
 }
 
-// pushImage stores an image for a tag. Unless it moves that tag, only the digest names the image.
+// pushImage stores an image in the repository of name. If movesTag is false, the image gets no tag yet, and only its digest names it.
 func pushImage(ctx context.Context, leader cli.Endpoint, log io.Writer, from source, platform v1.Platform, name images.Name, movesTag bool) (Pushed, error) {
 	p := &push{repository: repository{leader, name.Repository}, platform: platform}
 	end := cli.ShowActivity(func() string { return fmt.Sprintf("pushing %s: %s", name.Repository, &p.progress) })

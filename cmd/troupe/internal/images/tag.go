@@ -11,10 +11,11 @@ import (
 	"github.com/troupe-project/troupe/messages/images"
 )
 
-// Jobs follow tags, so a command that deploys its build pushes it by digest, and moves the tag when the deployment has succeeded. If the
-// command is refused, fails or is killed, the tag keeps the former code. A repetition finds the image stored, and continues.
+// Jobs run the image that has their tag. A command that deploys its build therefore pushes the image by digest, and moves the tag only
+// after the deployment has succeeded. If the command is refused, fails or is killed, the tag still names the former image. A repeated
+// command finds the image already stored.
 
-// Pushed is an image in the cluster, with the tag that is meant for it.
+// Pushed is an image in the cluster, with the tag that MoveTag gives it.
 type Pushed struct {
 	repository repository
 	tag        string
@@ -22,7 +23,7 @@ type Pushed struct {
 	manifest   []byte
 }
 
-// Digest returns that of the manifest.
+// Digest returns the digest of the image's manifest.
 func (p Pushed) Digest() string { return digestOf(p.manifest).String() }
 
 // String returns the name with the digest.

@@ -27,12 +27,13 @@ func GroupOf(job map[string]any) string {
 	return "/"
 }
 
-// Repository returns the one for the built images of a job. IDs have no underscores, so no app has it.
+// Repository returns the repository for the built images of a job. Its suffix _job prevents a collision with the repository of an app,
+// because IDs of apps have no underscores.
 func Repository(job map[string]any) string {
 	return strings.TrimPrefix(path.Join(GroupOf(job), compose.ValidName(fmt.Sprint(job["name"]))+"_job"), "/")
 }
 
-// buildImage implements --build, and gives the job the result. It returns nil without that flag.
+// buildImage implements --build, and sets the job's image to the result. It returns nil without that flag.
 func (p chronosAddress) buildImage(command *cobra.Command, flags images.BuildFlags, job map[string]any) (*images.Pushed, error) {
 	ctx, repository := command.Context(), Repository(job)
 	build, err := flags.Read(repository)

@@ -146,7 +146,8 @@ func All(ctx context.Context, c Chronos) (all []*pb.Job, err error) {
 	return all, err
 }
 
-// Variables returns the environment variables of all jobs, by the names of both. As in a run, the first one of a name counts.
+// Variables returns the environment variables of all jobs, by the name of the job and then of the variable. If a job sets a variable
+// twice, the first value counts, as it does in a run.
 func (c Chronos) Variables(ctx context.Context) (map[string]map[string]string, error) {
 	jobs, err := c.find(ctx, "")
 	byJob := map[string]map[string]string{}

@@ -36,12 +36,13 @@ func (p chronosAddress) confines(ctx context.Context, job map[string]any, group 
 	return err == nil && existing.Job.GetConfined()
 }
 
-// WithholdsImage reports whether the network of a job keeps the deployers of its group from pushing its image.
+// WithholdsImage reports whether a job keeps the deployers of its group from pushing its image. A job on the network of its host does,
+// because the image would give the deployers access to that host.
 func WithholdsImage(group, image, network string) bool {
 	return images.IsPushed(image) && group != "/" && (network == "" || network == "HOST")
 }
 
-// noteHostNetwork reports that a job keeps the deployers of its group from pushing its image.
+// noteHostNetwork prints a note if a job keeps the deployers of its group from pushing its image.
 func noteHostNetwork(out io.Writer, job *pb.Job) {
 	if container := job.GetContainer(); WithholdsImage(job.Group(), container.GetImage(), container.GetNetwork()) {
 		fmt.Fprintf(out, "note: the job uses the network of its host, so the deployers of %s can no longer push its image; to avoid that, add --network=%s\n",
@@ -49,7 +50,8 @@ func noteHostNetwork(out io.Writer, job *pb.Job) {
 	}
 }
 
-// apply also chooses a network for a built image, and for that of a confined job, which can't use the network of the host.
+// apply sets the network of a job from the flags. Without them, it chooses a network if the image is built, or if the job is confined and
+// therefore can't use the network of its host.
 func (f networkFlags) apply(ctx context.Context, job map[string]any, group string, isBuilt bool, way chronosAddress) error {
 	chronos := way.configured
 	container, _ := job["container"].(map[string]any)

@@ -25,9 +25,9 @@ func (d Demand) Within(free Demand) bool {
 // maxInactive is the number of inactive agents that an explanation names.
 const maxInactive = 3
 
-// ExplainShortage adds to the explanation of a waiting app or job which quota, other users or drained hosts keep its resources
-// from it. Its framework sees only offers, and can't know that. allows reports whether it may run on a host, and hosts
-// contains those to which it is known to be limited. Earlier masters add nothing.
+// ExplainShortage extends the explanation of a waiting app or job by the quota, other users or drained hosts that hold its resources. A
+// framework sees only offers, so it can't know these causes. allows reports whether the app or job may run on a host. hosts lists its only
+// possible hosts, if they are known. Earlier masters add nothing.
 func ExplainShortage(ctx context.Context, leader cli.Endpoint, e *explain.Explanation, d Demand, allows func(host string) bool, hosts ...string) {
 	isShortage := func(r *explain.Reason) bool { return r.Advice == explain.AddRoom || r.Cause == "no_offers" }
 	lacksHost := func(r *explain.Reason) bool {

@@ -72,8 +72,8 @@ func (p *Plan) Finish(ctx context.Context, out io.Writer, leader cli.Endpoint, m
 	return nil
 }
 
-// storeTarget repeats the setup while the masters are unavailable. They restart with the restored state, and the first one that leads
-// needs the versions of the others.
+// storeTarget stores the target of snapshots, and retries while the masters are unavailable. They have just restarted with the restored
+// state, and the new leader refuses the setup until it knows the versions of the other masters.
 func storeTarget(ctx context.Context, leader cli.Endpoint, setup *snapshots.Setup) error {
 	for began := time.Now(); ; {
 		_, err := snapshot.Configure(ctx, leader, setup)
@@ -144,7 +144,8 @@ func (p *Plan) stillLost(ctx context.Context, marathon apps.Declared) (lost []vo
 	return lost, err
 }
 
-// hasSuccessor reports whether a later generation has become the current one. Marathon then forgets the lost one.
+// hasSuccessor reports whether a later generation of the volume has become the current one. Marathon then no longer lists the lost
+// generation.
 func (v volume) hasSuccessor(listed []marathonapi.Volume) bool {
 	return slices.ContainsFunc(listed, func(other marathonapi.Volume) bool {
 		return other.ID == v.Name && int(other.Generation) > int(v.Generation)

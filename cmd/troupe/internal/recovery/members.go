@@ -22,8 +22,8 @@ func (p *Plan) withoutLaggingMembers(list []*snapshots.Snapshot) []*snapshots.Sn
 	return slices.DeleteFunc(slices.Clone(list), func(one *snapshots.Snapshot) bool { return one.Behind && hasComplete[sets[one.Volume]] })
 }
 
-// chooseMembers restores the member with the latest snapshot. Except in a rollback, it restores none if a member has kept its files,
-// which are newer than any snapshot.
+// chooseMembers selects the member of each set that has the latest snapshot, and marks the other members to be emptied. If another member
+// has kept its files, they are newer than any snapshot, so no member is restored. A rollback ignores such files.
 func (p *Plan) chooseMembers() {
 	latest := map[string]volume{} // by set
 	for _, v := range p.volumes {

@@ -70,7 +70,7 @@ type volume struct {
 	*marathon.VolumeRecord
 	// source is nil if it has no snapshot.
 	source *snapshots.Snapshot
-	// companions are the other volumes that need the same moment, by the restored definitions.
+	// companions are the other volumes that must be restored to the same moment, according to the restored definitions.
 	companions []string
 	// awaited means that its host is in Options.WaitFor.
 	awaited bool
@@ -82,17 +82,20 @@ type volume struct {
 	continued bool
 	// displaces means that apps leave the files that they use in the present cluster.
 	displaces bool
-	// set is the ID of the app whose member writes to it; empty for other volumes. See members.go.
+	// set is the ID of the app whose member writes to the volume, and member is that member's number. set is empty for other volumes. See
+	// members.go.
 	set    string
 	member int
-	// emptied means that the restore of another member replaces it, and outlived that another member still has its files.
+	// emptied means that the restore of another member gives the volume an empty generation. hasSurvivor means that the volume is lost,
+	// but isn't restored, because another member still has its files.
 	emptied, outlived bool
 }
 
 // isRestored reports whether the command requests a new generation for the volume.
 func (v volume) isRestored() bool { return v.isReplaceable() && !v.emptied && !v.outlived }
 
-// isReplaceable reports whether the volume by itself would be restored. Without a snapshot, that is right only if it never had data.
+// isReplaceable reports whether the volume would be restored if it didn't belong to a set. A volume without a snapshot is replaced only if
+// it never had data.
 func (v volume) isReplaceable() bool {
 	return v.rolledBack || v.Lost && !v.awaited && (v.source != nil || !v.Used)
 }
@@ -304,7 +307,8 @@ func (p *Plan) ofOneCluster(list []*snapshots.Snapshot) (own []*snapshots.Snapsh
 	return own
 }
 
-// lastComplete returns the last snapshot of a volume for whose moment the volumes that it needs have one, too; nil if there is none.
+// lastComplete returns the last snapshot of a volume that is complete, or nil. A snapshot is complete if each volume that needs returns
+// has a snapshot of the same moment.
 func lastComplete(list []*snapshots.Snapshot, volume string, needs func(*snapshots.Snapshot) []string) *snapshots.Snapshot {
 	for _, one := range slices.Backward(list) {
 		if one.Volume != volume {
@@ -361,7 +365,8 @@ func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error
 	var hosts []string
 	for _, record := range p.contents.volumes {
 		v := volume{VolumeRecord: record, companions: p.contents.apps.Companions(record.Name), awaited: slices.Contains(awaited, record.Host)}
-		// Only a job that was saved in part is skipped. The last common moment can be months old if a companion's snapshots are off.
+		// A snapshot is skipped only if the job that took it has failed for a companion. Requiring all companions could select a snapshot
+		// that is months old, because a companion's snapshots can be turned off.
 		v.source = cmp.Or(lastComplete(list, v.Name, func(one *snapshots.Snapshot) []string {
 			return slices.DeleteFunc(slices.Clone(v.companions), func(name string) bool {
 				return !slices.Contains(one.Together, name) || last(list, name, math.MaxInt64) == nil

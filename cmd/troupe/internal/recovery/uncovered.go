@@ -18,8 +18,8 @@ import (
 // A backup doesn't cover a service that stored its state outside of the masters, like those of a single master. A restore replaces
 // everything that the masters store, so it would erase that state if it has moved to them since.
 
-// uncovered returns the names of the frameworks that are registered in a backup, but have no state in it. It can be limited to
-// Marathon, Chronos and the batch queue.
+// uncovered returns the names of the frameworks that are registered in a backup, but have no state in it. With onlyServices, it returns
+// only Marathon, Chronos and the batch queue.
 func uncovered(backup registry.Backup, onlyServices bool) (names []string) {
 	_ = each(&backup.Entries, keyFramework, func(f *local.RegisteredFramework) bool { // The restore reports a damaged backup.
 		if name := f.Info.GetName(); f.UnregisteredTime == nil && !hasState(backup, name) && (!onlyServices || service.ClaimedKind(f.Info) != "") {

@@ -21,7 +21,7 @@ const PackageUsage = "package to install, or a folder with packages (default: th
 // debianArchitectures are the supported architectures, by their names in uname and rpm.
 var debianArchitectures = map[string]string{"x86_64": "amd64", "aarch64": "arm64"}
 
-// architecture returns the name that the host's packages use; empty if it is unsupported.
+// architecture returns the name of the host's architecture in its packages, or an empty string if Troupe doesn't support it.
 func (h *Host) architecture() string {
 	name := debianArchitectures[h.Machine]
 	if name != "" && h.Format == "rpm" {
@@ -30,8 +30,8 @@ func (h *Host) architecture() string {
 	return name
 }
 
-// FindPackage returns the path of the package for the host. given is a file or a folder. If it is empty, the folders are dist and
-// that of this program. Among several packages in a folder, it takes the one with the version of this program.
+// FindPackage returns the path of the package for the host. given is a file or a folder. If given is empty, FindPackage searches dist and
+// the folder of this program. If a folder has several packages, it prefers the one with the version of this program.
 func (h *Host) FindPackage(given string) (string, error) {
 	if h.architecture() == "" {
 		return "", fmt.Errorf("%s: unsupported architecture %q; use a host with x86_64 or aarch64", h.Destination, h.Machine)
@@ -52,7 +52,7 @@ func (h *Host) FindPackage(given string) (string, error) {
 		pattern = "troupe-%s-*." + h.architecture() + ".rpm"
 	}
 	for _, folder := range folders {
-		entries, _ := os.ReadDir(folder) // It may not exist.
+		entries, _ := os.ReadDir(folder) // The folder may not exist.
 		for _, number := range []string{version.Number, "*"} {
 			found := slices.DeleteFunc(slices.Clone(entries), func(entry os.DirEntry) bool {
 				matches, _ := filepath.Match(fmt.Sprintf(pattern, number), entry.Name())
@@ -71,14 +71,14 @@ func (h *Host) FindPackage(given string) (string, error) {
 
 // Package is a package that was copied to a host.
 type Package struct {
-	// IsInstalled means that Install has installed the same file before, and that its program is still in place.
+	// IsInstalled is true if the host has installed the same file before, and /usr/bin/troupe hasn't changed since.
 	IsInstalled bool
 
 	host   *Host
 	values Values
 }
 
-// CacheDir is the folder on hosts with the copied package, and with a record of the installed one.
+// CacheDir is the folder on each host that contains the copied package, and a record of the installed package.
 const CacheDir = "/var/cache/troupe"
 
 // InstalledVersion is a command that prints the version of the installed package, or nothing.
@@ -107,7 +107,7 @@ esac
 chmod 644 "$part"
 mv "$part" "$file"`
 
-	// checkVersion compares only the numbers, because builds have no order.
+	// checkVersion compares only the version numbers, because the builds of one version have no order.
 	checkVersion = `
 if [ ! -e "$file" ]; then given=$(` + InstalledVersion + `)
 elif [ "$format" = deb ]; then given=$(dpkg-deb --field "$file" Version)
@@ -135,7 +135,8 @@ esac
 rm "$file"`
 )
 
-// CopyPackage copies a package to the host's cache, unless it is there or installed, and checks that it fits the host.
+// CopyPackage copies a package to the host's cache, and checks that the package fits the host. It skips a package that is already cached
+// or installed.
 func (h *Host) CopyPackage(ctx context.Context, path string) (*Package, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -160,7 +161,7 @@ func (h *Host) CopyPackage(ctx context.Context, path string) (*Package, error) {
 	return p, err
 }
 
-// RequireVersion returns an error if the package is older than a version, which can be empty, or than the installed one.
+// RequireVersion returns an error if the package is older than the required version, or than the installed one. required can be empty.
 func (p *Package) RequireVersion(ctx context.Context, required string) error {
 	values := maps.Clone(p.values)
 	values["required"] = required
@@ -171,7 +172,7 @@ func (p *Package) RequireVersion(ctx context.Context, required string) error {
 // Digest returns the SHA-256 of the file, in hexadecimal.
 func (p *Package) Digest() string { return p.values["digest"] }
 
-// Install installs the package, which restarts the running services. It refuses an earlier version than the installed one.
+// Install installs the package, which restarts the running services. Call RequireVersion first to prevent a downgrade.
 func (p *Package) Install(ctx context.Context) error {
 	if p.IsInstalled {
 		return nil

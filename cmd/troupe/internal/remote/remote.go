@@ -5,9 +5,8 @@
 //	host, err := dialer.Dial(ctx, "ann@203.0.113.1")
 //	output, err := host.Run(ctx, `printf %s "$token" | troupe join "$master" --token=-`, remote.Values{"master": master, "token": token})
 //
-// The arguments of ssh are constant, except for the destination. Scripts, values and the password for sudo are sent as its
-// input. A step runs in a unit of systemd, so it completes even if the connection breaks, and the next step on that host waits
-// for it.
+// The arguments of ssh are constant, except for the destination. Scripts, values and the password for sudo are sent as the input of ssh.
+// Each step runs in a unit of systemd, so it completes even if the connection breaks. The steps on a host run one at a time.
 package remote
 
 import (
@@ -42,15 +41,15 @@ type Host struct {
 	Destination string
 	// Machine is the architecture according to uname, such as x86_64.
 	Machine string
-	// Format is that of the system's packages: deb or rpm.
+	// Format is the format of the system's packages: deb or rpm.
 	Format string
 
-	// sudo precedes each command, and password is the first line of its input; both can be empty.
+	// sudo is the prefix of each command. password is the first line of each command's input. Both can be empty.
 	sudo, password string
 }
 
-// Dialer connects to hosts. It asks for the password for sudo once, unless a host refuses it. Call Dial for one host at a time,
-// because ssh can ask questions too.
+// Dialer connects to hosts. It asks for the sudo password once, and again only if a host rejects it. Call Dial for one host at a time,
+// because ssh can also prompt the user.
 type Dialer struct{ password string }
 
 // survey prints what Dial needs to know before it can run steps.
@@ -92,7 +91,7 @@ func (d *Dialer) Dial(ctx context.Context, destination string) (*Host, error) {
 
 // authenticate finds the password with which sudo works on a host.
 func (d *Dialer) authenticate(ctx context.Context, h *Host) (err error) {
-	const sudo = `sudo -S -k -p "" ` // With -k, it always reads the password.
+	const sudo = `sudo -S -k -p "" ` // With -k, sudo always reads the password.
 	try := func() error {
 		_, err := h.ssh(ctx, sudo+"true", strings.NewReader(d.password))
 		h.sudo, h.password = sudo, d.password
@@ -133,7 +132,8 @@ func askPassword(ctx context.Context, destination string) (string, error) {
 	}
 }
 
-// detach runs the program $step in a unit, after earlier steps. /run is in memory, so its values never reach a disk.
+// detach runs the script $step in a unit of systemd, after earlier steps have ended. The script is stored in /run, which is in memory, so
+// its secrets never reach a disk.
 const detach = `
 umask 077
 mkdir -p /run/troupe-steps
@@ -174,13 +174,14 @@ func program(script string, values Values) (string, error) {
 }
 
 const (
-	// interpreter runs the program in the first line of its input, if that line is complete. It means the same in all login shells.
+	// interpreter decodes the first line of its input, and runs it as a script. It runs nothing if the line is incomplete. The command is
+	// valid in all login shells.
 	interpreter = `sh -c 'read -r line && eval "$(printf %s "$line" | base64 -d)"'`
 	// beginning separates the output of a script from that of the user's profile.
 	beginning = "troupe-output-begins"
 )
 
-// call runs a script that ends with the connection. data is its input, and can be nil.
+// call runs a script directly, so the script stops if the connection breaks. data is the input of the script, and can be nil.
 func (h *Host) call(ctx context.Context, script string, values Values, data io.Reader) (string, error) {
 	text, err := program("echo "+beginning+"\n"+script, values)
 	if err != nil {
@@ -192,7 +193,7 @@ func (h *Host) call(ctx context.Context, script string, values Values, data io.R
 	}
 	printed, err := h.ssh(ctx, h.sudo+interpreter, input)
 	_, output, ran := strings.Cut(printed, beginning+"\n")
-	if err == nil && !ran { // Cloud images have such a forced command for root.
+	if err == nil && !ran { // Cloud images force a command for root that only prints a hint.
 		err = fmt.Errorf("%s: the login doesn't run commands: %s", h.Destination, readable(printed))
 	}
 	return output, err

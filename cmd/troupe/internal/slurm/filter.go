@@ -155,7 +155,7 @@ func (f *filter) jobs(ctx context.Context, c batchjobs.Client) (jobs []*pb.Statu
 		byID[selection.ID] = append(byID[selection.ID], selection)
 	}
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
-		// The number of an item follows the ID of its job, which may have been selected too.
+		// The ID can be the number of an item. Such a number is higher than the ID of its job, so a selected job is already in the list.
 		if at := slices.IndexFunc(jobs, func(j *pb.Status) bool { return hasNumber(j, id) }); at >= 0 {
 			selections[jobs[at]] = append(selections[jobs[at]], byID[id]...)
 		} else if status, err := c.Job(ctx, id, true); err == nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
 )
 
-// gpuOptions contains the ways to request GPUs for a job or a step, and other resources for each GPU.
+// gpuOptions contains the options that request GPUs for a job or a step, and those that request other resources for each GPU.
 type gpuOptions struct {
 	total, perNode, perTask, perSocket int
 	sockets, cpusEach, tasksEach       uint16
@@ -42,13 +42,13 @@ func (r *request) defineGPUs(set *pflag.FlagSet) {
 	set.Func("cpus-per-gpu", "CPUs for each GPU", flags.Into(&g.cpusEach, parseCount))
 	set.Func("mem-per-gpu", "memory for each GPU", flags.Into(&g.memEach, batchjobs.ParseMegabytes))
 	set.Func("ntasks-per-gpu", "number of tasks that share each GPU", flags.Into(&g.tasksEach, parseCount))
-	// These are ignored, except for their meaning for the options above.
+	// optionTable lists these two as ignored. They are parsed because they modify --gpus-per-socket and --gpus-per-task.
 	set.Func("sockets-per-node", "", flags.Into(&g.sockets, parseNodes))
 	set.StringVar(&g.binding, "gpu-bind", "", "")
 	set.Lookup("sockets-per-node").Hidden, set.Lookup("gpu-bind").Hidden = true, true
 }
 
-// parseGPUs returns the sum and the types of a list such as a100:1,v100:2. In --gres, each entry begins with gpu.
+// parseGPUs returns the number of GPUs and the types in a list such as a100:1,v100:2. In --gres, each entry begins with gpu.
 func parseGPUs(list string, isGres bool) (sum int, types []string, err error) {
 	if isGres && strings.EqualFold(list, "none") {
 		return 0, nil, nil
@@ -76,7 +76,7 @@ func parseGPUs(list string, isGres bool) (sum int, types []string, err error) {
 	return sum, types, nil
 }
 
-// onNode returns the GPUs for the tasks on one of some nodes.
+// onNode returns the number of GPUs on one node. tasks is the number of tasks on that node, and nodes the number of all nodes.
 func (g gpuOptions) onNode(tasks, nodes int) int {
 	count := max(divideUp(g.total, nodes), g.perNode, g.perTask*tasks, g.perSocket*int(g.sockets))
 	if g.tasksEach > 0 {
@@ -85,7 +85,7 @@ func (g gpuOptions) onNode(tasks, nodes int) int {
 	return count
 }
 
-// impliedTasks returns the number of tasks that follows from the GPUs; 0 if none does.
+// impliedTasks returns the number of tasks that the options for GPUs imply, or 0.
 func (g gpuOptions) impliedTasks(nodes int) int {
 	if g.perTask > 0 {
 		return g.total / g.perTask
@@ -107,7 +107,7 @@ func (g gpuOptions) check(tasks, nodes int) error {
 	return nil
 }
 
-// variables returns those that repeat the options.
+// variables returns the values of the environment variables that repeat the options, by their names without SLURM_.
 func (g gpuOptions) variables() map[string]int {
 	return map[string]int{
 		"GPUS": g.total, "GPUS_PER_TASK": g.perTask, "GPUS_PER_SOCKET": g.perSocket, "CPUS_PER_GPU": int(g.cpusEach), "MEM_PER_GPU": int(g.memEach),
@@ -115,7 +115,7 @@ func (g gpuOptions) variables() map[string]int {
 	}
 }
 
-// inherit gives a step without own options for GPUs those of its job that concern tasks.
+// inherit copies the job's options for the GPUs of each task from the environment, unless the step requests GPUs itself.
 func (g *gpuOptions) inherit() {
 	if g.onNode(1, 1) == 0 {
 		g.perTask, g.tasksEach = numberIn("SLURM_GPUS_PER_TASK"), uint16(numberIn("SLURM_NTASKS_PER_GPU"))
@@ -123,7 +123,7 @@ func (g *gpuOptions) inherit() {
 	g.binding = cmp.Or(g.binding, os.Getenv("SLURM_GPU_BIND"))
 }
 
-// ofTask returns the part of a step's GPUs on a node that one of its tasks there uses.
+// ofTask returns the GPUs of one task. all contains the step's GPUs on the task's node.
 func (g gpuOptions) ofTask(all []string, localID int) []string {
 	switch {
 	case strings.HasSuffix(g.binding, "none"):

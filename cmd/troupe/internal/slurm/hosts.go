@@ -61,7 +61,7 @@ func (h host) state() string {
 // shortHostStates contains the abbreviations of all states.
 var shortHostStates = map[string]string{"idle": "idle", "mixed": "mix", "allocated": "alloc", "drained": "drain", "down": "down"}
 
-// otherHostStates are those of Slurm that no host has, but scripts ask for.
+// otherHostStates are the states of Slurm that no host of Troupe has. Filters accept them, because scripts ask for them.
 const otherHostStates = `cloud comp completing draining fail future futr maint npc perfctrs planned power_down powering_down powered_down powering_up
 	reboot_issued reboot_requested resv reserved unk unknown`
 

@@ -12,7 +12,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 )
 
-// sbatch, srun and salloc first collect the options of all sources, and then judge those that no later one replaces.
+// sbatch, srun and salloc first collect the options from the script, the variables and the command line. They then check and apply only
+// the options that no later one replaces.
 
 // option is an entry of optionTable.
 type option struct {
@@ -22,7 +23,7 @@ type option struct {
 	valuesWithoutEffect    []string
 }
 
-// commandLetters contains the commands of optionTable.
+// commandLetters contains the letter that stands for each command in optionTable.
 var commandLetters = map[string]string{"sbatch": "b", "srun": "r", "salloc": "a"}
 
 func optionsOf(command string) (options []option) {
@@ -53,12 +54,12 @@ const (
 	fromCommandLine
 )
 
-// setting is an option with its value, or a mistake.
+// setting is an option with its value. If err is set, it stands for an option that couldn't be parsed.
 type setting struct {
 	option
 	value  string
 	source source
-	// place is its line or variable, for messages; empty for the command line.
+	// place names the line or variable that has set the option, for messages. It is empty for the command line.
 	place string
 	err   error
 }
@@ -66,7 +67,7 @@ type setting struct {
 // errUnsupported gives a command the exit status of Slurm for an unknown option.
 var errUnsupported = errors.New("is not supported")
 
-// findOption lets an unambiguous beginning stand for a name, as getopt does.
+// findOption returns the option with a name. Like getopt, it also accepts an unambiguous prefix.
 func findOption(options []option, name string) (option, error) {
 	var names []string
 	found := option{name: name}
@@ -119,7 +120,7 @@ func scan(options []option, words []string, from source, place string) (settings
 	return settings, words
 }
 
-// replaces reports whether a later setting makes an earlier one void.
+// replaces reports whether s overrides an earlier setting.
 func (s setting) replaces(earlier setting) bool {
 	return s.name != "" && s.name == earlier.name || s.source > earlier.source && slices.ContainsFunc(alternatives, func(names []string) bool {
 		return slices.Contains(names, s.name) && slices.Contains(names, earlier.name)
@@ -181,8 +182,8 @@ func (r *request) ignore(part, reason string) {
 	}
 }
 
-// warn prints one line for all omissions. For a job, its fourth word is the ID, as in "Submitted batch job 7": R's batchtools reads both
-// streams, and takes that word.
+// warn prints one line for all omissions. For a job, the fourth word of the line must be the job's ID, as in "Submitted batch job 7". R's
+// batchtools merges both output streams, and takes that word as the ID.
 func (r *request) warn(call invocation, subject string) {
 	var list []string
 	for _, o := range r.omissions {

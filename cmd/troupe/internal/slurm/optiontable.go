@@ -60,5 +60,6 @@ var aliases = map[string]string{
 	"cpu_bind": "cpu-bind", "mem_bind": "mem-bind", "tasks-per-node": "ntasks-per-node", "fields": "format", "users": "user",
 }
 
-// alternatives are options of which a job can have only one. So one on the command line also replaces the others in the script.
+// alternatives lists the groups of options that exclude each other. An option from a later source, such as the command line, replaces the
+// other options of its group.
 var alternatives = [][]string{{"mem", "mem-per-cpu", "mem-per-gpu"}, {"cpus-per-task", "cpus-per-gpu"}, {"nodelist", "nodefile"}}

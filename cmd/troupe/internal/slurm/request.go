@@ -111,7 +111,7 @@ func (r *request) submit(call invocation) (batchjobs.Client, *pb.Status, error) 
 	return c, status, err
 }
 
-// resolveHosts replaces other names of hosts by those of the nodes.
+// resolveHosts replaces alternative names of hosts by the names that sinfo lists.
 func (r *request) resolveHosts(ctx context.Context, c batchjobs.Client) {
 	if len(r.nodeList)+len(r.excluded) > 0 {
 		table := hostnames.Read(ctx, c.Leader)
@@ -119,7 +119,8 @@ func (r *request) resolveHosts(ctx context.Context, c batchjobs.Client) {
 	}
 }
 
-// noteUnknown reports excluded names that no host has. One could be another name of a host, on which the job would then run.
+// noteUnknownHosts warns of names in --exclude that match no host. Such a name could be an alias of a host, and the job could then run
+// there.
 func (r *request) noteUnknown(hosts []host) {
 	unknown := slices.DeleteFunc(slices.Clone(r.excluded), func(name string) bool {
 		return slices.ContainsFunc(hosts, func(h host) bool { return h.name == name })
@@ -132,14 +133,14 @@ func (r *request) noteUnknown(hosts []host) {
 	}
 }
 
-// imply sets the number of tasks if only the options for GPUs determine it.
+// deriveTasks sets the number of tasks from the options for GPUs, unless other options set it.
 func (r *request) imply() {
 	if r.tasks == 0 && r.perNode == 0 {
 		r.tasks = uint16(min(r.gpus.impliedTasks(cmp.Or(int(r.nodes), len(r.nodeList), 1)), math.MaxUint16))
 	}
 }
 
-// eligible returns the hosts from which the queue chooses a number of nodes.
+// eligible returns the hosts on which the queue may place a job with the given number of nodes.
 func (r *request) eligible(hosts []host, nodes int) []host {
 	return slices.DeleteFunc(slices.Clone(hosts), func(h host) bool {
 		return slices.Contains(r.excluded, h.name) || len(r.job.Hosts) >= nodes && !slices.Contains(r.job.Hosts, h.name)
@@ -148,7 +149,7 @@ func (r *request) eligible(hosts []host, nodes int) []host {
 
 func (r *request) leavesNodesOpen() bool { return r.nodes == 0 && r.perNode == 0 && r.tasks > 1 }
 
-// need returns the resources of each node for a number of tasks in all.
+// need returns the resources for each node. tasks is the number of tasks on all nodes together.
 func (r *request) need(tasks, nodes int) size {
 	tasks = divideUp(tasks, nodes)
 	gpus := float64(r.gpus.onNode(tasks, nodes))

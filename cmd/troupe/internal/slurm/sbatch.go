@@ -88,8 +88,8 @@ func (s *submission) read(set *pflag.FlagSet, call invocation) error {
 	return s.addSignal()
 }
 
-// checkLines refuses a script that would run otherwise than under Slurm, which refuses DOS line breaks, and reads the directives
-// of PBS and LSF.
+// checkLines refuses a script that would behave differently under Slurm. Slurm refuses DOS line breaks, and also reads the directives of
+// PBS and LSF.
 func checkLines(script string, ignorePBS bool) error {
 	number, isHeader := 0, true
 	for line := range strings.Lines(script) {
@@ -110,7 +110,7 @@ func checkLines(script string, ignorePBS bool) error {
 func (s *submission) readScript(call invocation) (name string, err error) {
 	job, name, file := s.job, "sbatch", "-"
 	switch wrap := call.value("wrap"); {
-	case slices.ContainsFunc(call.settings, func(s setting) bool { return s.err != nil }) && len(call.args) == 0: // Don't wait for input.
+	case slices.ContainsFunc(call.settings, func(s setting) bool { return s.err != nil }) && len(call.args) == 0: // Report the invalid option instead of waiting for a script on standard input.
 		return name, nil
 	case wrap != "" && len(call.args) > 0:
 		return name, errors.New("--wrap and a script can't be used together")

@@ -40,7 +40,7 @@ func defineScancel(set *pflag.FlagSet) func(invocation) error {
 		}
 		return nil
 	})
-	// Jobs don't record the partition that they have named, so another name would cancel those for all partitions.
+	// Other names are refused. Jobs don't record the partition that they have named, so any name would cancel the jobs of all partitions.
 	chosen := defineChoice(set, "partition", "p", "partition", partition)
 	return func(call invocation) error {
 		s.ids = splitIDs(call.args)

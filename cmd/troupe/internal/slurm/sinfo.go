@@ -105,7 +105,7 @@ func defineSinfo(set *pflag.FlagSet) func(invocation) error {
 	}
 }
 
-// hosts returns all hosts, and replaces other names in selected by those of the nodes.
+// hosts returns all hosts. It also replaces the alternative names of hosts in selected by the names that sinfo lists.
 func (call invocation) hosts(selected []string) ([]host, error) {
 	c, err := call.client()
 	if err != nil {

@@ -60,11 +60,12 @@ func IsCommand(name string) bool {
 type invocation struct {
 	*cobra.Command
 	args []string
-	// settings are those of the variables and the command line. Only sbatch, srun and salloc have them, and apply them themselves.
+	// settings contains the options from the variables and the command line. It is set only for sbatch, srun and salloc, which apply the
+	// options themselves.
 	settings []setting
 }
 
-// value returns that of the last setting of an option.
+// value returns the last value that is set for an option.
 func (call invocation) value(name string) (value string) {
 	for _, s := range call.settings {
 		if s.name == name {
@@ -190,7 +191,8 @@ func defineChoice(set *pflag.FlagSet, name, letter, usage string, choices ...str
 	return chosen
 }
 
-// definePartition defines the filter of a list. Jobs for any partition run in the only one, so it selects all.
+// definePartition defines --partition for a command that prints a list. The option has no effect, because all jobs run in the only
+// partition, whichever one they have named.
 func definePartition(set *pflag.FlagSet, letter string) {
 	set.StringP("partition", letter, "", "partition; any name selects the only one")
 }

@@ -17,7 +17,8 @@ import (
 	pb "github.com/troupe-project/troupe/messages/batch"
 )
 
-// The steps of a job share its CPUs and GPUs through a folder, which has a file for each of them. A step locks the files of its own.
+// The steps of a job share its CPUs and GPUs through a folder, which has a file for each CPU and GPU. A step locks the files of the ones
+// that it uses.
 
 // stepFolderVariable names that folder outside the job's tasks. Inside, it is in the sandbox.
 const stepFolderVariable = "TROUPE_BATCH_STEPS"
@@ -133,7 +134,8 @@ func (l *layout) try(folder string) error {
 	return nil
 }
 
-// lockSome returns the indexes of up to wanted CPUs or GPUs that were free. A step that overlaps with others takes the first ones.
+// lockSome locks up to wanted free CPUs or GPUs, and returns their indexes. A step that may overlap with others locks nothing, and gets
+// the first indexes.
 func (l *layout) lockSome(folder, prefix string, wanted, total int) (indexes []string, err error) {
 	for i := 0; i < total && len(indexes) < wanted; i++ {
 		if l.cpus > 0 {
@@ -150,7 +152,7 @@ func (l *layout) lockSome(folder, prefix string, wanted, total int) (indexes []s
 	return indexes, nil
 }
 
-// release unlocks all files but the first ones.
+// release unlocks all files except the first kept ones.
 func (l *layout) release(kept int) {
 	for _, file := range l.locks[kept:] {
 		file.Close()

@@ -34,7 +34,7 @@ func scanDirectives(script string) (all []setting) {
 		place := fmt.Sprintf("line %d of the script", number)
 		words, err := splitWords(strings.TrimSuffix(directive, "\n"))
 		settings, rest := scan(options, words, fromScript, place)
-		if len(rest) > 0 && (len(settings) == 0 || settings[len(settings)-1].err == nil) { // It can be the value of an unknown option.
+		if len(rest) > 0 && (len(settings) == 0 || settings[len(settings)-1].err == nil) { // After an unknown option, the word can be its value.
 			err = fmt.Errorf("expected an option instead of %q", rest[0])
 		}
 		if all = append(all, settings...); err != nil {

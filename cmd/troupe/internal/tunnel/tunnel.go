@@ -31,7 +31,7 @@ import (
 // Tunnel connects through one of several hosts, and continues with the next one when that fails.
 type Tunnel struct {
 	mu sync.Mutex
-	// destinations are in the order in which they are tried. The one in use is last.
+	// destinations are in the order in which they are tried. The destination in use is the last one.
 	destinations []string
 	login        *login
 }
@@ -43,10 +43,12 @@ type login struct {
 	err     error
 }
 
-// tunnels contains the tunnels of this process by their destinations. They end with it, because the input of ssh is closed.
+// tunnels contains the tunnels of this process by their destinations. They are never closed: ssh exits when this process does, because its
+// input ends.
 var tunnels sync.Map
 
-// To returns the tunnel through destinations of ssh, after it has logged in to one. This has no time limit, because ssh may ask the user.
+// To returns the tunnel for a list of SSH destinations, after it has logged in to one of them. The login has no time limit, because ssh
+// may prompt the user.
 func To(destinations []string) (*Tunnel, error) {
 	stored, _ := tunnels.LoadOrStore(strings.Join(destinations, ","), &Tunnel{destinations: slices.Clone(destinations)})
 	t := stored.(*Tunnel)
@@ -74,7 +76,7 @@ func (t *Tunnel) dial(ctx context.Context, address string) (net.Conn, error) {
 	}
 	opened := connection{stream, remoteAddress(address)}
 	defer context.AfterFunc(ctx, func() { opened.Close() })()
-	fmt.Fprintln(stream, address) // After an error, the response is missing.
+	fmt.Fprintln(stream, address) // If this fails, readLine fails too.
 	response, err := readLine(stream)
 	switch {
 	case ctx.Err() != nil:
@@ -92,7 +94,8 @@ func (t *Tunnel) dial(ctx context.Context, address string) (net.Conn, error) {
 	return nil, err
 }
 
-// session returns the connection to a host, and logs in again if it has ended. The login continues when ctx ends.
+// session returns the connection to a host, and logs in again if the last connection has ended. If ctx ends first, the login continues in
+// the background.
 func (t *Tunnel) session(ctx context.Context) (*yamux.Session, error) {
 	t.mu.Lock()
 	if t.login == nil || t.login.hasEnded() {
@@ -146,7 +149,7 @@ func startRelay(ctx context.Context, destination string) (*yamux.Session, error)
 		return nil, errors.New("the program ssh is not installed")
 	}
 	line := []string{"ssh", "-T", "-oConnectTimeout=5", "-oServerAliveInterval=3", "-oServerAliveCountMax=3", "--", destination, "troupe", Command}
-	if runtime.GOOS != "windows" { // Ctrl-C also reaches ssh, and a command needs the connection to stop what it has started.
+	if runtime.GOOS != "windows" { // ssh must ignore Ctrl-C, because the interrupted command needs the connection to clean up.
 		line = append([]string{"sh", "-c", `trap '' INT; exec "$@"`, "sh"}, line...)
 	}
 	ssh := exec.Command(line[0], line[1:]...)
@@ -204,12 +207,13 @@ type connection struct {
 
 func (c connection) RemoteAddr() net.Addr { return c.remote }
 
-// Close also ends a pending read. The stream itself would only stop writing.
+// Close closes the stream, and ends a pending read. Stream.Close alone would close only the writing direction.
 func (c connection) Close() error {
 	return errors.Join(c.SetReadDeadline(time.Unix(1, 0)), c.Stream.Close())
 }
 
-// remoteAddress is an address in the network of the host. Its network isn't "tcp", because this machine can't connect to it.
+// remoteAddress is an address as the relay's host sees it. Network doesn't return "tcp", so that no caller tries to connect to the address
+// directly.
 type remoteAddress string
 
 func (remoteAddress) Network() string  { return "ssh" }

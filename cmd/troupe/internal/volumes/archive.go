@@ -104,8 +104,8 @@ func incomplete(err error) error {
 	return err
 }
 
-// save writes a file that only its owner can read. An existing one is replaced only when the new one is complete, and is kept
-// under another name if it is much larger.
+// save writes a file that only its owner can read. An existing file is replaced only when the new content is complete. If the existing
+// file is much larger, it is kept under another name.
 func save(warnings io.Writer, name string, content io.Reader) (int64, error) {
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() { // such as a pipe
 		file, err := os.OpenFile(name, os.O_WRONLY, 0)
@@ -293,8 +293,8 @@ func RestoreArchive(ctx context.Context, marathon marathonapi.Client, name strin
 	return client{Client: marathon}.restoreVolume(ctx, name, settings, archive, false)
 }
 
-// restoreVolume adds a generation, fills it unless the archive is nil, and makes it the current one. With online, the volume can be in
-// use, and Marathon stops its instances for the switch.
+// restoreVolume adds a generation, fills it from the archive, and makes it the current generation. A nil archive leaves it empty. With
+// online, the volume can be in use, and Marathon stops its instances for the switch.
 func (c client) restoreVolume(ctx context.Context, name string, settings marathonapi.VolumeSettings, archive io.Reader, online bool) (marathonapi.Volume, error) {
 	settings.Empty = archive == nil
 	begin := c.BeginRestore
@@ -339,8 +339,8 @@ func (c client) restoreVolume(ctx context.Context, name string, settings maratho
 	return c.awaitRecord(ctx, now)
 }
 
-// checkOvertaken returns an error if a restore has failed because a later one has begun. Marathon then abandons the earlier generation,
-// so each step can fail in its own c.
+// checkOvertaken returns an error if a later restore of the same volume has begun. Marathon then abandons the earlier generation, so any
+// step of the earlier restore can fail, each with a different error.
 func (c client) checkOvertaken(ctx context.Context, own marathonapi.Volume) error {
 	volumes, _ := c.Volumes(ctx) // Without them, the caller reports its own error.
 	for _, v := range volumes {
@@ -352,7 +352,7 @@ func (c client) checkOvertaken(ctx context.Context, own marathonapi.Volume) erro
 	return nil
 }
 
-// abandon deletes the generation of a failed restore. If that fails too, it stays in the list.
+// abandon deletes the generation of a failed restore. If the deletion fails too, `troupe volume list` keeps showing the generation.
 func (c client) abandon(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ToolTimeout)
 	defer cancel()

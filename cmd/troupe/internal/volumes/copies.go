@@ -59,7 +59,7 @@ is refused. An orphaned volume is given back to its app.`,
 	return command
 }
 
-// withUnknownCommit adds the possible consequence to the error of a commit, which Marathon may have received.
+// withUnknownCommit adds to the error of a commit that the volume may have been switched, because Marathon may have received the request.
 func withUnknownCommit(err error, restored marathonapi.Volume) error {
 	return fmt.Errorf("%w\n%s may have been switched to the restored files in generation %d; see `troupe volume list`", err, cli.Printable(restored.Name), restored.Generation)
 }

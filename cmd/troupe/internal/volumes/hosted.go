@@ -12,19 +12,20 @@ import (
 // Hosted is a persistent volume on an agent.
 type Hosted struct {
 	Name, PersistenceID string
-	// listed is its entry in `troupe volume list`; zero if it has none.
+	// listed is the volume's entry in `troupe volume list`. It is the zero value for volumes without a name.
 	listed listedVolume
 }
 
-// IsOnlyCopy reports whether no other volume has taken its place. A snapshot doesn't count, because it lacks the later writes.
+// IsOnlyCopy reports whether the volume may have data that exists nowhere else. A snapshot doesn't count as a copy, because it lacks the
+// later writes.
 func (v Hosted) IsOnlyCopy() bool {
 	return !v.listed.IsKept() && !slices.Contains([]string{"deleting", "restoring"}, v.listed.State)
 }
 
-// IsMovable reports whether it is the current generation of a named volume.
+// IsMovable reports whether the volume is the current generation of a named volume.
 func (v Hosted) IsMovable() bool { return v.listed.ID != "" && v.listed.IsCurrent() }
 
-// WithOthers adds the volumes in an agent's resources that the list lacks, such as those of other frameworks.
+// WithOthers appends the volumes in an agent's resources that known lacks, such as the volumes of other frameworks.
 func WithOthers(known []Hosted, resources []*mesos.Resource) []Hosted {
 	for _, resource := range resources {
 		id := resource.GetDisk().GetPersistence().GetId()
@@ -46,7 +47,8 @@ func (v Hosted) String() string {
 	}
 }
 
-// ByAgent returns the named volumes and the volumes of apps that Marathon knows, also those on lost hosts.
+// ByAgent returns the volumes that Marathon knows, by the ID of their agent. These are the named volumes and the volumes of instances,
+// also on lost hosts.
 func ByAgent(ctx context.Context, m apps.Marathons, leader cli.Endpoint) (map[string][]Hosted, error) {
 	marathon, err := apps.Reach(ctx, m, leader)
 	if err != nil {

@@ -18,7 +18,7 @@ func (b beforeRestore) isOfMember(name string) bool {
 	return slices.ContainsFunc(b.volumes, func(v marathonapi.Volume) bool { return v.Name == name && v.MemberOf != "" })
 }
 
-// restoreMember is restoreVolume while the other members run. It asks the user if Marathon requires a confirmation.
+// restoreMember restores the volume of a member while the other members run. It asks the user if Marathon requires a confirmation.
 func (c client) restoreMember(ctx context.Context, name string, settings marathonapi.VolumeSettings, archive io.Reader, yes bool) (marathonapi.Volume, error) {
 	settings.Confirmed = yes
 	volume, err := c.restoreVolume(ctx, name, settings, archive, true)
@@ -34,7 +34,7 @@ func (c client) restoreMember(ctx context.Context, name string, settings maratho
 	return c.restoreMember(ctx, name, settings, archive, true)
 }
 
-// withEmptied appends the volumes that Marathon has replaced together with those of a restored member, also those of removed members.
+// withEmptied appends the volumes that Marathon has emptied during the restore of a set. These include the volumes of removed members.
 func (c client) withEmptied(ctx context.Context, before beforeRestore, restored []marathonapi.Volume) ([]marathonapi.Volume, error) {
 	all, err := c.Volumes(ctx)
 	if err != nil {
@@ -56,7 +56,8 @@ func (c client) withEmptied(ctx context.Context, before beforeRestore, restored 
 // withoutNumber returns the part of a name that the volumes of all members have in common.
 func withoutNumber(name string) string { return strings.TrimRight(name, "0123456789") }
 
-// printUndo names the generations that the restore of a set has replaced. They fit only each other.
+// printUndo names the generations that the restore of a set has replaced. The user must return to all of them, because they don't fit the
+// new generations.
 func (b beforeRestore) printUndo(out io.Writer, restored []marathonapi.Volume) {
 	var former []string
 	for _, v := range b.volumes {

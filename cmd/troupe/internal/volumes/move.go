@@ -106,7 +106,7 @@ func leavingApps(planned []marathonapi.Volume) (moves []marathonapi.Move) {
 	return moves
 }
 
-// warnOfLeftFiles names the paths of the host to which the apps of a planned move write, and reports whether there are any.
+// warnOfLeftFiles warns of the host paths to which the apps of a planned move write, and reports whether there are any.
 func (c client) warnOfLeftFiles(ctx context.Context, warnings io.Writer, planned []marathonapi.Volume) bool {
 	var found bytes.Buffer
 	for _, volume := range planned {
@@ -118,7 +118,7 @@ func (c client) warnOfLeftFiles(ctx context.Context, warnings io.Writer, planned
 	return n > 0
 }
 
-// followMoves waits for the end of all moves, and then for the apps of those that have succeeded.
+// followMoves waits until all moves have ended. It then waits for the apps of the volumes that have moved.
 func (c client) followMoves(ctx context.Context, timeout time.Duration, out, warnings io.Writer, before beforeRestore, volumes []marathonapi.Volume) (failed error) {
 	var moved []marathonapi.Volume
 	for _, volume := range slices.DeleteFunc(volumes, func(v marathonapi.Volume) bool { return v.Move == nil }) {
@@ -139,7 +139,7 @@ func (c client) followMoves(ctx context.Context, timeout time.Duration, out, war
 	return failed
 }
 
-// awaitMove returns the new generation of a volume. It outlasts a failover of Marathon.
+// awaitMove waits for the move of a volume, and returns the new generation. It keeps waiting during a failover of Marathon.
 func (c client) awaitMove(ctx context.Context, volume marathonapi.Volume) (marathonapi.Volume, error) {
 	var doing atomic.Pointer[string]
 	doing.Store(&volume.Move.Text)
@@ -194,7 +194,8 @@ func (c client) afterMove(ctx context.Context, request func() (marathonapi.Volum
 	return volume, err
 }
 
-// confirmDrop warns if a snapshot would take a working volume to another host, which a move does without a loss.
+// confirmDrop warns and asks if a snapshot is restored on another host although the volume is available. The user probably wants a move,
+// which loses no data.
 func (c client) confirmDrop(ctx context.Context, out io.Writer, name, host string, yes bool) error {
 	current, err := c.Volume(ctx, name)
 	if err != nil || current.State != "ready" || !current.Available || slices.Contains([]string{"", current.Host, current.AgentID}, host) {

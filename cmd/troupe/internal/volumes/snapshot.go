@@ -85,7 +85,8 @@ func (c client) restoreChosen(ctx context.Context, out io.Writer, name string, s
 	return c.restoreSnapshots(ctx, restores, o.discard)
 }
 
-// choose passes over the snapshots of a member that wasn't healthy, because it may have been copying its data.
+// choose returns the snapshot that --snapshot selects. It prefers snapshots that were taken while the member was healthy, because an
+// unhealthy member may still have been copying its data.
 func (o snapshotOptions) choose(status *snapshots.Status, name string) (*snapshots.Snapshot, error) {
 	complete := slices.DeleteFunc(slices.Clone(status.Snapshots), func(one *snapshots.Snapshot) bool { return one.Behind })
 	if one, err := snapshot.Choose(&snapshots.Status{Settings: status.Settings, Snapshots: complete}, name, o.choice); err == nil {
@@ -98,8 +99,8 @@ func (o snapshotOptions) choose(status *snapshots.Status, name string) (*snapsho
 	return one, err
 }
 
-// restores returns the requested restore, followed by those of the other volumes of its apps. Only the user knows whether they must fit
-// together: a database breaks on a later log, but must not lose its rows because a folder of uploads is restored.
+// restores returns the requested restore, followed by the restores of the other volumes of its apps. Only the user knows whether these
+// volumes must fit together. A database breaks on a later log, but must not lose its rows because a folder of uploads is restored.
 func (o snapshotOptions) restores(status *snapshots.Status, users restoreplan.Definitions, own Restore) ([]Restore, error) {
 	all, name := []Restore{own}, appid.Absolute(own.Name)
 	if own.Snapshot.Volume != name {
@@ -137,7 +138,7 @@ func warnOfGeneration(out io.Writer, volumes []marathonapi.Volume, one *snapshot
 	}
 }
 
-// warnOfNewStart warns if a snapshot is of a generation that may have begun empty, as after `troupe volume delete`, and an earlier
+// warnOfNewStart warns if a snapshot is of a generation that may have begun empty, as after `troupe volume delete`, while an earlier
 // generation has snapshots. It reports whether it has warned.
 func warnOfNewStart(out io.Writer, volumes []marathonapi.Volume, status *snapshots.Status, one *snapshots.Snapshot) bool {
 	if slices.ContainsFunc(volumes, func(v marathonapi.Volume) bool { return v.PersistenceID == one.PersistenceId && v.Restored }) {
@@ -187,8 +188,9 @@ type Restore struct {
 	Settings marathonapi.VolumeSettings
 }
 
-// RestoreLost replaces volumes at the same moment, or a single one without a snapshot by an empty one. It prints nothing, and can be
-// called concurrently. It passes to waiting what the switch waits for, and an empty text afterwards.
+// RestoreLost restores volumes from their snapshots, and switches to all of them at once. A single volume without a snapshot gets an empty
+// generation. RestoreLost prints nothing, and can be called concurrently. It calls waiting with the reason why the switch is delayed, and
+// with an empty string afterwards.
 func RestoreLost(ctx context.Context, marathon marathonapi.Client, restores []Restore, waiting func(string)) ([]marathonapi.Volume, error) {
 	c := client{marathon, waiting}
 	if restores[0].Snapshot == nil {
@@ -306,8 +308,8 @@ func (c client) fill(ctx context.Context, name string, settings marathonapi.Volu
 	return volume, nil
 }
 
-// giveUp ends a failed restore, and returns its consequence. If the current generation was deleted for it, the new one remains, so that
-// an update doesn't start the apps with an empty volume.
+// giveUp ends a failed restore, and returns a sentence about the state of the volume. If the current generation was deleted for the
+// restore, the new generation is kept, so that an update doesn't start the apps with an empty volume.
 func (c client) giveUp(ctx context.Context, restoring marathonapi.Volume, mayBeDeleted bool) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ToolTimeout)
 	defer cancel()

@@ -22,7 +22,8 @@ import (
 
 // This file checks whether the apps of restored volumes run.
 
-// launchTime is how long Marathon may take to launch an app after its volume was switched. Afterwards, the app waits for something else.
+// launchTime is how long Marathon may take to launch an app after its volume was switched. An app that takes longer is waiting for
+// something else.
 const launchTime = 15 * time.Second
 
 // volumeUser is an app that Marathon launches again after the restore of its volume.
@@ -56,7 +57,7 @@ func (r *volumeUser) explain(ctx context.Context, failed *launchError) string {
 type beforeRestore struct {
 	volumes []marathonapi.Volume
 	apps    []restoreplan.App
-	// isMove means that the files are the same afterwards.
+	// isMove is true if the volumes are moved instead of restored, so that their files don't change.
 	isMove bool
 }
 
@@ -70,8 +71,9 @@ func (b beforeRestore) wasRunning(id string) bool {
 	return slices.ContainsFunc(b.apps, func(app restoreplan.App) bool { return app.ID == id && app.TasksRunning > 0 })
 }
 
-// awaitUsers waits until the apps of restored volumes run. If one fails, or was running and can't be launched again, the error has
-// the commands that undo the restore. An app that wasn't running causes only a warning if it still waits.
+// awaitUsers waits until the apps of restored volumes run. It returns an error if an app fails, or if an app that was running can't be
+// launched again. The error contains the commands that undo the restore. If an app wasn't running before and still waits, awaitUsers only
+// prints a warning.
 func (c client) awaitUsers(ctx context.Context, timeout time.Duration, out, warnings io.Writer, before beforeRestore, restored []marathonapi.Volume) error {
 	now, err := c.Volumes(ctx)
 	if err != nil {
@@ -121,7 +123,8 @@ func (c client) awaitUsers(ctx context.Context, timeout time.Duration, out, warn
 	return nil
 }
 
-// absentVolume describes another volume for which an app waits, as between the restores of a lost host; empty if there is none.
+// absentVolume describes another volume of an app that isn't available on the host of the restored one, as happens while the volumes of a
+// lost host are restored one by one. It returns an empty string if there is none.
 func absentVolume(app string, restored marathonapi.Volume, all []marathonapi.Volume) string {
 	for _, v := range all {
 		if v.IsCurrent() && slices.Contains(v.Apps, app) && v.Host != "" && !v.IsOfOtherMember(restored) && (v.State == "unavailable" || v.AgentID != restored.AgentID) {
@@ -131,8 +134,8 @@ func absentVolume(app string, restored marathonapi.Volume, all []marathonapi.Vol
 	return ""
 }
 
-// awaitLaunched waits for the instances that Marathon launches without a deployment. It returns a *launchError if one fails, and
-// what the app waits for if it gets too few.
+// awaitLaunched waits for the instances that Marathon launches without a deployment. It returns a *launchError if an instance fails. If
+// too few instances are launched, it returns what the app is waiting for.
 func (r *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err error) {
 	var doing atomic.Pointer[string]
 	doing.Store(new("waiting for " + cli.Printable(r.id)))
@@ -170,8 +173,8 @@ func (r *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err err
 	}
 }
 
-// launchOutcome reports whether all instances work, and otherwise whether one is on its way. As for a new app, no old instance
-// serves, so the first failure counts. Instances without a health check are watched for a moment.
+// launchOutcome reports whether all instances work, and otherwise whether an instance is starting. The first failure is an error, because
+// no old instance serves meanwhile. Instances without a health check must keep running for operation.FirstMoments.
 func (r *volumeUser) launchOutcome(now time.Time) (done, starting bool, err error) {
 	app := r.app
 	isNew := app.LastTaskFailure.TaskID != r.before.LastTaskFailure.TaskID
@@ -204,7 +207,8 @@ func (r *volumeUser) launchFailure() error {
 	return &launchError{reason: apps.DescribeCrash(r.app.LastTaskFailure.Message, r.app.LastTaskFailure.State, 1), app: r.app}
 }
 
-// whyNotLaunched returns what an app waits for. The switch has ended all delays, so a delay shows a failure before the first request.
+// whyNotLaunched returns what an app is waiting for. The switch has reset the app's launch delay, so a new delay means that a task has
+// failed before the command's first request.
 func (r *volumeUser) whyNotLaunched(ctx context.Context) (string, error) {
 	queue, err := r.Queue(ctx)
 	for _, item := range queue {

@@ -31,7 +31,7 @@ type client struct {
 
 func defineClient(set *flags.Set) client { return client{Client: marathonapi.Define(set)} }
 
-// showActivity is cli.ShowActivity for requests that may run concurrently.
+// showActivity is like cli.ShowActivity, but shows nothing if the caller runs several requests concurrently.
 func (c client) showActivity(at func() string) (end func()) {
 	if c.waiting != nil {
 		return func() {}
