@@ -3,7 +3,6 @@ package operator
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/explain"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/codec"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
@@ -20,7 +20,7 @@ import (
 func startDrain(ctx context.Context, leader cli.Endpoint, drain *masterv1.Call_DrainAgent, ignoreLimits bool) error {
 	if ignoreLimits {
 		err := leader.Exchange(ctx, http.MethodPost, "/drain?ignore_disruption_limit=true", bytes.NewReader(codec.AppendJSON(nil, drain)), nil)
-		if status, ok := errors.AsType[*cli.HTTPError](err); !ok || status.Status != http.StatusNotFound { // Earlier masters have no limits.
+		if rest.StatusOf(err) != http.StatusNotFound { // Earlier masters have no limits.
 			return err
 		}
 	}

@@ -33,7 +33,8 @@ such as marathon. Nothing is stopped or deleted. If the service connects again, 
 			}
 			return leader.Exchange(command.Context(), http.MethodPost, "/forget-service?"+url.Values{"service": {service}, "host": {name}}.Encode(), nil, nil)
 		}
-		if err = forget(host); cli.IsNotFound(err) && slices.ContainsFunc(hostnames.Read(command.Context(), leader).Others(host), func(name string) bool { return forget(name) == nil }) {
+		err = forget(host)
+		if cli.IsNotFound(err) && slices.ContainsFunc(hostnames.Read(command.Context(), leader).Others(host), func(name string) bool { return forget(name) == nil }) {
 			err = nil // The service has registered under another name of its host.
 		}
 		if err == nil {

@@ -28,7 +28,7 @@ type hostService struct {
 	unit, framework, workDir string
 	active                   bool
 	// isRemote is true if the service stores its state in a quorum or in ZooKeeper instead of workDir.
-	elsewhere bool
+	isRemote bool
 }
 
 // singleMaster contains the services of this host.
@@ -57,7 +57,7 @@ func findService(daemon, framework, workDir string) hostService {
 	unit := "troupe-" + daemon
 	return hostService{
 		unit: unit, framework: framework, workDir: config.WorkDir, active: systemctl("--quiet", "is-active", unit) == nil,
-		elsewhere: config.Masters != nil || config.ZK != nil || config.ZKHosts != nil,
+		isRemote: config.Masters != nil || config.ZK != nil || config.ZKHosts != nil,
 	}
 }
 
@@ -67,11 +67,11 @@ func findSingleMaster() *singleMaster {
 		return nil
 	}
 	s := &singleMaster{master: findService("master", "", cli.WorkDir)}
-	if !s.master.active || s.master.elsewhere {
+	if !s.master.active || s.master.isRemote {
 		return nil
 	}
 	for _, names := range [][2]string{{"marathon", "marathon"}, {"chronos", "chronos"}, {"batch", batch.Service}} {
-		if one := findService(names[0], names[1], "/var/lib/troupe/"+names[0]); !one.elsewhere {
+		if one := findService(names[0], names[1], "/var/lib/troupe/"+names[0]); !one.isRemote {
 			s.schedulers = append(s.schedulers, one)
 		}
 	}

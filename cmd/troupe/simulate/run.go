@@ -158,44 +158,10 @@ func (f *simulateFlags) command(o cluster.Options) string {
 			line += " --" + name + "=" + flag.Value.String()
 		}
 	}
-	if o.Quorum {
-		line += " --quorum"
-	}
-	if o.Marathon {
-		line += " --marathon"
-	}
-	if o.Network {
-		line += " --network"
-	}
-	if o.Chronos {
-		line += " --chronos"
-	}
-	if o.Volumes {
-		line += " --volumes"
-	}
-	if o.Snapshots {
-		line += " --snapshots"
-	}
-	if o.Alerts != nil {
-		line += " --alerts"
-	}
-	if o.Operations {
-		line += " --operations"
-	}
-	if o.Members {
-		line += " --members"
-	}
-	if o.Sets {
-		line += " --sets"
-	}
-	if o.Snapshotter {
-		line += " --snapshotter"
-	}
-	if *f.twice {
-		line += " --twice"
-	}
-	if *f.encode {
-		line += " --encode"
+	for name := range strings.FieldsSeq("quorum marathon network chronos volumes snapshots alerts operations members sets snapshotter twice encode") {
+		if f.set.Lookup(name).Value.String() == "true" {
+			line += " --" + name
+		}
 	}
 	return line
 }

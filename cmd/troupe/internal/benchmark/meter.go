@@ -31,7 +31,7 @@ type meter struct {
 	outstanding []*sentBatch
 	responses   histogram
 	// reconnected is true if an agent has registered again during the measurement, which makes the result invalid.
-	disturbed bool
+	reconnected bool
 }
 
 type sentBatch struct {
@@ -64,7 +64,7 @@ func (m *meter) Received(_ actors.PID, _ actors.Timer, now time.Time, msg actors
 	case *local.DeclineOffers:
 		m.declined(msg)
 	case *wire.ReregisterAgent:
-		m.disturbed = m.disturbed || !m.began.IsZero()
+		m.reconnected = m.reconnected || !m.began.IsZero()
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"os/exec"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -61,7 +63,7 @@ func (b offersBenchmark) run(ctx context.Context) (result, error) {
 		return result{}, err
 	case meter.began.IsZero():
 		return result{}, fmt.Errorf("%s exited with status 0 before it subscribed; %s", b.name(), whereToSubscribe)
-	case listener.Missed() > 0 || meter.disturbed:
+	case listener.Missed() > 0 || meter.reconnected:
 		return result{}, errors.New("this machine is too busy for a valid measurement; stop other programs, or reduce --agents")
 	}
 	return meter.result(b.agents, ended), nil
@@ -114,4 +116,23 @@ func (b offersBenchmark) runFramework(ctx context.Context, address string, subsc
 			return time.Now(), ctx.Err()
 		}
 	}
+}
+
+// gracePeriod is the time between SIGTERM and SIGKILL.
+const gracePeriod = 3 * time.Second
+
+// runProgram runs a framework until it exits or ctx ends. The framework gets its own process group, so that the children of a script or of
+// `go run` are stopped with it.
+func runProgram(ctx context.Context, line []string, master string, output io.Writer) error {
+	command := exec.CommandContext(ctx, line[0], line[1:]...)
+	command.Env = append(os.Environ(), "MESOS_MASTER="+master)
+	command.Stdout, command.Stderr = output, output
+	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+	command.Cancel = func() error { return syscall.Kill(-command.Process.Pid, syscall.SIGTERM) }
+	command.WaitDelay = gracePeriod
+	if err := command.Start(); err != nil {
+		return err
+	}
+	defer syscall.Kill(-command.Process.Pid, syscall.SIGKILL)
+	return command.Wait()
 }

@@ -7,10 +7,10 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
@@ -58,6 +58,7 @@ On a server that is a host already, only --set changes something. Later hosts ge
 // addition is one call of `troupe host add`.
 type addition struct {
 	*cluster
+	// file, given and network are the values of --package, --set and --network.
 	file    string
 	given   settings
 	network netip.Prefix
@@ -73,7 +74,6 @@ type addition struct {
 	// wanted contains all settings for new machines: the defaults, the inviter's shared settings, and --set.
 	wanted    settings
 	addresses map[*machine]string
-	packages  sync.Map // *remote.Package by *machine
 }
 
 // prepare determines the remaining steps, and runs all checks. It installs nothing.
@@ -87,12 +87,13 @@ func (a *addition) prepare(ctx context.Context, destinations []string, isNew boo
 	if err := a.assignRoles(ctx); err != nil {
 		return err
 	}
-	defer cli.ShowActivity(func() string { return "checking " + names(a.pending) })()
 	if len(a.pending) == 0 {
 		return nil
 	}
+	defer cli.ShowActivity(func() string { return "checking " + names(a.pending) })()
 	all, added := slices.Clone(a.machines), where(a.pending, func(m *machine) bool { return m.authority == "" })
-	if a.wanted = defaultSettings.with(a.given); a.inviter != nil {
+	a.wanted = defaultSettings.with(a.given)
+	if a.inviter != nil {
 		a.wanted = defaultSettings.with(a.inviter.machine.sharedSettings()).with(a.given)
 		if !slices.Contains(all, a.inviter.machine) {
 			all = append(all, a.inviter.machine)
@@ -115,14 +116,7 @@ func (a *addition) prepare(ctx context.Context, destinations []string, isNew boo
 	if a.inviter != nil {
 		required = a.inviter.machine.facts["version"]
 	}
-	return onEach(empty, func(m *machine) error {
-		copied, err := m.CopyPackage(ctx, files[m])
-		if err != nil {
-			return err
-		}
-		a.packages.Store(m, copied)
-		return copied.RequireVersion(ctx, required)
-	})
+	return onEach(empty, func(m *machine) error { return m.copyPackage(ctx, files[m], required) })
 }
 
 func (a *addition) inspectAll(ctx context.Context, destinations []string) error {
@@ -156,7 +150,7 @@ func (a *addition) findCluster(ctx context.Context, isNew bool) (err error) {
 	case len(members) == 0 && (isNew || !a.isConfigured()), len(members) > 0 && members[0].authority == "" && !isSelected:
 		return nil
 	case len(members) > 0 && !isSelected:
-		err = a.enter(ctx, members)
+		err = a.selectContext(ctx, members)
 	}
 	if err == nil {
 		_, a.hosts, err = a.list(ctx)
@@ -177,12 +171,7 @@ func (a *addition) findCluster(ctx context.Context, isNew bool) (err error) {
 }
 
 // hostOf returns nil if a machine isn't a host of the cluster.
-func (a *addition) hostOf(m *machine) *host {
-	if i := slices.IndexFunc(a.hosts, m.is); i >= 0 {
-		return a.hosts[i]
-	}
-	return nil
-}
+func (a *addition) hostOf(m *machine) *host { return ordered.First(a.hosts, m.is) }
 
 // bindAll saves the SSH destinations of the machines that are hosts of the cluster.
 func (a *addition) bindAll() (err error) {
@@ -243,8 +232,7 @@ func (a *addition) install(ctx context.Context) error {
 	}
 	a.report("installing Troupe on %s", names(empty))
 	return onEach(empty, func(m *machine) error {
-		copied, _ := a.packages.Load(m)
-		if err := copied.(*remote.Package).Install(ctx); err != nil {
+		if err := m.copied.Install(ctx); err != nil {
 			return fmt.Errorf("install the package on %w", err)
 		}
 		return m.configure(ctx, a.wanted)
@@ -264,14 +252,14 @@ func (a *addition) start(ctx context.Context, m *machine) error {
 	}
 	a.report("%s: starting the services", m)
 	values := remote.Values{"address": a.addresses[m], "private": fmt.Sprint(private)}
-	if _, err := m.Run(ctx, found, values); err != nil {
+	if _, err := m.Run(ctx, createCluster, values); err != nil {
 		return fmt.Errorf("start the services on %w", err)
 	}
 	if err := m.inspect(ctx); err != nil || a.inviter != nil {
 		return err
 	}
 	a.newMasters--
-	if err := a.enter(ctx, []*machine{m}); err != nil {
+	if err := a.selectContext(ctx, []*machine{m}); err != nil {
 		return err
 	}
 	err := a.awaitHosts(ctx, []*machine{m})

@@ -61,9 +61,9 @@ func TestSystemChecks(t *testing.T) {
 		wantError(t, server("a", map[string]string{"kernel": c.kernel, "tcp": c.tcp, "udp": c.udp}).checkSystem(c.settings), c.want)
 	}
 	a, b := server("a", nil), server("b", nil)
-	a.ahead, b.ahead = time.Hour, time.Hour+time.Second // The laptop's clock doesn't matter.
+	a.clockOffset, b.clockOffset = time.Hour, time.Hour+time.Second // The laptop's clock doesn't matter.
 	wantError(t, checkClocks([]*machine{a, b}), "")
-	b.ahead += time.Minute
+	b.clockOffset += time.Minute
 	wantError(t, checkClocks([]*machine{a, b}), "the clock of b is 1m1s ahead of that of a")
 }
 
@@ -84,7 +84,7 @@ docker0	000011AC	00000000	0001	0	0	0	0000FFFF	0	0	0`})
 func TestPrivateAddressesMustLeadToTheHosts(t *testing.T) {
 	a, b := server("a", nil), server("b", nil)
 	all := []*machine{a, b}
-	r := reach{map[*machine][]string{a: {"10.0.0.1", "203.0.113.1"}, b: {"10.0.0.2", "203.0.113.2"}}, map[*machine][]string{}}
+	r := probeResult{map[*machine][]string{a: {"10.0.0.1", "203.0.113.1"}, b: {"10.0.0.2", "203.0.113.2"}}, map[*machine][]string{}}
 	respond := func(from *machine, address, bootID string) {
 		for _, target := range targets(address) {
 			r.responses[from] = append(r.responses[from], target+" "+bootID)

@@ -61,9 +61,9 @@ const clockTolerance = 10 * time.Second
 
 // checkClocks returns an error if the clocks of machines differ, which invalidates certificates and shifts schedules.
 func checkClocks(machines []*machine) error {
-	byClock := func(a, b *machine) int { return cmp.Compare(a.ahead, b.ahead) }
+	byClock := func(a, b *machine) int { return cmp.Compare(a.clockOffset, b.clockOffset) }
 	late, early := slices.MinFunc(machines, byClock), slices.MaxFunc(machines, byClock)
-	if difference := early.ahead - late.ahead; difference > clockTolerance {
+	if difference := early.clockOffset - late.clockOffset; difference > clockTolerance {
 		return fmt.Errorf("the clock of %s is %v ahead of that of %s; run `timedatectl set-ntp true` on both", early.Destination, difference.Round(time.Second), late.Destination)
 	}
 	return nil

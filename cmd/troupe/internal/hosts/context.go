@@ -39,7 +39,7 @@ func (c *cluster) useContext(ctx context.Context, name string) error {
 }
 
 // selectContext selects a working context for the cluster that the machines belong to. If there is none, it creates one.
-func (c *cluster) enter(ctx context.Context, members []*machine) error {
+func (c *cluster) selectContext(ctx context.Context, members []*machine) error {
 	contexts, err := cli.ReadContexts()
 	if err != nil {
 		return err

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 	"github.com/troupe-project/troupe/messages/local"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
@@ -32,17 +32,23 @@ type host struct {
 	// authority identifies the host's cluster; see authorityOf.
 	authority string
 	// machine is nil until the command has connected to the host.
-	ssh     *remote.Host
 	machine *machine
 }
 
 func (h *host) String() string { return cli.Printable(h.name) }
 
+func (h *host) hasMaster() bool { return h.master != nil }
+
+// isFollowing reports whether the host's master is connected and has a vote. This includes the leader.
+func (h *host) isFollowing() bool {
+	return h.master.GetLeading() || h.master.GetPresent() && !h.master.Joining
+}
+
 // agentAddress returns the address of a registered agent, with its port.
 func (h *host) agentAddress() string { return actors.AddressOf(h.agent.GetPid()) }
 
 // hasName reports whether an argument of the user refers to the host.
-func (h *host) isCalled(word string) bool {
+func (h *host) hasName(word string) bool {
 	return word != "" && slices.Contains([]string{h.address, h.name, h.destination, h.agentID, h.agent.GetAgentInfo().GetHostname()}, word)
 }
 
@@ -101,12 +107,17 @@ func listHosts(ctx context.Context, leader cli.Endpoint) ([]*host, error) {
 		absent.Agents = append(absent.Agents, absentAgent{info.GetId().GetValue(), info.GetHostname()})
 	}
 	for _, agent := range absent.Agents {
-		if !slices.ContainsFunc(all, func(h *host) bool { return h.agentID != "" && h.isCalled(agent.Hostname) }) {
+		if !slices.ContainsFunc(all, func(h *host) bool { return h.agentID != "" && h.hasName(agent.Hostname) }) {
 			at(known.addressOf(agent.Hostname)).agentID = agent.ID
 		}
 	}
 	slices.SortFunc(all, func(a, b *host) int { return cli.Natural(a.address, b.address) })
 	return all, nil
+}
+
+// hostAt returns the host with an address. If the list has none, the result has neither a master nor an agent.
+func hostAt(all []*host, address string) *host {
+	return cmp.Or(ordered.First(all, func(h *host) bool { return h.address == address }), &host{address: address})
 }
 
 func withoutPort(address string) string {
@@ -115,8 +126,8 @@ func withoutPort(address string) string {
 }
 
 // hostNamed returns the host that an argument refers to, or nil.
-func named(all []*host, word string) (*host, error) {
-	found := where(all, func(h *host) bool { return h.isCalled(word) })
+func hostNamed(all []*host, word string) (*host, error) {
+	found := where(all, func(h *host) bool { return h.hasName(word) })
 	if len(found) > 1 {
 		return nil, cli.UsageError{Err: fmt.Errorf("%d hosts have the name %s; use an address from `troupe host list`", len(found), cli.Printable(word))}
 	}
@@ -131,7 +142,7 @@ func (c *cluster) choose(ctx context.Context, all []*host, words []string) ([]*h
 		chosen = nil
 	}
 	for _, word := range words {
-		h, err := named(all, word)
+		h, err := hostNamed(all, word)
 		if err == nil && (h == nil || h.destination == "") {
 			h, err = c.identify(ctx, all, word)
 		}
@@ -152,7 +163,7 @@ func (c *cluster) choose(ctx context.Context, all []*host, words []string) ([]*h
 
 // connect sets h.machine. It checks that the saved destination still leads to the host.
 func (c *cluster) connect(ctx context.Context, h *host) error {
-	if h.ssh != nil {
+	if h.machine != nil {
 		return nil
 	}
 	if h.destination == "" {
@@ -177,7 +188,7 @@ func (c *cluster) identify(ctx context.Context, among []*host, destination strin
 
 // bind records that a machine is this host.
 func (h *host) bind(m *machine) error {
-	h.name, h.destination, h.ssh, h.machine = m.name, m.Destination, m.Host, m
+	h.name, h.destination, h.machine = m.name, m.Destination, m
 	return changeDestinations(h.authority, func(known destinations) { known[h.address] = login{Name: h.name, Destination: h.destination} })
 }
 

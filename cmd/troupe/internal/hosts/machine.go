@@ -2,10 +2,12 @@ package hosts
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -25,9 +27,11 @@ type machine struct {
 	// hasKey is true if the machine has the private key of the cluster's CA, as the hosts of masters do.
 	hasKey, runsMaster bool
 	// clockOffset is how far the machine's clock is ahead of this computer's.
-	ahead time.Duration
+	clockOffset time.Duration
 	// facts contains all results of the inspection.
 	facts map[string]string
+	// copied is the package that the command has copied to the machine, or nil.
+	copied *remote.Package
 }
 
 func (m *machine) String() string { return cli.Printable(m.name) }
@@ -80,12 +84,36 @@ func (m *machine) inspect(ctx context.Context) error {
 	}
 	seconds, _ := strconv.ParseInt(found["time"], 10, 64) // After an error, the clock is reported as wrong.
 	*m = machine{
-		Host: m.Host, name: found["name"], bootID: found["boot"], authority: digest(found["authority"]),
+		Host: m.Host, copied: m.copied, name: found["name"], bootID: found["boot"], authority: digest(found["authority"]),
 		addresses: strings.Fields(found["addresses"]), advertised: found["advertised"],
-		hasKey: found["key"] != "", runsMaster: found["master"] == "active", ahead: time.Until(time.Unix(seconds, 0)), facts: found,
+		hasKey: found["key"] != "", runsMaster: found["master"] == "active", clockOffset: time.Until(time.Unix(seconds, 0)), facts: found,
 	}
 	return nil
 }
 
 // isNew reports whether the machine belongs to no cluster, and doesn't run one of its own.
 func (m *machine) isNew() bool { return m.authority == "" && !m.runsMaster }
+
+// copyPackage sets m.copied. It refuses a package that is older than the required version, which can be empty, or than the installed one.
+func (m *machine) copyPackage(ctx context.Context, path, required string) (err error) {
+	if m.copied, err = m.CopyPackage(ctx, path); err != nil {
+		return err
+	}
+	return m.copied.RequireVersion(ctx, required)
+}
+
+// onEach calls a function concurrently for each machine, and returns all errors.
+func onEach(machines []*machine, do func(*machine) error) error {
+	const limit = 8 // A jump host refuses more than ten logins at once.
+	errs, turns := make([]error, len(machines)), make(chan struct{}, limit)
+	var calls sync.WaitGroup
+	for i, m := range machines {
+		turns <- struct{}{}
+		calls.Go(func() {
+			errs[i] = do(m)
+			<-turns
+		})
+	}
+	calls.Wait()
+	return errors.Join(errs...)
+}

@@ -27,7 +27,7 @@ func wantedMasters(hosts int) int {
 func (c *cluster) connectToMaster(ctx context.Context, among []*host) (*host, error) {
 	masters := where(among, (*host).isFollowing)
 	h := cmp.Or(slices.Concat(
-		where(masters, func(h *host) bool { return h.ssh != nil }), where(masters, func(h *host) bool { return h.destination != "" }), masters)...)
+		where(masters, func(h *host) bool { return h.machine != nil }), where(masters, func(h *host) bool { return h.destination != "" }), masters)...)
 	if h == nil {
 		return nil, cli.Refused(fmt.Errorf("none of %s has a running master; `troupe trouble` shows why", names(among)))
 	}
@@ -55,7 +55,7 @@ func (c *cluster) choosePromoted(ctx context.Context, among []*host, count int) 
 const (
 	// createCluster starts the first host. Its master begins as a quorum of one, so adding masters later causes no pause. The other
 	// services start after the invitation has set up TLS.
-	found = `
+	createCluster = `
 systemctl --quiet enable --now troupe-master
 systemctl --quiet enable troupe-marathon troupe-chronos
 troupe invite --master --advertise_ip="$address" --private="$private" > /dev/null
@@ -74,14 +74,14 @@ data=$(data_dir master)
 [ ! -e "$data/quorum" ] || mv "$data/quorum" "$data/quorum.removed-$(date -u +%Y%m%d-%H%M%S)"
 `
 
-	join = `
+	joinCluster = `
 printf %s "$token" | troupe join "$master" --token=- --again --private="$private" 2>&1
 `
 )
 
 // invitation returns the values for joinCluster. The token is valid until the next revocation.
 func invitation(ctx context.Context, inviter *host, asMaster, private bool) (remote.Values, error) {
-	output, err := inviter.ssh.Run(ctx, `troupe invite --master="$as_master"`, remote.Values{"as_master": fmt.Sprint(asMaster)})
+	output, err := inviter.machine.Run(ctx, `troupe invite --master="$as_master"`, remote.Values{"as_master": fmt.Sprint(asMaster)})
 	if err != nil {
 		return nil, fmt.Errorf("create an invitation on %w", err)
 	}
@@ -100,20 +100,20 @@ func (c *cluster) join(ctx context.Context, inviter *host, m *machine, asMaster,
 	if err != nil {
 		return err
 	}
-	script := stopMaster + join
+	script := stopMaster + joinCluster
 	if m.authority == "" { // On an existing host, the operator may have disabled the balancer.
-		script = stopMaster + "systemctl --quiet enable troupe-lb" + join
+		script = stopMaster + "systemctl --quiet enable troupe-lb" + joinCluster
 	}
 	output, err := m.Run(ctx, script+"! systemctl --quiet is-enabled troupe-lb || systemctl start troupe-lb", values)
 	if err != nil {
 		return fmt.Errorf("join %w", err)
 	}
-	c.relay(m, output)
+	c.printOutput(m, output)
 	return m.inspect(ctx)
 }
 
 // printOutput prints the output of a step, with the machine's name before each line.
-func (c *cluster) relay(m *machine, output string) {
+func (c *cluster) printOutput(m *machine, output string) {
 	for line := range strings.Lines(output) {
 		c.report("%s: %s", m, cli.Printable(strings.TrimSpace(line)))
 	}
@@ -136,7 +136,7 @@ const resign = `
 [ -z "$member" ] || troupe masters remove "$member" > /dev/null
 ` + stopMaster + `
 rm -f /etc/troupe/ssl/ca.key
-` + join
+` + joinCluster
 
 // demote stops the master of a host, and keeps its agent. The host loses the key of the secrets, so the leader must already be able to
 // read them.
@@ -147,6 +147,6 @@ func (c *cluster) demote(ctx context.Context, leader, h *host) error {
 		return err
 	}
 	values["member"] = h.master.GetAddress()
-	_, err = h.ssh.Run(ctx, resign, values)
+	_, err = h.machine.Run(ctx, resign, values)
 	return err
 }

@@ -101,15 +101,15 @@ func targets(addresses ...string) (all []string) {
 }
 
 // probeResult contains the results of a probe.
-type reach struct {
+type probeResult struct {
 	candidates map[*machine][]string
 	// responses contains the output of connectTo on each machine.
 	responses map[*machine][]string
 }
 
 // probe tests the connections from all machines to the new ones, and from the new ones to services.
-func probe(ctx context.Context, all, added []*machine, services []string, network netip.Prefix) (reach, error) {
-	r := reach{map[*machine][]string{}, map[*machine][]string{}}
+func probe(ctx context.Context, all, added []*machine, services []string, network netip.Prefix) (probeResult, error) {
+	r := probeResult{map[*machine][]string{}, map[*machine][]string{}}
 	for _, m := range added {
 		if r.candidates[m] = m.candidates(ctx, network); len(r.candidates[m]) == 0 {
 			return r, fmt.Errorf("%s has no suitable IPv4 address, only %s; choose a network of all hosts with --network", m.Destination, strings.Join(m.addresses, ", "))
@@ -146,7 +146,7 @@ func probe(ctx context.Context, all, added []*machine, services []string, networ
 }
 
 // failures returns an error for each machine that hasn't reached all targets. bootID is the expected response, and is empty for services.
-func (r reach) failures(machines []*machine, targets []string, bootID string) error {
+func (r probeResult) failures(machines []*machine, targets []string, bootID string) error {
 	var problems []error
 	for _, from := range machines {
 		if missed := where(targets, func(target string) bool { return !slices.Contains(r.responses[from], target+" "+bootID) }); len(missed) > 0 {
@@ -157,7 +157,7 @@ func (r reach) failures(machines []*machine, targets []string, bootID string) er
 }
 
 // choose returns the first address of each new machine that all others reach. The addresses are either all private or all public.
-func (r reach) choose(all, added []*machine, private bool) (map[*machine]string, error) {
+func (r probeResult) choose(all, added []*machine, private bool) (map[*machine]string, error) {
 	chosen := map[*machine]string{}
 	var problems []error
 	for _, m := range added {
@@ -168,7 +168,7 @@ func (r reach) choose(all, added []*machine, private bool) (map[*machine]string,
 			chosen[m] = candidates[i]
 		case len(candidates) > 0:
 			problems = append(problems, r.failures(others, targets(candidates[0]), m.bootID))
-		case len(r.candidates[m]) > 0 && len(where(all, func(other *machine) bool { return other.authority != "" })) > 0:
+		case len(r.candidates[m]) > 0 && slices.ContainsFunc(all, func(other *machine) bool { return other.authority != "" }):
 			problems = append(problems, fmt.Errorf("%s has no address in the network of the cluster, only %s", m.Destination, strings.Join(r.candidates[m], ", ")))
 		}
 	}
@@ -185,7 +185,7 @@ func chooseAddresses(ctx context.Context, all, added []*machine, existing []*hos
 		return nil, nil
 	}
 	var services []string
-	kinds := []bool{true, false}
+	kinds := []bool{true, false} // whether the addresses are private, in the order of preference
 	for _, h := range existing {
 		if h.master.GetPresent() {
 			services, kinds = append(services, h.master.Address), []bool{isPrivate(h.address)}
@@ -207,20 +207,4 @@ func chooseAddresses(ctx context.Context, all, added []*machine, existing []*hos
 		problems = append(problems, err)
 	}
 	return nil, errors.Join(append(problems, errors.New("connect all hosts to one network, and let their firewalls admit each other at "+clusterPortsText))...)
-}
-
-// onEach calls a function concurrently for each machine, and returns all errors.
-func onEach(machines []*machine, do func(*machine) error) error {
-	const limit = 8 // A jump host refuses more than ten logins at once.
-	errs, turns := make([]error, len(machines)), make(chan struct{}, limit)
-	var calls sync.WaitGroup
-	for i, m := range machines {
-		turns <- struct{}{}
-		calls.Go(func() {
-			errs[i] = do(m)
-			<-turns
-		})
-	}
-	calls.Wait()
-	return errors.Join(errs...)
 }

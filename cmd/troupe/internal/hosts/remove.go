@@ -82,8 +82,8 @@ func (r *removal) findHost(ctx context.Context, word string) error {
 	if err != nil {
 		return err
 	}
-	if r.leaving, err = named(all, word); r.leaving == nil && err == nil {
-		r.leaving, err = named(former, word)
+	if r.leaving, err = hostNamed(all, word); r.leaving == nil && err == nil {
+		r.leaving, err = hostNamed(former, word)
 	}
 	switch h := r.leaving; {
 	case err != nil:
@@ -95,7 +95,7 @@ func (r *removal) findHost(ctx context.Context, word string) error {
 	case slices.Contains(former, h):
 		var m *machine
 		if m, err = r.inspect(ctx, h.destination); err == nil && m.is(h) { // Otherwise Troupe is already uninstalled there.
-			h.ssh, h.machine = m.Host, m
+			h.machine = m
 		}
 	default:
 		err = r.connect(ctx, h)
@@ -283,10 +283,10 @@ func (r *removal) removeAgent(ctx context.Context) error {
 			return err
 		}
 	}
-	if r.leaving.ssh == nil {
+	if r.leaving.machine == nil {
 		return nil
 	}
-	_, err := r.leaving.ssh.Run(ctx, stopMaster+"systemctl --quiet disable --now troupe-lb troupe-dns troupe-agent", nil)
+	_, err := r.leaving.machine.Run(ctx, stopMaster+"systemctl --quiet disable --now troupe-lb troupe-dns troupe-agent", nil)
 	return err
 }
 
@@ -296,7 +296,7 @@ func (r *removal) revoke(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	output, err := master.ssh.Run(ctx, `troupe revoke -- "$address" 2>&1`, remote.Values{"address": r.leaving.address})
+	output, err := master.machine.Run(ctx, `troupe revoke -- "$address" 2>&1`, remote.Values{"address": r.leaving.address})
 	if err != nil {
 		return fmt.Errorf("revoke the credentials on %w", err)
 	}
@@ -341,15 +341,15 @@ find /etc/troupe -depth -empty -delete`
 
 func (r *removal) uninstall(ctx context.Context) error {
 	h := r.leaving
-	if h.ssh != nil {
+	if h.machine != nil {
 		r.report("%s: uninstalling Troupe", h)
-		values := remote.Values{"delete_data": fmt.Sprint(r.deleteData), "format": h.ssh.Format, "cache": remote.CacheDir, "mark": sharedMark}
-		data, err := h.ssh.Run(ctx, uninstall, values)
+		values := remote.Values{"delete_data": fmt.Sprint(r.deleteData), "format": h.machine.Format, "cache": remote.CacheDir, "mark": sharedMark}
+		data, err := h.machine.Run(ctx, uninstall, values)
 		if err != nil {
 			return fmt.Errorf("uninstall the package on %w", err)
 		}
 		if !r.deleteData && data != "" {
-			r.relay(h.machine, "the files of its volumes stay in "+data)
+			r.printOutput(h.machine, "the files of its volumes stay in "+data)
 		}
 	}
 	return changeDestinations(h.authority, func(known destinations) {

@@ -231,7 +231,7 @@ func (r *removal) domainWarnings(ctx context.Context, marathon marathonapi.Clien
 }
 
 // listPathsWithData prints the lines of $paths that are files, or folders with content.
-const withData = `
+const listPathsWithData = `
 printf '%s\n' "$paths" | while IFS= read -r path; do
 	if [ -f "$path" ] || [ -d "$path" -a -n "$(ls -A "$path" 2> /dev/null | head -n 1)" ]; then printf '%s\n' "$path"; fi
 done`
@@ -262,7 +262,7 @@ func (r *removal) pathWarnings(ctx context.Context, defined []marathonapi.App) (
 	if slices.Sort(paths); len(paths) == 0 {
 		return nil, nil
 	}
-	output, err := r.leaving.ssh.Run(ctx, withData, remote.Values{"paths": strings.Join(slices.Compact(paths), "\n")})
+	output, err := r.leaving.machine.Run(ctx, listPathsWithData, remote.Values{"paths": strings.Join(slices.Compact(paths), "\n")})
 	for path := range strings.Lines(output) {
 		path = strings.TrimSuffix(path, "\n")
 		warnings = append(warnings, fmt.Sprintf("the data in %s on %s doesn't move, and %s writes there; copy it if you need it", path, r.leaving, strings.Join(writers[path], ", ")))

@@ -13,7 +13,6 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -165,8 +164,6 @@ func (r *rolling) announce(ctx context.Context, all []*host, isNew bool) error {
 	return nil
 }
 
-func (h *host) hasMaster() bool { return h.master != nil }
-
 // store begins the maintenance at the masters, unless they already have it. If the masters are too old to store one, an upgrade keeps its
 // record in this process. Such an upgrade can still be repeated: it changes no agent's state, and each host records its installed package.
 func (r *rolling) store(ctx context.Context) error {
@@ -240,11 +237,6 @@ func nextHost(record *local.HostMaintenance, chosen, all []*host) *host {
 	}
 	left := where(chosen, func(h *host) bool { return record.Host(h.address).Phase != local.MaintainedHost_DONE })
 	return slices.MinFunc(left, func(a, b *host) int { return cmp.Or(rank(a)-rank(b), cli.Natural(a.address, b.address)) })
-}
-
-// hostAt returns the host with an address. If the list has none, the result has neither a master nor an agent.
-func hostAt(all []*host, address string) *host {
-	return cmp.Or(append(where(all, func(h *host) bool { return h.address == address }), &host{address: address})...)
 }
 
 // maintain takes a host from any phase to DONE.
@@ -322,39 +314,8 @@ const readBootID = `current=$(cat /proc/sys/kernel/random/boot_id); echo "$curre
 // bootID returns the boot ID of a host. It waits until the host is reachable, and has finished the steps of an interrupted command.
 func (r *rolling) bootID(ctx context.Context, h *host) (id string, err error) {
 	err = r.retry(ctx, func() (err error) {
-		id, err = h.ssh.Run(ctx, readBootID, nil)
+		id, err = h.machine.Run(ctx, readBootID, nil)
 		return err
 	})
 	return strings.TrimSpace(id), err
-}
-
-// reboot is the action of `troupe host reboot`.
-type reboot struct{}
-
-func newRebootCommand() *cobra.Command {
-	return newRollingCommand(&cobra.Command{
-		Use:   "reboot [HOST…]",
-		Short: "Reboot hosts, one at a time",
-		Long: `Reboot hosts. The command first lists the apps that will be down, such as a database with its volume. On each host, it lets batch jobs
-finish, replaces the instances of apps on other hosts, and drains the agent. Afterwards, the agent has its former state.`,
-	}, reboot{})
-}
-
-func (reboot) kind() local.HostMaintenance_Action { return local.HostMaintenance_REBOOT }
-
-func (reboot) prepare(context.Context, *rolling) (string, error) { return "", nil }
-
-func (reboot) isComplete(_ *host, state *local.MaintainedHost, bootID string) bool {
-	return state.GetBootId() != "" && state.BootId != bootID
-}
-
-func (reboot) perform(ctx context.Context, r *rolling, h *host, state *local.MaintainedHost) error {
-	r.report("%s: rebooting", h)
-	return r.retry(ctx, func() error {
-		output, err := h.ssh.Run(ctx, readBootID+`; [ "$current" != "$former" ] || systemctl reboot`, remote.Values{"former": state.BootId})
-		if err == nil && strings.TrimSpace(output) == state.BootId {
-			return obstacle{reason: h.String() + " is shutting down"}
-		}
-		return err
-	})
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
@@ -20,13 +19,12 @@ import (
 
 // upgrade is the action of `troupe host upgrade`.
 type upgrade struct {
-	// given is --package.
-	given    string
-	packages map[*host]*remote.Package
+	// file is the value of --package.
+	file string
 }
 
 func newUpgradeCommand() *cobra.Command {
-	u := &upgrade{packages: map[*host]*remote.Package{}}
+	u := &upgrade{}
 	command := newRollingCommand(&cobra.Command{
 		Use:   "upgrade [HOST…]",
 		Short: "Install another build on hosts, one at a time",
@@ -36,56 +34,48 @@ and saves the masters' state on this computer. On each host, it lets the steps o
 For a cluster that was installed by hand, name the SSH destination of each host once.`,
 		Example: "  troupe host upgrade\n  troupe host upgrade root@203.0.113.1 root@203.0.113.2 root@203.0.113.3",
 	}, u)
-	command.Flags().StringVar(&u.given, "package", "", remote.PackageUsage)
+	command.Flags().StringVar(&u.file, "package", "", remote.PackageUsage)
 	return command
 }
 
 func (*upgrade) kind() local.HostMaintenance_Action { return local.HostMaintenance_UPGRADE }
 
-// concurrentCopies limits the connections, which can pass through one jump host.
-const concurrentCopies = 4
-
 // prepare copies the packages. The target consists of their digests, because builds can share a version.
 func (u *upgrade) prepare(ctx context.Context, r *rolling) (string, error) {
 	r.report("copying the package to %s", names(r.hosts))
-	var copies errgroup.Group
-	copies.SetLimit(concurrentCopies)
-	copied := make([]*remote.Package, len(r.hosts))
-	for i, h := range r.hosts {
-		copies.Go(func() error {
-			path, err := h.ssh.FindPackage(u.given)
-			if err == nil {
-				copied[i], err = h.ssh.CopyPackage(ctx, path)
-			}
-			if err == nil {
-				err = copied[i].RequireVersion(ctx, "")
-			}
-			return err
-		})
+	var machines []*machine
+	for _, h := range r.hosts {
+		machines = append(machines, h.machine)
 	}
-	if err := copies.Wait(); err != nil {
+	if err := onEach(machines, func(m *machine) error {
+		path, err := m.FindPackage(u.file)
+		if err != nil {
+			return err
+		}
+		return m.copyPackage(ctx, path, "")
+	}); err != nil {
 		return "", err
 	}
 	var digests []string
-	for i, h := range r.hosts {
-		u.packages[h], digests = copied[i], append(digests, copied[i].Digest()[:12])
+	for _, m := range machines {
+		digests = append(digests, m.copied.Digest()[:12])
 	}
 	slices.Sort(digests)
 	return "the package with the SHA-256 " + strings.Join(slices.Compact(digests), "…, ") + "…", nil
 }
 
 func (u *upgrade) isComplete(h *host, _ *local.MaintainedHost, _ string) bool {
-	return u.packages[h].IsInstalled
+	return h.machine.copied.IsInstalled
 }
 
 func (u *upgrade) perform(ctx context.Context, r *rolling, h *host, _ *local.MaintainedHost) error {
 	r.report("%s: installing", h)
 	return r.retry(ctx, func() error {
-		err := u.packages[h].Install(ctx)
+		err := h.machine.copied.Install(ctx)
 		if err != nil && !errors.Is(err, remote.ErrConnection) {
 			return permanent{fmt.Errorf("%w\nResolve this, and repeat the command. To install another package instead, run `troupe host cancel` first", err)}
 		}
-		u.packages[h].IsInstalled = err == nil
+		h.machine.copied.IsInstalled = err == nil
 		return err
 	})
 }

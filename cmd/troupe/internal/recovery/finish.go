@@ -280,7 +280,7 @@ func (p *Plan) printRest(out io.Writer) {
 	for _, v := range p.volumes {
 		switch {
 		case v.isRestored(), v.emptied, !v.Lost && !v.Used && v.source == nil:
-		case v.outlived:
+		case v.hasSurvivor:
 			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: %s is not restored, because another member of %s has later data; "+
 				"`troupe volume restore %[1]s --empty` lets it join that one", v.Name, v.set)))
 		case !v.Lost:

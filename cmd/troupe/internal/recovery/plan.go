@@ -88,11 +88,11 @@ type volume struct {
 	member int
 	// emptied means that the restore of another member gives the volume an empty generation. hasSurvivor means that the volume is lost,
 	// but isn't restored, because another member still has its files.
-	emptied, outlived bool
+	emptied, hasSurvivor bool
 }
 
 // isRestored reports whether the command requests a new generation for the volume.
-func (v volume) isRestored() bool { return v.isReplaceable() && !v.emptied && !v.outlived }
+func (v volume) isRestored() bool { return v.isReplaceable() && !v.emptied && !v.hasSurvivor }
 
 // isReplaceable reports whether the volume would be restored if it didn't belong to a set. A volume without a snapshot is replaced only if
 // it never had data.
@@ -483,7 +483,7 @@ func (v volume) action() string {
 		return "none: it wasn't rolled back"
 	case v.emptied:
 		return "create empty: it joins the restored member"
-	case v.outlived:
+	case v.hasSurvivor:
 		return "none: another member has its files"
 	case !v.Lost && !v.rolledBack && v.displaces:
 		return fmt.Sprint("return to generation ", v.Generation)

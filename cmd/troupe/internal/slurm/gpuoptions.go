@@ -18,8 +18,8 @@ import (
 // gpuOptions contains the options that request GPUs for a job or a step, and those that request other resources for each GPU.
 type gpuOptions struct {
 	total, perNode, perTask, perSocket int
-	sockets, cpusEach, tasksEach       uint16
-	memEach                            float64
+	sockets, cpusPerGPU, tasksPerGPU   uint16
+	memPerGPU                          float64
 	binding                            string
 }
 
@@ -39,9 +39,9 @@ func (r *request) defineGPUs(set *pflag.FlagSet) {
 	set.Func("gres", "GPUs on each host, as gpu:N", count(&g.perNode, true))
 	set.Func("gpus-per-task", "GPUs of each task", count(&g.perTask, false))
 	set.Func("gpus-per-socket", "GPUs for each of --sockets-per-node", count(&g.perSocket, false))
-	set.Func("cpus-per-gpu", "CPUs for each GPU", flags.Into(&g.cpusEach, parseCount))
-	set.Func("mem-per-gpu", "memory for each GPU", flags.Into(&g.memEach, batchjobs.ParseMegabytes))
-	set.Func("ntasks-per-gpu", "number of tasks that share each GPU", flags.Into(&g.tasksEach, parseCount))
+	set.Func("cpus-per-gpu", "CPUs for each GPU", flags.Into(&g.cpusPerGPU, parseCount))
+	set.Func("mem-per-gpu", "memory for each GPU", flags.Into(&g.memPerGPU, batchjobs.ParseMegabytes))
+	set.Func("ntasks-per-gpu", "number of tasks that share each GPU", flags.Into(&g.tasksPerGPU, parseCount))
 	// optionTable lists these two as ignored. They are parsed because they modify --gpus-per-socket and --gpus-per-task.
 	set.Func("sockets-per-node", "", flags.Into(&g.sockets, parseNodes))
 	set.StringVar(&g.binding, "gpu-bind", "", "")
@@ -79,8 +79,8 @@ func parseGPUs(list string, isGres bool) (sum int, types []string, err error) {
 // onNode returns the number of GPUs on one node. tasks is the number of tasks on that node, and nodes the number of all nodes.
 func (g gpuOptions) onNode(tasks, nodes int) int {
 	count := max(divideUp(g.total, nodes), g.perNode, g.perTask*tasks, g.perSocket*int(g.sockets))
-	if g.tasksEach > 0 {
-		return max(count, divideUp(tasks, int(g.tasksEach)))
+	if g.tasksPerGPU > 0 {
+		return max(count, divideUp(tasks, int(g.tasksPerGPU)))
 	}
 	return count
 }
@@ -90,7 +90,7 @@ func (g gpuOptions) impliedTasks(nodes int) int {
 	if g.perTask > 0 {
 		return g.total / g.perTask
 	}
-	return max(g.total, g.perNode*nodes) * int(g.tasksEach)
+	return max(g.total, g.perNode*nodes) * int(g.tasksPerGPU)
 }
 
 func (g gpuOptions) check(tasks, nodes int) error {
@@ -99,7 +99,7 @@ func (g gpuOptions) check(tasks, nodes int) error {
 		return fmt.Errorf("--gpus=%d: expected a multiple of the %d nodes", g.total, nodes)
 	case g.perSocket > 0 && g.sockets == 0:
 		return errors.New("--gpus-per-socket needs --sockets-per-node")
-	case g.perTask > 0 && g.tasksEach > 0:
+	case g.perTask > 0 && g.tasksPerGPU > 0:
 		return errors.New("--gpus-per-task and --ntasks-per-gpu can't be used together")
 	case g.total > 0 && g.total < g.perTask*tasks:
 		return fmt.Errorf("--gpus=%d is too few for %d tasks with --gpus-per-task=%d", g.total, tasks, g.perTask)
@@ -110,15 +110,15 @@ func (g gpuOptions) check(tasks, nodes int) error {
 // variables returns the values of the environment variables that repeat the options, by their names without SLURM_.
 func (g gpuOptions) variables() map[string]int {
 	return map[string]int{
-		"GPUS": g.total, "GPUS_PER_TASK": g.perTask, "GPUS_PER_SOCKET": g.perSocket, "CPUS_PER_GPU": int(g.cpusEach), "MEM_PER_GPU": int(g.memEach),
-		"NTASKS_PER_GPU": int(g.tasksEach),
+		"GPUS": g.total, "GPUS_PER_TASK": g.perTask, "GPUS_PER_SOCKET": g.perSocket, "CPUS_PER_GPU": int(g.cpusPerGPU), "MEM_PER_GPU": int(g.memPerGPU),
+		"NTASKS_PER_GPU": int(g.tasksPerGPU),
 	}
 }
 
 // inherit copies the job's options for the GPUs of each task from the environment, unless the step requests GPUs itself.
 func (g *gpuOptions) inherit() {
 	if g.onNode(1, 1) == 0 {
-		g.perTask, g.tasksEach = numberIn("SLURM_GPUS_PER_TASK"), uint16(numberIn("SLURM_NTASKS_PER_GPU"))
+		g.perTask, g.tasksPerGPU = numberIn("SLURM_GPUS_PER_TASK"), uint16(numberIn("SLURM_NTASKS_PER_GPU"))
 	}
 	g.binding = cmp.Or(g.binding, os.Getenv("SLURM_GPU_BIND"))
 }
@@ -129,8 +129,8 @@ func (g gpuOptions) ofTask(all []string, localID int) []string {
 	case strings.HasSuffix(g.binding, "none"):
 	case g.perTask > 0:
 		return all[localID*g.perTask:][:g.perTask]
-	case g.tasksEach > 0:
-		return all[localID/int(g.tasksEach):][:1]
+	case g.tasksPerGPU > 0:
+		return all[localID/int(g.tasksPerGPU):][:1]
 	}
 	return all
 }

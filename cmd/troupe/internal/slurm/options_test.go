@@ -157,7 +157,7 @@ func judge(directives, line string) string {
 	s.job.Env = map[string]string{}
 	given, _ := scan(optionsOf("sbatch"), strings.Fields(line), fromCommandLine, "")
 	err := s.apply(set, slices.Concat(scanDirectives("#!/bin/sh\n#SBATCH "+directives), scanVariables("sbatch"), given))
-	if s.imply(); err == nil {
+	if s.deriveTasks(); err == nil {
 		err = s.allocate(nil)
 	}
 	if err != nil {

@@ -88,13 +88,13 @@ func (r *request) submit(call invocation) (batchjobs.Client, *pb.Status, error) 
 	}
 	r.resolveHosts(ctx, c)
 	var hosts []host
-	r.imply()
+	r.deriveTasks()
 	if r.exclusive || r.allMemory || r.leavesNodesOpen() || len(r.excluded) > 0 {
 		if hosts, err = hostsWithSpare(ctx, c); err != nil {
 			return c, nil, err
 		}
 	}
-	r.noteUnknown(hosts)
+	r.noteUnknownHosts(hosts)
 	r.job.Env = exported(r.job.Env, r.export)
 	maps.Copy(r.job.Env, r.env)
 	batchjobs.PackFunctions(r.job.Env)
@@ -121,7 +121,7 @@ func (r *request) resolveHosts(ctx context.Context, c batchjobs.Client) {
 
 // noteUnknownHosts warns of names in --exclude that match no host. Such a name could be an alias of a host, and the job could then run
 // there.
-func (r *request) noteUnknown(hosts []host) {
+func (r *request) noteUnknownHosts(hosts []host) {
 	unknown := slices.DeleteFunc(slices.Clone(r.excluded), func(name string) bool {
 		return slices.ContainsFunc(hosts, func(h host) bool { return h.name == name })
 	})
@@ -134,7 +134,7 @@ func (r *request) noteUnknown(hosts []host) {
 }
 
 // deriveTasks sets the number of tasks from the options for GPUs, unless other options set it.
-func (r *request) imply() {
+func (r *request) deriveTasks() {
 	if r.tasks == 0 && r.perNode == 0 {
 		r.tasks = uint16(min(r.gpus.impliedTasks(cmp.Or(int(r.nodes), len(r.nodeList), 1)), math.MaxUint16))
 	}
@@ -153,8 +153,8 @@ func (r *request) leavesNodesOpen() bool { return r.nodes == 0 && r.perNode == 0
 func (r *request) need(tasks, nodes int) size {
 	tasks = divideUp(tasks, nodes)
 	gpus := float64(r.gpus.onNode(tasks, nodes))
-	cpus := max(float64(tasks*max(int(r.cpus), 1)), gpus*float64(r.gpus.cpusEach))
-	return size{cpus, cmp.Or(r.job.Mem, gpus*r.gpus.memEach, cpus*cmp.Or(r.memPerCPU, defaultMemPerCPU)), gpus}
+	cpus := max(float64(tasks*max(int(r.cpus), 1)), gpus*float64(r.gpus.cpusPerGPU))
+	return size{cpus, cmp.Or(r.job.Mem, gpus*r.gpus.memPerGPU, cpus*cmp.Or(r.memPerCPU, defaultMemPerCPU)), gpus}
 }
 
 // fewestNodes returns the lowest number of hosts on which the tasks fit next to the services, or else without them; 0 if there is none.
@@ -181,7 +181,7 @@ func (r *request) enlarge(need size, hosts []host) size {
 	}
 	if r.exclusive {
 		need.cpus = math.Floor(least.cpus)
-		need.mem = cmp.Or(r.job.Mem, need.gpus*r.gpus.memEach, min(need.cpus*cmp.Or(r.memPerCPU, defaultMemPerCPU), math.Floor(least.mem)))
+		need.mem = cmp.Or(r.job.Mem, need.gpus*r.gpus.memPerGPU, min(need.cpus*cmp.Or(r.memPerCPU, defaultMemPerCPU), math.Floor(least.mem)))
 	}
 	if r.allMemory {
 		need.mem = math.Floor(least.mem)
@@ -206,9 +206,9 @@ func (r *request) allocate(hosts []host) error {
 	switch {
 	case perNode > 0 && tasks > nodes*perNode:
 		return fmt.Errorf("--ntasks=%d doesn't match --nodes=%d and --ntasks-per-node", tasks, nodes)
-	case job.Mem > 0 && r.memPerCPU > 0, r.gpus.memEach > 0 && job.Mem+r.memPerCPU > 0:
+	case job.Mem > 0 && r.memPerCPU > 0, r.gpus.memPerGPU > 0 && job.Mem+r.memPerCPU > 0:
 		return errors.New("--mem, --mem-per-cpu and --mem-per-gpu can't be used together")
-	case r.cpus > 0 && r.gpus.cpusEach > 0:
+	case r.cpus > 0 && r.gpus.cpusPerGPU > 0:
 		return errors.New("--cpus-per-task and --cpus-per-gpu can't be used together")
 	}
 	if err := r.gpus.check(tasks, nodes); err != nil {

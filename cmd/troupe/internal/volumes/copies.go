@@ -59,11 +59,6 @@ is refused. An orphaned volume is given back to its app.`,
 	return command
 }
 
-// withUnknownCommit adds to the error of a commit that the volume may have been switched, because Marathon may have received the request.
-func withUnknownCommit(err error, restored marathonapi.Volume) error {
-	return fmt.Errorf("%w\n%s may have been switched to the restored files in generation %d; see `troupe volume list`", err, cli.Printable(restored.Name), restored.Generation)
-}
-
 // awaitRecord waits until the disk of a chosen copy has recorded the choice, so that an older backup can't undo it.
 func (c client) awaitRecord(ctx context.Context, chosen marathonapi.Volume) (marathonapi.Volume, error) {
 	volume, err := c.awaitVolume(ctx, chosen, func(v marathonapi.Volume) bool { return v.Available || v.PersistenceID != chosen.PersistenceID })

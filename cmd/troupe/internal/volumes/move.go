@@ -94,11 +94,16 @@ func describeMove(volume marathonapi.Volume) string {
 	return "moving from " + volume.Host + " to " + volume.Move.Host
 }
 
+// isPlanned reports whether a check has found a move possible that hasn't begun yet.
+func isPlanned(volume marathonapi.Volume) bool {
+	return volume.Move != nil && volume.Move.State == "possible"
+}
+
 // leavingApps returns each app of the planned moves once for each host that it leaves.
 func leavingApps(planned []marathonapi.Volume) (moves []marathonapi.Move) {
 	for _, volume := range planned {
 		for _, id := range volume.Apps {
-			if one := (marathonapi.Move{AppID: id, Host: volume.Host}); volume.Move != nil && volume.Move.State == "possible" && !slices.Contains(moves, one) {
+			if one := (marathonapi.Move{AppID: id, Host: volume.Host}); isPlanned(volume) && !slices.Contains(moves, one) {
 				moves = append(moves, one)
 			}
 		}
@@ -110,7 +115,7 @@ func leavingApps(planned []marathonapi.Volume) (moves []marathonapi.Move) {
 func (c client) warnOfLeftFiles(ctx context.Context, warnings io.Writer, planned []marathonapi.Volume) bool {
 	var found bytes.Buffer
 	for _, volume := range planned {
-		if volume.Move != nil && volume.Move.State == "possible" {
+		if isPlanned(volume) {
 			c.warnOfHostPaths(ctx, &found, volume)
 		}
 	}
@@ -132,18 +137,19 @@ func (c client) followMoves(ctx context.Context, timeout time.Duration, out, war
 		failed = errors.Join(failed, err, c.printKept(ctx, out, volume.Name))
 	}
 	for len(moved) > 0 { // awaitUsers expects the volumes of one host.
-		isElsewhere := func(v marathonapi.Volume) bool { return v.AgentID != moved[0].AgentID }
-		failed = errors.Join(failed, c.awaitUsers(ctx, timeout, out, warnings, before, slices.DeleteFunc(slices.Clone(moved), isElsewhere)))
-		moved = slices.DeleteFunc(slices.Clone(moved), func(v marathonapi.Volume) bool { return !isElsewhere(v) })
+		agent := moved[0].AgentID
+		onAgent := slices.DeleteFunc(slices.Clone(moved), func(v marathonapi.Volume) bool { return v.AgentID != agent })
+		moved = slices.DeleteFunc(moved, func(v marathonapi.Volume) bool { return v.AgentID == agent })
+		failed = errors.Join(failed, c.awaitUsers(ctx, timeout, out, warnings, before, onAgent))
 	}
 	return failed
 }
 
 // awaitMove waits for the move of a volume, and returns the new generation. It keeps waiting during a failover of Marathon.
 func (c client) awaitMove(ctx context.Context, volume marathonapi.Volume) (marathonapi.Volume, error) {
-	var doing atomic.Pointer[string]
-	doing.Store(&volume.Move.Text)
-	defer cli.ShowActivity(func() string { return cli.Printable(volume.Name + ": " + *doing.Load()) })()
+	var activity atomic.Pointer[string]
+	activity.Store(&volume.Move.Text)
+	defer cli.ShowActivity(func() string { return cli.Printable(volume.Name + ": " + *activity.Load()) })()
 	for progressed := time.Now(); sleep.For(ctx, marathonapi.PollInterval); {
 		now, err := c.Volume(ctx, volume.Name)
 		switch move := now.Move; {
@@ -157,13 +163,13 @@ func (c client) awaitMove(ctx context.Context, volume marathonapi.Volume) (marat
 		case move.State == "failed":
 			return now, errors.New(cli.Printable(move.Text) + "\n" + cli.Printable(now.Name+" stays on "+now.Host))
 		case move.State == "switching":
-			doing.Store(&move.Text)
+			activity.Store(&move.Text)
 			err = cli.NotRunning(errors.New(cli.Printable(cmp.Or(move.Text, now.Problem))))
 		default:
 			if progressed = time.Now(); move.Bytes > 0 && move.State == "copying" {
 				move.Text += fmt.Sprintf(", %s of %s", units.FormatSize(int64(move.Bytes)), units.FormatSize(int64(move.TotalBytes)))
 			}
-			doing.Store(&move.Text)
+			activity.Store(&move.Text)
 		}
 		if err != nil && time.Since(progressed) > volumeTimeout {
 			return now, fmt.Errorf("%w\nThe move may still finish; repeat the command to follow it", err)

@@ -8,17 +8,13 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync/atomic"
 
-	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cluster/secretstore"
-	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
-	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -217,38 +213,6 @@ func (c client) restoreSnapshots(ctx context.Context, restores []Restore, discar
 	return c.switchTo(ctx, filled)
 }
 
-// switchTo makes complete generations the current ones. Marathon stops the instances on their volumes first.
-func (c client) switchTo(ctx context.Context, filled []marathonapi.Volume) ([]marathonapi.Volume, error) {
-	var ids []string
-	for _, volume := range filled {
-		ids = append(ids, volume.ID)
-	}
-	first := filled[0]
-	commit := func() (marathonapi.Volume, error) { return c.CommitOnlineRestore(ctx, first.ID, ids[1:]...) }
-	now, err := c.whenUnused(ctx, commit, func(v marathonapi.Volume) bool { return v.State != "restoring" })
-	if rest.CodeOf(err) == calls.CodeUnconfirmed {
-		return nil, err
-	}
-	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {
-		return nil, cmp.Or(c.checkOvertaken(ctx, first),
-			fmt.Errorf("%w\nThis command hasn't replaced %s, but another restore may have; see `troupe volume list`", err, cli.Printable(first.Name)))
-	}
-	if err != nil {
-		return nil, withUnknownCommit(err, first)
-	}
-	for i := range filled {
-		if i > 0 {
-			if now, err = c.Volume(ctx, filled[i].ID); err != nil {
-				return nil, withUnknownCommit(err, filled[i])
-			}
-		}
-		if filled[i], err = c.awaitRecord(ctx, now); err != nil {
-			return nil, err
-		}
-	}
-	return filled, nil
-}
-
 // fill adds a generation with the files of a snapshot.
 func (c client) fill(ctx context.Context, name string, settings marathonapi.VolumeSettings, one *snapshots.Snapshot, discard bool) (marathonapi.Volume, error) {
 	leader, err := c.Leader(ctx)
@@ -349,28 +313,6 @@ func (c client) discard(ctx context.Context, current marathonapi.Volume) error {
 		return nil
 	}
 	return err
-}
-
-// whenUnused repeats a request that stops the instances on a volume, until it has had its effect.
-func (c client) whenUnused(ctx context.Context, request func() (marathonapi.Volume, error), done func(marathonapi.Volume) bool) (marathonapi.Volume, error) {
-	var problem atomic.Pointer[string]
-	problem.Store(new("waiting for Marathon"))
-	defer c.showActivity(func() string { return cli.Printable(*problem.Load()) })()
-	if c.waiting != nil {
-		defer c.waiting("")
-	}
-	for {
-		now, err := request()
-		if err != nil || done(now) {
-			return now, err
-		}
-		if problem.Store(new(now.Problem)); c.waiting != nil {
-			c.waiting(now.Problem)
-		}
-		if !sleep.For(ctx, marathonapi.PollInterval) {
-			return now, context.Cause(ctx)
-		}
-	}
 }
 
 // warnOfSecrets names the secrets of the volumes' apps that are newer than the snapshots.

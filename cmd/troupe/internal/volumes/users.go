@@ -45,10 +45,10 @@ type launchError struct {
 func (e *launchError) Error() string { return e.reason }
 
 // explain returns the reason with the last output of the task.
-func (r *volumeUser) explain(ctx context.Context, failed *launchError) string {
-	explanation := r.id + ": " + failed.reason
+func (u *volumeUser) explain(ctx context.Context, failed *launchError) string {
+	explanation := u.id + ": " + failed.reason
 	if failure := failed.app.LastTaskFailure; failure.TaskID != "" && failure.Version == failed.app.Version {
-		explanation += apps.QuoteOutput(ctx, r.Client, failure.TaskID)
+		explanation += apps.QuoteOutput(ctx, u.Client, failure.TaskID)
 	}
 	return explanation
 }
@@ -82,42 +82,42 @@ func (c client) awaitUsers(ctx context.Context, timeout time.Duration, out, warn
 	var users []*volumeUser
 	for _, volume := range restored {
 		for _, id := range volume.Apps {
-			if slices.ContainsFunc(users, func(r *volumeUser) bool { return r.id == id }) {
+			if slices.ContainsFunc(users, func(u *volumeUser) bool { return u.id == id }) {
 				continue
 			}
-			r := &volumeUser{Client: c.Client, timeout: timeout, id: id, host: volume.Host, seen: map[string]time.Time{}}
-			if r.before, err = c.App(ctx, id, marathonapi.EmbedRollout); err == nil && r.before.Instances > 0 {
-				users = append(users, r)
+			u := &volumeUser{Client: c.Client, timeout: timeout, id: id, host: volume.Host, seen: map[string]time.Time{}}
+			if u.before, err = c.App(ctx, id, marathonapi.EmbedRollout); err == nil && u.before.Instances > 0 {
+				users = append(users, u)
 			} else if err != nil && !cli.IsNotFound(err) && cli.StatusOf(cli.ForScripts(err)) != cli.StatusRefused { // It can be in another group.
 				return err
 			}
 		}
 	}
-	for _, r := range users {
+	for _, u := range users {
 		if at := slices.IndexFunc(now, func(v marathonapi.Volume) bool {
-			return v.MemberOf == r.id && v.IsOfOtherMember(restored[0]) && v.State == "unavailable"
+			return v.MemberOf == u.id && v.IsOfOtherMember(restored[0]) && v.State == "unavailable"
 		}); at >= 0 { // The database may need that member to become healthy.
-			fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s still lacks the member %s: %s", r.id, now[at].MemberName, now[at].Problem)))
+			fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s still lacks the member %s: %s", u.id, now[at].MemberName, now[at].Problem)))
 			continue
 		}
-		waiting := absentVolume(r.id, restored[0], now)
+		waiting := absentVolume(u.id, restored[0], now)
 		if waiting == "" {
-			if waiting, err = r.awaitLaunched(ctx); err == nil && waiting != "" && before.wasRunning(r.id) {
-				err = &launchError{reason: cli.Printable(waiting + "; see `troupe why " + r.id + "`")}
+			if waiting, err = u.awaitLaunched(ctx); err == nil && waiting != "" && before.wasRunning(u.id) {
+				err = &launchError{reason: cli.Printable(waiting + "; see `troupe why " + u.id + "`")}
 			}
 		}
 		if failed, is := errors.AsType[*launchError](err); is {
 			advice := undoAdvice(users, before.volumes, restored, now)
 			if before.isMove {
-				advice = moveBackAdvice(before.volumes, restored[max(0, slices.IndexFunc(restored, func(v marathonapi.Volume) bool { return slices.Contains(v.Apps, r.id) }))])
+				advice = moveBackAdvice(before.volumes, restored[max(0, slices.IndexFunc(restored, func(v marathonapi.Volume) bool { return slices.Contains(v.Apps, u.id) }))])
 			}
-			return cli.NotRunning(errors.New(r.explain(ctx, failed) + "\n" + cli.Printable(advice)))
+			return cli.NotRunning(errors.New(u.explain(ctx, failed) + "\n" + cli.Printable(advice)))
 		} else if err != nil {
 			return err
 		} else if waiting != "" {
-			fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s hasn't started on the restored files: %s; see `troupe why %[1]s`", r.id, waiting)))
+			fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s hasn't started on the restored files: %s; see `troupe why %[1]s`", u.id, waiting)))
 		} else {
-			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("%s: %s, %d of %d instances", r.id, r.app.Status(nil), r.app.TasksRunning, r.app.Instances)))
+			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("%s: %s, %d of %d instances", u.id, u.app.Status(nil), u.app.TasksRunning, u.app.Instances)))
 		}
 	}
 	return nil
@@ -136,36 +136,36 @@ func absentVolume(app string, restored marathonapi.Volume, all []marathonapi.Vol
 
 // awaitLaunched waits for the instances that Marathon launches without a deployment. It returns a *launchError if an instance fails. If
 // too few instances are launched, it returns what the app is waiting for.
-func (r *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err error) {
-	var doing atomic.Pointer[string]
-	doing.Store(new("waiting for " + cli.Printable(r.id)))
-	defer cli.ShowActivity(func() string { return *doing.Load() })()
+func (u *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err error) {
+	var activity atomic.Pointer[string]
+	activity.Store(new("waiting for " + cli.Printable(u.id)))
+	defer cli.ShowActivity(func() string { return *activity.Load() })()
 	for progressed, active := time.Now(), time.Now(); ; {
-		ready := r.app.Rollout.Ready
-		if r.app, err = r.App(ctx, r.id, marathonapi.EmbedRollout); err != nil {
+		ready := u.app.Rollout.Ready
+		if u.app, err = u.App(ctx, u.id, marathonapi.EmbedRollout); err != nil {
 			return "", err
 		}
-		done, starting, err := r.launchOutcome(time.Now())
+		done, starting, err := u.launchOutcome(time.Now())
 		if done || err != nil {
 			return "", err
 		}
-		if r.app.Rollout.Ready > ready {
+		if u.app.Rollout.Ready > ready {
 			progressed = time.Now()
 		}
 		if starting {
 			active = time.Now()
 		} else if time.Since(active) > launchTime {
-			return r.whyNotLaunched(ctx)
+			return u.whyNotLaunched(ctx)
 		}
-		status := fmt.Sprintf("%d of %d instances ready", r.app.Rollout.Ready, r.app.Instances)
-		if check := r.app.FailedCheck(); check != "" {
+		status := fmt.Sprintf("%d of %d instances ready", u.app.Rollout.Ready, u.app.Instances)
+		if check := u.app.FailedCheck(); check != "" {
 			status += "; its health check fails: " + cli.Printable(check)
-		} else if r.app.Rollout.Ready >= r.app.Instances {
+		} else if u.app.Rollout.Ready >= u.app.Instances {
 			status += "; checking that they keep running"
 		}
-		doing.Store(new(cli.Printable(r.id) + ": " + status))
-		if r.timeout > 0 && time.Since(progressed) > r.timeout {
-			return "", &launchError{reason: fmt.Sprintf("no progress for %v: %s", r.timeout, status), app: r.app}
+		activity.Store(new(cli.Printable(u.id) + ": " + status))
+		if u.timeout > 0 && time.Since(progressed) > u.timeout {
+			return "", &launchError{reason: fmt.Sprintf("no progress for %v: %s", u.timeout, status), app: u.app}
 		}
 		if !sleep.For(ctx, marathonapi.PollInterval) {
 			return "", context.Cause(ctx)
@@ -175,16 +175,16 @@ func (r *volumeUser) awaitLaunched(ctx context.Context) (waiting string, err err
 
 // launchOutcome reports whether all instances work, and otherwise whether an instance is starting. The first failure is an error, because
 // no old instance serves meanwhile. Instances without a health check must keep running for operation.FirstMoments.
-func (r *volumeUser) launchOutcome(now time.Time) (done, starting bool, err error) {
-	app := r.app
-	isNew := app.LastTaskFailure.TaskID != r.before.LastTaskFailure.TaskID
-	if isNew && app.Members > 0 && app.LastTaskFailure.Host != r.host { // Other members may fail until they can join the restored one.
+func (u *volumeUser) launchOutcome(now time.Time) (done, starting bool, err error) {
+	app := u.app
+	isNew := app.LastTaskFailure.TaskID != u.before.LastTaskFailure.TaskID
+	if isNew && app.Members > 0 && app.LastTaskFailure.Host != u.host { // Other members may fail until they can join the restored one.
 		return app.Rollout.Ready >= app.Instances, true, nil
 	}
 	if failure := app.LastTaskFailure; isNew {
 		switch failure.State {
 		case "TASK_FAILED", "TASK_ERROR", "TASK_KILLED": // Marathon kills an unhealthy task.
-			return false, false, r.launchFailure()
+			return false, false, u.launchFailure()
 		case "TASK_FINISHED":
 			return true, false, nil
 		}
@@ -192,8 +192,8 @@ func (r *volumeUser) launchOutcome(now time.Time) (done, starting bool, err erro
 	live, unproven := 0, false
 	for _, task := range app.Tasks {
 		if task.State == "TASK_RUNNING" {
-			r.seen[task.ID] = cmp.Or(r.seen[task.ID], now)
-			unproven = unproven || !app.IsChecked() && now.Sub(r.seen[task.ID]) < operation.FirstMoments
+			u.seen[task.ID] = cmp.Or(u.seen[task.ID], now)
+			unproven = unproven || !app.IsChecked() && now.Sub(u.seen[task.ID]) < operation.FirstMoments
 		}
 		if slices.Contains([]string{"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING"}, task.State) {
 			live++
@@ -203,29 +203,29 @@ func (r *volumeUser) launchOutcome(now time.Time) (done, starting bool, err erro
 }
 
 // launchFailure omits the number of failures, which includes those on the former files.
-func (r *volumeUser) launchFailure() error {
-	return &launchError{reason: apps.DescribeCrash(r.app.LastTaskFailure.Message, r.app.LastTaskFailure.State, 1), app: r.app}
+func (u *volumeUser) launchFailure() error {
+	return &launchError{reason: apps.DescribeCrash(u.app.LastTaskFailure.Message, u.app.LastTaskFailure.State, 1), app: u.app}
 }
 
 // whyNotLaunched returns what an app is waiting for. The switch has reset the app's launch delay, so a new delay means that a task has
 // failed before the command's first request.
-func (r *volumeUser) whyNotLaunched(ctx context.Context) (string, error) {
-	queue, err := r.Queue(ctx)
+func (u *volumeUser) whyNotLaunched(ctx context.Context) (string, error) {
+	queue, err := u.Queue(ctx)
 	for _, item := range queue {
-		if item.App.ID == r.app.ID && !item.Delay.Overdue && r.app.Rollout.Failures > 0 {
-			return "", r.launchFailure()
-		} else if item.App.ID == r.app.ID && item.VolumeProblem != "" {
+		if item.App.ID == u.app.ID && !item.Delay.Overdue && u.app.Rollout.Failures > 0 {
+			return "", u.launchFailure()
+		} else if item.App.ID == u.app.ID && item.VolumeProblem != "" {
 			return item.VolumeProblem, nil
 		}
 	}
-	return fmt.Sprintf("%d of %d instances were launched", r.app.Rollout.Ready, r.app.Instances), err
+	return fmt.Sprintf("%d of %d instances were launched", u.app.Rollout.Ready, u.app.Instances), err
 }
 
 // undoAdvice returns one command line that gives the apps their former files again, or the reason why there is none.
 func undoAdvice(users []*volumeUser, before, restored, now []marathonapi.Volume) string {
 	var stop, use, start []string
-	for _, r := range users {
-		stop, start = append(stop, "troupe app stop "+r.id), append(start, "troupe app start "+r.id)
+	for _, u := range users {
+		stop, start = append(stop, "troupe app stop "+u.id), append(start, "troupe app start "+u.id)
 	}
 	for _, volume := range restored {
 		var former marathonapi.Volume
