@@ -53,6 +53,8 @@ is refused. An orphaned volume is given back to its app.`,
 			return cli.ForScripts(err)
 		}
 		fmt.Fprintln(out, volume)
+		all, _ := c.Volumes(ctx) // printKept reports this error.
+		warnOfOtherMembers(command.ErrOrStderr(), volume, all)
 		c.warnOfOtherVolumes(ctx, command.ErrOrStderr(), volume, "keep the apps at 0 instances until you have chosen the matching copy of each")
 		return c.printKept(ctx, out, volume.Name)
 	}

@@ -53,8 +53,25 @@ func (c client) withEmptied(ctx context.Context, before beforeRestore, restored 
 	return restored, nil
 }
 
-// withoutNumber returns the part of a name that the volumes of all members have in common.
+// withoutNumber removes the number that appid.Member has appended to a name. Marathon reports no set for the volume of a removed member,
+// and finds it by this name too.
 func withoutNumber(name string) string { return strings.TrimRight(name, "0123456789") }
+
+// warnOfOtherMembers names the generations that the other members of a volume's set use. Marathon doesn't record which generations a
+// restore has replaced together, so only the user can tell whether they fit the chosen one.
+func warnOfOtherMembers(warnings io.Writer, chosen marathonapi.Volume, all []marathonapi.Volume) {
+	var others []string
+	for _, v := range all {
+		if v.IsCurrent() && v.IsOfOtherMember(chosen) {
+			others = append(others, fmt.Sprint(v.Name, "@", v.Generation))
+		}
+	}
+	if len(others) > 0 {
+		fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: the other members of %s use %s. If you undo a restore with --whole_set, "+
+			"return every member to its former generation before you start the app; otherwise the database mixes two histories",
+			chosen.MemberOf, strings.Join(others, ", "))))
+	}
+}
 
 // printUndo names the generations that the restore of a set has replaced. The user must return to all of them, because they don't fit the
 // new generations.
