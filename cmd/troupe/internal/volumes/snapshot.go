@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cluster/secretstore"
@@ -137,14 +138,16 @@ func warnOfGeneration(out io.Writer, volumes []marathonapi.Volume, one *snapshot
 // warnOfNewStart warns if a snapshot is of a generation that may have begun empty, as after `troupe volume delete`, while an earlier
 // generation has snapshots. It reports whether it has warned.
 func warnOfNewStart(out io.Writer, volumes []marathonapi.Volume, status *snapshots.Status, one *snapshots.Snapshot) bool {
-	if slices.ContainsFunc(volumes, func(v marathonapi.Volume) bool { return v.PersistenceID == one.PersistenceId && v.Restored }) {
-		return false
-	}
 	first := slices.IndexFunc(status.Snapshots, func(other *snapshots.Snapshot) bool {
 		return other.Volume == one.Volume && other.PersistenceId == one.PersistenceId
 	})
 	earlier, err := snapshot.Choose(&snapshots.Status{Settings: status.Settings, Snapshots: status.Snapshots[:first]}, one.Volume, "latest")
-	if err != nil {
+	hasData := func(v marathonapi.Volume) bool {
+		// After a restore was undone, the generation is older than the snapshot of the one that had replaced it.
+		created, err := time.Parse(time.RFC3339, v.CreatedAt)
+		return v.PersistenceID == one.PersistenceId && (v.Restored || err == nil && created.Unix() < earlier.Time)
+	}
+	if err != nil || slices.ContainsFunc(volumes, hasData) {
 		return false
 	}
 	fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: this snapshot is of a new generation, which may have begun empty. The last one of the earlier generation "+

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
@@ -76,19 +77,22 @@ func TestSnapshotOfRecreatedVolume(t *testing.T) {
 	for name, c := range map[string]struct {
 		generations string // of the snapshots, oldest first
 		restored    bool
+		created     int64 // of generation b; the snapshots are taken at the times 10, 11, …
 		want        string
 	}{
-		"recreated":      {"aabb", false, "--snapshot=1`"},
-		"restored":       {"aabb", true, ""},
-		"one generation": {"bb", false, ""},
-		"undone restore": {"bab", false, ""},
+		"recreated":      {"aabb", false, 11, "--snapshot=1`"},
+		"restored":       {"aabb", true, 11, ""},
+		"one generation": {"bb", false, 5, ""},
+		"undone restore": {"bab", false, 5, ""},
+		"undone restore without earlier snapshots": {"ab", false, 5, ""},
 	} {
 		status := &snapshots.Status{Settings: &snapshots.Settings{}}
 		for i, id := range c.generations {
-			status.Snapshots = append(status.Snapshots, &snapshots.Snapshot{Id: strconv.Itoa(i), Volume: "/data", PersistenceId: string(id)})
+			status.Snapshots = append(status.Snapshots, &snapshots.Snapshot{Id: strconv.Itoa(i), Volume: "/data", PersistenceId: string(id), Time: int64(10 + i)})
 		}
 		var out strings.Builder
-		warned := warnOfNewStart(&out, []marathonapi.Volume{{ID: "/data", PersistenceID: "b", Restored: c.restored}}, status, status.Snapshots[len(c.generations)-1])
+		current := marathonapi.Volume{ID: "/data", PersistenceID: "b", Restored: c.restored, CreatedAt: time.Unix(c.created, 0).UTC().Format(time.RFC3339)}
+		warned := warnOfNewStart(&out, []marathonapi.Volume{current}, status, status.Snapshots[len(c.generations)-1])
 		if warned != (c.want != "") || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: got %t, %q", name, warned, &out)
 		}
