@@ -31,6 +31,8 @@ type host struct {
 	destination string
 	// authority identifies the host's cluster; see authorityOf.
 	authority string
+	// isRemoved is true for a former host whose removal has finished.
+	isRemoved bool
 	// machine is nil until the command has connected to the host.
 	machine *machine
 }

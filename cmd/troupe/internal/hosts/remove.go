@@ -1,6 +1,7 @@
 package hosts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,10 @@ With --lost, the command removes a host that is permanently down. Its volumes ar
 		if err := r.findHost(ctx, args[0]); err != nil {
 			return err
 		}
+		if r.lost && r.leaving.isRemoved {
+			r.report("%s is already removed from the cluster", r.leaving)
+			return nil
+		}
 		leavesSomething, err := r.check(ctx)
 		if err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
@@ -78,10 +83,15 @@ func (r *removal) findHost(ctx context.Context, word string) error {
 	if r.servers = servers; err != nil {
 		return err
 	}
-	former, err := formerHosts(ctx, r.leader, all)
+	known, err := readDestinations(all[0].authority)
 	if err != nil {
 		return err
 	}
+	stored, err := storedMaintenance(ctx, r.leader)
+	if err != nil {
+		return err
+	}
+	former := formerHosts(all, known, stored)
 	if r.leaving, err = hostNamed(all, word); r.leaving == nil && err == nil {
 		r.leaving, err = hostNamed(former, word)
 	}
@@ -100,35 +110,35 @@ func (r *removal) findHost(ctx context.Context, word string) error {
 	default:
 		err = r.connect(ctx, h)
 	}
-	if errors.Is(err, remote.ErrConnection) {
-		return fmt.Errorf("%w\nName a host from `troupe host list` or its SSH destination. If the host is permanently down, add --lost", err)
-	}
 	r.staying = where(all, func(h *host) bool { return h != r.leaving })
-	return err
+	return withConnectionAdvice(err, r.leaving)
+}
+
+// withConnectionAdvice adds the next step to the error of a failed login. h is nil if the user's argument names no known host.
+func withConnectionAdvice(err error, h *host) error {
+	switch {
+	case !errors.Is(err, remote.ErrConnection):
+		return err
+	case h != nil && h.isRemoved:
+		return fmt.Errorf("%w\n%s is already removed from the cluster. If Troupe is still installed there, repeat the command when the host is reachable", err, h)
+	}
+	return fmt.Errorf("%w\nName a host from `troupe host list` or its SSH destination. If the host is permanently down, add --lost", err)
 }
 
 // formerHosts returns the hosts that the masters no longer list, but that the saved destinations or an unfinished removal contain.
-func formerHosts(ctx context.Context, leader cli.Endpoint, all []*host) (former []*host, err error) {
-	authority := all[0].authority
-	known, err := readDestinations(authority)
-	if err != nil {
-		return nil, err
-	}
-	stored, err := storedMaintenance(ctx, leader)
-	if err != nil {
-		return nil, err
-	}
-	for _, h := range stored.GetHosts() {
-		if _, isKnown := known[h.Name]; !isKnown && stored.Action == local.HostMaintenance_REMOVE {
-			known[h.Name] = login{Name: h.Name}
+// stored can be nil.
+func formerHosts(all []*host, known destinations, stored *local.HostMaintenance) (former []*host) {
+	if stored.GetAction() == local.HostMaintenance_REMOVE {
+		for _, h := range stored.GetHosts() {
+			known[h.Name] = login{Name: cmp.Or(known[h.Name].Name, h.Name), Destination: known[h.Name].Destination}
 		}
 	}
-	for address, login := range known {
+	for address, saved := range known {
 		if !slices.ContainsFunc(all, func(h *host) bool { return h.address == address }) {
-			former = append(former, &host{address: address, name: login.Name, destination: login.Destination, authority: authority})
+			former = append(former, &host{address: address, name: saved.Name, destination: saved.Destination, authority: all[0].authority, isRemoved: saved.Removed})
 		}
 	}
-	return former, nil
+	return former
 }
 
 // run removes the host. Each step checks whether it is still needed, so that the command can be repeated.
