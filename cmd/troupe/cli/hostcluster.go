@@ -18,7 +18,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/transport"
 )
 
-// HostClusterFile contains the cluster of this host's troupe-* services, with the settings of a context.
+// HostClusterFile contains the cluster of this host's troupe-* services, with the settings of a context. As the value of
+// --context, this path selects that cluster.
 const HostClusterFile = "/etc/troupe/cluster.yaml"
 
 // The package creates a credential for root and the group troupe, and `troupe invite` and `troupe join` another one for

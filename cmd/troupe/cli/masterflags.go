@@ -72,6 +72,10 @@ func (p MasterFlags) Find() (origin string, err error) {
 		}
 		return "", nil
 	}
+	if named != "" && named == p.hostCluster { // Commands that change this host's cluster must not follow the user's contexts.
+		*p.context = ""
+		return p.inHostCluster()
+	}
 	if value := os.Getenv(masterVariable); value != "" && named == "" {
 		if p.set.Changed("credential") {
 			value, _ = cutLogin(value)
@@ -93,6 +97,11 @@ func (p MasterFlags) Find() (origin string, err error) {
 			return "from " + path, nil
 		}
 	}
+	return p.inHostCluster()
+}
+
+// inHostCluster selects the cluster in HostClusterFile, or the default address if that file names no master.
+func (p MasterFlags) inHostCluster() (origin string, err error) {
 	if values, err := readHostCluster(p.hostCluster); err != nil || values["master"] != "" {
 		if values["ssl_ca_file"] != "" { // set by `troupe invite` and `troupe join`
 			*p.membersFile = hostMembersFile(p.hostCluster)

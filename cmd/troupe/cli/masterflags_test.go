@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -114,5 +115,33 @@ func TestLaterMasters(t *testing.T) {
 			t.Errorf("the masters are %v, %v", masters, err)
 		}
 		first.Close()
+	}
+}
+
+// Invite, join and revoke change the cluster of their host, whichever cluster the user has selected.
+func TestHostClusterAsContext(t *testing.T) {
+	home := t.TempDir()
+	hostCluster := filepath.Join(home, "cluster.yaml")
+	if err := errors.Join(
+		os.WriteFile(hostCluster, []byte("master: h:1\ncredential: /of/host"), 0o600),
+		os.Mkdir(filepath.Join(home, "troupe"), 0o700),
+		os.WriteFile(filepath.Join(home, "troupe/config.yaml"), []byte("current: a\ncontexts: {a: {master: 'h:2', credential: /of/user}}"), 0o600),
+	); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("XDG_CONFIG_HOME", home)
+	t.Setenv("TROUPE_CONTEXT", "a")
+	t.Setenv("MESOS_MASTER", "h:3")
+	set := flags.On(pflag.NewFlagSet("tool", pflag.ContinueOnError))
+	place, _ := DefineMasterFlags(set), DefineAccessFlags(set)
+	place.hostCluster = hostCluster
+	if err := set.Set("context", hostCluster); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 { // A failover repeats the search.
+		_, err := place.Find()
+		if credential := set.Lookup("credential").Value.String(); err != nil || *place.Value != "h:1" || credential != "/of/host" {
+			t.Errorf("got %q with the credential %q, %v", *place.Value, credential, err)
+		}
 	}
 }

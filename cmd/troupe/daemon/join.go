@@ -315,10 +315,13 @@ func becomeMaster(ctx context.Context, listen string, member *invitation.Members
 	return masters, configureMaster(member.Address, listen, strings.Join(masters, ","))
 }
 
-// hostClusterLeader returns the leading master of the cluster in cli.HostClusterFile.
+// hostClusterLeader returns the leading master of the cluster in cli.HostClusterFile, even if root's current context is another cluster.
 func hostClusterLeader(ctx context.Context) (cli.Endpoint, error) {
 	set := flags.On(pflag.NewFlagSet("", pflag.ContinueOnError))
 	way, master := cli.DefineAccessFlags(set), cli.DefineMasterFlags(set)
+	if err := set.Set("context", cli.HostClusterFile); err != nil {
+		return cli.Endpoint{}, err
+	}
 	return master.Leader(ctx, way)
 }
 

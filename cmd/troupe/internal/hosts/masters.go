@@ -133,7 +133,7 @@ func (c *cluster) promote(ctx context.Context, inviter *host, promoted []*host) 
 // resign removes the master of a host, and deletes the key of the CA there. The host then joins again, which replaces the masters'
 // credential by one for an agent.
 const resign = `
-[ -z "$member" ] || troupe masters remove "$member" > /dev/null
+[ -z "$member" ] || troupe masters remove --context=` + cli.HostClusterFile + ` "$member" > /dev/null
 ` + stopMaster + `
 rm -f /etc/troupe/ssl/ca.key
 ` + joinCluster
