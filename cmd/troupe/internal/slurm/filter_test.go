@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	pb "github.com/troupe-project/troupe/messages/batch"
 )
 
@@ -18,7 +19,7 @@ import (
 func TestOwnJobsIncludeThoseInImages(t *testing.T) {
 	caller, err := user.Current()
 	if err != nil {
-		t.Skip(err)
+		hosttest.Need(t, "a user with an entry in /etc/passwd: "+err.Error())
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/rights" {
