@@ -83,8 +83,11 @@ func (m *Marathon) volumesToEmpty(s *framework.Session, pending []*pb.VolumeReco
 			return nil, refuse(conflict, "The members %s and %s can't be restored together; restore one", memberName(set.GetId(), other), memberName(set.GetId(), number))
 		}
 		replaced[set.GetId()] = number
+		if !g.Restored { // An empty generation replaces only its own member.
+			continue
+		}
 		for _, name := range m.databaseVolumes(set) {
-			if g.Restored && !slices.Contains(memberVolumes(set, number), name) && !slices.Contains(names, name) {
+			if !slices.Contains(memberVolumes(set, number), name) && !slices.Contains(names, name) {
 				names = append(names, name)
 			}
 		}
