@@ -49,8 +49,6 @@ type servers struct {
 	leader   cli.Endpoint
 	marathon apps.Marathons
 	chronos  jobs.Chronos
-	// services finds Marathon and Chronos through the leader.
-	services *cli.Cluster
 }
 
 // find returns the cluster's servers. It reads the context at each call, because a command can add or remove masters.
@@ -63,7 +61,7 @@ func (c *cluster) find(ctx context.Context) (servers, error) {
 	}
 	leader, err := master.Leader(ctx, way)
 	services := cli.ClusterOf(set, master, way)
-	return servers{leader, marathon.In(services), chronos.In(services), services}, err
+	return servers{leader, marathon.In(services), chronos.In(services)}, err
 }
 
 // isConfigured reports whether a flag, a variable, a context or a file of this host selects a cluster.
