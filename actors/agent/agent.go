@@ -69,7 +69,8 @@ type Agent struct {
 	ports          ports
 	volumes        namedVolumes
 
-	// retired means that the agent ends, and that later ones with its work directory must not register.
+	// retired means that the agent was removed permanently. It shuts down, and later agents with the same work directory must not
+	// register.
 	retired bool
 	// ended is set after the node was notified that the agent stops.
 	ended bool

@@ -9,11 +9,11 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// Tasks continue while their agent is stopped, and can exit before the next one starts. They leave the same record as a power
-// failure, so only the files show their writes. An agent therefore examines each idle volume whose counter it hasn't written
-// itself, and raises the time of the last use to that of the last write.
+// Tasks keep running while their agent is stopped, and can exit before the agent starts again. The volume's record then lacks their last
+// writes, as after a power failure, and only the files show these writes. The agent therefore searches each idle volume whose counter it
+// hasn't written itself for the newest file. It raises the record's time of the last use to the time of that write.
 //
-// The counter stays as it is. Otherwise, a clone of the disk would appear to have been written separately.
+// The agent doesn't raise the counter. Otherwise, a clone of the disk would appear to have been written separately.
 
 // isUnexamined reports whether tasks may have used a volume since its record was written.
 func (v *namedVolume) isUnexamined(found *wire.FoundVolume) bool {
@@ -21,14 +21,14 @@ func (v *namedVolume) isUnexamined(found *wire.FoundVolume) bool {
 	return found.HasFiles && counter > 0 && counter != v.counter && counter != v.examined
 }
 
-// hasUnwatchedWrite reports whether the files were changed later than a task could have without another count.
+// hasUnwatchedWrite reports whether the search has found a write that is too late to belong to the last use in the record.
 func (v *namedVolume) hasUnwatchedWrite(found *wire.FoundVolume) bool {
 	r := found.Record
 	return found.HasFiles && r != nil && r.Counter == v.examined && v.lastWrite > r.LastUse+volumes.LateSeconds
 }
 
-// markPending returns the result of a read, with a mark on each record that may lack writes. A volume in use always has the mark,
-// because the last report of an agent that hangs can be of any age.
+// markPending returns a copy of a read in which RecordPending marks each record that may lack writes. A volume in use always has the
+// mark, because the agent may hang, and its last report can then be of any age.
 func (vs *namedVolumes) markPending(read []*wire.FoundVolume) []*wire.FoundVolume {
 	read = slices.Clone(read)
 	for i, found := range read {
@@ -40,7 +40,8 @@ func (vs *namedVolumes) markPending(read []*wire.FoundVolume) []*wire.FoundVolum
 	return read
 }
 
-// examineVolume starts the next search. It can take minutes, and only the deletion of that volume waits for it.
+// examineVolume starts the search for the last write to the next unexamined volume. A search can take minutes, but it delays only the
+// deletion of that volume.
 func (a *Agent) examineVolume(ctx actors.Context) {
 	vs := &a.volumes
 	if vs.examining != "" || vs.syncing || a.phase == recovering {

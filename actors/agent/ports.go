@@ -6,7 +6,8 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// The agent passes the reports of its guard to the master, and the changes of the port table to the guard.
+// The guard is the adapter that maintains the packet filters of containers. The agent passes the guard's reports to the master, and the
+// master's changes of the port table to the guard.
 
 // ports is the agent's state of the port table.
 type ports struct {
@@ -14,21 +15,22 @@ type ports struct {
 	guard actors.PID
 	// host is the guard's last message; nil before the first.
 	host *local.HostChanged
-	// provided means that the last master sends the table.
+	// provided means that the last master sends the table as messages. With an earlier master, the guard polls over HTTP.
 	provided bool
-	// source is the last one that was sent to the guard.
+	// source is the source of the table that the guard was last told to use.
 	source  local.PortSourceChanged_Source
 	changes changeSequence
 }
 
 // changeSequence follows the numbered changes of a table. The zero value waits for the whole table.
 type changeSequence struct {
-	// number is that of the last change; valid if current is set.
+	// number is the number of the last accepted change. It is valid only if current is set.
 	number  uint64
 	current bool
 }
 
-// accept reports whether a change can be applied, and otherwise whether it reveals that an earlier one was missed.
+// accept records a change if it is the whole table or the next in the sequence. missed means that an earlier change was lost, so the
+// caller must request the whole table.
 func (s *changeSequence) accept(number uint64, first bool) (accepted, missed bool) {
 	if !first && (!s.current || number != s.number+1) {
 		return false, s.current
@@ -37,7 +39,8 @@ func (s *changeSequence) accept(number uint64, first bool) (accepted, missed boo
 	return true, false
 }
 
-// reviewPortSource ends every turn. It requests the table after a registration.
+// reviewPortSource is called at the end of each turn. If the agent has registered or lost its master, it tells the guard the new source
+// of the table, and requests the table from a new master.
 func (a *Agent) reviewPortSource(ctx actors.Context) {
 	p, source := &a.ports, local.PortSourceChanged_HTTP
 	if a.phase != registered {

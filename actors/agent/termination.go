@@ -22,7 +22,7 @@ type exit struct {
 	message    string
 	reasons    []mesos.TaskStatus_Reason
 	limitation *mesos.TaskResourceLimitation
-	// cause is one of package termination; empty if the reason implies it.
+	// cause is a constant of package termination; empty if the reason implies the cause.
 	cause string
 }
 

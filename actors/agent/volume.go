@@ -40,7 +40,7 @@ type namedVolumes struct {
 	// unread: the first read is in progress. syncing: any read is. again: another one must follow it.
 	unread, syncing, again bool
 	timer                  actors.Timer
-	// copies are the notices about tasks with the same program on one volume; replaced, never modified.
+	// copies contains the notices about tasks that run the same program on one volume. The list is replaced, never modified.
 	copies []*trouble.Trouble
 	// examining is the ID of the volume whose last write is being searched; empty if there is none.
 	examining string
@@ -59,10 +59,12 @@ type namedVolume struct {
 	writer namedvolume.Mount
 	// held: a task used it at the last timer. active: that task is known to have run in this life. due: the counter must grow.
 	held, active, due bool
-	// examined is the counter of the record when the files were last searched, and lastWrite the result; see lastwrite.go.
+	// examined is the record's counter at the last search of the files, and lastWrite is the time that the search has found; see
+	// lastwrite.go.
 	examined  uint64
 	lastWrite int64
-	// transfer is its present pass in a move, and progress the state of that pass; both are nil without a move.
+	// transfer is the current pass of the volume's move, and progress is the state of that pass. Both are nil unless the volume is being
+	// moved.
 	transfer *wire.VolumeTransfer
 	progress *wire.TransferStatus
 }
@@ -320,7 +322,8 @@ func (a *Agent) useVolumes(ctx actors.Context, as *assignment) {
 	}
 }
 
-// resumeVolumes records the use of volumes by recovered tasks that still have a process, and may end before the next timer.
+// resumeVolumes marks the volumes of recovered tasks as active if the tasks still have a process. Such a task may end before the next
+// timer, and its writes must still be counted.
 func (a *Agent) resumeVolumes() {
 	a.eachMount(func(t *task, mount namedvolume.Mount) {
 		if v := a.volumes.byID.Get(mount.ID); v != nil && t.executor.pid != 0 {

@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// The agent passes the transfers of moves to its checkpoint adapter, and reports their progress with the volumes. It stores none of
-// them, because the master repeats a transfer that the report lacks.
+// The agent passes each transfer of a move to its checkpoint adapter, and includes the progress in its reports of volumes. It doesn't
+// store transfers, because the master sends a transfer again if a report lacks it.
 
 func (a *Agent) transferVolume(ctx actors.Context, msg *wire.TransferVolume) {
 	v := a.volumes.byID.Get(msg.Volume)
@@ -26,7 +26,8 @@ func (a *Agent) transferVolume(ctx actors.Context, msg *wire.TransferVolume) {
 	if v.transfer, v.progress = msg.Transfer, nil; v.transfer != nil {
 		v.progress = &wire.TransferStatus{Volume: msg.Volume, Id: v.transfer.Id, TokenDigest: digest}
 	}
-	if v.transfer.GetLast() && v.active { // The switch waits for the last count, and the apps are down until then.
+	if v.transfer.GetLast() && v.active {
+		// The apps are down until the move ends, and the move waits for the final counter. Write it now instead of at the next timer.
 		v.due, v.held, v.active = true, false, false
 		a.eachMount(func(_ *task, mount namedvolume.Mount) { v.active = v.active || mount.ID == msg.Volume })
 		a.syncVolumes(ctx)
@@ -40,7 +41,7 @@ func (a *Agent) transferProgressed(ctx actors.Context, msg *wire.TransferStatus)
 		return
 	}
 	if v.progress = msg; msg.Done {
-		a.syncVolumes(ctx) // It may have files now.
+		a.syncVolumes(ctx) // The target volume may have files now.
 	}
 	a.reportTransfers(ctx)
 }

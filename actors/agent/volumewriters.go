@@ -31,7 +31,8 @@ func writersIn(task string, containers ...*mesos.ContainerInfo) (writers []write
 	return writers
 }
 
-// refuseSecondWriter refuses a task that would join the single writer of a volume, or that must be the only one and finds another.
+// refuseSecondWriter refuses a task that would write to a volume together with another task, if either of them must be the single
+// writer.
 func (a *Agent) refuseSecondWriter(as *assignment) *outcome {
 	var writers []writer
 	for t := range a.activeTasks() {
@@ -101,8 +102,8 @@ func (a *Agent) reviewCopies(ctx actors.Context) {
 	}
 }
 
-// findCopies returns two of a volume's writers with the same program. A service compares its own tasks, because only it knows which
-// of them are declared to share the volume.
+// findCopies returns two writers of a volume that run the same program; nil if there are none. It doesn't compare the tasks of one
+// service with each other, because only the service knows which of its tasks may share the volume.
 func findCopies(id string, writers []*task) (first, second *task) {
 	if len(writers) < 2 {
 		return nil, nil

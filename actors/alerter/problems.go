@@ -22,9 +22,10 @@ type problem struct {
 	present bool
 	// lasted counts toward its announcement, and absent toward its end.
 	lasted, absent time.Duration
-	// firstSeen is 0 if a former leader has found it.
+	// firstSeen is 0 if a former leader has found the problem.
 	firstSeen, lastSeen int64
-	// session is the last one of its observer, and blind is how long that observer may still need to find it again.
+	// session identifies the last known connection of the problem's observer. blind is how long a restarted observer may still need to
+	// find the problem again. The problem isn't resolved during that time.
 	session string
 	blind   time.Duration
 	// worst is its last state with the highest severity that has lasted. The history and the resolution show it.
@@ -114,8 +115,8 @@ func (a *Alerter) follow(ctx actors.Context, found *alerts.ProblemsFound) {
 	}
 }
 
-// followObserver notes a restart of the problem's observer, and reports whether that observer is connected. One without a
-// session is this master, or was removed.
+// followObserver reports whether the problem's observer is connected, and resets blind if the observer has restarted. An observer that
+// isn't in sessions counts as connected: it is this master, or it was removed.
 func (p *problem) followObserver(sessions map[string]string, step time.Duration) (connected bool) {
 	session, exists := sessions[p.record.Trouble.Observer]
 	switch {
@@ -131,13 +132,15 @@ func (p *problem) followObserver(sessions map[string]string, step time.Duration)
 	return true
 }
 
-// detection covers the kind that was announced, because a restarted observer may first find only a milder one.
+// detection returns how long a restarted observer needs to find the problem again. It considers both the current kind and the announced
+// one, because the observer may first find only a milder kind.
 func (p *problem) detection() time.Duration {
 	return max(kinds.Of(p.record.Trouble).Detection, kinds.Named(p.record.Name).Detection)
 }
 
-// subject returns the name of an app that doesn't run as it should; otherwise it is empty. Its framework sees it through the
-// agents of its tasks, so these are observers, too. The master lists this name if one of them is disconnected.
+// subject returns the affected app if the problem is an outage of that app; otherwise it returns "". The app's framework depends on the
+// agents of the app's tasks to see the outage. The master therefore lists the app as a disconnected observer while one of these agents
+// is disconnected.
 func (p *problem) subject() string {
 	t := p.record.Trouble
 	if noun, _ := t.Object(); noun == "app" && kinds.Of(t).Grouping == kinds.Outage {
@@ -219,7 +222,7 @@ func (a *Alerter) update(ctx actors.Context, key string, t *trouble.Trouble, ste
 	if !p.confirmed && p.lasted >= announceAfter {
 		p.confirmed, p.record.Name = true, t.Kind
 		a.changed(key)
-	} else if p.confirmed && (t.Observer != before.Observer || t.Kind != before.Kind) { // The next leader decides by these.
+	} else if p.confirmed && (t.Observer != before.Observer || t.Kind != before.Kind) { // The next leader needs both to decide when the problem is resolved.
 		a.changed(key)
 	}
 }

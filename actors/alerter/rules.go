@@ -61,8 +61,8 @@ func (a *Alerter) markProblems(ctx actors.Context) {
 	}
 }
 
-// isCovered reports whether the message about a cause, which can be nil, suffices for a problem. It doesn't for a critical one that
-// was found after that message.
+// isCovered reports whether the notification about a cause makes one about its consequence p unnecessary. cause can be nil. A critical
+// consequence gets its own notification if it was found after the cause had been delivered as critical.
 func (a *Alerter) isCovered(r *receiver, p, cause *problem) bool {
 	t := p.record.Trouble
 	if cause == nil || !isConsequence(t, cause.record.Trouble) || !a.wants(r, cause.record.Trouble) {

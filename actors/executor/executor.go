@@ -36,7 +36,7 @@ type Executor struct {
 	used bool
 	// broken is the reason why no tasks can be launched, such as a failed pod; empty otherwise.
 	broken string
-	// brokenCause is its cause of package termination, if a specific one is known.
+	// brokenCause is the cause in package termination that corresponds to broken; empty if no specific cause is known.
 	brokenCause string
 
 	// tasks are the active tasks in launch order.

@@ -20,8 +20,8 @@ type healthCheck struct {
 	// initializing: there is no result yet.
 	initializing bool
 	failures     uint32
-	// confirmed: this run of the executor has reported a success. The stored status doesn't show what the framework has
-	// received, because an agent with a full disk forwards updates that it can't store.
+	// confirmed means that this run of the executor has reported a success. The stored status can't replace this field. An agent with a
+	// full disk forwards updates without storing them, so the framework may have received a later failure.
 	confirmed bool
 	// explained: the reason of a failure has been reported, although it doesn't count yet.
 	explained bool

@@ -58,20 +58,22 @@ type Task struct {
 	// the suffix :ro makes the mount read-only. The task must run on their host; VolumeLocator finds it, and shows how to ask
 	// for new volumes.
 	Volumes map[string]string
-	// Set makes the task the member with this number, from 0, of a set; see package sets. A member needs a health check.
+	// Set is the name of the set to which the task belongs, and Member is the task's number in it, from 0; see package sets. A member
+	// needs a health check.
 	Set    string
 	Member int
 	// Hostname is the host name in the container. It needs an Image or a NetworkName, and doesn't resolve for other tasks.
 	Hostname string
-	// Ports contains TCP ports of the container by the ports of the host that lead to them, such as {31080: 80}. The ports of
-	// the host are added to the resources, so an offer must have them. Other tasks reach a NetworkName without these.
+	// Ports maps TCP ports of the host to ports of the container, such as {31080: 80}. The host's ports are added to the task's
+	// resources, so an offer must have them. Other tasks can reach a task with a NetworkName without such a mapping.
 	Ports map[uint16]uint16
 	// HealthCheck sets the field Healthy in the task's updates. The zero value means no check.
 	HealthCheck HealthCheck
 }
 
-// HealthCheck is a check that the agent runs in the container every five seconds, with a timeout of 20 seconds. It never kills the
-// task, and failures before the first success don't count for a minute. For other settings, change the result of Task.Info.
+// HealthCheck is a check that the agent runs in the container every five seconds, with a timeout of 20 seconds. A failing check never
+// kills the task. During the first minute, failures before the first success are ignored. For other settings, change the result of
+// Task.Info.
 type HealthCheck struct {
 	// Command is for a shell, and must exit with 0. It has precedence over Port.
 	Command string
@@ -131,7 +133,8 @@ func (t Task) Info() *mesos.TaskInfo {
 	return task
 }
 
-// publish gives a task a port of its host. A task on the network of its host needs no mapping.
+// publish adds a port of the host to a task's resources, and maps it to a port of the container. A task on the host's network needs no
+// mapping.
 func publish(task *mesos.TaskInfo, host, container uint32) {
 	task.Resources = resources.New(task.Resources...).Add(MustParse(fmt.Sprintf("ports:[%d-%[1]d]", host))).Protos()
 	if docker := task.Container.GetDocker(); docker != nil {

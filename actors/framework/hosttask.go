@@ -14,8 +14,9 @@ import (
 // HostTaskTimeout is the time after TASK_UNREACHABLE at which a task of OnHosts has stopped, so that it can start elsewhere.
 const HostTaskTimeout = hosttask.StoppedAfter
 
-// ScriptVariable carries a script that is too large for the environment of a process. In a task of OnHosts, the agent writes its value to
-// the executable file ScriptFile in the sandbox. An agent of version 0.2.0 is an UnsuitableHost for such a task.
+// ScriptVariable carries a script that is too large for the environment of a process. For a task of OnHosts, the agent writes the
+// variable's value to the executable file ScriptFile in the sandbox. Agents of version 0.2.0 can't do this, so the master refuses the
+// task there; see UnsuitableHost.
 const ScriptVariable, ScriptFile = hosttask.ScriptVariable, hosttask.ScriptFile
 
 // OnHosts is like InGroup for a command that runs for a principal on the hosts' file system. Only that principal and the admins of /

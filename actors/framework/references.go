@@ -44,35 +44,37 @@ func (s *Session) PublishReferences(group string, definitions ...*references.Def
 
 func sameDefinition(a, b *references.Definition) bool { return a == b || proto.Equal(a, b) }
 
-// publisher keeps the master's references a superset of the stored ones. For each group, it publishes the union of the durable list
-// and of those whose changes are still being stored, because a crash can leave any of them.
+// publisher ensures that the master always knows at least the references of the stored definitions. For each group, it publishes the
+// union of the durable list and of the lists that are still being stored, because a crash can leave any of these in the store.
 type publisher struct {
 	used bool
 	// groups contains the durable list of each group, followed by the later ones.
 	groups ordered.Map[string, []referenceList]
-	// changing contains the groups with several lists, and unsent those whose union has changed since the last request.
+	// changing contains the groups that have several lists. unsent contains the groups whose union has changed since the last request.
 	changing, unsent ordered.Map[string, bool]
 
-	// revision is that of the last request, and confirmed that of the last one that the master has confirmed.
+	// revision is the number of the last request. confirmed is the number of the last request that the master has confirmed.
 	revision, confirmed uint64
 	// timer runs while a response is awaited, and during the pause after a failure.
 	timer actors.Timer
-	// synced means that the master has the other groups, and resend that it needs all of them now.
+	// synced means that the master has all groups, so a request needs only the unsent ones. resend means that a complete request is due
+	// now.
 	synced, resend bool
-	// failing means that the last request has failed, and unsupported that the last master doesn't rely on references.
+	// failing means that the last request has failed. unsupported means that the current master doesn't use references.
 	failing, unsupported bool
 
 	// required is the revision that the master must confirm before the next change is stored.
 	required uint64
 	held     []heldChange // oldest first
-	// delays keep the messages of a change in the outbox while the master is about to confirm its references. A client that gets
-	// the response to a deletion can then remove the image.
+	// delays keep the messages of a change in the outbox until the master has confirmed the new references. For example, a client that
+	// has deleted a definition can remove its image as soon as it gets the response.
 	delays []delay // oldest first
 }
 
 type referenceList struct {
 	definitions []*references.Definition
-	// change stores these definitions. It is unknown while isNew is set, which lasts until the end of the turn.
+	// change is the number of the change that stores these definitions. It is assigned at the end of the turn, and isNew is set until
+	// then.
 	change uint64
 	isNew  bool
 }
@@ -111,7 +113,7 @@ func union(lists []referenceList) []*references.Definition {
 	return all
 }
 
-// publishReferences ends a turn.
+// publishReferences is called at the end of each turn. It sends the changed groups to the master, unless a response is still awaited.
 func (f *Framework) publishReferences(ctx actors.Context) {
 	p := &f.references
 	if !p.used || f.ended || f.outcome != nil {
@@ -138,11 +140,12 @@ func (f *Framework) publishReferences(ctx actors.Context) {
 		}
 	}
 	p.unsent, p.resend = ordered.Map[string, bool]{}, false
-	ctx.Send(f.link.master, request) // The outbox would wait for the changes that wait for this request.
+	ctx.Send(f.link.master, request) // This bypasses the outbox, which waits for changes that wait for this request.
 	p.timer = ctx.After(referencesTimeout, &local.ReferencesDue{})
 }
 
-// reviewReferences assigns the new lists of a group to their change, and drops those that a durable change has replaced.
+// reviewReferences gives the new lists of a group the number of their change, and drops the lists that a durable change has replaced. It
+// marks the group as unsent if the union of its lists has changed.
 func (f *Framework) reviewReferences(group string) {
 	p := &f.references
 	lists := p.groups.Get(group)
@@ -179,7 +182,7 @@ func (p *publisher) delaysChange(change uint64) bool {
 	return slices.ContainsFunc(p.delays, func(d delay) bool { return d.change <= change })
 }
 
-// reset begins again with a complete request. Only held changes keep waiting.
+// reset makes the next request a complete one. It releases the delayed messages, but held changes keep waiting for a confirmation.
 func (p *publisher) reset(ctx actors.Context) {
 	if p.timer != 0 {
 		ctx.Cancel(p.timer)

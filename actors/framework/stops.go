@@ -15,7 +15,7 @@ import (
 
 // StopOptions are the settings of Session.StopMember.
 type StopOptions struct {
-	// GracePeriod replaces that of the task's kill policy, unless it is zero.
+	// GracePeriod replaces the grace period in the task's kill policy, unless it is zero.
 	GracePeriod time.Duration
 	// Notice is the time from the grant to the kill, up to sets.MaxNotice. The scheduler can use it to move clients away, and then
 	// call Kill.
@@ -80,7 +80,8 @@ type stopTable struct {
 	timer actors.Timer
 	// due means that a request should be sent at the end of the turn.
 	due bool
-	// shown means that the last request had stops, which the master shows to operators until another request replaces them.
+	// shown means that the master may still show waiting stops to operators. It does so until the next request, so even an empty request
+	// must be sent.
 	shown bool
 }
 
@@ -94,7 +95,7 @@ const (
 	stopsPause   = time.Second
 )
 
-// requestStops ends a turn.
+// requestStops is called at the end of each turn. If a request is due, it sends the master all stops that aren't granted yet.
 func (f *Framework) requestStops(ctx actors.Context) {
 	table := &f.stops
 	if !table.due || !f.link.subscribed || f.ended || f.outcome != nil {

@@ -27,8 +27,8 @@ type question struct {
 // questionPrefix begins the names of questions.
 const questionPrefix = "ask-"
 
-// forTape returns the message to record for an exchange with a peer. The recorder encodes it later, so it gets a copy of what
-// the caller of Ask owns: HTTP handlers filter and sort a response in place.
+// forTape returns the message to record for an exchange with a peer. It copies the messages of an Ask, because the recorder encodes them
+// later, and the caller may modify them before that. For example, HTTP handlers filter and sort a response in place.
 func forTape(peer actors.PID, msg actors.Message) actors.Message {
 	if strings.HasPrefix(peer.Name, questionPrefix) {
 		return proto.Clone(msg)

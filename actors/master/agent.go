@@ -122,7 +122,7 @@ func (a *agent) hasResources(total, checkpointed resources.Resources) {
 	a.machine = &machine{given: a.info.GetResources(), total: total, checkpointed: checkpointed}
 }
 
-// withholdsGPUs reports whether the agent's GPU driver fails.
+// withholdsGPUs reports whether the master offers none of the agent's GPUs, because the agent reports a failing GPU driver.
 func (a *agent) withholdsGPUs() bool {
 	return slices.ContainsFunc(a.troubles, func(t *trouble.Trouble) bool { return t.GetKind() == trouble.KindGPUDriverFailing })
 }

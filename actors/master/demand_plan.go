@@ -130,7 +130,8 @@ func (m *Master) newRoomPlan(now time.Time) *roomPlan {
 			if !t.holdsResources() {
 				continue
 			}
-			preemptible := t.framework.isPreemptible() && t.member == nil // A member is from before the framework became preemptible.
+			// A framework can have members of sets from before it became preemptible. The limits of their sets still apply.
+			preemptible := t.framework.isPreemptible() && t.member == nil
 			stopping := preemptible && t.stopsSoon()
 			if p.count(r, t.proto.Resources, preemptible, stopping); preemptible && !stopping {
 				r.addVictim(t, gangs, now)

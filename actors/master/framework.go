@@ -23,7 +23,8 @@ type framework struct {
 	references  published
 	// members contains the tasks of each set.
 	members ordered.Map[string, []*task]
-	// waitingStops are those of its last request on this connection that wait for a member; replaced, never modified.
+	// waitingStops contains the stops in the framework's last request that wait for another member. The view shares the list, so it is
+	// replaced, never modified.
 	waitingStops []*sets.Decision
 
 	id          string

@@ -17,8 +17,9 @@ import (
 	"github.com/troupe-project/troupe/messages/text"
 )
 
-// This file decides the steps of the maintenance in local/hostmaintenance.proto. The master has no timer for it: a command repeats its
-// request until it is accepted. Only the master changes the policy of the host's agent, so a late request of a second command can't.
+// This file decides the steps of a maintenance of hosts; see local/hostmaintenance.proto. The master needs no timer, because the command
+// repeats its request until the master accepts it. The master itself deactivates, drains and reactivates the host's agent. A late
+// request of a second command therefore can't change the agent after its step is complete.
 
 type maintenanceDecision = local.HostMaintenanceDecided
 
@@ -95,8 +96,8 @@ func (m *Master) cancelHostMaintenance(ctx actors.Context) *maintenanceDecision 
 	return decision
 }
 
-// advanceHost accepts a phase that the host has passed. It checks DOWN again while the host has it, because the command that got it
-// may have been interrupted long ago.
+// advanceHost moves a host to the wanted phase. A request for a phase that the host has already passed succeeds without an effect. A
+// repeated request for DOWN is checked again, because the command that got the permission may have been interrupted long ago.
 func (m *Master) advanceHost(ctx actors.Context, wanted *local.MaintainedHost, ignoreLimits bool) *maintenanceDecision {
 	ongoing := m.hostMaintenance
 	host, current := proto.CloneOf(ongoing.Host(wanted.Name)), ongoing.Current()
@@ -135,7 +136,8 @@ func (m *Master) advanceHost(ctx actors.Context, wanted *local.MaintainedHost, i
 	return &maintenanceDecision{}
 }
 
-// maySkip reports whether a host may skip phases: one that needs nothing, and one that won't return.
+// maySkip reports whether a host may skip phases. A host that needs no maintenance goes from PENDING to DONE. A host that is being
+// removed may skip later phases, because it won't return.
 func maySkip(action local.HostMaintenance_Action, from, to local.MaintainedHost_Phase) bool {
 	if from == local.MaintainedHost_PENDING {
 		return to == local.MaintainedHost_DONE
@@ -155,7 +157,7 @@ func (m *Master) setPhase(ctx actors.Context, host *local.MaintainedHost, phase 
 	ctx.Log().Info().Str("host", host.Name).Stringer("phase", phase).Msg("advanced the maintenance of a host")
 }
 
-// prepareHost deactivates the agent, after its former state is durable.
+// prepareHost deactivates the host's agent. It first stores the agent's former state, so that any later master can restore that state.
 func (m *Master) prepareHost(ctx actors.Context, host, wanted *local.MaintainedHost) {
 	p := cmp.Or(m.latestPolicy(host.AgentId), &policy{})
 	if host.Phase == local.MaintainedHost_PENDING {
@@ -173,7 +175,8 @@ func (m *Master) prepareHost(ctx actors.Context, host, wanted *local.MaintainedH
 	}
 }
 
-// refuseDowntime returns nil if the host may go down now. Unless its tasks keep running, it first drains the agent.
+// refuseDowntime returns nil if the host may go down now. For a reboot or a removal, it first drains the agent. An upgrade needs no
+// drain, because the tasks keep running.
 func (m *Master) refuseDowntime(ctx actors.Context, host *local.MaintainedHost, ignoreLimits bool) *maintenanceDecision {
 	a, p := m.agents.Get(host.AgentId), m.latestPolicy(host.AgentId)
 	switch {
@@ -192,7 +195,7 @@ func (m *Master) refuseDowntime(ctx actors.Context, host *local.MaintainedHost, 
 		return nil
 	}
 	if !ignoreLimits && !m.isDrainGranted(a.id) {
-		// A drain that is held from the start could stop the tasks after the command has given up.
+		// Don't begin a drain that can make no progress now. It could stop the tasks later, after the command has given up.
 		if first, obstacle := m.planDrain(a); obstacle != nil && (len(first) == 0 || !a.connected) {
 			return waitingFor(obstacle)
 		}
@@ -223,7 +226,7 @@ func (m *Master) refuseReturn(host *local.MaintainedHost, bootID string) *mainte
 	return nil
 }
 
-// restoreAgent undoes the deactivation and the drain of the maintenance. It fails while the agent is stopping its tasks.
+// restoreAgent undoes the deactivation and the drain of the maintenance. It returns false while the agent is stopping its tasks.
 func (m *Master) restoreAgent(ctx actors.Context, host *local.MaintainedHost) bool {
 	switch p := m.latestPolicy(host.AgentId); {
 	case p == nil || !p.deactivated || host.FormerState == local.MaintainedHost_DRAINED:

@@ -85,7 +85,8 @@ type Master struct {
 	inverseOffers ordered.Map[string, *inverseOffer]
 	maintenance   *local.SetMaintenance                    // published; replaced by plan, never modified
 	machines      map[mesos.MachineName]*mesos.MachineInfo `image:"-"` // an index of maintenance
-	// hostMaintenance is nil unless one is in progress. It may not be durable yet. It is replaced, never modified.
+	// hostMaintenance is nil unless a maintenance of hosts is in progress. The value may not be durable yet. It is replaced, never
+	// modified.
 	hostMaintenance *local.HostMaintenance
 
 	network network
@@ -275,7 +276,7 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.heartbeat(ctx)
 	case *local.RegistryPruningDue:
 		m.pruneRegistry(ctx)
-		m.followGrants(ctx)       // Their agents may have been removed.
+		m.followGrants(ctx)       // The agents of granted stops may have been removed.
 		m.sums = resources.Sums{} // It refers to the resources of tasks that have ended.
 
 	default:

@@ -15,7 +15,8 @@ import (
 type policy struct {
 	deactivated bool
 	drain       *mesos.DrainInfo // published; replaced, never modified
-	// held is set while the drain waits for members of sets, and without a drain if it has failed. It is published too.
+	// held is set while the drain waits for members of sets. After a drain has failed, drain is nil, and held contains the reason. The
+	// view shares the value, so it is never modified.
 	held *sets.HeldDrain
 }
 
@@ -100,7 +101,7 @@ func (m *Master) drainAgent(ctx actors.Context, call *masterv1.Call_DrainAgent, 
 	if !ignoreLimits {
 		p.held = m.holdFor(ctx, id)
 	}
-	m.sets.drains.Delete(id) // Its time begins again.
+	m.sets.drains.Delete(id) // A repeated drain gets the full timeout again.
 	m.storePolicy(ctx, call.GetAgentId(), p, asker)
 	return answeredLater
 }

@@ -22,18 +22,18 @@ import (
 // agent subscribes, so it costs nothing in a cluster without packet filters.
 
 const (
-	// portPause is the minimum time between two changes of the port table. The first change is sent at once. It limits the
-	// messages to one agent, however many tasks start.
+	// portPause is the minimum time between two changes of the port table. It limits the rate of messages to each agent, however many
+	// tasks start. A change after a quiet period is sent at once.
 	portPause = 500 * time.Millisecond
-	// maxHostUpdate limits a report, whose addresses are sent to all agents. The unit is bytes.
+	// maxHostUpdate is the maximum size of an agent's report in bytes. The master sends the addresses in a report to all subscribers.
 	maxHostUpdate = 1 << 20
 )
 
 // portTable is the master's state of the port table.
 type portTable struct {
-	// reports contains those of registered and unreachable agents, by ID.
+	// reports contains the last report of each registered or unreachable agent, by agent ID.
 	reports map[string]reportedHost
-	// servers is nil unless they have changed since the last update of table.
+	// servers contains changed addresses of the servers that table doesn't have yet; nil if there is no such change.
 	servers *routing.Servers
 
 	// isUsed means that an agent has requested the table. The following fields are empty before that.
@@ -41,9 +41,9 @@ type portTable struct {
 	// Invariant: each subscriber has been sent exactly its part of table.
 	table       porttable.Table
 	subscribers ordered.Map[string, *portSubscriber] // by agent ID
-	// hosts contains table.Hosts in order, or nil after a change. After a failover, all agents request them.
+	// hosts caches the sorted table.Hosts, because all agents request that list after a failover. A change resets it to nil.
 	hosts []*routing.PortHost
-	// byAgent is an index of table.Ports.
+	// byAgent contains the entries of table.Ports by agent ID.
 	byAgent map[string][]*routing.GroupPorts
 	// outdated contains the agents whose entries in table may differ from their state.
 	outdated ordered.Map[string, bool]
@@ -51,7 +51,8 @@ type portTable struct {
 	polled   portVersions
 }
 
-// reportedHost is the last report of an agent, with its registration at that time.
+// reportedHost is the last report of an agent. It includes the agent's description and address, which the table still needs while the
+// agent is unreachable.
 type reportedHost struct {
 	report   *routing.HostReport
 	info     *mesos.AgentInfo
@@ -61,7 +62,7 @@ type reportedHost struct {
 type portSubscriber struct {
 	pid    actors.PID
 	groups []string // sorted
-	// number is that of the last change that was sent to it.
+	// number is the sequence number of the last change that was sent to the agent.
 	number uint64
 }
 
@@ -159,7 +160,7 @@ func (m *Master) usePortTable(ctx actors.Context) {
 	m.sendPorts(ctx)
 }
 
-// sendPorts ends every turn. It updates the table, and sends each subscriber its part of the change.
+// sendPorts is called at the end of each turn. It updates the table, and sends each subscriber its part of the change.
 func (m *Master) sendPorts(ctx actors.Context) {
 	p := &m.ports
 	if !p.isUsed || p.pause != 0 || p.outdated.Len() == 0 && p.servers == nil {
@@ -190,7 +191,8 @@ func (m *Master) sendPorts(ctx actors.Context) {
 	p.pause = ctx.After(portPause, &local.PortChangeDue{})
 }
 
-// reviewPorts returns the differences between the table and the outdated agents. It ends the subscriptions of lost connections.
+// reviewPorts returns the change that brings the table up to date for the outdated agents. It also ends the subscriptions of agents
+// whose connection was lost.
 func (m *Master) reviewPorts() *routing.PortChange {
 	p, change := &m.ports, &routing.PortChange{Servers: m.ports.servers}
 	for id := range p.outdated.All() {
@@ -236,7 +238,7 @@ func (p *portTable) replacePorts(id string, a *agent) (changed []*routing.GroupP
 	return changed
 }
 
-// portHost returns the entry of an agent; nil if it can't run tasks any more.
+// portHost returns the table's entry for an agent; nil if the agent was removed.
 func (m *Master) portHost(id string) *routing.PortHost {
 	known, a := m.ports.reports[id], m.agents.Get(id)
 	switch r := m.recovering.Get(id); {
@@ -247,7 +249,7 @@ func (m *Master) portHost(id string) *routing.PortHost {
 	case !m.unreachable.Has(id):
 		return nil
 	}
-	endpoint, _ := netip.ParseAddrPort(known.endpoint) // It can contain a name.
+	endpoint, _ := netip.ParseAddrPort(known.endpoint) // An endpoint with a host name adds no address.
 	host := &routing.PortHost{
 		AgentId: id, Endpoint: known.endpoint, Unreported: known.report == nil, Away: a == nil,
 		Addresses: porttable.IPv4(append(porttable.Parse(known.report.GetAddresses()), endpoint.Addr())),

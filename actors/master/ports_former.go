@@ -10,10 +10,10 @@ import (
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
-// Agents of version 0.2.0 poll the port table over HTTP. They get it only if their part has changed.
+// Agents of version 0.2.0 poll the port table over HTTP. The response contains the table only if the agent's part has changed.
 
-// portVersions contains the numbers of the last changes of the port table: of any part, of the hosts and servers, and of
-// each group that has ports.
+// portVersions numbers the changes of the port table. last is the number of the latest change, and hosts is the number of the latest
+// change of the hosts or servers. groups has the number of the latest change for each group that has ports.
 type portVersions struct {
 	last, hosts uint64
 	groups      map[string]uint64

@@ -22,8 +22,9 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// Frameworks publish the images, secrets and volumes that their stored definitions need. The master confirms a request when the
-// registry either has all these references, or says that they are missing. No later master can therefore rely on too few.
+// Frameworks publish the images, secrets and volumes that their stored definitions need. Before the master confirms a request, it stores
+// either all of the framework's references, or a mark that they are missing. A later master therefore never takes an incomplete list for
+// a complete one.
 
 // published contains the references of a framework.
 type published struct {
@@ -32,7 +33,7 @@ type published struct {
 	revision  uint64 // of the last request in this subscription
 	groups    ordered.Map[string, []*references.Definition]
 	size      int // of the groups, if the framework belongs to one
-	// keys are those of the registry's entries, by group. isStored means that they match the groups.
+	// keys contains the keys of the framework's entries in the registry, by group. isStored means that these entries match groups.
 	keys     ordered.Map[string, []string]
 	isStored bool
 	sets     map[string]*references.Set `image:"-"` // an index of groups; see declaredSet
@@ -46,37 +47,42 @@ func (p *published) storedState() references.State {
 	return p.state
 }
 
-// referenceGate keeps references out of the registry while a server of an earlier version may have to read it.
+// referenceGate keeps references and stop grants out of the registry until all servers are upgraded, because earlier versions can't read
+// these entries. isUsed means that the registry already contains references, so waiting would no longer help.
 type referenceGate struct{ isUpgraded, isUsed bool }
 
 func (g referenceGate) isOpen() bool { return g.isUpgraded || g.isUsed }
 
-// Limits in bytes: for the framework of a group, and together with the confined frameworks of its top-level group.
+// These limits apply to the references of a framework that belongs to a group. The unit is bytes. maxGroupReferences also counts the
+// other confined frameworks of the same top-level group.
 const (
 	maxFrameworkReferences = 128 << 10
 	maxGroupReferences     = 1 << 20
 )
 
-// expectReferences is called for a new or recovered framework. A service that declares its kind has definitions.
+// expectReferences marks the references of a service as missing until the service publishes them. A service always has definitions, so
+// its silence doesn't mean that it needs nothing.
 func (m *Master) expectReferences(f *framework) {
 	if f.references.state == references.State_UNPUBLISHED && service.ClaimedKind(f.info) != "" && !service.IsFormer(f.info) && m.isService(f) {
 		f.references.state = references.State_MISSING
 	}
 }
 
-// outdateReferences is called before a subscription is stored. The new scheduler may have other definitions.
+// outdateReferences marks the references as missing before a new subscription is stored, because the new scheduler may have other
+// definitions.
 func (m *Master) outdateReferences(f *framework) {
 	p := &f.references
 	if p.revision, p.rejection = 0, ""; p.state == references.State_COMPLETE {
 		p.state = references.State_MISSING
 	}
-	if service.IsFormer(f.info) { // It was downgraded, and publishes nothing. Its entries go with the next request or with the framework.
+	if service.IsFormer(f.info) {
+		// The service was downgraded, and publishes nothing. Its entries remain until it publishes again or is removed.
 		p.state = references.State_UNPUBLISHED
 	}
 	m.expectReferences(f)
 }
 
-// publishReferences handles the request of a framework.
+// publishReferences replaces the references of the groups in a framework's request. It responds after the result is durable.
 func (m *Master) publishReferences(ctx actors.Context, from caller, msg *wire.PublishReferences) {
 	f, response := m.frameworks.Get(msg.GetFrameworkId()), &wire.ReferencesPublished{Revision: new(msg.GetRevision())}
 	switch a := authenticate(f, from); {
@@ -149,7 +155,7 @@ func (m *Master) admitReferences(f *framework, msg *wire.PublishReferences) (cha
 	if f.group() == "" {
 		return changes, 0, nil
 	}
-	if size = f.references.size; len(changes) > 0 { // It has only one group.
+	if size = f.references.size; len(changes) > 0 { // The framework can publish only for its own group.
 		size = sizeOfReferences(changes[0].Definitions)
 	}
 	total := size
@@ -165,7 +171,8 @@ func (m *Master) admitReferences(f *framework, msg *wire.PublishReferences) (cha
 	return changes, size, nil
 }
 
-// sizeOfReferences includes the keys of the entries, so that it also limits their number.
+// sizeOfReferences returns the size that counts toward the limits. It adds 100 bytes for the key of each entry, so the limits also bound
+// the number of definitions.
 func sizeOfReferences(definitions []*references.Definition) (size int) {
 	for _, definition := range definitions {
 		size += 100 + proto.Size(definition)
@@ -217,8 +224,8 @@ func (m *Master) setReferences(f *framework, group *references.Group) {
 	m.fact(&local.MasterFact_References{References: &local.ReferencesChanged{FrameworkId: f.id, Group: group}})
 }
 
-// storeReferences updates the registry's entries for changed groups, or for all if it lacks some. It sets isStored, which the caller
-// must then store with the framework.
+// storeReferences updates the registry's entries for the changed groups. If the registry was incomplete before, it updates all groups.
+// It sets isStored, so the caller must store the framework afterwards.
 func (m *Master) storeReferences(ctx actors.Context, f *framework, changes []*references.Group) {
 	p := &f.references
 	var names []string
@@ -260,8 +267,8 @@ func isListed(sorted []string, key string) bool {
 	return found
 }
 
-// entriesOf returns an entry for each definition, sorted by key. A key depends on the content, so a change writes only the definitions
-// that differ. fit is false if the registry can't store one of them.
+// entriesOf returns an entry for each definition, sorted by key. The key is a hash of the content, so a change writes only the
+// definitions that differ. fit is false if a definition is too large for the registry.
 func entriesOf(framework, group string, definitions []*references.Definition) (entries []*references.Stored, fit bool) {
 	fit = true
 	for _, definition := range definitions {
@@ -279,8 +286,8 @@ func entriesOf(framework, group string, definitions []*references.Definition) (e
 	return slices.CompactFunc(entries, func(a, b *references.Stored) bool { return a.Key == b.Key }), fit
 }
 
-// changeReferences uses operations of a size that all registries support. The deletions come last, so a crash leaves too many
-// references instead of too few.
+// changeReferences sends changes to the registrar, in operations of a size that all registries support. The deletions come last, so a
+// crash leaves too many references instead of too few.
 func (m *Master) changeReferences(ctx actors.Context, put []*references.Stored, obsolete []string) {
 	send := func(change *local.ChangeReferences) {
 		m.store(ctx, &local.ApplyRegistryOperation_ChangeReferences{ChangeReferences: change}, &response{})
@@ -313,7 +320,8 @@ func (m *Master) reviewReferenceGate(ctx actors.Context, versions *local.Cluster
 	}
 }
 
-// forgetReferences is called after the removal of a framework was sent to the registrar.
+// forgetReferences deletes the entries of a removed framework. Call it after the removal was sent to the registrar, so that a crash
+// never leaves the framework without its references.
 func (m *Master) forgetReferences(ctx actors.Context, f *framework) {
 	var keys []string
 	for list := range f.references.keys.Values() {
@@ -323,7 +331,8 @@ func (m *Master) forgetReferences(ctx actors.Context, f *framework) {
 	m.changeReferences(ctx, nil, keys)
 }
 
-// recoverReferences is called after the frameworks were recovered. The entries are sorted by key.
+// recoverReferences assigns the stored entries, which are sorted by key, to the recovered frameworks. It deletes the entries of unknown
+// frameworks.
 func (m *Master) recoverReferences(ctx actors.Context, entries []*references.Stored) {
 	m.referenceGate.isUsed = len(entries) > 0
 	var orphans []string

@@ -21,7 +21,8 @@ import (
 
 // setBook contains the stops and drains that are in progress.
 type setBook struct {
-	// clock counts seconds, so that a change of the host's clock makes no member available. It runs until busyUntil.
+	// clock counts the seconds of a timer. It doesn't read the host's clock, because a jump of that clock must not make a member
+	// available. The timer runs only until clock reaches busyUntil.
 	clock, busyUntil int
 	timer            actors.Timer
 
@@ -31,20 +32,20 @@ type setBook struct {
 }
 
 const (
-	// stableTicks has one more than sets.StableTime, because the first tick can follow at once.
+	// stableTicks is sets.StableTime in ticks, plus one, because the first tick can follow at once.
 	stableTicks = int(sets.StableTime/time.Second) + 1
-	// acknowledgmentTicks is the time after which an update without an acknowledgment makes a member's health unknown. The agent
-	// holds back later updates meanwhile.
+	// acknowledgmentTicks is how long an update may wait for its acknowledgment before the member's health counts as unknown. The agent
+	// holds back later updates during that wait.
 	acknowledgmentTicks = 3
-	// recoveryTicks is the time in which a member that was available may recover. Its check can fail because another member has
-	// stopped, as that of a standby does without its primary.
+	// recoveryTicks is how long a member that was available still counts as possibly available after its check fails. The check may fail
+	// only because another member has stopped, as when a standby loses its primary.
 	recoveryTicks = 30
 )
 
-// keepTicking lets the clock run for some seconds.
+// keepTicking lets the clock run for at least this many more seconds.
 func (b *setBook) keepTicking(ticks int) { b.busyUntil = max(b.busyUntil, b.clock+ticks) }
 
-// armSets ends a turn.
+// armSets is called at the end of each turn. It starts the timer for the next tick if the clock must keep running.
 func (m *Master) armSets(ctx actors.Context) {
 	if b := &m.sets; b.timer == 0 && b.clock < b.busyUntil {
 		b.timer = ctx.After(time.Second, &local.SetsDue{})
@@ -59,31 +60,31 @@ func (m *Master) setsDue(ctx actors.Context) {
 	m.reviewDrains(ctx)
 }
 
-// setMember is the part of a task that is a member of a set. Numbers of ticks are values of setBook.clock.
+// setMember is the additional state of a task that is a member of a set. The fields that end in Tick are values of setBook.clock.
 type setMember struct {
 	set    string
 	number int
 
-	// passing is the last reported result of its health check. It has been true since passingTick.
+	// passing is the last reported result of the health check. passingTick is the time of its last change.
 	passing     bool
 	passingTick int
-	// recoveryTick is the end of recoveryTicks.
+	// recoveryTick is the time until which a failing member may recover; see recoveryTicks.
 	recoveryTick int
-	// knownTick is when the master can rely on this result again after reports were delayed.
+	// knownTick is the time from which the master trusts passing again, after the member's updates were interrupted.
 	knownTick int
 	// unacknowledged means that an update has waited for its framework since updateTick.
 	unacknowledged bool
 	updateTick     int
 }
 
-// addMember is called for each new task.
+// addMember adds a new task to its set, if its labels name one.
 func (m *Master) addMember(t *task) {
 	set, number, ok := sets.MemberOf(t.proto.Labels)
 	if !ok {
 		return
 	}
 	t.member = &setMember{set: set, number: number}
-	for _, status := range t.proto.Statuses { // of a task that an agent has reported
+	for _, status := range t.proto.Statuses { // A task that an agent reports already has statuses.
 		if status.Healthy != nil {
 			t.member.passing, t.member.passingTick = status.GetHealthy(), m.sets.clock
 		}
@@ -101,7 +102,8 @@ func (t *task) dropMember() {
 	}
 }
 
-// memberUpdated is called for each update of an agent. repeated means that its acknowledgment was lost.
+// memberUpdated records the health in a status update. repeated means that the agent has sent the update again, because the
+// acknowledgment was lost.
 func (m *Master) memberUpdated(t *task, status *mesos.TaskStatus, repeated bool) {
 	member := t.member
 	if member == nil {
@@ -137,13 +139,15 @@ func (member *setMember) isHeldBack(clock int) bool {
 	return member.unacknowledged && clock-member.updateTick > acknowledgmentTicks
 }
 
-// doubtMember is called when the updates of a member can arrive again after an interruption.
+// doubtMember makes a member's health unknown for stableTicks. It is called after an interruption of the member's updates, so that the
+// delayed updates can arrive first.
 func (m *Master) doubtMember(t *task) {
 	t.member.knownTick = m.sets.clock + stableTicks
 	m.sets.keepTicking(stableTicks)
 }
 
-// resumeMembers is called when an agent has re-registered.
+// resumeMembers is called when an agent has re-registered. It distrusts the health of the agent's members, and restarts the clock for
+// granted stops that have waited for the agent.
 func (m *Master) resumeMembers(a *agent) {
 	for _, t := range a.tasks.list {
 		if t.member != nil {
@@ -168,12 +172,13 @@ func (m *Master) availabilityOf(t *task) disruption.Task {
 	case !member.passing:
 		state.Unavailable, state.Uncertain = sets.Obstacle_UNHEALTHY, clock < member.recoveryTick
 	case clock-member.passingTick < stableTicks:
-		state.Unavailable, state.Uncertain = sets.Obstacle_STARTING, true // It serves already, and needs no repair.
+		state.Unavailable, state.Uncertain = sets.Obstacle_STARTING, true // The member already serves clients, so its stop is a disruption.
 	}
 	return state
 }
 
-// obstacleTo returns nil if members of one set may stop together.
+// obstacleTo returns the member to wait for before the tasks may stop together; nil if they may stop now. The tasks must be members of
+// the same set.
 func (m *Master) obstacleTo(stop ...*task) *sets.Obstacle {
 	f, name := stop[0].framework, stop[0].member.set
 	var tasks []disruption.Task
@@ -191,8 +196,8 @@ func (m *Master) obstacleTo(stop ...*task) *sets.Obstacle {
 	return obstacle
 }
 
-// declaredSet returns the strictest of the last known declarations of a set; nil if none is known. A framework publishes several
-// while it stores a change.
+// declaredSet returns the declaration of a set; nil if none is known. While a framework stores a change, it publishes both the old and
+// the new declaration. The result then has the larger size and the lower limit.
 func (p *published) declaredSet(name string) *references.Set {
 	if p.sets != nil {
 		return p.sets[name]

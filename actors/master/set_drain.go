@@ -13,10 +13,12 @@ import (
 	"github.com/troupe-project/troupe/messages/sets"
 )
 
-// The master holds a drain until all members on the agent may stop together. The stored policy without the hold is their grant. If an
-// agent has more members of a set than may be unavailable, some of them stop earlier, so that their framework replaces them elsewhere.
+// The master holds a drain until all members on the agent may stop together. It then stores the agent's policy without the hold, which
+// grants these stops. An agent can have more members of a set than may be unavailable. Some of them then stop earlier, so that their
+// framework can replace them on other agents.
 
-// recoveredPolicy drops a hold that doesn't match the other fields, because a master of an earlier version has changed them.
+// recoveredPolicy returns the stored policy of an agent. A master of an earlier version may have changed the drain without updating the
+// hold, so a hold that contradicts the other fields is dropped.
 func recoveredPolicy(deactivated bool, drain *mesos.DrainInfo, held *sets.HeldDrain) policy {
 	if !deactivated || held.GetFailed() != (drain == nil) || drain.GetState() == mesos.DrainState_DRAINED {
 		held = nil
@@ -26,7 +28,7 @@ func recoveredPolicy(deactivated bool, drain *mesos.DrainInfo, held *sets.HeldDr
 
 func (p *policy) isHeld() bool { return p.drain != nil && p.held != nil }
 
-// isDrainGranted also counts a drain that is still being stored.
+// isDrainGranted reports whether the agent has a drain without a hold. A drain that is still being stored counts too.
 func (m *Master) isDrainGranted(agentID string) bool {
 	p := m.latestPolicy(agentID)
 	return p != nil && p.drain != nil && p.held == nil
@@ -47,13 +49,14 @@ func (m *Master) holdFor(ctx actors.Context, agentID string) *sets.HeldDrain {
 	return nil
 }
 
-// holdsDrain reports whether the drain of a registered agent must wait for a review.
+// holdsDrain reports whether the drain of a registered agent must wait. If so, it adds the agent to the drains that reviewDrains
+// continues. It removes the hold if the agent has no members.
 func (m *Master) holdsDrain(a *agent) bool {
 	if !a.isHeld() {
 		return false
 	}
 	if m.pendingPolicy(a.id) == nil && !slices.ContainsFunc(a.tasks.list, func(t *task) bool { return t.member != nil }) {
-		a.held = nil // The agent gets no new tasks, so the next master decides the same.
+		a.held = nil // This needn't be stored: the agent gets no new tasks, so the next master decides the same.
 		m.changedAgent(a)
 		return false
 	}
@@ -62,8 +65,8 @@ func (m *Master) holdsDrain(a *agent) bool {
 	return true
 }
 
-// planDrain returns no obstacle if all members on an agent may stop. Otherwise, it returns those that should stop now. It stops none
-// while a set allows no progress, because the drain may still fail.
+// planDrain returns a nil obstacle if all members on an agent may stop together. Otherwise, first contains the members that can stop
+// now. first is empty if any set allows no progress, because the drain may still fail, and the stops would then be useless.
 func (m *Master) planDrain(a *agent) (first []*task, obstacle *sets.Obstacle) {
 	var bySet ordered.Map[taskKey, []*task]
 	for _, t := range a.tasks.list {
@@ -77,7 +80,8 @@ func (m *Master) planDrain(a *agent) (first []*task, obstacle *sets.Obstacle) {
 		if found == nil {
 			continue
 		}
-		// The longest prefix that may stop. Its unavailable members go with it, so that it disrupts as few others as possible.
+		// Find the longest prefix of the members that may stop. Unavailable members sort first, because their stops cost the set
+		// nothing.
 		slices.SortStableFunc(members, func(a, b *task) int { return cmp.Compare(m.disruptionOf(a), m.disruptionOf(b)) })
 		allowed, _ := slices.BinarySearchFunc(members, 0, func(t *task, _ int) int {
 			if m.obstacleTo(members[:slices.Index(members, t)+1]...) == nil {

@@ -19,8 +19,9 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// A granted stop counts against the limit at once. The master kills the task when the grant is durable, and removes the grant when the
-// task has ended. A task that is being killed can still look healthy, so the next master needs the grant, and repeats the kill.
+// A granted stop counts against the limit of its set at once. The master kills the task when the grant is durable, and removes the grant
+// when the task has ended. Grants are stored because a task that is being killed can still look healthy. After a failover, the next
+// master reads the grant, and repeats the kill.
 
 // stopGrant is a granted stop.
 type stopGrant struct {
@@ -34,7 +35,7 @@ type stopGrant struct {
 // registries support.
 const maxStops, grantsAtOnce = 1000, 100
 
-// grantOf returns nil if the stop of this launch of a task isn't granted.
+// grantOf returns the granted stop of a task; nil if there is none. A grant for an earlier task with the same ID doesn't count.
 func (m *Master) grantOf(t *task) *stopGrant {
 	if g := m.sets.grants.Get(keyOf(t.proto)); g != nil && g.entry.AgentId == t.agent.id && t.isOf(g.entry.LaunchedNanos) {
 		return g
@@ -42,7 +43,7 @@ func (m *Master) grantOf(t *task) *stopGrant {
 	return nil
 }
 
-// stopMembers handles the request of a framework.
+// stopMembers grants the requested stops that the sets allow, in the order of the request. It responds after the grants are durable.
 func (m *Master) stopMembers(ctx actors.Context, from caller, msg *wire.StopMembers) {
 	f, response := m.frameworks.Get(msg.GetFrameworkId()), &wire.StopsDecided{Sequence: msg.GetSequence()}
 	if a := authenticate(f, from); a != accepted {
@@ -54,7 +55,7 @@ func (m *Master) stopMembers(ctx actors.Context, from caller, msg *wire.StopMemb
 		ctx.Reply(response)
 		return
 	}
-	m.reviewDrains(ctx) // They have precedence, so that a series of updates doesn't make them fail.
+	m.reviewDrains(ctx) // Drains have precedence, so that a series of updates doesn't make them time out.
 	var waiting []*sets.Decision
 	var granted []*sets.Grant
 	decided, isDurable := map[string]bool{}, true
@@ -100,7 +101,7 @@ var _ = image.Types(&decidedStops{}, &storedGrants{})
 
 func (d *decidedStops) stored(_ actors.Context, m *Master, _ bool) { m.tell(d.asker, d.response) }
 
-// grantStop returns the entry, which the caller must pass to storeGrants.
+// grantStop records a grant in memory. The caller must pass the returned entry to storeGrants.
 func (m *Master) grantStop(ctx actors.Context, t *task, request *sets.Stop) *sets.Grant {
 	stop := &sets.Stop{TaskId: t.id(), NoticeNanos: min(max(request.NoticeNanos, 0), int64(sets.MaxNotice))}
 	if request.GracePeriod != nil {
@@ -145,7 +146,7 @@ func (m *Master) beginNotice(g *stopGrant) {
 	}
 }
 
-// recoverGrants is called after agents and frameworks were recovered. The notices begin again.
+// recoverGrants restores the stored grants, after the agents and frameworks were recovered. Each notice period begins again.
 func (m *Master) recoverGrants(ctx actors.Context, entries []*sets.Grant) {
 	for _, entry := range entries {
 		g := &stopGrant{entry: entry}

@@ -70,7 +70,8 @@ func shortened(text string, most int) string {
 	return text
 }
 
-// storeTroubles stores the problems that an agent reported. They decide whether its GPUs are offered.
+// storeTroubles stores the problems that an agent reported. If the GPU driver has failed or recovered, it also updates the agent's
+// resources.
 func (m *Master) storeTroubles(ctx actors.Context, a *agent, reported []*trouble.Trouble) {
 	next, withheld := bounded(reported), a.withholdsGPUs()
 	if trouble.Same(a.troubles, next) {

@@ -166,7 +166,8 @@ func (m *Master) volumeCopies(matches func(*wire.VolumeCopy) bool) (copies, lost
 // maxUnreachableHosts limits a response. The registry can contain many thousands, and messages name only a few.
 const maxUnreachableHosts = 10
 
-// maxListedHosts is the size of the largest cluster whose agents a response lists. Larger ones rarely lack hosts for a set.
+// maxListedHosts is the largest number of agents that a response lists without a request. A larger cluster rarely has too few hosts for
+// the members of a set.
 const maxListedHosts = 100
 
 // succeeds reports whether a framework may be the one with another ID, which has lost its state. It then lists the volumes of that one.

@@ -11,9 +11,11 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// For the move of a volume, the master tells a framework where it would fit, and connects the two agents. It remembers nothing.
+// The master has two jobs in the move of a volume. It tells the framework which hosts have room, and it forwards the framework's
+// transfers to the two agents. It keeps no state of its own.
 
-// passTransfers sends the transfers of a framework's volumes to the agents that have reported other ones.
+// passTransfers sends each transfer to its source and its target, unless their reports show that they already have it. It cancels the
+// transfers that agents report but the framework no longer lists.
 func (m *Master) passTransfers(ctx actors.Context, transfers []*wire.VolumeTransfer, copies []*wire.VolumeCopy) {
 	find := func(agentID, id string) *wire.VolumeCopy {
 		return ordered.First(copies, func(c *wire.VolumeCopy) bool { return c.AgentId == agentID && volumes.ID(c) == id && c.Found != nil })
@@ -42,7 +44,8 @@ func (m *Master) passTransfers(ctx actors.Context, transfers []*wire.VolumeTrans
 	}
 }
 
-// reportRoom adds the unused resources of the hosts in a response, which must list all agents, and what the quotas leave of the disks.
+// reportRoom adds the unused resources of each host to a response, and the disk space that each quota still allows. The response must
+// list all agents.
 func (m *Master) reportRoom(synced *wire.VolumesSynced) {
 	consumed := map[string]resources.Milli{} // by top-level role
 	for _, host := range synced.Hosts {

@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// The references of a framework can ask for new volumes. The master admits these requests, and adds them to its reports to the
-// framework that keeps the ledger. That framework publishes the volumes like all others, or the reason why a request is unmet.
+// A framework can ask for new volumes in its references. The master checks these requests, and passes them to Marathon in its responses
+// to SyncVolumes. Marathon then publishes either the new volume, or the reason why it can't create the volume.
 
 // These limits also bound the size of a report.
 const (
@@ -96,7 +96,8 @@ func (m *Master) checkVolumeRequests(f *framework, changes []*references.Group) 
 	return nil
 }
 
-// otherRequester returns one of some names that a framework other than f asks for, and that framework; nil if there is none.
+// otherRequester finds a framework other than f that asks for a volume with one of the names. It returns that name and the framework;
+// nil if there is none.
 func (m *Master) otherRequester(f *framework, names map[string]bool) (string, *framework) {
 	for _, other := range m.frameworks.All() {
 		if other == f || m.createsVolumes(other) {
@@ -115,8 +116,9 @@ func errOwned(name string, owner *framework) error {
 	return fmt.Errorf("volume %s belongs to the framework %s; choose another name, or end that framework and its tasks with `troupe teardown %[2]s`", name, owner.id)
 }
 
-// checkOwners keeps a task from writing to a volume that was created for another framework, whose own task may be between two lives.
-// Marathon refuses such definitions instead. The task's volumes must be resolved.
+// checkOwners keeps a task from writing to a volume that was created for another framework. The agent's rule for single writers isn't
+// enough, because the owner's task may be restarting. Marathon is exempt, because it refuses such definitions itself. The task's volumes
+// must be resolved.
 func (acc *acceptance) checkOwners(info *mesos.TaskInfo) error {
 	if acc.m.createsVolumes(acc.framework) {
 		return nil
@@ -131,7 +133,8 @@ func (acc *acceptance) checkOwners(info *mesos.TaskInfo) error {
 	return nil
 }
 
-// createsVolumes reports whether a framework receives the requests. Several could create the same name otherwise.
+// createsVolumes reports whether a framework receives the requests for volumes. Only the Marathon with the default name does, because
+// several instances could each create a volume with the same name.
 func (m *Master) createsVolumes(f *framework) bool {
 	return f.info.GetName() == volumes.DefaultManager && m.isService(f)
 }
@@ -183,11 +186,12 @@ func (m *Master) requestProblems() map[string]string {
 	return problems
 }
 
-// locateVolumesFor is like locateVolumes. A volume that the framework asks for has no location until it has a single writer.
+// locateVolumesFor is like locateVolumes, but also explains why the framework's own requests are unmet. A requested volume has no
+// location until Marathon has limited it to a single writer.
 func (m *Master) locateVolumesFor(f *framework, claims []*wire.VolumeClaim) []*wire.VolumeLocation {
 	locations, requested := m.locateVolumes(claims), f.requestedVolumes()
 	for i, location := range locations {
-		if rejection := f.references.rejection; rejection != "" && location.Problem != "" { // They may have asked for the volume.
+		if rejection := f.references.rejection; rejection != "" && location.Problem != "" { // The rejected references may have asked for the volume.
 			locations[i] = &wire.VolumeLocation{Name: location.Name, Problem: "the master has rejected the framework's references: " + rejection}
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// A framework that gets no host for its volumes declines all offers, and keeps asking. The master shows its own response as the
-// reason, so the framework needn't report it. A framework that stops asking no longer waits.
+// A framework that gets no host for its volumes declines all offers, and keeps asking for the host. The master shows operators the
+// problem in its own response, so the framework needn't report it. The problem ends when the framework stops asking.
 
 const (
 	// volumeWaitSweep is several times the interval between the requests of framework.VolumeLocator.
@@ -23,12 +23,14 @@ const (
 // volumeWaits contains the requests of a framework that have not resulted in a host.
 type volumeWaits struct {
 	awaited []*local.AwaitedVolume // published; replaced, never modified
-	// requests contains the names in the request for each of awaited, and renewed those that were repeated since the last sweep.
+	// requests has a key for each element of awaited: the names of the volumes in the request. renewed contains the keys of the requests
+	// that the framework has repeated since the last sweep.
 	requests, renewed []string
 	sweep             actors.Timer
 }
 
-// noteVolumeWait records the response to a request for the host of a task's volumes. Frameworks with jobs report their own problems.
+// noteVolumeWait records whether a request for the host of a task's volumes has found one. It ignores Marathon and the requests for
+// jobs, because their frameworks report such problems themselves.
 func (m *Master) noteVolumeWait(ctx actors.Context, f *framework, request *wire.SyncVolumes, response *wire.VolumesSynced) {
 	if request.Managed != nil || len(request.Claims) == 0 || len(request.Claims[0].Jobs) > 0 {
 		return

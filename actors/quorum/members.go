@@ -30,7 +30,8 @@ type member struct {
 	hello *wire.ConsultMember
 	// problem is the reason why it doesn't participate or its messages are refused.
 	problem string
-	// troubles are what its node has found on its host. Members send them to the leader with their heartbeats.
+	// troubles contains the problems that the member's node has found on its host. Members send them to the leader in their responses to
+	// heartbeats.
 	troubles []*trouble.Trouble
 	// vouched is the life of a blank member that may receive the log. vouchedIn is the Raft term in which this was
 	// confirmed.

@@ -7,8 +7,8 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// A prune removes the expired snapshots and the unused data. It runs daily, after a backup has failed at a responding target, and on
-// request.
+// A prune removes the expired snapshots and the unused data. It runs daily and on request. It also runs after a failed backup if the
+// target still responds, because the target may be full.
 
 // refuseRemoval returns why this cluster may remove nothing from the repository; empty if it may.
 func (s *Snapshotter) refuseRemoval() string {
@@ -23,7 +23,7 @@ func (s *Snapshotter) refuseRemoval() string {
 	return ""
 }
 
-// refusePrune returns why it is unknown which data is still needed; empty if a prune is safe.
+// refusePrune returns why a prune could remove data that is still needed; empty if a prune is safe.
 func (s *Snapshotter) refusePrune() string {
 	switch reason := s.refuseRemoval(); {
 	case reason != "":
@@ -47,7 +47,8 @@ func (s *Snapshotter) listProblem() string {
 	return ""
 }
 
-// awaitsList starts the list by which a removal decides, unless that was the last job. No other job is running.
+// awaitsList ensures that a removal decides by a fresh list of snapshots. Unless the last job was that list, it starts the list, and
+// returns true. The caller must ensure that no other job is running.
 func (s *Snapshotter) awaitsList(ctx actors.Context, j *job, order *snapshots.Job) bool {
 	if j.listed {
 		return false
@@ -59,7 +60,8 @@ func (s *Snapshotter) awaitsList(ctx actors.Context, j *job, order *snapshots.Jo
 	return true
 }
 
-// prepareDeletion is the end of prepare for a deletion. A state needs a new list: an interrupted job can have left a snapshot that names it.
+// prepareDeletion completes the order for a deletion. Deleting a saved state needs a fresh list, because an interrupted job can have
+// left an unknown snapshot that names this state.
 func (s *Snapshotter) prepareDeletion(ctx actors.Context, j *job, order *snapshots.Job) (_ *snapshots.Job, refusal string) {
 	if j.snapshots[0].Volume == "" {
 		if s.awaitsList(ctx, j, order) {
@@ -70,7 +72,8 @@ func (s *Snapshotter) prepareDeletion(ctx actors.Context, j *job, order *snapsho
 	return order, cmp.Or(refusal, s.refuseDeletion(j.snapshots[0]).GetError())
 }
 
-// planPrune adds a prune to the empty queue, where no other job has to wait for the running ones because of it.
+// planPrune adds a prune to the queue if one is safe. The queue must be empty, because a prune runs alone: it would make later jobs wait
+// until all running ones have ended.
 func (s *Snapshotter) planPrune() {
 	if s.catalog.listed != 0 && s.mayStart(subjectPrune) && s.refusePrune() == "" {
 		s.enqueue(&job{kind: snapshots.Job_PRUNE})
@@ -79,14 +82,14 @@ func (s *Snapshotter) planPrune() {
 
 func (s *Snapshotter) prune(ctx actors.Context, id uint64, msg *snapshots.PruneRepository) *snapshots.Outcome {
 	s.takeSurvey(ctx, msg.Survey)
-	if reason := s.refusePrune(); reason != "" && !s.failures.Has(subjectList) { // Otherwise its own list may succeed.
+	if reason := s.refusePrune(); reason != "" && !s.failures.Has(subjectList) { // After a failed list, the prune's own list may succeed.
 		return refuse(statusConflict, "%s", reason)
 	}
 	s.enqueue(&job{kind: snapshots.Job_PRUNE, request: id})
 	return &snapshots.Outcome{}
 }
 
-// preparePrune is the end of prepare for a prune.
+// preparePrune completes the order for a prune with the snapshots that have expired.
 func (s *Snapshotter) preparePrune(ctx actors.Context, j *job, order *snapshots.Job) (_ *snapshots.Job, refusal string) {
 	if s.awaitsList(ctx, j, order) {
 		return nil, ""

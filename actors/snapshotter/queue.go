@@ -24,7 +24,7 @@ type job struct {
 	snapshots []*snapshots.Snapshot
 	// stateRetried means that the agent of the volumes was asked to save the state, after a failure.
 	stateRetried bool
-	// listed means that the last job to start was the list for this removal.
+	// listed means that this removal has started a list, and that no other job has started since; see awaitsList.
 	listed bool
 	// agent and persistenceID are the destination of a restore.
 	agent         *snapshots.Agent
@@ -65,7 +65,7 @@ func (j *job) isRestore() bool {
 	return j.kind == snapshots.Job_RESTORE || j.kind == snapshots.Job_VERIFY
 }
 
-// isUnverifiedBackup reports whether a running job trusts the data that the repository already has.
+// isUnverifiedBackup reports whether a job is a running backup that won't read its snapshot back.
 func (j *job) isUnverifiedBackup() bool {
 	return (j.kind == snapshots.Job_SAVE_VOLUMES || j.kind == snapshots.Job_SAVE_STATE) && j.sent != nil && !j.sent.Verify
 }

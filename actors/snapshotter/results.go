@@ -28,7 +28,7 @@ const (
 	maxRetry         = time.Hour
 )
 
-// maxStoredFailures keeps the record small. The oldest ones may belong to deleted volumes.
+// maxStoredFailures keeps the stored record small. The oldest failures are dropped first, because they may belong to deleted volumes.
 const maxStoredFailures = 200
 
 // record notes the result of an attempt. The problem is empty after a success.
@@ -62,7 +62,7 @@ func (s *Snapshotter) finish(ctx actors.Context, j *job, result *snapshots.JobFi
 	s.jobs = slices.DeleteFunc(s.jobs, func(other *job) bool { return other == j })
 	if j.canceled != "" {
 		result = &snapshots.JobFinished{Error: "canceled: " + j.canceled}
-	} else if j.sent != nil || j.kind != snapshots.Job_PRUNE { // The reason for a refused prune is a problem of its own.
+	} else if j.sent != nil || j.kind != snapshots.Job_PRUNE { // A refused prune isn't a failure, because its reason is reported separately.
 		s.apply(ctx, j, result)
 	}
 	if j.isRestore() {

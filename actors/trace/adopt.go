@@ -34,7 +34,7 @@ func AdoptMasks(replayed, recorded actors.Message) actors.Message {
 	return adopted
 }
 
-// eachValue visits the values of confidential fields, for which isSecret is true, and of references to secrets.
+// eachValue visits the values of confidential fields, and the references to secrets. isSecret is false for a reference.
 func eachValue(msg actors.Message, visit func(at protopath.Values, isSecret bool, set func(protoreflect.Value))) {
 	protorange.Range(msg.ProtoReflect(), func(at protopath.Values) error {
 		switch step := at.Index(-1).Step; step.Kind() {

@@ -40,8 +40,9 @@ func newMask(seed []byte) *mask {
 // processMask is the mask used by Marshal.
 var processMask = sync.OnceValue(func() *mask { return newMask(nil) })
 
-// text returns the replacement for a secret, with the properties that package confidential promises: the digest followed
-// by stars, or only characters of the HMAC if the secret is too short for that. A digest doesn't change again.
+// text returns the replacement for a secret, with the properties that package confidential promises. The replacement is the digest,
+// padded with stars to the secret's length. A secret that is too short for this gets only characters of its HMAC. A text that already is
+// a digest stays unchanged.
 func (m *mask) text(secret string) string {
 	if secret == "" || isMasked(secret) {
 		return secret

@@ -94,7 +94,8 @@ func (a Array) position(index uint32) (position uint32, found bool) {
 	return s.position + (index-s.first)/s.step, (index-s.first)%s.step == 0
 }
 
-// Number returns the number of the item with an index, given that of the first item; 0 if it has none.
+// Number returns the number of the item with an index. first is the number of the array's first item. The result is 0 if first is 0, or
+// if the array lacks the index.
 func (a Array) Number(first, index uint32) uint32 {
 	if position, found := a.position(index); found && first != 0 {
 		return first + position

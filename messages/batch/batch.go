@@ -75,7 +75,7 @@ func Placeholders(id uint32, job *Job, item *Item, rank int) map[byte]string {
 	return values
 }
 
-// WithNumber lets placeholders name an item by its number, unless that is 0.
+// WithNumber sets the placeholders %j and %J to the number of an item, unless the number is 0. It modifies and returns values.
 func WithNumber(values map[byte]string, number uint32) map[byte]string {
 	if number != 0 {
 		values['j'], values['J'] = fmt.Sprint(number), fmt.Sprint(number)

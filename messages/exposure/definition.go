@@ -81,7 +81,7 @@ func ofAppIn(group string, app *marathon.App) Workload {
 	return OfDefinition(d.group, d.references())
 }
 
-// ReferencesOfApp returns those of an app with an absolute ID.
+// ReferencesOfApp returns the references of an app, whose ID must be absolute.
 func ReferencesOfApp(app *marathon.App) *references.Definition {
 	return draftOfApp("/", app).references()
 }
@@ -109,7 +109,7 @@ func OfPod(pod *marathon.Pod) Workload {
 	return OfDefinition(appid.Parent(pod.GetId()), ReferencesOfPod(pod))
 }
 
-// ReferencesOfPod returns those of a pod. Its containers share their access.
+// ReferencesOfPod returns the references of a pod. If one of its containers has access to the host, the whole pod has.
 func ReferencesOfPod(pod *marathon.Pod) *references.Definition {
 	d := draftOfService(pod.GetId(), pod.GetNetworks(), pod.GetSecrets())
 	for _, volume := range pod.GetVolumes() {
@@ -128,7 +128,7 @@ func ReferencesOfPod(pod *marathon.Pod) *references.Definition {
 // OfJob describes a job.
 func OfJob(job *chronos.Job) Workload { return OfDefinition(job.Group(), ReferencesOfJob(job)) }
 
-// ReferencesOfJob returns those of a job.
+// ReferencesOfJob returns the references of a job.
 func ReferencesOfJob(job *chronos.Job) *references.Definition {
 	container := job.GetContainer()
 	d := &draft{kind: images.Job, id: job.GetName(), group: job.Group(), image: container.GetImage(), confined: job.GetConfined()}

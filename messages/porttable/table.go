@@ -4,7 +4,7 @@
 //	var table porttable.Table
 //	table.Receive(msg)
 //	if table.Has(groups) {
-//		filters := table.ForFilters()
+//		filters := table.ForFilters(version)
 //	}
 //
 // Entries are shared with messages, so they are replaced, never modified.
@@ -29,7 +29,8 @@ type Table struct {
 	Groups map[string]bool
 }
 
-// Receive applies a message of the master. The servers remain until a new master knows them.
+// Receive applies a message of the master. A whole table replaces everything except the servers, which a new master may not have
+// resolved yet.
 func (t *Table) Receive(msg *wire.ChangePorts) {
 	if msg.First {
 		*t = Table{Servers: t.Servers}

@@ -25,8 +25,8 @@ func ResourcePorts(task *mesos.Task) (ports []uint16) {
 	return ports
 }
 
-// OpenPorts returns the entries for the tasks of an agent, sorted by group. A port that Troupe has chosen is open to the
-// groups of its task, and one that a definition names to all groups.
+// OpenPorts returns the entries for the tasks of an agent, sorted by group. A port that Troupe has chosen is open only to the groups of
+// its task. A port that a definition names is open to all groups.
 func OpenPorts(agentID string, tasks []*mesos.Task) (entries []*routing.GroupPorts) {
 	open := map[string][]uint32{}
 	for _, task := range tasks {

@@ -29,8 +29,9 @@ func (d *Definition) AllImages() []string {
 	return all
 }
 
-// NeedConfirmation reports whether the master must know a new list before its definitions are stored. This is the case if it has
-// another image, which the master could remove, another set, or another input of a definition with access to its host.
+// NeedConfirmation reports whether the master must know a new list before its definitions are stored. This is the case if the list adds
+// an image, because the master could otherwise remove it. It is also the case if the list adds or changes a set, or adds an input of a
+// definition with access to its host.
 func NeedConfirmation(before, after []*Definition) bool {
 	old := make(map[*Definition]bool, len(before))
 	for _, d := range before {

@@ -47,8 +47,9 @@ type Touched struct {
 
 // Apply changes the table. Its work grows with the change and the parts that it replaces, not with the table.
 //
-// The single writer of a volume displaces those of its earlier copies on other hosts, whose agents may be unable to stop them. A
-// router thus cuts off a replaced task in the change that admits its successor, even if the master knows only the successor.
+// The single writer of a volume displaces the writers of earlier copies on other hosts, because their agents may be unable to stop them.
+// A router therefore cuts off a replaced task in the same change that admits its successor. This works even if the master knows only the
+// successor.
 func (t *Table) Apply(change *Change) Touched {
 	if t.Hosts == nil {
 		t.Hosts, t.Members, t.Services, t.Endpoints = map[string]*Host{}, map[string]*Member{}, map[string]*Service{}, map[string]*Endpoint{}

@@ -22,7 +22,8 @@ const (
 
 var kinds = []string{Marathon, Chronos, Batch}
 
-// kindLabel is a label, so that masters of all versions store it, and backups contain it.
+// kindLabel contains the kind of a service. The kind is a label instead of a field, so that masters of all versions store it, and
+// backups contain it.
 const kindLabel = "troupe.kind"
 
 // Declare sets the kind of a framework. Such a framework must publish its references.

@@ -170,8 +170,8 @@ func (x *Termination) Result() string {
 // CoreDumped follows the Result in the message of a command that has dumped core.
 const CoreDumped = " (core dumped)"
 
-// Summary returns the replacement for the message of a status in trouble.Trouble.Quote, such as ": Command exited with status 3".
-// It has fixed words only. The message merely selects those with which it begins.
+// Summary returns the replacement for the message of a status in trouble.Trouble.Quote, such as ": Command exited with status 3". The
+// result consists only of fixed phrases, so it never contains output of the task. The message only selects the phrase.
 func (x *Termination) Summary(message string) (summary string) {
 	if _, ran := x.ShellStatus(); ran {
 		for _, subject := range []string{"Command ", "Container "} {

@@ -86,8 +86,8 @@ func causeOfStop(message string) string {
 	return ""
 }
 
-// launchCause interprets a chain of errors. Its task has never run, so only the output of a failed check of another task in its
-// group can follow.
+// launchCause finds the cause in the error of a failed launch. The task has never run, so the error contains none of its output. The
+// output of a failed check of another task in the group can follow, and is ignored.
 func launchCause(reason string) string {
 	reason, _, _ = strings.Cut(reason, failedChecks)
 	switch has := func(phrase string) bool { return strings.Contains(reason, phrase) }; {

@@ -94,9 +94,9 @@ func MasterOutside(address, problem string, severity Severity) *Trouble {
 // it is restarted.
 const FrameworkEnded = "framework_ended"
 
-// Quote appends output of a task or its check to the text, after a colon. The output may contain passwords, so receivers of
-// notifications get the present text and the replacement instead, such as ", because it exceeded its memory limit".
-// They don't get what is appended to the text later.
+// Quote appends output of a task or its check to the text, after a colon. The output may contain passwords, so notifications use the
+// summary instead. The first call sets the summary to the text so far, followed by the replacement, such as ", because it exceeded its
+// memory limit". Text that is appended later doesn't reach the summary.
 func (x *Trouble) Quote(output, replacement string) *Trouble {
 	x.Summary = cmp.Or(x.Summary, x.Text+replacement)
 	x.Text, x.Output = x.Text+": "+output, output

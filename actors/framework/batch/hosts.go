@@ -13,7 +13,7 @@ type hostRules struct {
 	required, excluded map[string]bool
 	// others is the number of tasks that remain for hosts that aren't required.
 	others int
-	// key is equal for jobs with the same lists, and empty without any.
+	// key is equal for jobs with the same lists of hosts. It is empty if both lists are empty.
 	key string
 }
 
@@ -43,7 +43,8 @@ type hostChoice struct {
 	chosen []string
 }
 
-// take returns how many tasks a host gets, of those that fit on it. It keeps one task for each required host.
+// take returns how many tasks a host gets, given the number that fit on it. A required host gets one task at its first call. All other
+// tasks count against others, so one task always remains for each required host.
 func (c *hostChoice) take(host string, fitting int) int {
 	if fitting > 0 && c.required[host] && !slices.Contains(c.chosen, host) {
 		c.chosen = append(c.chosen, host)
@@ -63,8 +64,8 @@ func (j *job) missingHost(agents iter.Seq[*pb.Capacity_Agent]) string {
 	return append(missing, "")[0]
 }
 
-// avoidedAgents returns the IDs of the agents on which the master must not collect room for a job. The master can't require some
-// hosts and choose the others, so the queue makes that choice.
+// avoidedAgents returns the IDs of the agents on which the master must not collect room for a job. A demand can only exclude agents. If
+// a job requires some hosts and needs more, the queue therefore chooses the other hosts itself, and excludes the rest.
 func (q *queue) avoidedAgents(j *job) []string {
 	avoided, choice := slices.Clone(j.progress.Avoided), hostChoice{hostRules: j.hosts}
 	isMixed := len(j.hosts.required) > 0 && j.hosts.others > 0

@@ -30,7 +30,7 @@ type job struct {
 	dependents []uint32
 	// holds counts the reasons for which no item may start after a restore.
 	holds int
-	// isReferred means that the job counts for the published references.
+	// isReferred means that the published references include the job.
 	isReferred bool
 	// line is nil unless an item can start.
 	line *line
@@ -162,7 +162,7 @@ func (q *queue) reviewJobs(s *framework.Session) {
 	}
 }
 
-// wakeDependentsOfItems reviews the jobs that await an ended item of an active job.
+// wakeDependentsOfItems marks the jobs for review that await an item of j which has ended. Other items of j may still be running.
 func (q *queue) wakeDependentsOfItems(j *job) {
 	isDecided := func(d *pb.Dependency) bool { return d.Job == j.id() && d.Index != nil && j.stateFor(d).Ended() }
 	for _, id := range j.dependents {

@@ -11,15 +11,17 @@ import (
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
-// Programs for Slurm expect each item of an array to have a number, like a job. An array gets a range of numbers at its submission,
-// so its items need no storage. The numbers are far above the IDs of jobs, and begin again when they are used up.
+// Programs for Slurm expect each item of an array to have its own number, like a job. An array gets a range of numbers when it is
+// submitted, so the queue needn't store a number for each item. The numbers are far above the IDs of jobs. They wrap around when they
+// are used up.
 
 const (
-	// lowestNumber has no zeros, because scripts compute ports from the last digits, and shells take 0008 for an invalid octal number.
+	// lowestNumber has no zeros, because scripts compute ports from the last digits of a number, and shells reject 0008 as an invalid
+	// octal number.
 	lowestNumber = 1_111_111_111
-	// numberCount lets the numbers fit into an int of C or R.
+	// numberCount keeps the numbers within the int type of C and R.
 	numberCount = math.MaxInt32 - lowestNumber
-	// skippedNumbers are passed after a restore, in addition to as many as IDs.
+	// A restore skips as many numbers as job IDs, and skippedNumbers more, because items may have received them since the backup.
 	skippedNumbers = 10_000_000
 )
 

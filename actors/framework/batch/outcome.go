@@ -140,8 +140,9 @@ func (a attempt) endTime(now float64) float64 {
 	return now
 }
 
-// explain is like outcomeOf, and also recognizes the faults of hosts. The job avoids an unsuitable host from then on. The
-// termination is the one to record: it omits the signals by which a task reports that its program couldn't start.
+// explain is like outcomeOf, and also recognizes the faults of hosts. The job avoids an unsuitable host from then on. explain also
+// returns the termination to record. A task uses special signals to report that its program couldn't start, and the termination has the
+// real cause instead of such a signal.
 func (q *queue) explain(a attempt, rank int, status *mesos.TaskStatus) (outcome pb.Outcome, message string, _ *termination.Termination) {
 	j, task, end := a.job, a.item().Tasks[rank], termination.Of(status)
 	outcome, message = outcomeOf(status)
@@ -169,7 +170,8 @@ func (q *queue) explain(a attempt, rank int, status *mesos.TaskStatus) (outcome 
 	return outcome, message, end
 }
 
-// lackOf returns why a host can't run a job on its file system; empty if a failed task doesn't show that.
+// lackOf returns why a host can't run a job on its file system, according to a failed task; empty if the task has failed for another
+// reason.
 func (j *job) lackOf(host string, status *mesos.TaskStatus, end *termination.Termination) string {
 	switch {
 	case j.spec().Image != "":

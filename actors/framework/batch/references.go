@@ -13,16 +13,16 @@ import (
 	"github.com/troupe-project/troupe/messages/references"
 )
 
-// The queue publishes the references of the jobs that wait or run. Thousands of them can be alike, so one stands for all with the
-// same references.
+// The queue publishes the references of the jobs that wait or run. Thousands of jobs can have the same references, so it publishes only
+// one definition for all of them.
 
-// alikeJobs contains the IDs of active jobs with the same references.
+// alikeJobs contains the IDs of the active jobs with the same references. published is the job whose definition represents them.
 type alikeJobs struct {
 	ids       ordered.Map[uint32, bool]
 	published uint32
 }
 
-// referencesOf returns those of a job, and a key that is the same for the jobs that are like it.
+// referencesOf returns the references of a job, and a key that is equal for all jobs with the same references in the same group.
 func referencesOf(j *job) (key string, definition *references.Definition) {
 	definition = &references.Definition{Kind: "job", Id: fmt.Sprint("batch-", j.id()), Name: fmt.Sprint("batch job ", j.id())}
 	switch image := j.spec().Image; {
@@ -71,7 +71,7 @@ func (q *queue) refer(j *job) {
 	}
 }
 
-// restoreReferences is called when the stored state was loaded.
+// restoreReferences publishes the references of all jobs after the stored state was loaded.
 func (q *queue) restoreReferences(s *framework.Session) {
 	if !q.config.PublishReferences {
 		return
@@ -83,7 +83,8 @@ func (q *queue) restoreReferences(s *framework.Session) {
 	q.Write(s)
 }
 
-// requireMaster refuses to start a job that could only be stored after the next subscription. All other requests would wait behind it.
+// requireMaster refuses a job whose references need the master's confirmation while the queue is disconnected. The job couldn't be
+// stored until the next subscription, and all later requests would wait behind it.
 func (q *queue) requireMaster(j *job) *pb.Refused {
 	if !q.config.PublishReferences || q.connected {
 		return nil

@@ -148,7 +148,8 @@ func (q *queue) addDependencies(who rights.Set, j *job) *pb.Refused {
 	return nil
 }
 
-// requireUpgrade refuses a job that a standby of an earlier version would run in another way.
+// requireUpgrade refuses a job with new fields until all servers are upgraded. A standby of an earlier version would ignore these
+// fields.
 func (q *queue) requireUpgrade(j *job) *pb.Refused {
 	if j.hosts.key == "" && !j.hasScriptFile() && !slices.ContainsFunc(j.spec().After, func(d *pb.Dependency) bool { return d.Index != nil }) {
 		return nil

@@ -23,9 +23,9 @@ type job struct {
 
 	measurement measurement `image:"-"`
 	obstacle    obstacle
-	// lastWait is the last report that it waits, until it is launched or changed.
+	// lastWait is the last reported problem of the waiting job. A launch or a change of the job clears it.
 	lastWait *reportedWait
-	// matching contains offered hosts that meet the constraints of a waiting job, at most one more than maxHosts.
+	// matching contains the offered hosts that meet the constraints of a waiting job. It stops growing when it exceeds maxHosts.
 	matching []string
 	// unsuitable contains IDs of agents; see noteUnsuitable.
 	unsuitable ordered.Map[string, bool]

@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
-// Offers arrive in any order, and most are from agents on which a restricted job could never run. The obstacle of a waiting job
-// is therefore that of the agent that has passed the most checks.
+// Offers arrive in any order, and most are from agents on which a job with constraints could never run. A waiting job therefore reports
+// the obstacle of the agent that has passed the most checks.
 
 // The kinds of obstacles, as in JobStatus.obstacle.
 const (
@@ -30,10 +30,10 @@ type obstacle struct {
 	kind string
 	// detail is the text for noVolume and noRouter.
 	detail string
-	// volume is the one that a job waits for, and awaited contains the hosts that this volume waits for.
+	// volume is the name of the volume that the job waits for. awaited contains the hosts that this volume waits for.
 	volume  string
 	awaited []string
-	// host is the one that was checked, and free its offered amount of the lacking resource.
+	// host is the host that was checked. free is the amount of the lacking resource that the host has offered.
 	host string
 	free resources.Milli
 	// seen is the time of the check, in milliseconds since 1970.
@@ -61,13 +61,15 @@ func (o obstacle) progress() int {
 	return 0
 }
 
-// offerMargin is how long after the end of its filter an agent is offered again at the latest.
+// offerMargin is the longest time from the end of a declined offer's filter to the agent's next offer.
 const offerMargin = 10 * time.Second
 
-// maxHosts is the number of hosts beyond which constraints don't count as a limit to certain hosts.
+// maxHosts is the largest number of hosts that a problem names. If more hosts meet a job's constraints, the job doesn't count as limited
+// to certain hosts.
 const maxHosts = 10
 
-// noteObstacle records the result of a check, unless another agent that is still offered has come at least as far.
+// noteObstacle records why an offer doesn't suit a job. It keeps the known obstacle instead if that is recent, and belongs to another
+// agent that has passed at least as many checks.
 func (c *Chronos) noteObstacle(j *job, found obstacle) {
 	known := j.obstacle
 	isStale := time.Duration(found.seen-known.seen).Abs()*time.Millisecond > c.config.Refuse+offerMargin
@@ -80,7 +82,7 @@ func (c *Chronos) noteObstacle(j *job, found obstacle) {
 	}
 }
 
-// hosts returns those to which a waiting job is limited, as far as they are known.
+// hosts returns the hosts to which a waiting job is limited; nil if it isn't limited, or if they are unknown.
 func (j *job) hosts() []string {
 	switch o := j.obstacle; {
 	case o.host == "", o.kind == noMatch:

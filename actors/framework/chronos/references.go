@@ -14,7 +14,7 @@ func (c *Chronos) refer(job *pb.Job) {
 	}
 }
 
-// restoreReferences is called when the stored state was loaded.
+// restoreReferences publishes the references of all jobs after the stored state was loaded.
 func (c *Chronos) restoreReferences(s *framework.Session) {
 	if !c.config.PublishReferences {
 		return
@@ -28,7 +28,8 @@ func (c *Chronos) restoreReferences(s *framework.Session) {
 // Disconnected implements framework.Disconnecting.
 func (c *Chronos) Disconnected(*framework.Session, string) { c.connected = false }
 
-// requireMaster refuses a job that could only be stored after the next subscription. All other requests would wait behind it.
+// requireMaster refuses a job whose references need the master's confirmation while Chronos is disconnected. The job couldn't be stored
+// until the next subscription, and all later requests would wait behind it.
 func (c *Chronos) requireMaster(job *pb.Job) *pb.Refused {
 	if c.config.PublishReferences && !c.connected && references.NeedConfirmation(c.journal.References(job.Name), []*references.Definition{exposure.ReferencesOfJob(job)}) {
 		return &pb.Refused{

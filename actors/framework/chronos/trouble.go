@@ -147,8 +147,8 @@ type reportedWait struct {
 	at      int64
 }
 
-// lastingWait is like waits, but repeats the last report while the clock is set back. The job is then no longer due,
-// although nothing shows that it can run.
+// lastingWait is like waits, but repeats the last problem after the clock was set back. The job is then no longer due, but its problem
+// must not count as resolved.
 func (c *Chronos) lastingWait(j *job, now time.Time) *trouble.Trouble {
 	if c.waiting.Has(j.name()) {
 		if one := c.waits(j, now); one != nil {

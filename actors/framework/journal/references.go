@@ -17,8 +17,8 @@ type referenceTable struct {
 	changed ordered.Map[string, bool] // groups in this turn
 }
 
-// Refer replaces the references of a key. Write publishes the changed groups before it stores the turn's changes. Without definitions, the
-// key has no references, and the group doesn't matter. See Session.PublishReferences for the calls in Restored.
+// Refer replaces the references of a key. A call without definitions removes them, and ignores the group. Write publishes the changed
+// groups before it stores the turn's changes. See Session.PublishReferences for what Restored must publish.
 func (j *Journal) Refer(key, group string, definitions ...*references.Definition) {
 	t := &j.references
 	definitions = slices.DeleteFunc(slices.Clone(definitions), (*references.Definition).IsEmpty)
@@ -45,7 +45,7 @@ func (j *Journal) Refer(key, group string, definitions ...*references.Definition
 	t.changed.Set(group, true)
 }
 
-// References returns those of a key.
+// References returns the definitions that Refer has set for a key.
 func (j *Journal) References(key string) []*references.Definition {
 	if group, exists := j.references.groupOf[key]; exists {
 		return j.references.groups[group].Get(key)

@@ -17,7 +17,8 @@ import (
 type Task struct {
 	Member       int
 	ID, Hostname string
-	// Unavailable is the reason why the task isn't available; zero if it is. Uncertain means that it may be available anyway.
+	// Unavailable is the reason why the task isn't available; zero if it is available. Uncertain means that the task may be available
+	// despite that reason.
 	Unavailable sets.Obstacle_Reason
 	Uncertain   bool
 	// Stop marks the tasks that are to stop.

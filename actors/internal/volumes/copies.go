@@ -9,21 +9,23 @@ import (
 	"github.com/troupe-project/troupe/messages/pattern"
 )
 
-// Two copies of a database on the same files destroy them. This file has the rule by which Marathon refuses apps and one-off
-// commands, and agents refuse the tasks of other frameworks. A refusal can't be overridden, so a doubtful case is no copy.
+// Two copies of a database on the same files destroy them. This file decides whether a writer is such a copy. Marathon uses the rule to
+// refuse apps and one-off commands, and agents use it to refuse the tasks of other frameworks. Users can't override a refusal, so a
+// doubtful case doesn't count as a copy.
 
 // Writer is a container that can write to a volume.
 type Writer struct {
 	Command
-	// IsRun marks a job or a one-off command. It has to name the program that an app can leave to its image, so other spellings count.
+	// IsRun marks a job or a one-off command. A run must name its program, while an app can rely on its image's default. Other spellings
+	// of the same program therefore match too.
 	IsRun     bool
 	Variables []Variable
-	// Volume is the mount of the volume that is compared. Mounts are all those in which the container may keep its data.
+	// Volume is the mount of the volume that is compared. Mounts contains all mounts in which the container may keep its data.
 	Volume Mount
 	Mounts []Mount
 }
 
-// Variable is an environment variable. A secret one equals any other with its name.
+// Variable is an environment variable. The value of a secret is unknown, so it counts as equal to any value.
 type Variable struct {
 	Name, Value string
 	IsSecret    bool
@@ -46,12 +48,13 @@ func (w Writer) Copies(running Writer) bool {
 	case samePath && w.Program() == running.Program():
 		return true
 	}
-	// At the same path, it may lack variables: a database needs most of them only at its first start.
+	// If both mount the volume at the same path, w may have fewer variables. A database needs most of them only at its first start.
 	return Repository(w.Image) == Repository(running.Image) && w.Shell == running.Shell && slices.Equal(w.Args, running.Args) &&
 		(samePath || len(w.Variables) == len(running.Variables))
 }
 
-// lacks reports whether a variable is new or has another value. A password can't give a program another role.
+// lacks reports whether w doesn't have a variable, or has another value for it. Passwords are ignored, because they can't give a program
+// another role.
 func (w Writer) lacks(other Variable) bool {
 	return !strings.Contains(strings.ToUpper(other.Name), "PASSWORD") && !slices.ContainsFunc(w.Variables, func(own Variable) bool {
 		return own.Name == other.Name && (own.IsSecret || other.IsSecret || own.Value == other.Value)
@@ -67,7 +70,8 @@ func (w Writer) ServesDataOf(running Writer) bool {
 	if (own == nil || theirs == nil) && w.Volume.Path != running.Volume.Path {
 		return false
 	}
-	// The default folder of an image is unknown here. It can be in any mount, so w needs all of them.
+	// Without a named folder, the program uses its image's default, which is unknown here. That folder can be in any mount, so all
+	// mounts count.
 	if own == nil {
 		own = w.mountedFolders()
 	}
@@ -78,7 +82,7 @@ func (w Writer) ServesDataOf(running Writer) bool {
 		!slices.ContainsFunc(theirs, func(f folder) bool { return !slices.Contains(own, f) })
 }
 
-// folder is a path below the source of a mount. Without a source, it is one in the container.
+// folder is a path below the source of a mount. If source is empty, the path is in the container's own file system.
 type folder struct{ source, path string }
 
 // locate returns the folder that a path of the container leads to.
@@ -100,7 +104,7 @@ func (w Writer) mountedFolders() (folders []folder) {
 	return folders
 }
 
-// namedFolders returns the folders in variables such as PGDATA. Others with such a name, as POSTGRES_DB, contain no path.
+// namedFolders returns the folders in variables such as PGDATA. It skips similar variables that contain no path, such as POSTGRES_DB.
 func (w Writer) namedFolders() (folders []folder) {
 	for _, variable := range w.Variables {
 		if variable.IsSecret || !namedvolume.IsDataVariable(variable.Name) {
@@ -124,7 +128,7 @@ func (w Writer) foldersInCommand() (folders []folder) {
 	return folders
 }
 
-// expand replaces the first variable in a word by its value. More could make a text grow without limit.
+// expand replaces the first variable in a word by its value. It expands only one, because repeated expansion could grow without limit.
 func (w Writer) expand(word string) string {
 	at := reference().FindStringSubmatchIndex(word)
 	if at == nil {

@@ -19,8 +19,8 @@ type Command struct {
 // Program identifies what a command runs. It is equal for versions of one image with the same command, or with the same well-known
 // database server. The arguments of other programs often select another function, as in `shop --cleanup`.
 type Program struct {
-	// Name is that of the image without its registry and folder, or else the server or the command. It is all that remains equal after the
-	// edits that often accompany the renaming of an app, such as another flag or a mirror.
+	// Name is the name of the image without its registry and folder. Without an image, it is the server or the command. Name stays the
+	// same if a renamed app also gets another flag, or takes its image from a mirror.
 	Name string
 
 	repository, server, command string
@@ -38,7 +38,7 @@ func (c Command) Program() Program {
 	return program
 }
 
-// spells reports whether a command starts the program of another one, perhaps by another path or without its wrapper.
+// spells reports whether c starts the same program as another command. c may use another path for the program, or omit its wrapper.
 func (c Command) spells(other Command) bool {
 	switch own, theirs := c.Program(), other.Program(); {
 	case own.repository != theirs.repository || own.server != "":

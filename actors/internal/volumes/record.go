@@ -19,7 +19,8 @@ const (
 	DefaultManager = "marathon"
 	// MaxHistory limits the periods and the predecessors in a record.
 	MaxHistory = 12
-	// LateSeconds is how long after the last use in a record its task can still have written, or have been counted once more.
+	// LateSeconds is how long a task can keep writing after the last use in its volume's record. The counter can also grow once more in
+	// that time.
 	LateSeconds = 6
 )
 

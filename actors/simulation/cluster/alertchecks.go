@@ -18,8 +18,8 @@ import (
 // The checks of alerts compare the messages that receivers get with the subjects. CONTRIBUTING.md lists them.
 
 const (
-	// announceTime is how long a master can observe a problem before its alert must be firing. The time begins again with
-	// each term, when an observer connects, and when the alert of its cause ends. It stands still during faults other than stopped nodes.
+	// announceTime is how long a master can observe a problem before its alert must be firing. The time restarts with each term, when an
+	// observer connects, and when the alert for the problem's cause ends. It pauses during all faults except stopped nodes.
 	announceTime = 5 * time.Minute
 	// recurrenceTime is the longest time for which the alerter waits whether a problem returns.
 	recurrenceTime = time.Hour
@@ -31,7 +31,7 @@ type alertChecks struct {
 	senders map[*simulation.Node]*sender
 	// registered contains the names of the agents and frameworks that have ever been connected.
 	registered map[string]bool
-	// agentIDs contains the IDs that the agent of each host has had, and currentID the one with which it was last connected.
+	// agentIDs contains all IDs that the agent of each host has had. currentID contains the ID with which each agent was last connected.
 	agentIDs  map[string][]string
 	currentID map[string]string
 }
@@ -62,7 +62,8 @@ func (w *alertWorkload) fail(check, format string, args ...any) {
 	w.cluster.World.Fail(fmt.Errorf(check+": "+format, args...))
 }
 
-// failingDeliveries is the share of messages that fail during the storm. Half of them have arrived.
+// failingDeliveries is the share of deliveries that report a failure during the storm. In half of these, the receiver gets the message
+// anyway.
 const failingDeliveries = 0.1
 
 // receive delivers a message, and returns the error of the delivery.
@@ -164,7 +165,8 @@ func (w *alertWorkload) isAbandoned(key string) bool {
 	})
 }
 
-// finish is called after the calm. It waits for alerts of problems that have returned, and fails if any remains.
+// finish is called after the calm phase. It fails if an alert is still firing. It first waits up to recurrenceTime, because the alerter
+// resolves recurring problems late.
 func (w *alertWorkload) finish(ctx context.Context) error {
 	for _, r := range w.receivers {
 		remaining := func() []string { return slices.DeleteFunc(slices.Sorted(maps.Keys(r.firing)), w.isAbandoned) }

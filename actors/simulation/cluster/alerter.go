@@ -119,7 +119,7 @@ func (s *sender) noteFacts(changed *local.MasterViewChanged) {
 	}
 }
 
-// wasTold reports whether Marathon's last report has a critical problem of an app. s can be nil.
+// hasCriticalReport reports whether Marathon's last report has a critical problem of an app. s can be nil.
 func (s *sender) wasTold(app *subject) bool {
 	return s != nil && slices.ContainsFunc(s.reported, func(t *trouble.Trouble) bool {
 		return t.Severity == trouble.Severity_CRITICAL && len(t.Affected) > 0 && strings.HasSuffix(app.key, t.Affected[0])

@@ -26,7 +26,7 @@ const (
 	noDefect defect = iota
 	exits
 	failsChecks
-	// flaps fails the checks in the first half of each minute.
+	// A program that flaps fails its checks in the first half of each minute.
 	flaps
 )
 
@@ -37,20 +37,20 @@ type program struct {
 	// name is a part of the IDs of its tasks.
 	name   string
 	defect defect
-	// runs means that it has a process that doesn't exit because of an incident.
+	// runs means that the program has a process that no incident makes exit.
 	runs bool
-	// ranUnattended means that it has had such a process since Marathon has stopped.
+	// ranUnattended means that the program has had such a process since Marathon stopped.
 	ranUnattended bool
 	// host is the agent of its last launch, and lastFails means that this launch exits because of an incident.
 	host      string
 	lastFails bool
-	// flapped is the number of consecutive minutes of this incident with a failed check that Marathon could see, and lastFlap
-	// the last of them.
+	// flapped counts the consecutive minutes of this incident in which Marathon could see a failed check. lastFlap is the last of these
+	// minutes.
 	flapped  int
 	lastFlap time.Time
 }
 
-// manyFlaps is the number of outages from which they are one lasting problem.
+// manyFlaps is the number of short outages that count as one lasting problem.
 const manyFlaps = 3
 
 // process is one launch of a program.
@@ -71,7 +71,8 @@ func (w *alertWorkload) addProgram(name string, s *subject, d *definition, defec
 type monitor struct {
 	host              *agentHost
 	filling, diskFull *subject
-	// life is the node's current life, and reported what the monitor has sent in it.
+	// life is the number of the node's current life. reported means that the monitor's last message in this life has reported a filling
+	// disk.
 	life     int
 	started  time.Time
 	reported bool
@@ -221,7 +222,7 @@ func (c markingContext) Send(to actors.PID, msg actors.Message) { c.Context.Send
 // Reply implements actors.Context.
 func (c markingContext) Reply(msg actors.Message) { c.Context.Reply(marked(msg)) }
 
-// marked modifies a message that hasn't been sent yet.
+// marked adds the marker to the report of a failure. It modifies the message, which hasn't been sent yet.
 func marked(msg actors.Message) actors.Message {
 	switch msg := msg.(type) {
 	case *local.ContainerTerminated:

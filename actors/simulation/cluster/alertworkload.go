@@ -28,16 +28,17 @@ type subject struct {
 	group string
 	// isBroken reports whether the problem certainly exists. It uses only the simulated hosts and acknowledged requests.
 	isBroken func() bool
-	// observers returns the agents and frameworks without which a master can't know of the problem. Nil: it needs none.
+	// observers returns the agents and frameworks that a master needs to find the problem. It is nil if the master needs none.
 	observers func() []string
 	// begin starts an incident; nil if the subject has none of its own.
 	begin func()
-	// grace is how long after the last launch its problem is only a notice.
+	// grace is how long after the last launch the subject's problem is only a notice.
 	grace time.Duration
 	// until is the end of its last incident.
 	until time.Time
 
-	// brokenSince is zero unless isBroken. observable is the part of that time that counts toward announceTime.
+	// brokenSince is the start of the problem; zero unless isBroken. observable is the part of the time since then that counts toward
+	// announceTime.
 	brokenSince time.Time
 	observable  time.Duration
 }
@@ -95,7 +96,7 @@ func (w *alertWorkload) start() {
 	w.watch()
 }
 
-// add adds a subject whose incidents have no other effect than its field until.
+// add adds a subject. By default, an incident only sets the subject's field until.
 func (w *alertWorkload) add(key string) *subject {
 	s := &subject{key: key}
 	s.begin = func() { w.beginIncident(s) }
@@ -248,7 +249,7 @@ type definition struct {
 	// request returns the request that creates or deletes it.
 	request  func(exists bool) actors.Message
 	isWanted func() bool
-	// created is the argument of the last request, and inDoubt means that this request wasn't acknowledged.
+	// created means that the last request was a creation, not a deletion. inDoubt means that this request wasn't acknowledged.
 	created, inDoubt bool
 }
 

@@ -30,14 +30,16 @@ import (
 
 type memberChecks struct {
 	tasks map[string]*memberTaskState // by ID
-	// lastVolume contains the persistence ID on which each member has last started, and replaced the members that may get another.
+	// lastVolume contains the persistence ID of the volume on which each member has last started. replaced contains the members that may
+	// get another volume.
 	lastVolume map[int32]string
 	replaced   map[int32]bool
-	// founded means that Marathon has listed a healthy member. isLate tells for each listed generation whether it was added later.
+	// founded means that Marathon has listed a healthy member. isLate records for each listed generation whether it was added after
+	// that.
 	founded bool
 	isLate  map[string]bool
-	// filled contains the volumes that each restore of the set replaces, by the ID of the one that it has filled. outdated contains
-	// them after the first start on that one, with the number of tasks until then.
+	// filled maps each volume that a restore of the set has filled to the volumes that it replaces. When a member first starts on the
+	// filled volume, outdated maps the replaced volumes to the number of tasks that were launched until then.
 	filled   map[string][]string
 	outdated map[string]int
 	// disrupting means that a request that may kill members has no response yet.
@@ -68,7 +70,7 @@ func (w *memberWorkload) fail(checker, format string, args ...any) {
 	w.cluster.World.Fail(w.violation(checker, format, args...))
 }
 
-// disrupt allows Marathon to kill the present members for a request, which it returns.
+// disrupt allows Marathon to kill the present members because of a request. It returns the request.
 func (w *memberWorkload) disrupt(request actors.Message) actors.Message {
 	w.disrupting = true
 	for _, task := range w.tasks { // any order: each is independent

@@ -92,14 +92,15 @@ func (w *operationWorkload) watch() {
 	w.cluster.World.After(time.Second, w.watch)
 }
 
-// checkRefusal checks that only a deployment or the start of Marathon prevents an operation, which is nil for a read.
+// checkRefusal fails unless Marathon has refused an operation because it is starting, or because another deployment is in progress. op
+// is nil for a read.
 func (w *operationWorkload) checkRefusal(op *startedOperation, refusal *pb.Refused) {
 	if op != nil && refusal.Status != http.StatusServiceUnavailable && (refusal.Status != http.StatusConflict || !op.overlaps) {
 		w.fail("operations", "%v was refused: %v", op.request, refusal)
 	}
 }
 
-// identify finds the ID of an operation. There is at most one without an ID.
+// identify gives an operation the ID that is new in a list. At most one operation lacks an ID at any time.
 func (w *operationWorkload) identify(op *startedOperation, listed []*pb.Operation) {
 	for _, one := range listed {
 		if !w.known[one.Id] {
@@ -108,7 +109,7 @@ func (w *operationWorkload) identify(op *startedOperation, listed []*pb.Operatio
 	}
 }
 
-// look checks the operations that have ended, and the groups without any.
+// look checks the operations that have ended, and the groups that have no operation in progress.
 func (w *operationWorkload) look(listed []*pb.Operation, apps []*pb.AppStatus) {
 	w.apps, w.listedAt = apps, w.cluster.World.Now()
 	w.open = slices.DeleteFunc(w.open, func(op *startedOperation) bool {
@@ -323,7 +324,7 @@ func (w *operationWorkload) isServing(id string) bool {
 	return (state == mesos.TaskState_TASK_RUNNING || state == mesos.TaskState_TASK_KILLING) && !w.tasks[id].wasUnreachable && w.runs(id)
 }
 
-// serving returns the sorted IDs of an app's serving tasks, with one exception.
+// serving returns the sorted IDs of an app's serving tasks, without the task except.
 func (w *operationWorkload) serving(app, except string) []string {
 	return slices.DeleteFunc(slices.Sorted(w.cluster.tasks), func(id string) bool { return id == except || w.tasks[id].app != app || !w.isServing(id) })
 }

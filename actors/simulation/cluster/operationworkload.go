@@ -18,8 +18,8 @@ import (
 	simulationpb "github.com/troupe-project/troupe/messages/simulation"
 )
 
-// With Options.Operations, an operator starts operations of Marathon, and never helps them along. This file contains the operator and
-// the faults between the steps of operations, and operationchecks.go the checks.
+// With Options.Operations, an operator starts operations of Marathon, and never intervenes to complete them. This file contains the
+// operator and the faults between the steps of operations. operationchecks.go contains the checks.
 
 const (
 	// renameGroup has one app with a named volume, which is renamed.
@@ -68,7 +68,7 @@ type operationWorkload struct {
 	listedAt time.Time
 	// open contains the operations that may be in progress, oldest first.
 	open []*startedOperation
-	// known contains the IDs of all operations so far, and created the groups that have had apps.
+	// known contains the IDs of all operations so far. created contains the groups that have had apps.
 	known, created map[string]bool
 	tasks          map[string]*launchedTask
 	// hadDefect means that a host has been unable to launch tasks, so Marathon may take a good build for a failing one.
@@ -83,9 +83,10 @@ type startedOperation struct {
 	id string
 	// before contains the apps of the group at the time of the request.
 	before []*pb.AppStatus
-	// overlaps means that an earlier change of the group was incomplete, and superseded that a later one was requested.
+	// overlaps means that an earlier change of the group was incomplete at the request. superseded means that a later change was
+	// requested.
 	overlaps, superseded bool
-	// mayCrash and mayStall mean that a fault other than a stopped node explains such a failure of a good build.
+	// mayCrash and mayStall mean that a fault could make a good build crash or stall. Stopped nodes don't count as such faults.
 	mayCrash, mayStall bool
 	// interrupted is a task that Marathon has killed since the last list, while it was starting on a volume.
 	interrupted string
@@ -131,7 +132,7 @@ func (p buildProber) Receive(ctx actors.Context, msg actors.Message) {
 // appOperator sends one request at a time to one life of Marathon.
 type appOperator struct {
 	*operationWorkload
-	// listed is read before the apps, so these show the results of the operations that have ended.
+	// listed is Marathon's list of operations. It is read before the apps, so the apps show the result of each operation that has ended.
 	listed []*pb.Operation
 	// sent is the operation whose response is awaited.
 	sent *startedOperation

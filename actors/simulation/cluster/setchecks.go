@@ -18,11 +18,14 @@ import (
 
 // setChecker checks that Troupe never exceeds the limit of a set, for all frameworks of a cluster.
 //
-// It takes the health of the members from their agents, and remembers the stops of all masters. A stop is voluntary if a master
-// confirms it to a framework, sends a drain, or kills a task whose kill no framework or operator has requested. It violates the limit if
-// its member was available, and too many others were not, when the stop was decided. That is when a master tried to store it, or
-// otherwise when it took effect. A master can't know of a failure at once, so only states that have lasted for noticeTime count. Earlier
-// stops, and members whose first success is less than ten seconds ago, count at once.
+// It takes the health of the members from their agents, and remembers the stops of all masters. A stop is voluntary if a master confirms
+// it to a framework, sends a drain, or kills a task without a request of a framework or operator.
+//
+// A voluntary stop violates the limit if, at the time of the decision, its member was available and too many others were not. The time
+// of the decision is when a master tried to store the stop. For a stop that wasn't stored, it is when the stop took effect.
+//
+// A master can't know of a failure at once, so a state counts only after it has lasted for noticeTime. Two states count at once: an
+// earlier stop, and a first success less than ten seconds ago.
 type setChecker struct {
 	cluster *Cluster
 	err     error
@@ -54,10 +57,10 @@ type checkedMember struct {
 	passingSince time.Time
 	passes       []period
 	ended        bool
-	// killed means that a kill of the master is no voluntary stop: it was requested, or the task counts as lost.
+	// killed means that a kill by the master isn't a voluntary stop, because the kill was requested or the task counts as lost.
 	killed    bool
 	decisions []*stopDecision
-	// stop is the number of the last decision before its voluntary stop took effect; 0: none has.
+	// stop is the number of the last decision before the member's voluntary stop took effect; 0 if it hasn't been stopped.
 	stop int
 }
 
@@ -66,7 +69,8 @@ type period struct{ from, to time.Time }
 // stopDecision is the state of the sets when a master decided on a stop.
 type stopDecision struct {
 	number int
-	// available contains the members that have been available for noticeTime, and possible those that may seem so.
+	// available contains the members that have been available for noticeTime. possible contains the members that a master may consider
+	// available.
 	available, possible []*checkedMember
 	limits              map[setName]*references.Set
 	ignoresLimits       bool

@@ -21,13 +21,15 @@ func describeSnapshot(one *snapshots.Snapshot) string {
 	return fmt.Sprintf("the snapshot %s of %s from %s", one.Id, cmp.Or(one.Volume, "the state"), time.Unix(one.Time, 0).UTC().Format(time.DateTime))
 }
 
-// hazard forbids prunes in each term that begins while it exists. Two terms can overlap, so it has the time of its last end.
+// hazard is a state of the repository that forbids prunes in each term that begins while it exists. Two terms can overlap, so ended
+// records when the hazard has last ended. An older finding of the other term then doesn't revive it.
 type hazard struct {
 	exists bool
 	ended  time.Time
 }
 
-// finding is what one term knows of a hazard: from the registry, or from the result of a job.
+// finding is what one term knows of a hazard. The term has either inherited the hazard from the registry, or learned of it from the
+// result of job.
 type finding struct {
 	*hazard
 	inherited bool
@@ -79,7 +81,7 @@ func (r *snapshotRunner) noteResult(j *snapshotJob) {
 	}
 }
 
-// showsLoss reports whether a list lacks a snapshot of the previous one that only a request may remove, although there was none.
+// showsLoss reports whether a manual snapshot has disappeared since the previous list, although its deletion was never requested.
 func (r *snapshotRunner) showsLoss(j *snapshotJob) bool {
 	if r.lastList == nil || r.lastList.canceled || j.result.Incomplete != "" || r.settings.AppendOnly || r.foreignIn(j) != nil {
 		return false

@@ -24,10 +24,10 @@ const snapshotWorkerKind actors.Kind = "snapshot-worker"
 // snapshotJob is a job as its runner and its worker know it.
 type snapshotJob struct {
 	*snapshots.Job
-	// silence is the time since the last report, and canceled means that the snapshotter ignores the result.
+	// silence is the time since the worker's last report. canceled means that the snapshotter ignores the result.
 	silence  time.Duration
 	canceled bool
-	// result is what the snapshotter has received, and listed the list by which it has decided on this job.
+	// result is the result that the snapshotter has received. listed is the list job on which the snapshotter has based this prune.
 	result   *snapshots.JobFinished
 	listed   *snapshotJob
 	finished time.Time
@@ -59,7 +59,7 @@ type snapshotRunner struct {
 	workload *snapshotWorkload
 	// connected contains the hostnames of the connected agents, by ID.
 	connected map[string]string
-	// settings are those of the snapshotter's last report. Before the first one, it would refuse a setup.
+	// loaded means that the snapshotter has sent a report; before that, it would refuse a setup. settings is from its last report.
 	loaded        bool
 	settings      *snapshots.Settings
 	repeatedSetup bool

@@ -179,7 +179,8 @@ func (w *snapshotWorkload) setup(appendOnly bool) *snapshots.Configure {
 	}}
 }
 
-// operate changes a volume, or returns a request for the snapshotter. After the storm, the operator only follows the advice.
+// operate changes a volume, or returns a request for the snapshotter. After the storm, the operator only repeats the setup, checks and
+// prunes, as the problems advise.
 func (w *snapshotWorkload) operate(r *snapshotRunner) actors.Message {
 	v, one, isCalm := w.volumes[w.dice.Intn(len(w.volumes))], w.anySnapshot(), w.cluster.storm.over
 	switch choice := w.dice.Intn(20); {

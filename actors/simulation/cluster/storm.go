@@ -44,7 +44,8 @@ func (s *storm) troubled() bool {
 	return len(s.active) > 0 || !s.over && !s.struck.IsZero() && s.cluster.World.Now().Sub(s.struck) < momentary
 }
 
-// disturbs reports whether a fault other than a stopped node is active. Each of those faults holds one node.
+// disturbs reports whether a fault other than a stopped node is active. Each fault that stops a node holds exactly one node, so any
+// further active fault is of another kind.
 func (s *storm) disturbs() bool {
 	holds := 0
 	for _, n := range s.down { // any order: this is a sum

@@ -5,12 +5,13 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// The operators of volumes and of members also move volumes. The check "move" is stricter than "rows": the first writer of the new
-// generation starts with all rows of the former one, acknowledged or not, unless a request has chosen the copy.
+// The operator of volumes also moves them. The check "move" is stricter than "rows": the first writer of the new generation must find
+// all rows of the former generation, even unacknowledged ones. The check doesn't apply if a request has chosen the copy.
 
 type volumeMoves struct {
-	// outdated contains the persistence IDs of the generations whose source was written after their last pass. entered contains those that
-	// have had a writer or that a request may have chosen, and received those that a move has filled.
+	// These maps have persistence IDs as keys. outdated contains the generations whose source was written after their last pass. entered
+	// contains the generations that have had a writer, or that a request may have chosen. received contains the generations that a move
+	// has filled.
 	outdated, entered, received map[string]bool
 }
 

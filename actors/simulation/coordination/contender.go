@@ -26,7 +26,7 @@ const (
 	MasterKind    actors.Kind = "master"
 	// SenderKind is only needed with ContenderConfig.alerts, like the alerter. It is the master's view and the alerter's adapter.
 	SenderKind actors.Kind = "alert-sender"
-	// RunnerKind is the same for ContenderConfig.snapshotter.
+	// RunnerKind is only needed with ContenderConfig.snapshotter. It is the master's view and the snapshotter's adapter.
 	RunnerKind actors.Kind = "snapshot-runner"
 
 	MasterName = "master"

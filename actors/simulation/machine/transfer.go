@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// This file is the counterpart of package volumetransfer. Unlike that one, it relies on the actors to keep tasks away from the source
-// of a last pass.
+// This file simulates package volumetransfer. The real package keeps tasks away from the source of a last pass. The simulation doesn't,
+// so the checks show whether the actors do.
 
 // transfers is the state of one life of the agent.
 type transfers struct {
@@ -31,7 +31,7 @@ func (c *checkpoint) transfer(ctx actors.Context, msg *wire.TransferVolume) {
 	}
 }
 
-// fetch continues a pass. Its timer contains the previous status, with the number of steps as bytes.
+// fetch continues a pass. The message of its timer is the previous status, whose field Bytes counts the steps.
 func (c *checkpoint) fetch(ctx actors.Context, previous *wire.TransferStatus) {
 	m, pass := c.machine, c.machine.transfers.passes[previous.Volume]
 	if pass.GetId() != previous.Id {

@@ -33,7 +33,7 @@ const (
 // settings describe the database.
 type settings struct {
 	group, name, image, command, check, resources string
-	// host is that of all new volumes; empty: each member gets another one.
+	// host is the host for all new volumes. If it is empty, each member gets a different host.
 	host     string
 	volumeMB int64
 }
@@ -48,11 +48,12 @@ type database struct {
 }
 
 type member struct {
-	name   string // also of its volume, and on the network
+	name   string // also the name of its volume, and its name on the network
 	volume framework.VolumeLocator
 	// task is the ID of its task; empty if it has none. It is stored as NAME/task.
 	task string
-	// joined means that it has been healthy, so an empty volume must never found a second database. It is stored as NAME/joined.
+	// joined means that the member has been healthy. From then on, it must join its peers even on an empty volume, instead of creating a
+	// second database. It is stored as NAME/joined.
 	joined bool
 }
 
@@ -142,7 +143,7 @@ func (d *database) Offers(s *framework.Session, offers []*mesos.Offer) {
 	}
 }
 
-// Update also ends the task of an unreachable host, which is TASK_LOST. The member then waits for its volume.
+// Update also receives TASK_LOST for the task of an unreachable host. The member then waits until the host with its volume returns.
 func (d *database) Update(s *framework.Session, status *mesos.TaskStatus) {
 	id, hasEnded := status.GetTaskId().GetValue(), status.GetState().IsTerminal()
 	number := slices.IndexFunc(d.members, func(m *member) bool { return m.task == id })

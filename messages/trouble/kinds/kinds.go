@@ -19,7 +19,7 @@ import (
 // Kind is a row of the table.
 type Kind struct {
 	Name string
-	// A problem has a severity from Least to Most. Its observer chooses one by what users suffer.
+	// A problem has a severity from Least to Most. Its observer chooses the severity by the effect on users.
 	Least, Most trouble.Severity
 	Layer       Layer
 	Grouping    Grouping
@@ -52,15 +52,18 @@ const (
 	Cluster
 	// Planned is a warning that ends when it becomes a notice, because the notice describes an intended state.
 	Planned
-	// Absence is what the loss of a host causes. The earliest such kind of a host stands for the host.
+	// Absence is a problem that the loss of a host causes. Of a host's problems, the one whose kind is first in the table represents the
+	// loss.
 	Absence
 	// OptionalService is an Absence that ends when its host is removed.
 	OptionalService
-	// FullDisk is what a full or read-only disk causes. The earliest such kind of a host stands for the disk.
+	// FullDisk is a problem that a full or read-only disk causes. Of a host's problems, the one whose kind is first in the table
+	// represents the disk.
 	FullDisk
-	// Outage explains why an app or job doesn't run as it should. It has one such kind at a time, so they share a key.
+	// Outage explains why an app or job doesn't run as it should. An app or job has only one such problem at a time, so these kinds
+	// share a key.
 	Outage
-	// FollowsOutage is what an app has because of its Outage.
+	// FollowsOutage is a problem that the Outage of an app causes.
 	FollowsOutage
 )
 

@@ -9,7 +9,8 @@ import (
 
 // Up to version 0.2.0, problems had their details only in texts. This file is the only one that parses them.
 
-// UpgradeReported sets the fields of a problem that an outdated agent or framework has reported. A current one has a summary.
+// UpgradeReported derives the fields of a problem from its text, if an outdated agent or framework has reported it. Current versions
+// always set a summary, so it leaves such problems unchanged.
 func UpgradeReported(one *trouble.Trouble) {
 	if one.Summary != "" {
 		return
