@@ -20,7 +20,7 @@ import (
 type framework struct {
 	volumes     *volumeUse // nil until it publishes them
 	volumeWaits volumeWaits
-	references  published
+	references  publishedReferences
 	// members contains the tasks of each set.
 	members ordered.Map[string, []*task]
 	// waitingStops contains the stops in the framework's last request that wait for another member. The view shares the list, so it is

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/image"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -55,29 +54,29 @@ func (m *Master) handleHostMaintenance(ctx actors.Context, msg *local.HandleHost
 
 func (m *Master) beginHostMaintenance(ctx actors.Context, msg *local.HandleHostMaintenance) *maintenanceDecision {
 	wanted, ongoing := msg.Request.GetBegin(), m.hostMaintenance
-	begun := &local.HostMaintenance{Action: wanted.Action, Target: wanted.Target}
+	created := &local.HostMaintenance{Action: wanted.Action, Target: wanted.Target}
 	names := map[string]bool{}
 	for _, host := range wanted.Hosts {
 		names[host.Name] = true
-		begun.Hosts = append(begun.Hosts, &local.MaintainedHost{Name: host.Name, AgentId: host.AgentId})
+		created.Hosts = append(created.Hosts, &local.MaintainedHost{Name: host.Name, AgentId: host.AgentId})
 	}
-	removed := ordered.First(begun.Hosts, func(host *local.MaintainedHost) bool { return m.gone.Has(host.AgentId) })
+	removed := ordered.First(created.Hosts, func(host *local.MaintainedHost) bool { return m.gone.Has(host.AgentId) })
 	switch {
 	case wanted.Action < local.HostMaintenance_UPGRADE || wanted.Action > local.HostMaintenance_REMOVE:
 		return maintenanceOutcome(local.HostMaintenanceDecided_INVALID, "expected the action UPGRADE, REBOOT or REMOVE")
 	case len(names) == 0 || len(names) < len(wanted.Hosts) || names[""]:
 		return maintenanceOutcome(local.HostMaintenanceDecided_INVALID, "expected at least one host, each with its own name")
-	case proto.Size(begun) > largestInfo/2:
+	case proto.Size(created) > largestInfo/2:
 		return maintenanceOutcome(local.HostMaintenanceDecided_INVALID, "the list of hosts exceeds %d bytes; name fewer hosts", largestInfo/2)
 	case ongoing == nil && removed != nil && wanted.Action != local.HostMaintenance_REMOVE:
 		return maintenanceOutcome(local.HostMaintenanceDecided_INVALID, "%s has left the cluster; repeat the command without it", removed.Name)
 	case ongoing == nil && msg.Outdated != "":
 		return maintenanceOutcome(local.HostMaintenanceDecided_OUTDATED, "%s", msg.Outdated)
 	case ongoing == nil:
-		begun.Id, begun.Principal, begun.StartTime, begun.StepTime = ctx.NewID(), msg.Principal, seconds(ctx.Now()), seconds(ctx.Now())
-		m.hostMaintenance = begun
-		ctx.Log().Info().Stringer("action", begun.Action).Int("hosts", len(begun.Hosts)).Msg("began a maintenance of hosts")
-	case ongoing.Action != begun.Action || ongoing.Target != begun.Target || len(ongoing.Hosts) != len(names) ||
+		created.Id, created.Principal, created.StartTime, created.StepTime = ctx.NewID(), msg.Principal, seconds(ctx.Now()), seconds(ctx.Now())
+		m.hostMaintenance = created
+		ctx.Log().Info().Stringer("action", created.Action).Int("hosts", len(created.Hosts)).Msg("began a maintenance of hosts")
+	case ongoing.Action != created.Action || ongoing.Target != created.Target || len(ongoing.Hosts) != len(names) ||
 		slices.ContainsFunc(ongoing.Hosts, func(host *local.MaintainedHost) bool { return !names[host.Name] }):
 		return maintenanceOutcome(local.HostMaintenanceDecided_CONFLICT,
 			"another maintenance is in progress: %s; wait for it, continue it with `%s`, or end it with `troupe host cancel`",
@@ -256,8 +255,6 @@ type storedHostMaintenance struct {
 	asker    actors.PID
 	decision *maintenanceDecision // nil: no response is sent
 }
-
-var _ = image.Types(&storedHostMaintenance{})
 
 func (s *storedHostMaintenance) stored(_ actors.Context, m *Master, changed bool) {
 	if changed {

@@ -99,7 +99,7 @@ func (m *Master) drainAgent(ctx actors.Context, call *masterv1.Call_DrainAgent, 
 	}
 	p := policy{deactivated: true, drain: &mesos.DrainInfo{State: mesos.DrainState_DRAINING.Enum(), Config: config}}
 	if !ignoreLimits {
-		p.held = m.holdFor(ctx, id)
+		p.held = m.holdFor(id)
 	}
 	m.sets.drains.Delete(id) // A repeated drain gets the full timeout again.
 	m.storePolicy(ctx, call.GetAgentId(), p, asker)

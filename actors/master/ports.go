@@ -119,14 +119,6 @@ func (m *Master) updateHost(ctx actors.Context, msg *wire.UpdateHost) {
 	s.groups = groups
 }
 
-// without returns the groups that are not in a sorted list.
-func without(groups, sorted []string) []string {
-	return slices.DeleteFunc(slices.Clone(groups), func(group string) bool {
-		_, found := slices.BinarySearch(sorted, group)
-		return found
-	})
-}
-
 func (m *Master) storeReport(a *agent, report *routing.HostReport) {
 	p := &m.ports
 	if report == nil {

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/image"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
@@ -26,8 +25,8 @@ import (
 // either all of the framework's references, or a mark that they are missing. A later master therefore never takes an incomplete list for
 // a complete one.
 
-// published contains the references of a framework.
-type published struct {
+// publishedReferences contains the references of a framework.
+type publishedReferences struct {
 	state     references.State
 	rejection string
 	revision  uint64 // of the last request in this subscription
@@ -40,7 +39,7 @@ type published struct {
 }
 
 // storedState returns the state for the framework's entry in the registry.
-func (p *published) storedState() references.State {
+func (p *publishedReferences) storedState() references.State {
 	if p.state == references.State_COMPLETE && !p.isStored {
 		return references.State_MISSING
 	}
@@ -112,18 +111,8 @@ func (m *Master) publishReferences(ctx actors.Context, from caller, msg *wire.Pu
 		m.storeReferences(ctx, f, changes)
 	}
 	m.changedFramework(f)
-	m.store(ctx, f.remember(), &publication{ctx.Sender(), response})
+	m.store(ctx, f.remember(), &reply{ctx.Sender(), response}) // The registrar keeps the order of the changes.
 }
-
-// publication confirms a request after the changes of the registry. The registrar keeps their order.
-type publication struct {
-	asker    actors.PID
-	response *wire.ReferencesPublished
-}
-
-var _ = image.Types(&publication{})
-
-func (p *publication) stored(_ actors.Context, m *Master, _ bool) { m.tell(p.asker, p.response) }
 
 // admitReferences returns the new lists of the groups that a request replaces, and the resulting size.
 func (m *Master) admitReferences(f *framework, msg *wire.PublishReferences) (changes []*references.Group, size int, err error) {
@@ -248,13 +237,13 @@ func (m *Master) storeReferences(ctx actors.Context, f *framework, changes []*re
 	for _, name := range distinct(names) {
 		entries, fit := entriesOf(f.id, name, p.groups.Get(name))
 		p.isStored = p.isStored && fit
-		had, keys := p.keys.Get(name), make([]string, len(entries))
+		formerKeys, keys := p.keys.Get(name), make([]string, len(entries))
 		for i, entry := range entries {
-			if keys[i] = entry.Key; !isListed(had, entry.Key) {
+			if keys[i] = entry.Key; !isListed(formerKeys, entry.Key) {
 				put = append(put, entry)
 			}
 		}
-		obsolete = append(obsolete, slices.DeleteFunc(slices.Clone(had), func(key string) bool { return isListed(keys, key) })...)
+		obsolete = append(obsolete, without(formerKeys, keys)...)
 		if p.keys.Set(name, keys); len(keys) == 0 {
 			p.keys.Delete(name)
 		}
@@ -262,9 +251,14 @@ func (m *Master) storeReferences(ctx actors.Context, f *framework, changes []*re
 	m.changeReferences(ctx, put, obsolete)
 }
 
-func isListed(sorted []string, key string) bool {
-	_, found := slices.BinarySearch(sorted, key)
+func isListed(sorted []string, name string) bool {
+	_, found := slices.BinarySearch(sorted, name)
 	return found
+}
+
+// without returns the names that are not in a sorted list.
+func without(names, sorted []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return isListed(sorted, name) })
 }
 
 // entriesOf returns an entry for each definition, sorted by key. The key is a hash of the content, so a change writes only the
@@ -305,6 +299,7 @@ func (m *Master) changeReferences(ctx actors.Context, put []*references.Stored, 
 	}
 }
 
+// changedAtOnce is the maximum number of entries that one operation changes.
 const changedAtOnce = 500
 
 // reviewReferenceGate stores the references that have waited for the end of an upgrade.
@@ -327,7 +322,7 @@ func (m *Master) forgetReferences(ctx actors.Context, f *framework) {
 	for list := range f.references.keys.Values() {
 		keys = append(keys, list...)
 	}
-	f.references = published{}
+	f.references = publishedReferences{}
 	m.changeReferences(ctx, nil, keys)
 }
 

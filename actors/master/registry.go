@@ -23,7 +23,7 @@ type continuation interface {
 
 var _ = image.Types(&agentAdmission{}, &reregistration{}, &unreachability{}, &departure{}, &pruned{},
 	&subscription{}, &resubscription{}, &response{}, &weighting{}, &quotaChange{}, &policyChange{}, &pendingGone{},
-	&maintenanceChange{})
+	&maintenanceChange{}, &reply{}, &storedGrants{}, &storedHostMaintenance{})
 
 // store sends a change to the registrar, and executes then after it is durable.
 func (m *Master) store(ctx actors.Context, change local.RegistryChange, then continuation) {
@@ -42,6 +42,14 @@ type response struct {
 }
 
 func (r *response) stored(ctx actors.Context, m *Master, _ bool) { m.respond(ctx, r.asker, r.answer) }
+
+// reply is like response, for a request that has its own type of response.
+type reply struct {
+	asker   actors.PID
+	message actors.Message
+}
+
+func (r *reply) stored(_ actors.Context, m *Master, _ bool) { m.tell(r.asker, r.message) }
 
 // respond sends the response to a call. It first updates the view, so that the caller's next read includes the change.
 func (m *Master) respond(ctx actors.Context, asker actors.PID, a answer) {

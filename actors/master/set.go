@@ -198,7 +198,7 @@ func (m *Master) obstacleTo(stop ...*task) *sets.Obstacle {
 
 // declaredSet returns the declaration of a set; nil if none is known. While a framework stores a change, it publishes both the old and
 // the new declaration. The result then has the larger size and the lower limit.
-func (p *published) declaredSet(name string) *references.Set {
+func (p *publishedReferences) declaredSet(name string) *references.Set {
 	if p.sets != nil {
 		return p.sets[name]
 	}

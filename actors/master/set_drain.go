@@ -35,7 +35,7 @@ func (m *Master) isDrainGranted(agentID string) bool {
 }
 
 // holdFor returns the hold for a new drain; nil if it can begin.
-func (m *Master) holdFor(ctx actors.Context, agentID string) *sets.HeldDrain {
+func (m *Master) holdFor(agentID string) *sets.HeldDrain {
 	a := m.agents.Get(agentID)
 	switch {
 	case m.isDrainGranted(agentID):

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/image"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -87,19 +86,9 @@ func (m *Master) stopMembers(ctx actors.Context, from caller, msg *wire.StopMemb
 	if m.storeGrants(ctx, granted); isDurable {
 		m.tell(ctx.Sender(), response)
 	} else { // The registrar keeps the order of the changes.
-		m.changeGrants(ctx, &local.ChangeStopGrants{}, &decidedStops{ctx.Sender(), response})
+		m.changeGrants(ctx, &local.ChangeStopGrants{}, &reply{ctx.Sender(), response})
 	}
 }
-
-// decidedStops responds to a request after its grants are durable.
-type decidedStops struct {
-	asker    actors.PID
-	response *wire.StopsDecided
-}
-
-var _ = image.Types(&decidedStops{}, &storedGrants{})
-
-func (d *decidedStops) stored(_ actors.Context, m *Master, _ bool) { m.tell(d.asker, d.response) }
 
 // grantStop records a grant in memory. The caller must pass the returned entry to storeGrants.
 func (m *Master) grantStop(ctx actors.Context, t *task, request *sets.Stop) *sets.Grant {
