@@ -146,17 +146,12 @@ func ReferencesOfJob(job *chronos.Job) *references.Definition {
 	return d.references()
 }
 
-// OfBatchJob describes a batch job.
+// OfBatchJob describes a batch job. One with an image never uses the network of its host.
 func OfBatchJob(status *batch.Status) Workload {
-	return OfDefinition(status.GetJob().GetGroup(), ReferencesOfBatchJob(status))
-}
-
-// ReferencesOfBatchJob returns those of a batch job. One with an image never uses the network of its host.
-func ReferencesOfBatchJob(status *batch.Status) *references.Definition {
 	job := status.GetJob()
 	d := &draft{kind: images.Job, id: fmt.Sprint("batch-", status.GetId()), image: job.GetImage(), confined: status.GetConfined()}
 	d.secrets = slices.Sorted(maps.Values(job.GetSecretEnv()))
 	found := d.references()
 	found.Name = fmt.Sprint("batch job ", status.GetId())
-	return found
+	return OfDefinition(job.GetGroup(), found)
 }
