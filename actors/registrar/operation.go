@@ -84,9 +84,9 @@ func perform(o *overlay, msg *local.ApplyRegistryOperation) (changed bool, err e
 		o.put(snapshots.RegistryKey, op.SetSnapshotRecord.Value)
 		return true, nil
 	case *local.ApplyRegistryOperation_ChangeReferences:
-		return changeReferences(o, op.ChangeReferences), nil
+		return changeEntries(o, prefixReference, op.ChangeReferences.Put, op.ChangeReferences.Delete), nil
 	case *local.ApplyRegistryOperation_ChangeStopGrants:
-		return changeStopGrants(o, op.ChangeStopGrants), nil
+		return changeEntries(o, prefixStopGrant, op.ChangeStopGrants.Put, op.ChangeStopGrants.Delete), nil
 	case *local.ApplyRegistryOperation_SetHostMaintenance:
 		return setHostMaintenance(o, op.SetHostMaintenance.GetMaintenance()), nil
 	case *local.ApplyRegistryOperation_AdmitAgent:
