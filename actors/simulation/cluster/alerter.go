@@ -81,7 +81,7 @@ func (s *sender) addReceiver(ctx actors.Context) {
 	}
 	r := s.workload.receivers[i]
 	s.adding = r
-	ctx.Send(actors.PID{Name: alerter.Kind, Address: ctx.Self().Address}, &alerts.AddReceiver{
+	ctx.Send(sibling(ctx, alerter.Kind), &alerts.AddReceiver{
 		Receiver: &alerts.Receiver{Name: r.name, Type: alerts.Webhook, Group: r.group, Severity: trouble.Severity_WARNING}, Replace: true, Groups: []string{"/"},
 	})
 }
@@ -120,7 +120,7 @@ func (s *sender) noteFacts(changed *local.MasterViewChanged) {
 }
 
 // hasCriticalReport reports whether Marathon's last report has a critical problem of an app. s can be nil.
-func (s *sender) wasTold(app *subject) bool {
+func (s *sender) hasCriticalReport(app *subject) bool {
 	return s != nil && slices.ContainsFunc(s.reported, func(t *trouble.Trouble) bool {
 		return t.Severity == trouble.Severity_CRITICAL && len(t.Affected) > 0 && strings.HasSuffix(app.key, t.Affected[0])
 	})

@@ -83,12 +83,12 @@ func (w *alertWorkload) start() {
 		}),
 	}
 	jobs := []*definition{w.addJob("backup"), w.addUnfitJob("report")}
-	w.addService(w.marathon, marathonRole, marathon.New(marathon.Config{Role: marathonRole}), marathon.Spec(), apps, func() {
+	w.addService(w.marathon, marathon.New(marathon.Config{Role: marathonRole}), apps, func() {
 		if w.dice.Intn(3) > 0 { // The app dies while nothing replaces its tasks.
 			c.World.After(c.storm.between(time.Second, 2*time.Minute), func() { w.beginIncident(web.subject) })
 		}
 	})
-	w.addService(&frameworkHost{}, "*", chronos.New(chronos.Config{}), chronos.Spec(), jobs, func() {})
+	w.addService(&frameworkHost{}, chronos.New(chronos.Config{}), jobs, func() {})
 	for _, h := range c.agents {
 		w.addHost(h)
 	}
@@ -150,13 +150,9 @@ func (w *alertWorkload) addNode(key, name string, n *simulation.Node, stop func(
 	}
 }
 
-func (w *alertWorkload) addService(h *frameworkHost, role string, scheduler framework.Configured, spec actors.Spec, all []*definition, stopped func()) {
-	const clientKind actors.Kind = "client"
-	kinds := map[actors.Kind]actors.Spec{
-		scheduler.Kind(): spec,
-		clientKind:       {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &definer{all: all} }},
-	}
-	w.cluster.addService(h, kinds, role, scheduler, func(n *simulation.Node) { n.Spawn(string(clientKind), clientKind, nil) })
+// addService adds Marathon or Chronos with its definitions. stopped is called when an incident has stopped the service.
+func (w *alertWorkload) addService(h *frameworkHost, scheduler framework.Configured, all []*definition, stopped func()) {
+	w.cluster.addOperatedService(h, scheduler, "client", func() actors.Actor { return &definer{all: all} })
 	name := string(scheduler.Kind())
 	w.addNode(name+": framework_gone", name, h.Node, func() {
 		h.Crash()
@@ -199,7 +195,7 @@ func (w *alertWorkload) addApp(name string, defect defect, change func(*pb.App))
 	}
 	s.observers = func() []string {
 		// Without Marathon, a master only knows that an app should run from its tasks, and from Marathon's last report.
-		if !p.runs && !w.marathon.Running() && (p.ranUnattended || w.term().wasTold(s)) {
+		if !p.runs && !w.marathon.Running() && (p.ranUnattended || w.term().hasCriticalReport(s)) {
 			return []string{p.host}
 		}
 		return []string{string(marathon.Kind), p.host}

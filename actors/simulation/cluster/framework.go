@@ -77,6 +77,19 @@ func (c *Cluster) addWorkload(i int, w *workload.Workload) *frameworkHost {
 	return h
 }
 
+// addOperatedService adds Marathon or Chronos. Each life of its node also gets a new client of the given kind.
+func (c *Cluster) addOperatedService(h *frameworkHost, scheduler framework.Configured, clientKind actors.Kind, newClient func() actors.Actor) {
+	role := "*"
+	if scheduler.Kind() == marathon.Kind {
+		role = marathonRole
+	}
+	kinds := map[actors.Kind]actors.Spec{
+		marathon.Kind: marathon.Spec(), chronos.Kind: chronos.Spec(),
+		clientKind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return newClient() }},
+	}
+	c.addService(h, kinds, role, scheduler, func(n *simulation.Node) { n.Spawn(string(clientKind), clientKind, nil) })
+}
+
 // addService adds a framework that is part of Troupe. Clients on the same node send requests to it.
 func (c *Cluster) addService(
 	h *frameworkHost, kinds map[actors.Kind]actors.Spec, role string, scheduler framework.Configured, spawnClients func(n *simulation.Node),

@@ -10,7 +10,6 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
-	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/internal/volumedisk"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -62,14 +61,6 @@ func newMemberWorkload(c *Cluster) *memberWorkload {
 	}}
 }
 
-func (w *memberWorkload) violation(checker, format string, args ...any) error {
-	return &checks.Violation{Checker: checker, Time: w.cluster.World.Now(), What: fmt.Sprintf(format, args...)}
-}
-
-func (w *memberWorkload) fail(checker, format string, args ...any) {
-	w.cluster.World.Fail(w.violation(checker, format, args...))
-}
-
 // disrupt allows Marathon to kill the present members because of a request. It returns the request.
 func (w *memberWorkload) disrupt(request actors.Message) actors.Message {
 	w.disrupting = true
@@ -93,7 +84,7 @@ func (w *memberWorkload) look() {
 			continue
 		}
 		if other := hosts[v.Host]; other != "" {
-			w.fail("hosts", "%s and %s are both on %s", other, v.Name, v.Host)
+			w.cluster.fail("hosts", "%s and %s are both on %s", other, v.Name, v.Host)
 		}
 		hosts[v.Host], ready[v.GetMember()] = v.Name, v.AgentId
 	}
@@ -112,7 +103,7 @@ func (w *memberWorkload) watch() {
 		disk, writers := h.machine.Disk(), map[string]string{}
 		for _, user := range disk.Users() {
 			if other := writers[user.Volume]; other != "" {
-				w.fail("writer", "%s and %s both write to %s on %s", other, user.Task, user.Volume, h.hostname)
+				w.cluster.fail("writer", "%s and %s both write to %s on %s", other, user.Task, user.Volume, h.hostname)
 			}
 			writers[user.Volume] = user.Task
 			if task, v := w.tasks[user.Task], disk.Volumes()[user.Volume]; task != nil && !task.started {
@@ -129,15 +120,15 @@ func (w *memberWorkload) checkStart(task *memberTaskState, user volumedisk.User,
 	generation, _, _ := strings.Cut(user.Volume[strings.IndexByte(user.Volume, '#')+1:], "#")
 	switch last := w.lastVolume[task.number]; {
 	case slices.ContainsFunc(rows, func(writer int) bool { return writer != int(task.number) }):
-		w.fail("data", "member %d starts on %s, which has the rows of another member", task.number, user.Volume)
+		w.cluster.fail("data", "member %d starts on %s, which has the rows of another member", task.number, user.Volume)
 	case last != "" && last != user.Volume && !w.replaced[task.number]:
-		w.fail("data", "member %d starts on %s instead of %s", task.number, user.Volume, last)
+		w.cluster.fail("data", "member %d starts on %s instead of %s", task.number, user.Volume, last)
 	case task.state == "new" && w.isLate[nameOf(user.Volume)+"#"+generation]:
-		w.fail("founding", "member %d may found a second database on %s", task.number, user.Volume)
+		w.cluster.fail("founding", "member %d may found a second database on %s", task.number, user.Volume)
 	case task.state == "restored" && w.filled[user.Volume] == nil:
-		w.fail("restore", "member %d starts as restored on %s, which no restore has filled", task.number, user.Volume)
+		w.cluster.fail("restore", "member %d starts as restored on %s, which no restore has filled", task.number, user.Volume)
 	case w.outdated[user.Volume] > 0 && task.index >= w.outdated[user.Volume]:
-		w.fail("restore", "member %d starts on %s, which is from before the restore of its set", task.number, user.Volume)
+		w.cluster.fail("restore", "member %d starts on %s, which is from before the restore of its set", task.number, user.Volume)
 	}
 	for _, former := range w.filled[user.Volume] {
 		w.outdated[former] = cmp.Or(w.outdated[former], len(w.tasks))
@@ -156,7 +147,7 @@ func (w *memberWorkload) finish() error {
 	}
 	running = slices.DeleteFunc(running, func(id string) bool { return w.tasks[id] == nil })
 	if app == nil || len(numbers) != int(app.GetMembers()) || len(running) != len(numbers) || len(w.app.Deployments) > 0 {
-		return w.violation("recovery", "%d of %d members are healthy and updated after the faults, and %d run; the tasks are %v, and the volumes %v",
+		return w.cluster.violation("recovery", "%d of %d members are healthy and updated after the faults, and %d run; the tasks are %v, and the volumes %v",
 			len(numbers), app.GetMembers(), len(running), w.app.GetTasks(), w.volumes)
 	}
 	return nil
@@ -201,7 +192,7 @@ func (t launchTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg acto
 func (t launchTape) Sent(_ actors.PID, msg actors.Message) {
 	call, _ := msg.(*schedulerv1.Call)
 	if id := call.GetKill().GetTaskId().GetValue(); t.tasks[id] != nil && !t.tasks[id].mayBeKilled {
-		t.fail("stops", "Marathon kills member %d, the task %s, without a grant", t.tasks[id].number, id)
+		t.cluster.fail("stops", "Marathon kills member %d, the task %s, without a grant", t.tasks[id].number, id)
 	}
 	for _, operation := range call.GetAccept().GetOperations() {
 		for _, info := range operation.GetLaunch().GetTaskInfos() {

@@ -9,10 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/chronos"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
-	"github.com/troupe-project/troupe/actors/simulation"
 	chronospb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -46,15 +44,9 @@ type memberWorkload struct {
 func (w *memberWorkload) start() {
 	c := w.cluster
 	w.dice, w.size = c.World.Dice("members"), 3
-	add := func(role string, scheduler actors.Spec, configured framework.Configured, kind actors.Kind, client func() actors.Actor) {
-		kinds := map[actors.Kind]actors.Spec{
-			configured.Kind(): scheduler, kind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return client() }},
-		}
-		c.addService(&frameworkHost{}, kinds, role, configured, func(n *simulation.Node) { n.Spawn(string(kind), kind, nil) })
-	}
-	add(marathonRole, marathon.Spec(), marathon.New(marathon.Config{Role: marathonRole, PublishReferences: true}), memberOperatorKind,
+	c.addOperatedService(&frameworkHost{}, marathon.New(marathon.Config{Role: marathonRole, PublishReferences: true}), memberOperatorKind,
 		func() actors.Actor { return memberOperator{w} })
-	add("*", chronos.Spec(), chronos.New(chronos.Config{}), rivalKind, func() actors.Actor { return rivalWriter{} })
+	c.addOperatedService(&frameworkHost{}, chronos.New(chronos.Config{}), rivalKind, func() actors.Actor { return rivalWriter{} })
 	c.sets.stopped = c.storm.failAfterStop
 	c.storm.drainOften()
 	w.watch()

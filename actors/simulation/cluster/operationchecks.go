@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -10,7 +9,6 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
-	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -38,10 +36,6 @@ type launchedTask struct {
 	ranAt time.Time
 	// began is the time at which its process was first seen; zero until then.
 	began time.Time
-}
-
-func (w *operationWorkload) fail(checker, format string, args ...any) {
-	w.cluster.World.Fail(&checks.Violation{Checker: checker, Time: w.cluster.World.Now(), What: fmt.Sprintf(format, args...)})
 }
 
 func (w *operationWorkload) runs(task string) bool {
@@ -80,7 +74,7 @@ func (w *operationWorkload) watch() {
 		for _, user := range h.machine.Disk().Users() {
 			app := w.tasks[user.Task].app
 			if other, known := writers[user.Volume]; known && other != app {
-				w.fail("rename", "%s and %s both use %s on %s", other, app, user.Volume, h.hostname)
+				w.cluster.fail("rename", "%s and %s both use %s on %s", other, app, user.Volume, h.hostname)
 			}
 			writers[user.Volume] = app
 		}
@@ -96,7 +90,7 @@ func (w *operationWorkload) watch() {
 // is nil for a read.
 func (w *operationWorkload) checkRefusal(op *startedOperation, refusal *pb.Refused) {
 	if op != nil && refusal.Status != http.StatusServiceUnavailable && (refusal.Status != http.StatusConflict || !op.overlaps) {
-		w.fail("operations", "%v was refused: %v", op.request, refusal)
+		w.cluster.fail("operations", "%v was refused: %v", op.request, refusal)
 	}
 }
 
@@ -155,12 +149,12 @@ func (w *operationWorkload) checkResult(op *startedOperation, state *pb.Operatio
 		id, number := change.App.GetId(), buildNumber(change.App)
 		switch stays, fails := buildNumber(statusOf(w.apps, id).GetApp()) == number, w.buildAt(number).fails(); {
 		case stays && fails:
-			w.fail("rollback", "%s keeps the failing build %s after %v", id, number, state)
+			w.cluster.fail("rollback", "%s keeps the failing build %s after %v", id, number, state)
 		case fails && op.group == updateGroup && !w.hadDefect && buildNumber(statusOf(w.apps, id).GetApp()) != buildNumber(statusOf(op.before, id).GetApp()):
-			w.fail("rollback", "%s doesn't have its previous build after %v", id, state)
+			w.cluster.fail("rollback", "%s doesn't have its previous build after %v", id, state)
 		case !stays && !fails:
 			checker := map[string]string{renameGroup: "rename", stackGroup: "group", updateGroup: "rollback"}[op.group]
-			w.fail(checker, "%s doesn't have the good build %s after %v", id, number, state)
+			w.cluster.fail(checker, "%s doesn't have the good build %s after %v", id, number, state)
 		}
 	}
 	if op.request.Group == "" {
@@ -172,10 +166,10 @@ func (w *operationWorkload) checkResult(op *startedOperation, state *pb.Operatio
 			want = 0
 		}
 		if status.GetApp().GetInstances() != want {
-			w.fail("group", "%s has %d instances instead of %d after %v", id, status.GetApp().GetInstances(), want, state)
+			w.cluster.fail("group", "%s has %d instances instead of %d after %v", id, status.GetApp().GetInstances(), want, state)
 		}
 		if op.request.Kind == pb.StartOperation_RESTART && status.GetApp().GetVersion() == statusOf(op.before, id).GetApp().GetVersion() {
-			w.fail("group", "%s was not restarted by %v", id, state)
+			w.cluster.fail("group", "%s was not restarted by %v", id, state)
 		}
 	}
 }
@@ -186,14 +180,14 @@ func (w *operationWorkload) checkIdle(group string) {
 	for _, status := range w.appsOf(group) {
 		ids = append(ids, status.App.GetId())
 		if number := buildNumber(status.App); w.buildAt(number).fails() {
-			w.fail("rollback", "%s keeps the failing build %s", status.App.GetId(), number)
+			w.cluster.fail("rollback", "%s keeps the failing build %s", status.App.GetId(), number)
 		}
 	}
 	switch {
 	case group == renameGroup && len(ids) != 1:
-		w.fail("rename", "%s has the apps %v instead of exactly one", group, ids)
+		w.cluster.fail("rename", "%s has the apps %v instead of exactly one", group, ids)
 	case group == updateGroup && len(ids) != 2:
-		w.fail("rollback", "%s has only the apps %v", group, ids)
+		w.cluster.fail("rollback", "%s has only the apps %v", group, ids)
 	}
 }
 
@@ -211,7 +205,7 @@ func (w *operationWorkload) checkInterruption(op *startedOperation, state *pb.Op
 	}
 	// The version of a deployment is the time of its beginning.
 	if began, _ := time.Parse(time.RFC3339, state.Parts[at].Version); began.After(task.ranAt) && failures < operation.Tolerated {
-		w.fail("starting", "%s was killed while it was starting on its volume, by the rollback in %v", id, state)
+		w.cluster.fail("starting", "%s was killed while it was starting on its volume, by the rollback in %v", id, state)
 	}
 }
 
@@ -296,7 +290,7 @@ func (w *operationWorkload) launched(info *mesos.TaskInfo) {
 			return
 		}
 	}
-	w.fail("order", "%v launches %s before a new instance of %s has run", op.request.Kind, id, stack[i-1])
+	w.cluster.fail("order", "%v launches %s before a new instance of %s has run", op.request.Kind, id, stack[i-1])
 }
 
 // killed checks a task that Marathon kills.
@@ -314,7 +308,7 @@ func (w *operationWorkload) killed(id string) {
 		return
 	}
 	if dependents := w.serving(stack[i+1], ""); len(dependents) > 0 {
-		w.fail("order", "STOP kills %s, the last instance of its app, while %s still runs", id, dependents[0])
+		w.cluster.fail("order", "STOP kills %s, the last instance of its app, while %s still runs", id, dependents[0])
 	}
 }
 
@@ -332,27 +326,27 @@ func (w *operationWorkload) serving(app, except string) []string {
 // finish checks the state after the faults.
 func (w *operationWorkload) finish() {
 	if away := w.cluster.World.Now().Sub(w.listedAt); away > time.Minute {
-		w.fail("operations", "Marathon has not responded for %v", away)
+		w.cluster.fail("operations", "Marathon has not responded for %v", away)
 	}
 	for _, op := range w.open {
-		w.fail("operations", "%s has not ended after the faults: %v", op.id, op.request)
+		w.cluster.fail("operations", "%s has not ended after the faults: %v", op.id, op.request)
 	}
 	var listed []string
 	for _, status := range w.apps {
 		if status.Running != status.App.GetInstances() || len(status.Deployments) > 0 {
-			w.fail("operations", "%s is incomplete after the faults: %v", status.App.GetId(), status)
+			w.cluster.fail("operations", "%s is incomplete after the faults: %v", status.App.GetId(), status)
 		}
 		for _, task := range status.Tasks {
 			if task.GetState() != mesos.TaskState_TASK_RUNNING.String() {
 				continue
 			}
 			if listed = append(listed, task.GetId()); w.tasks[task.GetId()].build.fails() {
-				w.fail("rollback", "%s still runs a failing build", task.GetId())
+				w.cluster.fail("rollback", "%s still runs a failing build", task.GetId())
 			}
 		}
 	}
 	slices.Sort(listed)
 	if running := slices.Sorted(w.cluster.tasks); !slices.Equal(running, listed) {
-		w.fail("operations", "after the faults, %v are running, but Marathon lists %v", running, listed)
+		w.cluster.fail("operations", "after the faults, %v are running, but Marathon lists %v", running, listed)
 	}
 }

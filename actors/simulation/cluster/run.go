@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/troupe-project/troupe/actors/simulation/checks"
 )
 
 // Progress is the progress of a run.
@@ -115,4 +117,14 @@ func (c *Cluster) pass(ctx context.Context, d time.Duration, tell func(Progress)
 		}
 	}
 	return nil
+}
+
+// violation returns the error of a check that fails now.
+func (c *Cluster) violation(checker, format string, args ...any) error {
+	return &checks.Violation{Checker: checker, Time: c.World.Now(), What: fmt.Sprintf(format, args...)}
+}
+
+// fail ends the run with a violation.
+func (c *Cluster) fail(checker, format string, args ...any) {
+	c.World.Fail(c.violation(checker, format, args...))
 }

@@ -104,6 +104,7 @@ func (r *snapshotRunner) Receive(ctx actors.Context, msg actors.Message) {
 	}
 }
 
+// sibling returns the actor on the same node that is named after its kind.
 func sibling(ctx actors.Context, kind actors.Kind) actors.PID {
 	return actors.PID{Name: string(kind), Address: ctx.Self().Address}
 }
@@ -204,8 +205,8 @@ func (k *snapshotWorker) Receive(ctx actors.Context, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *snapshots.Job:
 		j := w.jobs[msg.Id]
-		j.runner, j.renewed, j.steps, k.running = sibling(ctx, coordination.RunnerKind), now, w.dice.Intn(1+w.dice.Intn(12)), append(k.running, j)
-		j.runner.Address = ctx.Sender().Address
+		j.runner = actors.PID{Name: string(coordination.RunnerKind), Address: ctx.Sender().Address}
+		j.renewed, j.steps, k.running = now, w.dice.Intn(1+w.dice.Intn(12)), append(k.running, j)
 	case *snapshots.JobReport:
 		if j := w.jobs[msg.Id]; slices.Contains(k.running, j) {
 			j.claimed, j.renewed = true, now

@@ -67,7 +67,7 @@ func newVolumeChecks() volumeChecks {
 }
 
 func (w *volumeWorkload) fail(checker, format string, args ...any) {
-	w.cluster.World.Fail(&checks.Violation{Checker: checker, Time: w.cluster.World.Now(), What: fmt.Sprintf(format, args...)})
+	w.cluster.fail(checker, format, args...)
 }
 
 // nameOf returns the name in a persistence ID, which is that of the app for a volume without a name.

@@ -7,10 +7,8 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/chronos"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
-	"github.com/troupe-project/troupe/actors/simulation"
 	chronospb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -57,15 +55,8 @@ const (
 
 func (c *Cluster) addVolumeWorkload() *volumeWorkload {
 	w := &volumeWorkload{cluster: c, dice: c.World.Dice("volumes"), marathon: &frameworkHost{}, troubled: map[string]time.Time{}, volumeChecks: newVolumeChecks()}
-	add := func(h *frameworkHost, role string, scheduler framework.Configured, kind actors.Kind, operator func() actors.Actor) {
-		kinds := map[actors.Kind]actors.Spec{
-			marathon.Kind: marathon.Spec(), chronos.Kind: chronos.Spec(),
-			kind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return operator() }},
-		}
-		c.addService(h, kinds, role, scheduler, func(n *simulation.Node) { n.Spawn(string(kind), kind, nil) })
-	}
-	add(w.marathon, marathonRole, marathon.New(marathon.Config{Role: marathonRole}), dataOperatorKind, func() actors.Actor { return &dataOperator{volumeWorkload: w} })
-	add(&frameworkHost{}, "*", chronos.New(chronos.Config{}), jobOperatorKind, func() actors.Actor { return jobOperator{w} })
+	c.addOperatedService(w.marathon, marathon.New(marathon.Config{Role: marathonRole}), dataOperatorKind, func() actors.Actor { return &dataOperator{volumeWorkload: w} })
+	c.addOperatedService(&frameworkHost{}, chronos.New(chronos.Config{}), jobOperatorKind, func() actors.Actor { return jobOperator{w} })
 	w.saved, w.unchosen = map[string][][]int{}, map[string]bool{}
 	w.volumeMoves = volumeMoves{map[string]bool{}, map[string]bool{}, map[string]bool{}}
 	w.watch()
