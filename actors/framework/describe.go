@@ -75,7 +75,7 @@ type Task struct {
 // kills the task. During the first minute, failures before the first success are ignored. For other settings, change the result of
 // Task.Info.
 type HealthCheck struct {
-	// Command is for a shell, and must exit with 0. It has precedence over Port.
+	// Command is a shell command that must exit with status 0. It has precedence over Port.
 	Command string
 	// Port is a port of the container that must accept a connection. With a Path, a GET over HTTP must return a status from
 	// 200 to 399.
