@@ -21,7 +21,8 @@
 //     while any disk knows a later decision than the current copy (ShowsLaterDecision).
 //  5. A record changes only if it is still the one that the sender of the change has seen.
 //  6. Only a request destroys a volume, and the master refuses that while a task uses it. Marathon waits until the
-//     record shows all writes, and cancels the deletion if the request didn't know some of them.
+//     record shows all writes, and cancels the deletion if the request didn't know some of them. If another generation
+//     was chosen meanwhile, the copy then counts as replaced.
 //  7. A record names its last writer. If Marathon doesn't know that configuration, the app doesn't start without the volume, or
 //     with other paths in it, until it is changed after the volume was found. If it already runs, this is a critical problem.
 //  8. A task of another framework never runs the program of an app on a volume that the app doesn't share while the app's

@@ -312,6 +312,37 @@ func TestDeletionAndUnknownWrites(t *testing.T) {
 	w.expect("h1")
 }
 
+func TestDeletedVolumeReturnsAfterItsSuccessor(t *testing.T) {
+	for _, successor := range []pb.VolumeRecord_State{Current, Restoring} {
+		for _, gone := range [][]string{nil, {"h1"}} {
+			w := newWorld(t)
+			for range lateCounts + 1 {
+				w.write("h1")
+			}
+			disk := w.disconnect("h1")
+			w.gone = gone
+			w.sync()
+			w.Delete(w, w.on("h1"))
+			if g := w.create(successor, "h2"); successor == Restoring {
+				w.Choose(w, g)
+			}
+			w.expect("h2")
+			w.write("h2")
+			w.disks["h1"], w.gone = disk, nil
+			for range 2 { // The second ledger has only the stored entries.
+				w.expect("h2")
+				if w.expectState("h1", "copy"); !strings.Contains(w.Note(w.on("h1")), "has writes that were unknown") {
+					t.Errorf("%v, gone %v: the note is %q", successor, gone, w.Note(w.on("h1")))
+				}
+				w.backUp()()
+			}
+			if r := disk.Found.Record; r.State != wire.DiskRecord_REPLACED {
+				t.Errorf("%v, gone %v: tasks can continue on %v", successor, gone, r)
+			}
+		}
+	}
+}
+
 func TestDeletionOfReplacedCopyWithUnknownWrites(t *testing.T) {
 	w := newWorld(t)
 	lost := w.disconnect("h1")

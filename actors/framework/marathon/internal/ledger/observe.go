@@ -160,6 +160,7 @@ func (l *Ledger) adopt(s Scheduler, c *wire.VolumeCopy, label namedvolume.Label)
 func (l *Ledger) observe(s Scheduler, g *Entry, c *wire.VolumeCopy) {
 	l.copies[g.Uuid] = c
 	r := c.GetFound().GetRecord()
+	l.replaceDeleted(s, g, r)
 	state, moved := stateAfter(g, r, l.report.ClusterId), g.AgentId != c.AgentId
 	created := !g.Created && (c.Unrecorded || r != nil)
 	if state != g.State || moved || created || !g.Present || g.Host != c.Host {
@@ -174,6 +175,24 @@ func (l *Ledger) observe(s Scheduler, g *Entry, c *wire.VolumeCopy) {
 	}
 	if moved && g.State == Current { // The agent has a new ID, and has ended the tasks of the old one.
 		s.Evict(g.Name)
+	}
+}
+
+// replaceDeleted makes a deleted entry a predecessor of the current one, if unknown writes cancel its deletion after a later decision has
+// chosen another generation. A request has given up the entry, so its writes are kept and reported, but must not stop the tasks of its successor.
+func (l *Ledger) replaceDeleted(s Scheduler, g *Entry, r *wire.DiskRecord) {
+	if g.State != Deleting && g.State != Deleted || g.Seen == nil || !hasUnknownData(g, r) {
+		return
+	}
+	current := l.Current(g.Name)
+	if current.GetId() == "" || current.Id == g.Id || current.Decision <= r.Decision {
+		return
+	}
+	g.Decision = max(g.Decision, current.Decision)
+	if !slices.ContainsFunc(current.Predecessors, func(p *wire.Predecessor) bool { return p.Id == g.Id }) {
+		known := current.Predecessors[max(0, len(current.Predecessors)+1-volumes.MaxHistory):]
+		current.Predecessors = append(slices.Clip(known), &wire.Predecessor{Id: g.Id, Counter: g.Seen.Counter, LastUse: g.Seen.LastUse})
+		s.Keep(current)
 	}
 }
 
