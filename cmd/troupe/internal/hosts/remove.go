@@ -30,7 +30,8 @@ otherwise. It names data in paths of the host, and domains that point to it; on 
 It moves the volumes and instances, hands over the master, revokes the host, and uninstalls Troupe. An app with a volume pauses during the
 end of its move. The cluster keeps three masters if it still has three hosts, and otherwise one.
 
-With --lost, the command removes a host that is permanently down. Its volumes are left behind.`,
+With --lost, the command removes a host that is permanently down. Its volumes are left behind. Keep that host switched off, because
+the cluster can no longer stop its apps.`,
 		Example: "  troupe host remove host1",
 		Args:    cli.Arguments(1, 1, "a name from `troupe host list`, or an SSH destination"),
 	}
@@ -151,7 +152,8 @@ func (r *removal) run(ctx context.Context) error {
 		return func(ctx context.Context) error { return record.advance(ctx, h, &local.MaintainedHost{Phase: phase}) }
 	}
 	for _, step := range []func(context.Context) error{
-		advance(local.MaintainedHost_PREPARING), r.evacuate, r.handOver, r.removeAgent, r.revoke, r.uninstall, advance(local.MaintainedHost_DONE),
+		advance(local.MaintainedHost_PREPARING), r.evacuate, r.deleteFormerCopies, r.handOver, r.removeAgent, r.revoke, r.uninstall,
+		advance(local.MaintainedHost_DONE),
 	} {
 		if err := step(ctx); err != nil {
 			return fmt.Errorf("%w\nThe removal of %s is incomplete. Repeat the command to continue, or end it with `troupe host cancel`", err, h)

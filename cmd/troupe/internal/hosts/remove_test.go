@@ -1,9 +1,11 @@
 package hosts
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -26,5 +28,25 @@ func TestRepeatedRemoval(t *testing.T) {
 			t.Fatalf("%+v: the former hosts are %v", c, former)
 		}
 		wantError(t, withConnectionAdvice(remote.ErrConnection, former[0]), c.want)
+	}
+}
+
+func TestDataWarnings(t *testing.T) {
+	data := []volumes.Hosted{{Name: "/data"}}
+	for _, c := range []struct {
+		removal removal
+		hosted  []volumes.Hosted
+		want    string
+	}{
+		{removal{}, data, ""},
+		{removal{lost: true}, nil, "switch host2 off, and keep it off"},
+		{removal{lost: true}, data, "/data (the only copy) is left behind on host2"},
+		{removal{deleteData: true}, nil, ""},
+		{removal{deleteData: true}, data, "erases the former copy of /data on host2"},
+	} {
+		c.removal.leaving = &host{name: "host2"}
+		if got := strings.Join(c.removal.dataWarnings(c.hosted), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
 	}
 }

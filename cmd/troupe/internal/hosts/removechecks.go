@@ -48,19 +48,39 @@ func (r *removal) check(ctx context.Context) (leavesSomething bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	warnings := r.domainWarnings(ctx, marathon, defined)
+	hosted, err := r.hostedVolumes(ctx)
+	if err != nil {
+		return false, err
+	}
+	warnings := append(r.domainWarnings(ctx, marathon, defined), r.dataWarnings(hosted)...)
 	if r.lost {
-		left, err := r.onlyCopies(ctx)
-		for _, volume := range left {
-			warnings = append(warnings, fmt.Sprintf("the volume %v is left behind on %s; `troupe why` shows how its app can continue", volume, h))
-		}
-		return r.warn(warnings), err
+		return r.warn(warnings), nil
 	}
 	paths, err := r.pathWarnings(ctx, defined)
 	if err == nil {
 		err = errors.Join(r.moveVolumes(ctx, "--check"), r.checkInstances(ctx, marathon))
 	}
 	return err == nil && r.warn(append(warnings, paths...)), err
+}
+
+// dataWarnings names the volumes that the removal leaves behind or erases, and the writers that it can't stop.
+func (r *removal) dataWarnings(hosted []volumes.Hosted) (warnings []string) {
+	h := r.leaving
+	for _, volume := range hosted {
+		switch {
+		case r.lost && volume.IsOnlyCopy():
+			warnings = append(warnings, fmt.Sprintf("the volume %v is left behind on %s; `troupe why` shows how its app can continue", volume, h))
+		case r.deleteData && volume.IsOnlyCopy():
+			warnings = append(warnings, fmt.Sprintf("--delete_data erases the former copy of %s on %s after its move", volume.Name, h))
+		case r.deleteData:
+			warnings = append(warnings, fmt.Sprintf("--delete_data erases %v on %s; `troupe volume backup %s FILE` saves its files", volume, h, volume.Name))
+		}
+	}
+	if r.lost { // A revoked agent can't connect, so it never learns that it is gone.
+		warnings = append(warnings, fmt.Sprintf("switch %s off, and keep it off. After this removal, the cluster can't stop its apps, even if its network "+
+			"returns, so they would accept writes in addition to their replacements", h))
+	}
+	return warnings
 }
 
 func (r *removal) warn(warnings []string) bool {
@@ -96,10 +116,38 @@ func (r *removal) checkMasters(ctx context.Context) (err error) {
 	return err
 }
 
+// hostedVolumes returns all volumes on the leaving host.
+func (r *removal) hostedVolumes(ctx context.Context) ([]volumes.Hosted, error) {
+	known, err := volumes.ByAgent(ctx, r.marathon, r.leader)
+	return volumes.WithOthers(known[r.leaving.agentID], r.leaving.agent.GetTotalResources()), err
+}
+
 // onlyCopies returns the volumes on the leaving host whose data exists nowhere else.
 func (r *removal) onlyCopies(ctx context.Context) ([]volumes.Hosted, error) {
-	known, err := volumes.ByAgent(ctx, r.marathon, r.leader)
-	return where(volumes.WithOthers(known[r.leaving.agentID], r.leaving.agent.GetTotalResources()), volumes.Hosted.IsOnlyCopy), err
+	hosted, err := r.hostedVolumes(ctx)
+	return where(hosted, volumes.Hosted.IsOnlyCopy), err
+}
+
+// deleteFormerCopies deletes the generations whose files --delete_data erases, so that Marathon no longer lists them.
+func (r *removal) deleteFormerCopies(ctx context.Context) error {
+	if !r.deleteData || r.leaving.agentID == "" {
+		return nil
+	}
+	hosted, err := r.hostedVolumes(ctx)
+	if err != nil {
+		return err
+	}
+	marathon, err := apps.Reach(ctx, r.marathon, r.leader)
+	if err != nil {
+		return err
+	}
+	for _, volume := range where(hosted, func(v volumes.Hosted) bool { return !v.IsOnlyCopy() }) {
+		r.report("%s: deleting the volume %v", r.leaving, volume)
+		if _, err := marathon.DeleteVolume(ctx, volume.Name); err != nil && !cli.IsNotFound(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 // moveVolumes runs `troupe volume move` for all volumes of the host, with --check or --yes as the flag. Marathon chooses the new hosts.
