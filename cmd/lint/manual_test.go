@@ -62,6 +62,16 @@ func TestMesosUnitsStayInTheirSection(t *testing.T) {
 	}
 }
 
+// The pattern troupe-* includes troupe-tasks, whose restart kills all containers of a host.
+func TestRestartsNameTheirServices(t *testing.T) {
+	restart := regexp.MustCompile(`(?i)restart\s+(\w+\s+)*\W?troupe-(\*|tasks)`)
+	for path, text := range manualPages(t) {
+		if found := restart.FindString(text); found != "" {
+			t.Errorf("%s says %q: name the services", path, found)
+		}
+	}
+}
+
 // A test runs every command of the guide and the procedures. TestCommandsInTheDocs types the indented ones. Those in
 // fenced blocks need several hosts, and must be part of a test in cmd/package.
 func TestCommandsOfTasksAreTested(t *testing.T) {
