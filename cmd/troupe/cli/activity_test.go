@@ -1,7 +1,11 @@
 package cli
 
 import (
+	"context"
+	"os"
+	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -18,5 +22,25 @@ func TestActivityWithoutTerminal(t *testing.T) {
 		if got := log.isDue(step.line, time.Unix(step.second, 0)); got != step.printed {
 			t.Errorf("%q after %d s is printed: %t", step.line, step.second, got)
 		}
+	}
+}
+
+func TestActivityWithoutLeader(t *testing.T) {
+	file, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	defer func(former *os.File) { os.Stderr = former }(os.Stderr)
+	os.Stderr = file
+	synctest.Test(t, func(t *testing.T) {
+		slow := List[string]{Fetch: func(context.Context, Endpoint, []string) ([]string, error) {
+			<-time.After(2 * time.Second)
+			return nil, nil
+		}}
+		_, _ = slow.chosen(t.Context(), Endpoint{}, nil)
+	})
+	if got, err := os.ReadFile(file.Name()); string(got) != "waiting for the masters\n" {
+		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -75,7 +75,7 @@ func (l List[T]) Define(command *cobra.Command, set *flags.Set) {
 }
 
 func (l List[T]) chosen(ctx context.Context, leader Endpoint, args []string) ([]T, error) {
-	defer ShowActivity(func() string { return "waiting for " + leader.Name() })()
+	defer ShowActivity(func() string { return "waiting for " + cmp.Or(leader.Name(), "the masters") })()
 	things, err := l.Fetch(ctx, leader, args)
 	if err != nil || len(args) == 0 || l.Names == nil {
 		return things, err

@@ -112,6 +112,8 @@ func (c client) awaitUsers(ctx context.Context, timeout time.Duration, out, warn
 				advice = moveBackAdvice(before.volumes, restored[max(0, slices.IndexFunc(restored, func(v marathonapi.Volume) bool { return slices.Contains(v.Apps, u.id) }))])
 			}
 			return cli.NotRunning(errors.New(u.explain(ctx, failed) + "\n" + cli.Printable(advice)))
+		} else if cli.IsNotFound(err) {
+			fmt.Fprintln(warnings, cli.Printable("note: "+u.id+" was renamed or deleted meanwhile; see `troupe app list`"))
 		} else if err != nil {
 			return err
 		} else if waiting != "" {
