@@ -107,6 +107,7 @@ func (a *Agent) takeTaskStatus(ctx actors.Context, t *task, status *mesos.TaskSt
 	if from != nil {
 		a.addContainerStatus(t.executor, status)
 	}
+	t.explainMove(status)
 	if err := t.apply(status); err != nil {
 		ctx.Log().Error().Err(err).Stringer("executor", t.executor).Str("task", t.id()).Stringer("state", status.GetState()).
 			Msg("ignoring a status update")

@@ -24,6 +24,8 @@ type task struct {
 	launched int64
 	// killPolicy is the policy of the last kill request that has one.
 	killPolicy *mesos.KillPolicy
+	// movedVolume is the name of the volume whose move has killed the task; empty otherwise.
+	movedVolume string
 	// former contains additional data from the checkpoint for recovered tasks; otherwise nil.
 	former *formerTask
 }

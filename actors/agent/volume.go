@@ -247,13 +247,25 @@ func (a *Agent) stopReplacedTasks(ctx actors.Context) {
 	}
 	var replaced []*task
 	a.eachMount(func(t *task, mount namedvolume.Mount) {
-		if isReplaced(volumes.Find(a.volumes.found, mount.ID)) && t.state.GetState() != mesos.TaskState_TASK_KILLING && t.executor.phase == executorRunning {
+		found := volumes.Find(a.volumes.found, mount.ID)
+		if isReplaced(found) && t.state.GetState() != mesos.TaskState_TASK_KILLING && t.executor.phase == executorRunning {
+			if found.Record.MovingTo != "" {
+				t.movedVolume = found.Record.Name
+			}
 			replaced = append(replaced, t)
 		}
 	})
 	for _, t := range replaced {
 		ctx.Log().Warn().Str("task", t.id()).Msg("killing a task whose volume was replaced")
 		a.kill(ctx, t, nil)
+	}
+}
+
+// explainMove adds the reason of a drain to the updates of a task that a move has killed. Both take the task off its agent, and its framework
+// should start it again.
+func (t *task) explainMove(status *mesos.TaskStatus) {
+	if state := status.GetState(); t.movedVolume != "" && (state == mesos.TaskState_TASK_KILLING || state == mesos.TaskState_TASK_KILLED) {
+		status.Reason, status.Message = mesos.TaskStatus_REASON_AGENT_DRAINING.Enum(), new("Stopped for the move of the volume "+t.movedVolume)
 	}
 }
 
