@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
-// An app and a job move with their volumes and their last writes. A fault before the switch leaves them on their host.
+// An app and a job move with their volumes and their last writes, and the job's run starts again. A fault before the switch leaves them on their host.
 func TestVolumesMove(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
@@ -28,10 +28,13 @@ func TestVolumesMove(t *testing.T) {
 	c.succeeds("", "volume", "create", "shop/dumps", "--host=host1", "--size=1MB")
 	c.succeeds("", "volume", "create", "shop/large", "--host=host1", "--size=1000MB")
 	c.await("", "job", "add", "dump", "--schedule=@yearly", "--retries=0", "--volume=shop/dumps:dumps", "--volume=shop/data:files", writer("files/rows", "j", "k"))
+	c.succeeds("", "job", "add", "export", "--schedule=@yearly", "--command=true", "--volume=shop/dumps:dumps", "--volume=shop/log:log",
+		"--file="+writeTemporary(t, []byte(`{"container": {"volumes": [{"hostPath": "/srv/exports", "containerPath": "/exports"}]}}`)))
 	c.succeeds("", "job", "run", "dump")
 	rows("aj")
 
-	c.succeeds("^/shop/data: can move from host1 to host2\n/shop/log: can .*\n/shop/dumps: can .*\n$", "volume", "move", "shop/data", "--check")
+	c.succeeds("^/shop/data: can move from host1 to host2\n/shop/log: can .*\n/shop/dumps: can .*\n"+
+		"note: the job dump is running.*\nwarning: the job export also writes to /srv/exports .*\n$", "volume", "move", "shop/data", "--check")
 	c.fails("/shop/large can't be moved: host2 lacks 1000 MB", "volume", "move", "shop/data", "shop/large")
 	quota := func(limits string) {
 		call := `{"type": "UPDATE_QUOTA", "update_quota": {"quota_configs": [{"role": "troupe", "limits": {` + limits + `}}]}}`
@@ -61,9 +64,10 @@ func TestVolumesMove(t *testing.T) {
 	c.succeeds("moving", "volume", "move", "shop/data", "--detach") // It is the same move.
 	write(t, gate, "")
 	c.succeeds("", "volume", "move", "shop/data", "--host=host2")
-	rows("ajbabka")
+	rows("ajbabk(aj|ja)")
+	c.succeeds("killed: Stopped for the move of the volume /shop/", "job", "history", "dump")
 	c.succeeds(`/shop/data@1 +replaced +host1 .*\n/shop/data@2 +abandoned +host2 .*\n/shop/data +ready +host2 (?s:.*)/shop/dumps +ready +host2 (?s:.*)/shop/log +ready +host2`, "volume", "list")
 	c.succeeds("^/shop/data: already on host2\n", "volume", "move", "shop/data", "--host=host2")
 	c.succeeds("(?s)ready on host1, generation 4.*/shop/data@3 on host2 is kept.*/shop/db: .* 1 of 1", "volume", "move", "shop/data")
-	rows("ajbabkaba")
+	rows("ajbabk(aj|ja)bk(aj|ja)")
 }

@@ -10,10 +10,14 @@ import (
 	"net/url"
 	"reflect"
 	"slices"
+	"time"
 
+	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	pb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // Inside returns a Chronos that only uses this client.
@@ -134,6 +138,32 @@ func (c Chronos) Remove(ctx context.Context, name string) error {
 	return err
 }
 
+// runPollInterval is the time between two checks of AwaitRuns.
+const runPollInterval = 500 * time.Millisecond
+
+// AwaitRuns waits until the runs of a removed job have ended or are unreachable. Only the master still knows them, so it doesn't wait
+// without a cluster.
+func (c Chronos) AwaitRuns(ctx context.Context, name string) error {
+	leader, err := c.configured.Cluster.Leader(ctx)
+	if leader == nil || err != nil {
+		return err
+	}
+	defer cli.ShowActivity(func() string { return "waiting for the end of the runs of " + cli.Printable(name) })()
+	for {
+		isRunning := false
+		err := leader.EachTask(ctx, "", func(t cli.TaskState) error {
+			isRunning = isRunning || t.Name == "ChronosTask:"+name && !t.Ended() && t.State != mesos.TaskState_TASK_UNREACHABLE.String()
+			return nil
+		})
+		if err != nil || !isRunning {
+			return err
+		}
+		if !sleep.For(ctx, runPollInterval) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
 // All returns all jobs; none if the cluster has no Chronos.
 func All(ctx context.Context, c Chronos) (all []*pb.Job, err error) {
 	jobs, err := c.find(ctx, "")
@@ -144,6 +174,27 @@ func All(ctx context.Context, c Chronos) (all []*pb.Job, err error) {
 		all = append(all, status.Job)
 	}
 	return all, err
+}
+
+// ByVolume returns the jobs of a cluster by the absolute names of their volumes; none if it has no Chronos.
+func ByVolume(ctx context.Context, cluster *cli.Cluster) (map[string][]*pb.JobStatus, error) {
+	if leader, err := cluster.Leader(ctx); leader == nil {
+		return nil, err
+	}
+	jobs, err := Chronos{chronosAddress{chronos}}.In(cluster).find(ctx, "")
+	if _, absent := errors.AsType[noChronosError](err); absent {
+		return nil, nil
+	}
+	users := map[string][]*pb.JobStatus{}
+	for _, status := range jobs {
+		for _, volume := range status.Job.GetContainer().GetVolumes() {
+			if volume.Persistent != nil {
+				name := appid.Under(status.Job.Group(), volume.Persistent.Name)
+				users[name] = append(users[name], status)
+			}
+		}
+	}
+	return users, err
 }
 
 // Variables returns the environment variables of all jobs, by the name of the job and then of the variable. If a job sets a variable

@@ -55,7 +55,8 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 		if err := confirmOverwrite(command.ErrOrStderr(), file, volume.Name); err != nil {
 			return err
 		}
-		c.warnOfHostPaths(ctx, command.ErrOrStderr(), volume)
+		scheduled, _ := c.jobsByVolume(ctx) // Without the jobs, their warnings are omitted.
+		c.warnOfHostPaths(ctx, command.ErrOrStderr(), scheduled, volume)
 		response, err := c.transfer(ctx, volume, "GET", url.Values{"max_pause": {units.FormatDuration(*maxPause)}}, nil)
 		if err != nil {
 			return cli.ForScripts(err)

@@ -12,8 +12,10 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
@@ -177,16 +179,36 @@ func (c client) warnOfOtherVolumes(ctx context.Context, warnings io.Writer, volu
 	}
 }
 
-// warnOfHostPaths names the paths of the host to which the apps of a volume write, because its archives don't contain them. The
-// volume that keeps a Compose service on its host even has no files at all.
-func (c client) warnOfHostPaths(ctx context.Context, warnings io.Writer, volume marathonapi.Volume) {
-	for _, id := range volume.Apps {
-		app, _ := c.App(ctx, id) // Without the definition, the warning is omitted.
-		for _, mount := range app.Container.Volumes {
-			if source := namedvolume.WrittenHostPath(mount.HostPath, mount.Mode); path.IsAbs(source) {
+// warnOfHostPaths names each path of the host to which an app or a job of the volumes writes, because archives and moves leave it out.
+// The volume that keeps a Compose service on its host even has no files at all. The result reports whether there is such a path.
+func (c client) warnOfHostPaths(ctx context.Context, warnings io.Writer, scheduled map[string][]*chronos.JobStatus, volumes ...marathonapi.Volume) bool {
+	warned := map[[2]string]bool{}
+	for _, volume := range volumes {
+		warn := func(writer, hostPath, mode string) {
+			if source := namedvolume.WrittenHostPath(hostPath, mode); path.IsAbs(source) && !warned[[2]string{writer, source}] {
+				warned[[2]string{writer, source}] = true
 				fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s also writes to %s on its host; these files are not in %s, "+
-					"so save or move them yourself", id, source, volume.Name)))
+					"so save or move them yourself", writer, source, volume.Name)))
+			}
+		}
+		for _, id := range volume.Apps {
+			app, _ := c.App(ctx, id) // Without the definition, the warning is omitted.
+			for _, mount := range app.Container.Volumes {
+				warn(id, mount.HostPath, mount.Mode)
+			}
+		}
+		for _, status := range scheduled[volume.Name] {
+			for _, mount := range status.Job.Container.Volumes {
+				warn("the job "+status.Job.Name, mount.HostPath, mount.Mode)
 			}
 		}
 	}
+	return len(warned) > 0
+}
+
+// jobsByVolume is jobs.ByVolume for warnings, which must not delay a command for long.
+func (c client) jobsByVolume(ctx context.Context) (map[string][]*chronos.JobStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
+	defer cancel()
+	return jobs.ByVolume(ctx, c.Cluster)
 }

@@ -1,7 +1,6 @@
 package volumes
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -41,7 +40,7 @@ continue on their former host. The former copy is kept as NAME@GENERATION.`,
 	c := defineClient(set)
 	host := command.Flags().String("host", "", "new host, or the ID of its agent (default: another one with room for the volumes and their apps)")
 	check := set.Bool("check", false, "only check that all volumes can move, and print their new hosts")
-	yes := command.Flags().BoolP("yes", "y", false, "don't ask before an app leaves files on its host")
+	yes := command.Flags().BoolP("yes", "y", false, "don't ask before an app or a job leaves files on its host")
 	detach := set.Bool("detach", false, "don't wait for the move")
 	timeout := set.Duration("timeout", 10*time.Minute, "how long to wait for the apps without progress after the move; 0: no limit")
 	command.ValidArgsFunction = c.complete
@@ -55,8 +54,8 @@ continue on their former host. The former copy is kept as NAME@GENERATION.`,
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		if c.warnOfLeftFiles(ctx, warnings, volumes) && !*check && !*yes {
-			if err := terminal.Confirm("Move the apps without these files?"); err != nil {
+		if c.warnOfMoves(ctx, warnings, volumes) && !*check && !*yes {
+			if err := terminal.Confirm("Move without these files?"); err != nil {
 				return err
 			}
 		}
@@ -111,16 +110,23 @@ func leavingApps(planned []marathonapi.Volume) (moves []marathonapi.Move) {
 	return moves
 }
 
-// warnOfLeftFiles warns of the host paths to which the apps of a planned move write, and reports whether there are any.
-func (c client) warnOfLeftFiles(ctx context.Context, warnings io.Writer, planned []marathonapi.Volume) bool {
-	var found bytes.Buffer
-	for _, volume := range planned {
-		if isPlanned(volume) {
-			c.warnOfHostPaths(ctx, &found, volume)
+// warnOfMoves names the runs that planned moves interrupt, and the paths of the host that stay behind. It reports whether there are such paths.
+func (c client) warnOfMoves(ctx context.Context, warnings io.Writer, planned []marathonapi.Volume) bool {
+	moving := slices.DeleteFunc(slices.Clone(planned), func(v marathonapi.Volume) bool { return !isPlanned(v) })
+	scheduled, err := c.jobsByVolume(ctx)
+	if err != nil {
+		fmt.Fprintln(warnings, cli.Printable("warning: can't check whether jobs leave files on their host: "+err.Error()))
+	}
+	var running []string
+	for _, volume := range moving {
+		for _, status := range scheduled[volume.Name] {
+			if name := status.Job.Name; len(status.Runs) > 0 && !slices.Contains(running, name) {
+				running = append(running, name)
+				fmt.Fprintln(warnings, cli.Printable("note: the job "+name+" is running; if the move stops this run, it starts again on the new host"))
+			}
 		}
 	}
-	n, _ := found.WriteTo(warnings)
-	return n > 0
+	return c.warnOfHostPaths(ctx, warnings, scheduled, moving...)
 }
 
 // followMoves waits until all moves have ended. It then waits for the apps of the volumes that have moved.

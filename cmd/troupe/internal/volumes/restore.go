@@ -114,12 +114,13 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 		if err != nil {
 			return cli.ForScripts(err)
 		}
+		scheduled, _ := c.jobsByVolume(ctx) // Without the jobs, their warnings are omitted.
 		for _, volume := range volumes {
 			fmt.Fprintln(out, volume)
 			if settings.Host != "" && !volume.IsOfOtherMember(volumes[0]) {
 				c.warnOfPlacement(ctx, command.ErrOrStderr(), volume)
 			}
-			c.warnOfHostPaths(ctx, command.ErrOrStderr(), volume)
+			c.warnOfHostPaths(ctx, command.ErrOrStderr(), scheduled, volume)
 			if err := c.printKept(ctx, out, volume.Name); err != nil {
 				return err
 			}
