@@ -36,9 +36,12 @@ func TestComposePreview(t *testing.T) {
 	p.succeeds("", "job", "run", "shop_report")
 	p.await("pagesesamehellopagenightly", "job", "logs", "shop_report")
 
-	// The service becomes an app and a job again, with its volume and without --prune.
-	p.succeeds("(?s)becomes the app /shop/report.*job shop_report: removed", "apply", file("sleep 999", ""))
-	p.succeeds("^nightly\n$", "exec", "shop/report", "--", "cat", "/out/report")
+	// The service becomes an app and a job again, with its volume and without --prune. The app starts after the end of the run.
+	p.succeeds("", "apply", file("trap 'sleep 1; echo job >>/out/report; exit' TERM; echo started; sleep 999 & wait", schedule))
+	p.succeeds("", "job", "run", "shop_report")
+	p.await("started", "job", "logs", "shop_report")
+	p.succeeds("(?s)becomes the app /shop/report.*job shop_report: removed.*app /shop/report: running", "apply", file("echo app >>/out/report; sleep 999", ""))
+	p.await("^nightly\n(job\n)?app\n$", "exec", "shop/report", "--", "cat", "/out/report")
 	p.succeeds("(?s)becomes the job shop_report.*app /shop/report: removed.*job shop_report: created", "apply", file("sleep 999", schedule))
 
 	p.succeeds("job shop-pr-1_report: created", "apply", "--group=shop-pr-1", file("sleep 999", schedule))

@@ -45,6 +45,9 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	removed := func(kinds ...string) []change {
 		return slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return c.Action != remove || !slices.Contains(kinds, c.Kind) })
 	}
+	if err := p.removeJobs(ctx, out, removed(job), true); err != nil {
+		return err
+	}
 	services, err := p.applyServices(ctx, out, of(app, pod), removed(app, pod), of(storedSecret))
 	all := []error{err, p.tags.settle(ctx, services.undeployed, app, pod), p.applyGroups(ctx, out, of(group), "dependencies")}
 	for _, c := range of(job) {
@@ -54,6 +57,10 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 		}
 		if service := serviceOfJob(c, services.undeployed); service != nil {
 			all = append(all, heldBack(*service, c))
+			continue
+		}
+		if at := slices.IndexFunc(c.writers, func(id string) bool { return slices.Contains(services.unremoved, id) }); at >= 0 {
+			all = append(all, fmt.Errorf("%w, because %s still writes to its volume; apply the files again to continue", notDone(c), c.writers[at]))
 			continue
 		}
 		all = append(all, p.report(out, c, p.chronos.Put(ctx, c.definition.fields)))
@@ -74,18 +81,33 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 		defer p.printAddresses(ctx, out)
 	}
 	if services.paused { // The old version may still need them.
-		printKept(out, removed(job)...)
+		printKept(out, slices.DeleteFunc(removed(job), func(c change) bool { return c.first })...)
 		return reportUnchecked(changes)
 	}
-	for _, c := range removed(job) {
-		if err = p.chronos.Remove(ctx, c.ID); cli.IsNotFound(err) {
+	if err := p.removeJobs(ctx, out, removed(job), false); err != nil {
+		return err
+	}
+	return errors.Join(p.leaveFormerNetworks(ctx, out), reportUnchecked(changes))
+}
+
+// removeJobs makes the removals that come first, or the others. Apps replace the first jobs, so their runs must have ended.
+func (p planner) removeJobs(ctx context.Context, out io.Writer, removals []change, first bool) error {
+	for _, c := range removals {
+		if c.first != first {
+			continue
+		}
+		err := p.chronos.Remove(ctx, c.ID)
+		if cli.IsNotFound(err) {
 			err = nil
+		}
+		if err == nil && first {
+			err = p.chronos.AwaitRuns(ctx, c.ID)
 		}
 		if err := p.report(out, c, err); err != nil {
 			return err
 		}
 	}
-	return errors.Join(p.leaveFormerNetworks(ctx, out), reportUnchecked(changes))
+	return nil
 }
 
 // done describes completed changes.

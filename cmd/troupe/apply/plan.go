@@ -44,9 +44,11 @@ type change struct {
 	// Warnings are the effects on named volumes that the user should confirm.
 	Warnings []string `json:"warnings,omitempty"`
 
-	// first means that an app is removed before the other changes, because another app takes over its volume, port or domain.
+	// first means that an app is removed before the other changes, because another app takes over its volume, port or domain. A job is
+	// removed first if it becomes an app.
 	first bool
-	// writers are the other apps in the files that write to the volumes that this app gets.
+	// writers are the other apps in the files that write to the volumes that this app gets. For a job, they are the apps whose
+	// removal it waits for.
 	writers []string
 	// images are those that the registry has for the tags of this app, as NAME@DIGEST.
 	images []string
@@ -146,7 +148,7 @@ func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]cha
 	if err := errors.Join(wrong...); err != nil {
 		return nil, err
 	}
-	warnOfJobWriters(all, of(app), existing.ByID())
+	warnOfJobWriters(all, of(app), existing.ByID(), unlisted)
 	unlisted, err = p.completeUnlisted(ctx, found, unlisted, prune)
 	return append(all, unlisted...), err
 }

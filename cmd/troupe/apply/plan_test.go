@@ -133,3 +133,15 @@ func TestLikelyMistakes(t *testing.T) {
 		}
 	}
 }
+
+// A job that takes over the volume of a removed app waits for the removal, so they never write at the same time.
+func TestJobAfterRemovedWriter(t *testing.T) {
+	fields := object{"command": "report", "container": object{"volumes": []any{object{"containerPath": "/out", "mode": "RW", "persistent": object{"name": "/shop/out"}}}}}
+	for _, prune := range []bool{false, true} {
+		changes := []change{{Kind: job, ID: "report", Action: create, definition: definition{fields: fields}}}
+		warnOfJobWriters(changes, nil, map[string]object{"/shop/report": fields}, []change{unlistedChange(app, "/shop/report", prune)})
+		if c := changes[0]; (c.Warnings == nil) != prune || (c.writers != nil) != prune {
+			t.Errorf("with prune=%t, the job has the warnings %q and waits for %q", prune, c.Warnings, c.writers)
+		}
+	}
+}

@@ -189,7 +189,7 @@ func (p planner) checkVolumes(ctx context.Context, saved *savedPlan) error {
 	var fields []map[string]any
 	var predecessors, images []string
 	for _, c := range saved.Changes {
-		if c.First {
+		if c.First && c.Kind != job {
 			predecessors = append(predecessors, c.ID)
 		}
 		if (c.Kind == app || c.Kind == pod) && c.Action != remove {

@@ -19,11 +19,13 @@ type servicesResult struct {
 	paused bool
 	// undeployed are the changes that have not succeeded.
 	undeployed []change
+	// unremoved are the IDs of the removals that have failed or not begun.
+	unremoved []string
 }
 
 // applyServices changes and removes apps and pods in one operation. stored are the secrets that have just been set.
 func (p planner) applyServices(ctx context.Context, out io.Writer, changes, removals, stored []change) (result servicesResult, err error) {
-	result.undeployed = slices.Clone(changes)
+	result.undeployed, result.unremoved = slices.Clone(changes), idsOf(removals)
 	if len(changes)+len(removals) == 0 {
 		return result, nil
 	}
@@ -61,6 +63,9 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, remo
 			return withBuildAdvice(p.withSecretAdvice(ctx, err, partChanges), partChanges)
 		}
 		result.undeployed = slices.DeleteFunc(result.undeployed, func(c change) bool { return slices.Contains(idsOf(partChanges), c.ID) })
+		if part.State != pb.Part_WAITING {
+			result.unremoved = without(result.unremoved, idsOf(partChanges))
+		}
 		result.paused = result.paused || part.State == pb.Part_PAUSED
 		return p.printPart(ctx, out, begun, part, partChanges)
 	})

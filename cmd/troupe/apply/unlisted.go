@@ -81,7 +81,7 @@ func (p planner) completeUnlisted(ctx context.Context, found definitions, change
 		switch service := variables[compose.ServiceVariable]; {
 		case !found.covers(variables[chronos.GroupVariable]), listed[[2]string{job, name}], p.project.isInactive(service):
 		case p.project.hasApp(service) && name == compose.JobName(service):
-			changes = append(changes, change{Kind: job, ID: name, Action: remove, Note: "becomes the app " + service})
+			changes = append(changes, change{Kind: job, ID: name, Action: remove, Note: "becomes the app " + service, first: true})
 		default:
 			changes = append(changes, unlistedChange(job, name, prune))
 		}

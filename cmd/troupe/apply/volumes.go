@@ -123,8 +123,9 @@ func jobVolumeWarnings(before, after object) (warnings []string) {
 }
 
 // warnOfJobWriters adds a warning to each job that starts to write to a volume that an app uses without sharing it. There is no warning if
-// the files declare that app and the job has its own command. stored contains the existing definitions.
-func warnOfJobWriters(changes []change, declared []definition, stored map[string]object) {
+// the files declare that app and the job has its own command, or if the app is removed, which the job then waits for. stored contains the
+// existing definitions.
+func warnOfJobWriters(changes []change, declared []definition, stored map[string]object, unlisted []change) {
 	others := map[string]object{}
 	maps.Copy(others, stored)
 	isDeclared := map[string]bool{}
@@ -148,6 +149,8 @@ func warnOfJobWriters(changes []change, declared []definition, stored map[string
 			for _, id := range sortedKeys(others) {
 				switch shared, writes := document.WrittenVolumes(id, others[id])[name]; {
 				case !writes || shared:
+				case slices.ContainsFunc(unlisted, func(other change) bool { return other.ID == id && other.Action == remove }):
+					c.writers = append(c.writers, id)
 				case lacksCommand(after):
 					c.Warnings = append(c.Warnings, "has no command, and writes to the volume "+name+" at the same time as "+id+"; a second copy of a database destroys its data")
 				case !isDeclared[id]:
