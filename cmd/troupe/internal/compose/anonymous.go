@@ -28,7 +28,7 @@ func anonymousPaths(app object) []string {
 func (s *composeService) setAnonymousVolumes() {
 	var paths []string
 	for _, volume := range s.Volumes {
-		if volume.Type == types.VolumeTypeVolume && volume.Source == "" && !volume.ReadOnly {
+		if volume.Type == types.VolumeTypeVolume && volume.Source == "" && !volume.ReadOnly && misreadAsDrive(volume) == "" {
 			paths = append(paths, path.Join("/", volume.Target))
 		}
 	}
@@ -60,13 +60,7 @@ func (p *Project) keepPaths(place string, app object, paths []string) {
 	}
 	all := anonymousPaths(app)
 	for _, at := range paths {
-		if strings.Index(at, ":/") == 2 {
-			report := p.refuse
-			if stored != nil { // Earlier versions have accepted it, and its scripts must keep working.
-				report = p.note
-			}
-			report(place, "%s doesn't get the volume %s, because Compose reads %s as a path of Windows; give the volume a longer name", id, at[1:2], at[1:])
-		} else if strings.Contains(at, ":") {
+		if strings.Contains(at, ":") {
 			p.note(place, "%s loses the files in %s at each restart, because the path contains a colon; use a named volume", id, at)
 		} else {
 			all = append(all, at)

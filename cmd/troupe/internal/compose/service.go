@@ -239,7 +239,9 @@ func (s *composeService) setParameters() {
 	if s.ReadOnly {
 		s.parameter("read-only", "true")
 	}
-	if s.Privileged {
+	if s.Privileged && isScheduled(s.ServiceConfig) { // Chronos has no field for it.
+		s.parameter("privileged", "true")
+	} else if s.Privileged {
 		s.docker["privileged"] = true
 	}
 	if s.ShmSize > 0 {

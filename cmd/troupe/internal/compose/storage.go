@@ -25,6 +25,14 @@ import (
 func (s *composeService) setVolumes() {
 	for i, volume := range s.Volumes {
 		key := fmt.Sprint("volumes.", i)
+		if misread := misreadAsDrive(volume); misread != "" {
+			report := s.refuse
+			if s.existing.Apps[s.idOf(s.Name)] != nil && !isScheduled(s.ServiceConfig) { // Earlier versions have accepted it, and its scripts must keep working.
+				report = s.note
+			}
+			report(s.placeOf(key), "%s doesn't get the volume %s, because Compose reads %s as a path of Windows; give the volume a longer name",
+				s.idOf(s.Name), misread[:1], misread)
+		}
 		volume.Target = path.Join("/", volume.Target)
 		switch {
 		case volume.Type == types.VolumeTypeTmpfs:
@@ -43,6 +51,15 @@ func (s *composeService) setVolumes() {
 			s.mountHostPath(key, volume)
 		}
 	}
+}
+
+// misreadAsDrive returns the NAME:PATH of a mount whose volume has a name of one letter; otherwise it is empty. The loader reads d:/data as
+// an anonymous volume, and d:/data:ro as a folder that is mounted at ro.
+func misreadAsDrive(volume types.ServiceVolumeConfig) string {
+	if written := cmp.Or(volume.Source, volume.Target); strings.Index(written, ":/") == 1 && !path.IsAbs(volume.Target) {
+		return written
+	}
+	return ""
 }
 
 func tmpfsOptions(of *types.ServiceVolumeTmpfs) string {
