@@ -77,7 +77,7 @@ func TestComposeKeepsAnonymousVolumes(t *testing.T) {
 	writeService("volumes: [/srv/shop:/data]")
 	c.succeeds("gets another host name a last time", "plan", file)
 	writeService("volumes: [/srv/shop:/data], deploy: {placement: {constraints: [node.hostname!=host2]}}")
-	c.succeeds("services that use /srv/shop stay on one host", "plan", file)
+	c.succeeds("services that use /srv/shop stay on one host(?s:.*)service db gets /srv/shop from whichever host runs it", "plan", file)
 	write(t, file, fmt.Sprintf(`{name: renamed, volumes: {data: {name: fixed}}, services: {db: {image: %q, volumes: ["data:/data"]}}}`, image))
 	c.succeeds("! gets the new, empty volume /renamed/data; unlike in Docker, its name fixed", "plan", file)
 	writeService("")

@@ -63,6 +63,7 @@ func TestComposePreview(t *testing.T) {
 	p.succeeds("nothing to change", "plan", "--group=shop-pr-1", file("sleep 999", schedule))
 	p.succeeds(`^\S*shop[:@]\S+\n\S*shop2/tool\S+\n$`, "image", "list", "-o", "name")
 
+	p.succeeds("job shop-pr-1_report keeps its schedule", "app", "stop", "--group", "shop-pr-1")
 	p.succeeds("job shop-pr-1_report: deleted", "app", "delete", "--group", "shop-pr-1", "--purge", "--yes")
 	for _, kind := range []string{"app", "job", "volume", "secret"} {
 		p.succeeds("^$", kind, "list", "-o", "name")

@@ -76,7 +76,7 @@ func printRemains(ctx context.Context, client marathonapi.Client, out io.Writer,
 	}
 	jobs, jobsErr := jobsOf(ctx, client.Cluster)
 	for _, job := range jobs {
-		if job.group() == group || appid.Inside(job.group(), group) {
+		if job.isIn(group) {
 			fmt.Fprintf(out, "job %s stays and keeps its schedule; `troupe job delete %[1]s` deletes it\n", cli.Printable(job.Name))
 		}
 	}
@@ -96,12 +96,17 @@ func printRemains(ctx context.Context, client marathonapi.Client, out io.Writer,
 // listedJob contains the fields of a job that relate it to a group.
 type listedJob struct {
 	Name                 string
+	Disabled             bool
 	Parents              []string
 	EnvironmentVariables []*chronos.Variable
 }
 
 func (j listedJob) group() string {
 	return (&chronos.Job{EnvironmentVariables: j.EnvironmentVariables}).Group()
+}
+
+func (j listedJob) isIn(group string) bool {
+	return j.group() == group || appid.Inside(j.group(), group)
 }
 
 // jobsOf returns the jobs of the cluster's Chronos. A cluster without Chronos has none. A stopped Chronos is an error, because its jobs are

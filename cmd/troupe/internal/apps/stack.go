@@ -192,6 +192,14 @@ func newAppStopCommand() *cobra.Command {
 		if err == nil {
 			err = c.followStop(command, members, isGroup)
 		}
+		if err == nil && isGroup {
+			jobs, _ := jobsOf(command.Context(), way.api.Cluster) // The apps have stopped in any case.
+			for _, job := range jobs {
+				if job.isIn(appid.Absolute(id)) && !job.Disabled {
+					fmt.Fprintf(c.out, "note: job %s keeps its schedule; to pause it, apply it with `disabled: true`\n", cli.Printable(job.Name))
+				}
+			}
+		}
 		if _, isLocked := errors.AsType[*lockedError](err); isLocked && isGroup {
 			return fmt.Errorf("no app was stopped: %w", err)
 		} else if rest.StatusOf(err) == http.StatusConflict {

@@ -29,6 +29,7 @@ func (p *Project) Adapt(ctx context.Context, cluster Cluster, agents Agents, pen
 	if err := p.checkReplicas(agents.Hosts); err != nil {
 		return Refusal{err}
 	}
+	p.noteHostPaths(agents.Hosts)
 	// A stack that doesn't use the network stays as it is, because its services could otherwise not reach each other.
 	staysOnBridge := false
 	for _, one := range p.Apps {

@@ -186,6 +186,11 @@ func (p *Project) Translate(existing Existing) error {
 	p.checkGeneratedNames()
 	p.checkOtherProjects()
 	p.allowGPUAgents()
+	if p.options.Importing { // Adapt doesn't follow, so the hosts and the images stay unknown.
+		p.noteHostPaths(0)
+		p.note(p.documents[0].Path, "if an image declares a VOLUME that the file doesn't list, the imported app loses the files there at each restart; "+
+			"add such folders to the volumes of their services, and import again. `troupe why APP` names these folders while the app runs")
+	}
 	if len(p.mistakes) > 0 && !p.hasInvalidValues {
 		return errors.Join(append(p.mistakes, errors.New("change the file, or use --skip to leave out these settings"))...)
 	}

@@ -114,6 +114,43 @@ func (s *composeService) stayWithHostPaths() {
 	}
 }
 
+// noteHostPaths asks for the host of each service that mounts a path of it, because only the user knows which host has the files.
+// hosts is 0 if their number is unknown.
+func (p *Project) noteHostPaths(hosts int) {
+	all := slices.Concat(p.Apps, p.Jobs)
+	for _, name := range sortedKeys(p.model.Services) {
+		service := p.model.Services[name]
+		at := slices.IndexFunc(all, func(one App) bool { return one.ID == p.idOf(name) })
+		if hosts == 1 || at < 0 || choosesHosts(service) || selectsHosts(all[at].Fields) {
+			continue
+		}
+		var paths []string
+		host := "whichever host runs it"
+		for i := range service.Volumes {
+			if mounted := p.hostPathOf(service, i); mounted != "" {
+				paths = append(paths, mounted)
+			}
+		}
+		for _, v := range p.existing.Volumes {
+			if v.Current && v.Host != "" && slices.Contains(all[at].namedVolumes(), v.Name) {
+				host = v.Host
+			}
+		}
+		if paths != nil {
+			p.note(all[at].place(), "service %s gets %s from %s; to choose the host that has the files, add "+
+				"`deploy: {placement: {constraints: [node.hostname == HOST]}}` with a host from `troupe agents`", name, strings.Join(distinct(paths), " and "), host)
+		}
+	}
+}
+
+// selectsHosts reports whether an app or a job runs on every host, or on those with a certain name or attribute.
+func selectsHosts(fields object) bool {
+	return fields["everyAgent"] == true || slices.ContainsFunc(listAt(fields, "constraints"), func(constraint any) bool {
+		parts, _ := constraint.([]any)
+		return len(parts) == 3 && slices.Contains([]string{"LIKE", "IS", "CLUSTER"}, fmt.Sprint(parts[1]))
+	})
+}
+
 // placeAnchors keeps the services of each anchor on the host that has their files.
 func (p *Project) placeAnchors(ctx context.Context, cluster Cluster) error {
 	if len(p.anchors) == 0 {

@@ -8,6 +8,42 @@ import (
 	"testing"
 )
 
+// On several hosts, a service with a path of the host gets one note, unless the file says where it runs.
+func TestNoteForHostPaths(t *testing.T) {
+	const reader, writer = "volumes: [/srv/media:/s:ro]", "volumes: [/srv/media:/s]"
+	anchor := []Volume{{ID: "/shop/host-srv-media", Name: "/shop/host-srv-media", Host: "h2", Current: true}}
+	for _, test := range []struct {
+		keys    string
+		hosts   int
+		volumes []Volume
+		want    string
+	}{
+		{reader, 2, nil, "/srv/media from whichever host runs it"},
+		{writer, 2, nil, "/srv/media from whichever host runs it"},
+		{writer, 2, anchor, "/srv/media from h2"},
+		{"volumes: [/srv/b:/b, /srv/a:/a:ro]", 2, nil, "/srv/a and /srv/b from whichever host runs it"},
+		{reader + `, x-troupe: {schedule: "0 0 * * *"}`, 2, nil, "/srv/media from whichever host runs it"},
+		{reader + ", deploy: {placement: {constraints: [node.hostname != h1]}}", 3, nil, "/srv/media from whichever host runs it"},
+		{reader, 1, nil, ""},
+		{"volumes: [/etc/localtime:/etc/localtime:ro, ./data:/data]", 2, nil, ""},
+		{reader + ", deploy: {placement: {constraints: [node.hostname == h1]}}", 2, nil, ""},
+		{reader + ", deploy: {placement: {constraints: [node.labels.media == yes]}}", 2, nil, ""},
+		{reader + ", deploy: {mode: global}", 2, nil, ""},
+	} {
+		file := filepath.Join(t.TempDir(), "compose.yaml")
+		if err := os.WriteFile(file, []byte("{name: shop, services: {web: {image: a, "+test.keys+"}}}"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		p := translated(t, file, Existing{Volumes: test.volumes})
+		p.Notes = nil
+		p.noteHostPaths(test.hosts)
+		_, got, _ := strings.Cut(strings.Join(p.Notes, "\n"), "service web gets ")
+		if got, _, _ = strings.Cut(got, ";"); got != test.want || len(p.Notes) > 1 {
+			t.Errorf("%s on %d hosts: notes %q, want %q", test.keys, test.hosts, p.Notes, test.want)
+		}
+	}
+}
+
 // Services return to the host of their files, also if they are stopped or deleted, and their anchor gets another name.
 func TestAnchorFollowsFiles(t *testing.T) {
 	project := func(services string) *Project {

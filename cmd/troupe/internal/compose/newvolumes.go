@@ -48,9 +48,14 @@ func (p *Project) PlanVolumes(ctx context.Context, cluster Cluster) (planned []N
 		return slices.ContainsFunc(existing, func(v Volume) bool { return v.ID == name })
 	}
 	for _, name := range sortedKeys(p.external) {
-		if !exists(name) {
-			err = errors.Join(err, fmt.Errorf("%s: the external volume %s doesn't exist; create it with: troupe volume create %[2]s", p.external[name], name))
+		if exists(name) {
+			continue
 		}
+		advice := "create it with: troupe volume create " + name
+		if other := lastUsed(existing, func(other string) bool { return "/"+ValidName(other) == name }); other != nil { // Docker's name is PROJECT_VOLUME.
+			advice = fmt.Sprintf("projects can't share %s, but you can copy it with: troupe volume backup %[1]s - | troupe volume restore %[2]s -", other.Name, name)
+		}
+		err = errors.Join(err, fmt.Errorf("%s: the external volume %s doesn't exist; %s", p.external[name], name, advice))
 	}
 	for _, name := range sortedKeys(p.anchors) {
 		if a := p.anchors[name]; a.agent != "" && !exists(name) {

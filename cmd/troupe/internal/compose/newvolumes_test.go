@@ -103,6 +103,20 @@ type withVolumes struct {
 
 func (w withVolumes) Volumes(context.Context) ([]Volume, error) { return w.volumes, nil }
 
+// Docker's name for the volume of another project doesn't lead to an empty volume.
+func TestMissingExternalVolume(t *testing.T) {
+	cluster := withVolumes{volumes: []Volume{{ID: "/nc/data", Name: "/nc/data", Current: true}}}
+	for name, want := range map[string]string{
+		"/nc-data": "troupe volume backup /nc/data - | troupe volume restore /nc-data -",
+		"/data":    "troupe volume create /data",
+	} {
+		p := &Project{external: map[string]string{name: "compose.yaml:1"}}
+		if _, err := p.PlanVolumes(t.Context(), cluster); err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("%s: error %v, want %q", name, err, want)
+		}
+	}
+}
+
 // A release step changes, and therefore runs, once for each refill of a volume that it reads. Its definition depends on the
 // generation of the volume, and not on the label that its app already has.
 func TestRefillChangesReleaseStep(t *testing.T) {

@@ -117,7 +117,6 @@ func (s *composeService) mountHostPath(key string, volume types.ServiceVolumeCon
 	case path.Base(volume.Source) == "docker.sock":
 		s.remark(key, "Docker's socket doesn't show the containers of Troupe, and exists only on hosts with Docker")
 	case !volume.ReadOnly:
-		s.remark(key, "%s is a path on the host that runs the service", volume.Source)
 		s.exclusive = true
 	}
 	s.mount(volume, object{"hostPath": volume.Source})
@@ -293,6 +292,11 @@ func (s *composeService) mountProjectPath(key string, volume types.ServiceVolume
 		return
 	}
 	isFile := err == nil && !info.IsDir()
+	_, isInside := below(s.folder, volume.Source)
+	if _, hasProject := below(volume.Source, s.folder); !isInside && !hasProject && (!isFile || source.path != "") {
+		s.note(s.documents[0].Path, "%s is outside the project's folder, but the project gets its own copy; to share these files with other projects, "+
+			"mount an external volume in each of them instead", s.relative(volume.Source))
+	}
 	if source.path == "" || isFile && source.path == volume.Source {
 		s.warnOfCopy(volume, source)
 	}
