@@ -59,7 +59,10 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 		if d.HasArg("closed") {
 			next.Balancer.HttpPort, next.Balancer.HttpsPort = 0, 0
 		}
-		next.Busy, next.Down = []string{e.addresses[argument(t, d, "busy")]}, []string{e.addresses[argument(t, d, "down")]}
+		next.Busy = []string{e.addresses[argument(t, d, "busy")]}
+		for name := range strings.SplitSeq(argument(t, d, "down"), "+") {
+			next.Down = append(next.Down, e.addresses[name])
+		}
 		if d.HasArg("failing") {
 			next.Traffic = []*pb.TrafficCounts{e.versions[argument(t, d, "failing")]}
 		}

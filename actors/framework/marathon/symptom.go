@@ -374,7 +374,8 @@ func (m *Marathon) unservedDomain(s *framework.Session, a *app) (worst *trouble.
 			switch hasNone := problem.Cause == "no_ready_instance"; {
 			case hasNone && m.troubles.short.Has(a.id()):
 				severity = m.severityOf(s, a)
-			case hasNone, problem.Cause == requestsFailing, problem.Cause == notInHAProxy && m.ingress.HasOnlyHAProxy(s.Now()), problem.Cause == "instance_down" && a.wanted() == 1:
+			case hasNone, problem.Cause == requestsFailing, problem.Cause == notInHAProxy && m.ingress.HasOnlyHAProxy(s.Now()),
+				problem.Cause == "instance_down" && m.ingress.IsUnreachable(s.Now(), a.id(), status.Name):
 				severity = trouble.Severity_CRITICAL
 			}
 			if worst != nil && (worst.Severity == trouble.Severity_CRITICAL || severity != trouble.Severity_CRITICAL) {

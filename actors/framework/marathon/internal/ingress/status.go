@@ -103,8 +103,12 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 			})
 		}
 		if at := slices.IndexFunc(served.Backends, func(address string) bool { return slices.Contains(b.last.Down, address) }); at >= 0 {
+			instances := "the instance at " + served.Backends[at]
+			if areAllDown(served.Backends, b.last.Down) {
+				instances += " or to any other, so all requests fail"
+			}
 			found = append(found, &pb.DomainProblem{
-				Cause: "instance_down", Text: "the load balancer on " + host + " can't connect to the instance at " + served.Backends[at],
+				Cause: "instance_down", Text: "the load balancer on " + host + " can't connect to " + instances,
 				Advice: "Check that the app listens on this port, on all addresses. For an instance without a host port, " + host + " must run an agent.",
 			})
 		}
@@ -127,6 +131,27 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 		found = append(found, problem)
 	}
 	return found
+}
+
+func areAllDown(backends, down []string) bool {
+	return len(backends) > 0 && !slices.ContainsFunc(backends, func(address string) bool { return !slices.Contains(down, address) })
+}
+
+// IsUnreachable reports whether a connected balancer can't connect to any instance behind a domain of an app with routes.
+func (g *Ingress) IsUnreachable(now time.Time, id, domain string) bool {
+	r := g.routes.Get(id)
+	for _, spec := range r.specs {
+		var backends []string
+		for _, entry := range r.entries(spec.Domain) {
+			backends = append(backends, entry.Backends...)
+		}
+		for b := range g.balancers.Values() {
+			if spec.Name == domain && b.connected(now) && areAllDown(backends, b.last.Down) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // explain returns why the certificate is missing or needs attention; nil if it doesn't.
