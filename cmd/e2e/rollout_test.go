@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -29,8 +30,9 @@ func TestFailedUpdates(t *testing.T) {
 	before := settled(t, marathon, "/web", 3).taskIDs()
 
 	began := time.Now()
-	app(6, "web: failed 3 times: Command exited with status 1\n  > config.yaml: no such file\nThe 3 old instances still serve.",
-		"update", "web", "--command=echo config.yaml: no such file >&2; exit 1")
+	app(6, "web: failed 3 times: Command exited with status 1\n  > starting\n  > config.yaml: no such file\n"+
+		"The 3 old instances still serve. An old instance that stops, as in a reboot, is replaced by the failed version.",
+		"update", "web", "--command=echo starting; echo config.yaml: no such file >&2; exit 1")
 	if took := time.Since(began); took > 15*time.Second {
 		t.Errorf("the command took %v to notice", took)
 	}
@@ -52,6 +54,16 @@ func TestFailedUpdates(t *testing.T) {
 	if after := settled(t, marathon, "/web", 3); !slices.Equal(after.taskIDs(), before) {
 		t.Errorf("a rollback leads to %+v, want the tasks %v", after, before)
 	}
+
+	// The advice also works after a timeout. No agent has this much memory.
+	app(6, "go back: troupe app rollback /web", "update", "web", "--mem=99999999", "--timeout=1s")
+	file := filepath.Join(t.TempDir(), "web.json")
+	write(t, file, `{"id": "/web", "cmd": "exec sleep 1000", "instances": 3, "cpus": 0.1, "mem": 88888888}`)
+	if got := troupe(t, []string{"MESOS_MASTER=" + master.address}, "apply", "--timeout=1s", file); got.status != 6 {
+		t.Errorf("apply after a timeout: %v", got)
+	}
+	app(0, "", "rollback", "web")
+	serving("after a timeout")
 
 	app(6, "still serve", "update", "web", "--command=exit 3")
 	began = time.Now()

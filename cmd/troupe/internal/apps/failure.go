@@ -264,18 +264,20 @@ func DescribeCrash(message, state string, count int) string {
 	return fmt.Sprintf("failed %d times: %s", count, message)
 }
 
-// abortedLines is how many lines of each output file of a failed release or canary are printed.
-const abortedLines = 20
+// failedLines is how many lines of each output file of a failed task are printed.
+const failedLines = 20
 
 // explain returns the reason for a failure, with the last output of the failed task.
 func (c *Change) explain(ctx context.Context, t *pb.Target, f *pb.Failure) string {
 	var lines []string
-	if task := f.Abort.GetTaskId(); task != "" {
+	task := f.Abort.GetTaskId()
+	if task == "" && f.Task.GetTaskId() != "" && f.Task.GetVersion() == t.Version {
+		task = f.Task.GetTaskId()
+	}
+	if task != "" {
 		if leader, err := c.Leader(ctx); err == nil {
-			lines = sandbox.LastLines(ctx, leader, "", task, abortedLines, "stdout", "stderr")
+			lines = sandbox.LastLines(ctx, leader, "", task, failedLines, "stdout", "stderr")
 		}
-	} else if f.Task.GetTaskId() != "" && f.Task.GetVersion() == t.Version {
-		lines = lastOutput(ctx, c.api, f.Task.GetTaskId())
 	}
 	explanation := cli.Printable(t.Id) + ": " + c.reasonOf(ctx, t, f) + quoted(lines)
 	if f.Kind != pb.Failure_CRASHED && f.Kind != pb.Failure_STALLED {
@@ -346,6 +348,9 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 	default:
 		state = fmt.Sprintf("The %d old instances still serve.", serving)
 	}
+	if before > 0 && serving > 0 {
+		state += " An old instance that stops, as in a reboot, is replaced by the failed version."
+	}
 	if c.request.Secrets != nil && c.request.Kind == "restart" { // The caller adds how to restore the secret.
 		return state
 	}
@@ -353,6 +358,9 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 	// Without one, the second rollback would go back too far.
 	if d, _ := c.Deployment(ctx, t.DeploymentId); t.Repeated && len(c.op.Parts) > 1 && len(d.AffectedApps) > 1 {
 		id = strings.TrimSpace(id + " " + version)
+	}
+	if c.former != nil && part.Failure.GetKind() == pb.Failure_STALLED { // That Marathon doesn't know of the timeout.
+		return state + " Fix it and update again with --force, or go back: troupe app rollback --force " + id
 	}
 	return state + " Fix it and update again, or go back: troupe app rollback " + id
 }
