@@ -20,7 +20,7 @@ type peersOptions struct {
 	swarm     bool
 }
 
-var standardPeers = peersOptions{instances: 50, parts: "submit,crash,scale,idle,update,tasks", swarm: true}
+var standardPeers = peersOptions{instances: 50, parts: "submit,crash,scale,empty,idle,update,tasks", swarm: true}
 
 const (
 	troupeName, formerName, swarmName = "Troupe", "the former version", "Swarm"
@@ -65,12 +65,14 @@ func measurePeers(ctx context.Context, e *environment) []report.Measurement {
 	if e.peers.swarm {
 		defer c.add(ctx, swarmName, "", images)()
 	}
+	var measured, idle []report.Measurement
+	if slices.Contains(parts, "empty") {
+		idle = c.empty(ctx)
+	}
 	c.all(step{Action: submitStep}) // A warm-up, which unpacks the image.
 	c.all(step{Action: removeStep})
-
-	var measured, idle []report.Measurement
 	if slices.Contains(parts, "idle") { // first, because daemons remember the tasks of the other parts
-		idle = c.idle(ctx)
+		idle = append(idle, c.idle(ctx)...)
 	}
 	if slices.Contains(parts, "crash") {
 		measured = append(measured, c.crash(ctx)...)
@@ -196,6 +198,18 @@ func (c *contest) shortTasks() []report.Measurement {
 		one.measure(row, step{Action: tasksStep, Tasks: n})
 	}
 	return c.times(row, 14)
+}
+
+// empty measures the memory of contenders that have never run an instance.
+func (c *contest) empty(ctx context.Context) []report.Measurement {
+	check(pause(ctx, stableAfter))
+	var memory []report.Measurement
+	for _, r := range c.all(step{Action: idleStep}) {
+		memory = append(memory, report.Measurement{
+			Name: "memory of all daemons without instances, PSS", Unit: "MB", Value: r.Memory.total(), Note: r.Memory.String(),
+		})
+	}
+	return c.ratios(memory, 2)
 }
 
 // idle measures all contenders at the same time, since they hardly use the CPUs.
