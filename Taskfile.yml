@@ -29,6 +29,7 @@ vars:
     BuildAndDeploy|PushNamesPinnedApps|FilesInDocker|VolumeIsFilledFromImage|PostgreSQLKeepsRows|DeletionOfVolumesIsConfirmed|\
     RestoreFromKit|VolumesOfAnAppAreRestoredTogether|ComposeKeepsAnonymousVolumes|ComposeUpgradeWhileStopped|AppsOfGuides|BlueGreenDeployment|Scaling|\
     ZooKeeperDataLoss|RestoreToZooKeeper|TakeOver(Marathon|Chronos)|WordCount|KilledRollback|Trouble(Frameworks|Masters)|Faults|SecondHost|\
+    ClientCompiles|CgroupV2|XFSInGuest|BuiltInQuorum|NetworkSurvivesFaults|EveryTypeOfFaultOccurs|\
     Packages|PackagesForEachProcessor|ShutdownAndPurge|Laptop|UpgradeAndRebootHosts|LostFirstMaster|Members|RestoreOnNewHosts|KitOnOneHost|StacksUnder.*)$"
   LONG_TEST: go test -vet=off -count=1 -timeout 90m
   OPERATOR: go test -vet=off -count=1 -timeout 0 -v ./cmd/package -run TestRandomOperator -args --duration=30m
@@ -92,7 +93,7 @@ tasks:
       # CGO_ENABLED is not in env, because an exported variable, as in the README, would override it. The tags select the
       # same code as without cgo.
       - CGO_ENABLED=1 go test -race {{.TOOLS}} -tags=netgo,osusergo -vet=off -p {{.PACKAGES}} -timeout 20m -skip '{{.SLOW}}' {{.CLI_ARGS}}
-        $(go list ./... | grep -Ev '{{.WITHOUT_RACES}}')
+        $(go list {{.ONLY | default "./..."}} | grep -Ev '{{.WITHOUT_RACES}}')
 
   rewrite:
     desc: Update the expected output in test scripts; review all differences before you commit them
