@@ -166,6 +166,8 @@ func checkNoCluster(again bool) error {
 			err := fmt.Errorf("this host already belongs to a cluster; to leave it, run `sudo systemctl disable --now %s`", service)
 			if checkpoint.IsRetired(agentWorkDir()) {
 				err = fmt.Errorf("%w. To add only its agent again, run `sudo troupe join --again` without a master and a token", err)
+			} else if again {
+				err = fmt.Errorf("%w. If only the host's address has changed, see docs/operations/recovery.md#a-master-has-a-new-ip-address", err)
 			}
 			return err
 		}
