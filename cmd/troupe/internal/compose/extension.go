@@ -34,6 +34,10 @@ func (s *composeService) setExtension() {
 		}
 	}
 	maps.DeleteFunc(s.app, isNull)
+	hasReplicas := s.Scale != nil || s.deploy.Replicas != nil || fields["instances"] != nil
+	if (fields["autoscale"] != nil || fields["everyAgent"] == true) && !hasReplicas && s.app["instances"] == 1 {
+		delete(s.app, "instances") // Marathon computes the number, so Compose's default doesn't apply.
+	}
 	s.expandShortForms()
 }
 
