@@ -12,7 +12,8 @@ import (
 // free resources of an agent are one bundle, which is offered to a framework and returned unchanged. Then no arithmetic
 // or parsing is needed.
 type bundle struct {
-	all resources.Resources
+	all         resources.Resources
+	fingerprint uint64
 	// scalars are the amounts that count in shares, without shared resources.
 	scalars vector
 	// special is nil for plain bundles, which are unreserved, not revocable and not shared. A framework that may have a
@@ -64,7 +65,7 @@ var nothing = &bundle{}
 
 // newBundle computes the sums. Use bundles.of instead, which reuses bundles.
 func newBundle(k *kinds, all resources.Resources) *bundle {
-	b := &bundle{all: all, scalars: make(vector, 0, len(k.names))}
+	b := &bundle{all: all, fingerprint: fingerprint(all), scalars: make(vector, 0, len(k.names))}
 	for r := range all.All() {
 		if resources.Reserved(r) || resources.Revocable(r) || resources.Shared(r) {
 			b.addSpecial(k, r)

@@ -364,16 +364,16 @@ func (r *run) outcome() *local.ResourcesAllocated {
 func (f *framework) allotment() *local.AssignedResources {
 	agents, which := make([]uint32, len(f.offered)), make([]uint32, len(f.offered))
 	var parcels []*local.RoleResources
+	var firsts []*pendingOffer // the first offer with each parcel
 	for i := range f.offered {
 		p := &f.offered[i]
 		agents[i] = p.number
-		parcel := p.bundle.allocated(p.client.role)
 		// Similar agents have the same parcels for each role of the framework. Others have their own.
 		recent := max(len(parcels)-recentParcels, 0)
-		at := recent + slices.Index(parcels[recent:], parcel)
+		at := recent + slices.IndexFunc(firsts[recent:], p.hasSameParcel)
 		if at < recent {
 			at = len(parcels)
-			parcels = append(parcels, parcel)
+			parcels, firsts = append(parcels, p.bundle.allocated(p.client.role)), append(firsts, p)
 		}
 		which[i] = uint32(at)
 	}
@@ -381,6 +381,12 @@ func (f *framework) allotment() *local.AssignedResources {
 		which = nil
 	}
 	return &local.AssignedResources{Agents: agents, ParcelOf: which, Parcels: parcels}
+}
+
+// hasSameParcel compares the contents of two offers. Whether equal bundles are the same object depends on caches, which differ in a replay.
+func (p *pendingOffer) hasSameParcel(other *pendingOffer) bool {
+	a, b := p.bundle, other.bundle
+	return p.client == other.client && (a == b || a.fingerprint == b.fingerprint && a.equals(b) && !a.all.Any(isParticular))
 }
 
 // recentParcels is the number of recent parcels that are searched for an equal one.
