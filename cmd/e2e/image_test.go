@@ -32,7 +32,8 @@ func TestExecuteAnImage(t *testing.T) {
 		neighbor <- execute("--docker_image=shell:1", "--command=until [ -e shared/end ]; do sleep 0.05; done; echo went on",
 			`--volumes=[{"container_path": "shared", "mode": "RO", "host_path": "`+shared+`"}]`)
 	}()
-	got := execute("--docker_image=shell:1", `--command=pwd; echo $FROM; ls /; ls bin 2>/dev/null; echo kept > file; cat $MESOS_SANDBOX/file`)
+	// The output is written at once, so that no status update is printed between its lines.
+	got := execute("--docker_image=shell:1", `--command={ pwd; echo $FROM; ls /; ls bin 2>/dev/null; echo kept; } > file; cat $MESOS_SANDBOX/file`)
 	if got.status != 0 || !strings.Contains(got.stdout, "/mnt/mesos/sandbox\nimage\nbin\ndev\netc\nmnt\nproc\nsys\ntmp\nkept\n") {
 		t.Errorf("in a shell: %v", got)
 	}
