@@ -56,13 +56,13 @@ func TestFailedUpdates(t *testing.T) {
 	}
 
 	// The advice also works after a timeout. No agent has this much memory.
-	app(6, "go back: troupe app rollback /web", "update", "web", "--mem=99999999", "--timeout=1s")
+	app(6, "update again with --force, or go back: troupe app rollback --force /web", "update", "web", "--mem=99999999", "--timeout=1s")
 	file := filepath.Join(t.TempDir(), "web.json")
 	write(t, file, `{"id": "/web", "cmd": "exec sleep 1000", "instances": 3, "cpus": 0.1, "mem": 88888888}`)
-	if got := troupe(t, []string{"MESOS_MASTER=" + master.address}, "apply", "--timeout=1s", file); got.status != 6 {
+	if got := troupe(t, []string{"MESOS_MASTER=" + master.address}, "apply", "--force", "--timeout=1s", file); got.status != 6 {
 		t.Errorf("apply after a timeout: %v", got)
 	}
-	app(0, "", "rollback", "web")
+	app(0, "", "rollback", "--force", "web")
 	serving("after a timeout")
 
 	app(6, "still serve", "update", "web", "--command=exit 3")

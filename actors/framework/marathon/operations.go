@@ -390,8 +390,6 @@ func (v appsView) Abort(deploymentID string) *pb.Abort {
 	return ordered.First(v.m.aborts(), func(abort *pb.Abort) bool { return abort.GetDeploymentId() == deploymentID })
 }
 
-func (v appsView) Operations() []*pb.Operation { return slices.Collect(v.m.operations.open.Values()) }
-
 func (v appsView) Replaced(id string) *pb.App { return v.m.replacedBy(id) }
 
 func (v appsView) HasActiveRelease(deploymentID string) bool {

@@ -85,25 +85,10 @@ func isInterrupted(app *pb.AppStatus) bool {
 	})
 }
 
-// isFailing reports whether the app's new instances fail or have stalled, or a release or canary has halted its deployment.
-func (o *operation) isFailing(app *pb.AppStatus) bool {
+// isFailing reports whether the app's new instances fail, or a release or canary has halted its deployment.
+func isFailing(app *pb.AppStatus) bool {
 	rollout := app.GetRollout()
-	isHalted := rollout.GetAbort() != nil && slices.Contains(app.Deployments, rollout.Abort.GetDeploymentId())
-	return isHalted || !isAtGate(rollout) && (rollout.GetFailures() > 0 || o.hasStalled(app))
-}
-
-// hasStalled reports whether the app's deployment has made no progress for the timeout of an operation that waits for it.
-func (o *operation) hasStalled(app *pb.AppStatus) bool {
-	for _, op := range o.cluster.Operations() {
-		for _, part := range op.Parts {
-			if IsOpen(part) && part.Failure.GetKind() == pb.Failure_STALLED && slices.ContainsFunc(part.Targets, func(t *pb.Target) bool {
-				return t.Id == part.Failure.GetAppId() && t.Id == app.GetApp().GetId() && slices.Contains(app.Deployments, t.DeploymentId)
-			}) {
-				return true
-			}
-		}
-	}
-	return false
+	return rollout.GetAbort() != nil && slices.Contains(app.Deployments, rollout.Abort.GetDeploymentId()) || rollout.GetFailures() > 0 && !isAtGate(rollout)
 }
 
 // isAtGate reports whether a deployment waits for a release or canaries. The rollout's Ready and Failures then count old instances.

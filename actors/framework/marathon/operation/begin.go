@@ -210,7 +210,7 @@ func (o *operation) replaces(d *pb.Deployment) bool {
 	for _, id := range affected(d) {
 		t := targets[id]
 		removesAll, hasAll = removesAll && isRemoved(t), hasAll && t != nil
-		fails = fails || t != nil && o.isFailing(o.cluster.App(id))
+		fails = fails || t != nil && isFailing(o.cluster.App(id))
 	}
 	switch o.Request.Kind {
 	case pb.StartOperation_APPLY: // Marathon continues the changes of the other apps.

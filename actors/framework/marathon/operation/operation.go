@@ -50,8 +50,6 @@ type Cluster interface {
 	Replaced(id string) *pb.App
 	// HasActiveRelease reports whether the task of a deployment's release may still run.
 	HasActiveRelease(deploymentID string) bool
-	// Operations returns the operations in progress.
-	Operations() []*pb.Operation
 }
 
 // Step contains the requests with which a part begins. At most one of the first three fields is set.

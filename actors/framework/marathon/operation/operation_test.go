@@ -49,7 +49,6 @@ func (s *state) Deployment(string) *pb.Deployment { return nil }
 func (s *state) Abort(string) *pb.Abort           { return nil }
 func (s *state) Replaced(id string) *pb.App       { return s.replaced[id] }
 func (s *state) HasActiveRelease(string) bool     { return false }
-func (s *state) Operations() []*pb.Operation      { return nil }
 
 func (s *state) Apps(group string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.apps)), func(id string) bool { return !appid.Inside(id, group) })

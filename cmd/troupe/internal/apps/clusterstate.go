@@ -178,8 +178,6 @@ func (s *clusterState) Abort(deploymentID string) *pb.Abort {
 	return nil
 }
 
-func (s *clusterState) Operations() []*pb.Operation { return openOperations(s.ctx, s.api) }
-
 // Replaced returns nil, because an earlier Marathon deletes a predecessor in a deployment of its own.
 func (s *clusterState) Replaced(string) *pb.App { return nil }
 

@@ -359,7 +359,7 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 	if d, _ := c.Deployment(ctx, t.DeploymentId); t.Repeated && len(c.op.Parts) > 1 && len(d.AffectedApps) > 1 {
 		id = strings.TrimSpace(id + " " + version)
 	}
-	if c.former != nil && part.Failure.GetKind() == pb.Failure_STALLED { // That Marathon doesn't know of the timeout.
+	if part.Failure.GetKind() == pb.Failure_STALLED { // The deployment may only be slow, so Marathon still protects it.
 		return state + " Fix it and update again with --force, or go back: troupe app rollback --force " + id
 	}
 	return state + " Fix it and update again, or go back: troupe app rollback " + id

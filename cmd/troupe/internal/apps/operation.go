@@ -341,20 +341,15 @@ func (c *Change) notes(kind pb.Note_Kind) (ids []string) {
 	return ids
 }
 
-// openOperations returns the operations in progress.
-func openOperations(ctx context.Context, client marathonapi.Client) []*pb.Operation {
+// cancelOperations cancels the operations in progress that contain an app. It reports whether there were any.
+func cancelOperations(ctx context.Context, client marathonapi.Client, id string) (canceled bool, err error) {
 	var text json.RawMessage
 	found := &pb.OperationsFound{}
 	if err := client.Get(ctx, "/v2/operations", &text); err != nil || decodeMessage(text, found) != nil {
-		return nil // An earlier Marathon has none.
+		return false, nil // An earlier Marathon has none.
 	}
-	return slices.DeleteFunc(found.Operations, func(op *pb.Operation) bool { return op.EndedAt != "" })
-}
-
-// cancelOperations cancels the operations in progress that contain an app. It reports whether there were any.
-func cancelOperations(ctx context.Context, client marathonapi.Client, id string) (canceled bool, err error) {
-	for _, op := range openOperations(ctx, client) {
-		if slices.Contains(operation.Apps(op), id) {
+	for _, op := range found.Operations {
+		if op.EndedAt == "" && slices.Contains(operation.Apps(op), id) {
 			canceled, err = true, errors.Join(err, client.Call(ctx, "DELETE", "/v2/operations/"+url.PathEscape(op.Id), nil, nil))
 		}
 	}
