@@ -293,7 +293,7 @@ func (s *composeService) mountProjectPath(key string, volume types.ServiceVolume
 	}
 	isFile := err == nil && !info.IsDir()
 	_, isInside := below(s.folder, volume.Source)
-	if _, hasProject := below(volume.Source, s.folder); !isInside && !hasProject && (!isFile || source.path != "") {
+	if _, hasProject := below(volume.Source, s.folder); path.IsAbs(volume.Source) && !isInside && !hasProject && (!isFile || source.path != "") {
 		s.note(s.documents[0].Path, "%s is outside the project's folder, but the project gets its own copy; to share these files with other projects, "+
 			"mount an external volume in each of them instead", s.relative(volume.Source))
 	}
