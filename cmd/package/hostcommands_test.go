@@ -29,7 +29,7 @@ func (l laptop) wantHosts(want string) {
 // wantUninstalled checks that a host has neither the package nor keys.
 func (h *host) wantUninstalled() {
 	h.t.Helper()
-	h.MustRun(`! { ls /usr/bin/troupe /etc/troupe/{ssl/*,credential,*.yaml} 2> /dev/null; pgrep --list-full --exact troupe; } | grep .`)
+	h.MustRun(`! { ls /usr/bin/troupe /etc/troupe/{ssl/*,credential,*.yaml} 2> /dev/null; pgrep --list-full --exact --runstates=D,R,S,T troupe; } | grep .`)
 }
 
 // A cluster grows from one host to four and shrinks to one again, with commands that are refused, killed and repeated.
