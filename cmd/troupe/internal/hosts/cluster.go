@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -79,6 +80,17 @@ func (c *cluster) list(ctx context.Context) (servers, []*host, error) {
 	}
 	all, err := listHosts(ctx, s.leader)
 	return s, all, err
+}
+
+// listSettled is like list, but first waits for the end of a recent election or join, which an interrupted command may have caused.
+// After cli.FailoverTime, it returns the hosts as they are.
+func (c *cluster) listSettled(ctx context.Context) (servers, []*host, error) {
+	for began := time.Now(); ; {
+		s, all, err := c.list(ctx)
+		if err != nil || !slices.ContainsFunc(all, (*host).isSettling) || time.Since(began) > cli.FailoverTime || !sleep.For(ctx, time.Second) {
+			return s, all, err
+		}
+	}
 }
 
 // eventually repeats an attempt for up to a minute, which covers elections and the start of services.

@@ -25,6 +25,8 @@ type host struct {
 	// agentID is empty if the host has no agent. agent is also nil while the agent is unreachable or recovering.
 	agentID string
 	agent   *masterv1.Response_GetAgents_Agent
+	// isRecovering is true while a new leader waits for the agent to re-register.
+	isRecovering bool
 	// master is nil without a master.
 	master *local.QuorumMember
 	// destination is the argument for ssh. It is empty if this computer has never logged in to the host.
@@ -46,6 +48,9 @@ func (h *host) isFollowing() bool {
 	return h.master.GetLeading() || h.master.GetPresent() && !h.master.Joining
 }
 
+// isSettling reports whether the host's master is joining the quorum, or its agent has yet to find a new leader.
+func (h *host) isSettling() bool { return h.master.GetJoining() || h.isRecovering }
+
 // agentAddress returns the address of a registered agent, with its port.
 func (h *host) agentAddress() string { return actors.AddressOf(h.agent.GetPid()) }
 
@@ -65,7 +70,10 @@ func listHosts(ctx context.Context, leader cli.Endpoint) ([]*host, error) {
 		return nil, err
 	}
 	maps.DeleteFunc(known, func(_ string, host login) bool { return host.Removed })
-	type absentAgent struct{ ID, Hostname string }
+	type absentAgent struct {
+		ID, Hostname string
+		isRecovering bool
+	}
 	var absent struct {
 		Agents []absentAgent `json:"lost_slaves"`
 	}
@@ -106,11 +114,12 @@ func listHosts(ctx context.Context, leader cli.Endpoint) ([]*host, error) {
 		}
 	}
 	for _, info := range agents.GetGetAgents().GetRecoveredAgents() {
-		absent.Agents = append(absent.Agents, absentAgent{info.GetId().GetValue(), info.GetHostname()})
+		absent.Agents = append(absent.Agents, absentAgent{info.GetId().GetValue(), info.GetHostname(), true})
 	}
 	for _, agent := range absent.Agents {
 		if !slices.ContainsFunc(all, func(h *host) bool { return h.agentID != "" && h.hasName(agent.Hostname) }) {
-			at(known.addressOf(agent.Hostname)).agentID = agent.ID
+			h := at(known.addressOf(agent.Hostname))
+			h.agentID, h.isRecovering = agent.ID, agent.isRecovering
 		}
 	}
 	slices.SortFunc(all, func(a, b *host) int { return cli.Natural(a.address, b.address) })

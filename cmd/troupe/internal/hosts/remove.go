@@ -80,7 +80,7 @@ type removal struct {
 
 // findHost sets r.leaving and r.staying. Without --lost, it also connects to the leaving host.
 func (r *removal) findHost(ctx context.Context, word string) error {
-	servers, all, err := r.list(ctx)
+	servers, all, err := r.listSettled(ctx)
 	if r.servers = servers; err != nil {
 		return err
 	}

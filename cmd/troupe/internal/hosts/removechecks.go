@@ -8,9 +8,7 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
@@ -93,13 +91,6 @@ func (r *removal) warn(warnings []string) bool {
 // checkMasters chooses the hosts that get a master. It connects to all hosts that the removal needs: those that get or lose a master, and
 // the one that revokes the leaving host.
 func (r *removal) checkMasters(ctx context.Context) (err error) {
-	// An interrupted call may have added a master a moment ago.
-	isJoining := func(h *host) bool { return h.master.GetJoining() }
-	for began := time.Now(); slices.ContainsFunc(r.staying, isJoining) && time.Since(began) < cli.FailoverTime && sleep.For(ctx, time.Second); {
-		if err := r.refresh(ctx); err != nil {
-			return err
-		}
-	}
 	masters, wanted := where(r.staying, (*host).hasMaster), wantedMasters(len(r.staying))
 	absent := where(masters, func(h *host) bool { return !h.isFollowing() })
 	if len(absent) > 0 && (r.leaving.hasMaster() && !r.lost || wanted == 1) {
