@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/tasklogs"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -119,7 +120,7 @@ func tasksOf(run view.StoredRun) (list []tasklogs.Task) {
 		if app := tasklogs.AppOf(task.ID); limit == "" || appid.Inside(app, limit) {
 			task.App = app
 		}
-		if job, isJob := strings.CutPrefix(task.Name, "ChronosTask:"); isJob && limit == "" {
+		if job, isJob := strings.CutPrefix(task.Name, chronos.TaskPrefix); isJob && limit == "" {
 			task.Job = job
 		} else if parts := strings.Split(task.ID, ":"); len(run.Tasks) == 0 && len(parts) > 4 && parts[0] == "ct" && limit == "" {
 			task.Job = parts[3]

@@ -2,6 +2,9 @@ package chronos
 
 import "path"
 
+// TaskPrefix and the name of a job are the name of the job's tasks.
+const TaskPrefix = "ChronosTask:"
+
 // GroupVariable is the environment variable with the group of a job, because Chronos has no groups.
 const GroupVariable = "TROUPE_GROUP"
 

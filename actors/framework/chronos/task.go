@@ -40,7 +40,7 @@ const longestID = 250
 // task creates the task description for a run.
 func (c *Chronos) task(job *pb.Job, run *pb.Run, offer *mesos.Offer, taken resources.Resources) *mesos.TaskInfo {
 	info := &mesos.TaskInfo{
-		Name: new("ChronosTask:" + job.Name), TaskId: &mesos.TaskID{Value: new(run.TaskId)}, Resources: taken.Protos(), Labels: scopeLabels(job),
+		Name: new(pb.TaskPrefix + job.Name), TaskId: &mesos.TaskID{Value: new(run.TaskId)}, Resources: taken.Protos(), Labels: scopeLabels(job),
 	}
 	if job.MaxCompletionTime > 0 {
 		info.MaxCompletionTime = &mesos.DurationInfo{Nanoseconds: new(int64(job.MaxCompletionTime) * int64(time.Second))}

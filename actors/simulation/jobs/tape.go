@@ -103,7 +103,7 @@ func (t *schedulerTape) Sent(_ actors.PID, msg actors.Message) {
 	call, _ := msg.(*schedulerv1.Call)
 	for _, operation := range call.GetAccept().GetOperations() {
 		for _, task := range operation.GetLaunch().GetTaskInfos() {
-			run := Run{Job: strings.TrimPrefix(task.GetName(), "ChronosTask:"), Launched: t.Clock(), Misled: t.misled}
+			run := Run{Job: strings.TrimPrefix(task.GetName(), pb.TaskPrefix), Launched: t.Clock(), Misled: t.misled}
 			for _, variable := range task.GetCommand().GetEnvironment().GetVariables() {
 				if due, err := strconv.ParseInt(variable.GetValue(), 10, 64); err == nil && variable.GetName() == "CHRONOS_JOB_RUN_TIME" {
 					run.Due = time.UnixMilli(due).UTC()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/state"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -263,5 +264,5 @@ func (t TaskRun) App() string {
 	if path, _, ofMarathon := strings.Cut(t.Task.TaskId.GetValue(), ".instance-"); ofMarathon {
 		return "/" + strings.ReplaceAll(path, "_", "/")
 	}
-	return strings.TrimPrefix(t.Task.GetName(), "ChronosTask:")
+	return strings.TrimPrefix(t.Task.GetName(), chronos.TaskPrefix)
 }

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -265,7 +266,7 @@ func (e Endpoint) FindTasks(ctx context.Context, framework, id string) ([]TaskSt
 	}
 	found, err := e.tasksNamed(ctx, framework, id)
 	several, isSeveral := errors.AsType[*SeveralTasks](err)
-	isName := isSeveral && several.SameName || len(found) > 0 && (found[0].Name == id || found[0].Name == jobPrefix+id)
+	isName := isSeveral && several.SameName || len(found) > 0 && (found[0].Name == id || found[0].Name == chronos.TaskPrefix+id)
 	if isSeveral {
 		found = several.tasks
 	}
@@ -299,7 +300,7 @@ func (e Endpoint) tasksNamed(ctx context.Context, framework, given string) ([]Ta
 	var named, begun matchingTasks
 	err := e.EachTask(ctx, framework, func(t TaskState) error {
 		switch {
-		case t.Name == name, t.Name == jobPrefix+given:
+		case t.Name == name, t.Name == chronos.TaskPrefix+given:
 			named.add(t)
 		case t.BeginsWith(given):
 			begun.add(t)
@@ -320,12 +321,9 @@ func (e Endpoint) tasksNamed(ctx context.Context, framework, given string) ([]Ta
 	return nil, &SeveralTasks{given: given, tasks: found, hosts: hosts, SameName: named != nil}
 }
 
-// jobPrefix begins the names of the tasks of Chronos jobs.
-const jobPrefix = "ChronosTask:"
-
 // ServiceNames returns the names by which users know a task: its own one, and that of its Marathon app or Chronos job.
 func ServiceNames(task string) []string {
-	if job, isJob := strings.CutPrefix(task, jobPrefix); isJob {
+	if job, isJob := strings.CutPrefix(task, chronos.TaskPrefix); isJob {
 		return []string{task, job}
 	}
 	parts := strings.Split(task, ".")

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/exposure"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -101,7 +102,7 @@ func (x *Index) volumeNames() map[string]string {
 // objectOf names the app or job of a task, or else the task.
 func objectOf(task *mesos.Task) string {
 	switch name := (view.TaskRun{LocalTaskChanged: &local.LocalTaskChanged{Task: task}}).App(); {
-	case strings.HasPrefix(task.GetName(), "ChronosTask:"):
+	case strings.HasPrefix(task.GetName(), chronos.TaskPrefix):
 		return "job " + name
 	case strings.HasPrefix(name, "/"):
 		return "app " + name

@@ -152,7 +152,7 @@ func (c Chronos) AwaitRuns(ctx context.Context, name string) error {
 	for {
 		isRunning := false
 		err := leader.EachTask(ctx, "", func(t cli.TaskState) error {
-			isRunning = isRunning || t.Name == "ChronosTask:"+name && !t.Ended() && t.State != mesos.TaskState_TASK_UNREACHABLE.String()
+			isRunning = isRunning || t.Name == pb.TaskPrefix+name && !t.Ended() && t.State != mesos.TaskState_TASK_UNREACHABLE.String()
 			return nil
 		})
 		if err != nil || !isRunning {
@@ -164,12 +164,18 @@ func (c Chronos) AwaitRuns(ctx context.Context, name string) error {
 	}
 }
 
-// All returns all jobs; none if the cluster has no Chronos.
-func All(ctx context.Context, c Chronos) (all []*pb.Job, err error) {
+// statuses returns the statuses of all jobs; none if the cluster has no Chronos.
+func (c Chronos) statuses(ctx context.Context) ([]*pb.JobStatus, error) {
 	jobs, err := c.find(ctx, "")
 	if _, absent := errors.AsType[noChronosError](err); absent {
 		return nil, nil
 	}
+	return jobs, err
+}
+
+// All returns all jobs; none if the cluster has no Chronos.
+func All(ctx context.Context, c Chronos) (all []*pb.Job, err error) {
+	jobs, err := c.statuses(ctx)
 	for _, status := range jobs {
 		all = append(all, status.Job)
 	}
@@ -181,10 +187,7 @@ func ByVolume(ctx context.Context, cluster *cli.Cluster) (map[string][]*pb.JobSt
 	if leader, err := cluster.Leader(ctx); leader == nil {
 		return nil, err
 	}
-	jobs, err := Chronos{chronosAddress{chronos}}.In(cluster).find(ctx, "")
-	if _, absent := errors.AsType[noChronosError](err); absent {
-		return nil, nil
-	}
+	jobs, err := Chronos{chronosAddress{chronos}}.In(cluster).statuses(ctx)
 	users := map[string][]*pb.JobStatus{}
 	for _, status := range jobs {
 		for _, volume := range status.Job.GetContainer().GetVolumes() {
