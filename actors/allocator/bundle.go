@@ -64,8 +64,8 @@ type offerableBundle struct {
 var nothing = &bundle{}
 
 // newBundle computes the sums. Use bundles.of instead, which reuses bundles.
-func newBundle(k *kinds, all resources.Resources) *bundle {
-	b := &bundle{all: all, fingerprint: fingerprint(all), scalars: make(vector, 0, len(k.names))}
+func newBundle(k *kinds, all resources.Resources, fingerprint uint64) *bundle {
+	b := &bundle{all: all, fingerprint: fingerprint, scalars: make(vector, 0, len(k.names))}
 	for r := range all.All() {
 		if resources.Reserved(r) || resources.Revocable(r) || resources.Shared(r) {
 			b.addSpecial(k, r)
@@ -281,9 +281,10 @@ func (m *bundles) of(all resources.Resources) *bundle {
 	case all.IsEmpty():
 		return nothing
 	case all.Any(isParticular):
-		return newBundle(m.kinds, all)
+		return newBundle(m.kinds, all, fingerprint(all))
 	}
-	recent := &m.recent[fingerprint(all)>>(64-recentBits)]
+	hash := fingerprint(all)
+	recent := &m.recent[hash>>(64-recentBits)]
 	if *recent == nil {
 		if m.filled >= m.limit {
 			clear(m.recent[:])
@@ -292,7 +293,7 @@ func (m *bundles) of(all resources.Resources) *bundle {
 		m.filled++
 	}
 	if *recent == nil || !(*recent).all.Equal(all) {
-		*recent = newBundle(m.kinds, all)
+		*recent = newBundle(m.kinds, all, hash)
 	} else {
 		(*recent).common = true
 	}

@@ -125,7 +125,8 @@ func TestEqualOffersShareTheirParcel(t *testing.T) {
 	k, c := newKinds(nil), &client{role: &role{name: "eng"}}
 	f := &framework{}
 	for _, text := range []string{usual, "cpus:4;mem:64;ports:[1-9]", usual} {
-		f.offered = append(f.offered, pendingOffer{client: c, bundle: newBundle(k, parse(t, text))})
+		all := parse(t, text)
+		f.offered = append(f.offered, pendingOffer{client: c, bundle: newBundle(k, all, fingerprint(all))})
 	}
 	if got := f.allotment(); len(got.Parcels) != 2 || !slices.Equal(got.ParcelOf, []uint32{0, 1, 0}) {
 		t.Errorf("got %v, want two parcels", got)
