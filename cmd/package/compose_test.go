@@ -197,7 +197,7 @@ func TestStackOfEarlierRelease(t *testing.T) {
 	if !*releaseCheck {
 		t.Skip("runs only with -release")
 	}
-	for _, commit := range []string{"9d8de443", lastRelease} {
+	for _, commit := range []string{"9d8de443", firstRelease} {
 		t.Run(commit, func(t *testing.T) { applyStackOf(t, commit) })
 	}
 }

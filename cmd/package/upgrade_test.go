@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-project/troupe/messages/version"
 )
 
-// lastRelease is the commit from which TestUpgradeFromRelease upgrades.
-const lastRelease = "72e00a37"
+// firstRelease and secondRelease are the commits of the versions 0.1.0 and 0.2.0.
+const firstRelease, secondRelease = "72e00a37", "4ba1b77e"
 
 func TestUpgradeFromRelease(t *testing.T) {
 	if !*releaseCheck {
@@ -23,13 +23,14 @@ func TestUpgradeFromRelease(t *testing.T) {
 	}
 	images := applicationImages(t) // Building a package changes the directory.
 	current := onlyPackage(t, makePackages(t, []string{"deb"}, version.Number))
-	released := onlyPackage(t, releasedPackages(t, lastRelease))
-	t.Run("features", func(t *testing.T) { upgradeFeatures(t, newUpgrade(t, released, current)) })
-	t.Run("volumes", func(t *testing.T) { upgradeVolumes(t, newUpgrade(t, released, current)) })
-	t.Run("application", func(t *testing.T) { upgradeApplication(t, released, current, images) })
+	first, second := onlyPackage(t, releasedPackages(t, firstRelease)), onlyPackage(t, releasedPackages(t, secondRelease))
+	t.Run("features", func(t *testing.T) { upgradeFeatures(t, newUpgrade(t, first, current)) })
+	t.Run("volumes", func(t *testing.T) { upgradeVolumes(t, newUpgrade(t, first, current)) })
+	t.Run("application of 0.1.0", func(t *testing.T) { upgradeFromFirstRelease(newReleasedApplication(t, first, current, images)) })
+	t.Run("application of 0.2.0", func(t *testing.T) { upgradeFromSecondRelease(newReleasedApplication(t, second, current, images)) })
 }
 
-// Three hosts of the last release are upgraded one by one, with a failover of the master and of Marathon after each. Tasks
+// Three hosts of version 0.1.0 are upgraded one by one, with a failover of the master and of Marathon after each. Tasks
 // keep running. A new field is refused, with the hosts to upgrade, until the last host is upgraded, and again after that
 // host is downgraded.
 func upgradeFeatures(t *testing.T, u *upgrade) {
@@ -112,7 +113,7 @@ type upgradedHost struct {
 	upgraded bool
 }
 
-// newUpgrade boots three hosts with the last release.
+// newUpgrade boots three hosts with a released package.
 func newUpgrade(t *testing.T, released, current string) *upgrade {
 	u := &upgrade{site: &site{Network: machine.NewNetwork(t, "10.0.0.254"), t: t, deb: released}}
 	for range 3 {
@@ -132,7 +133,7 @@ func (u *upgrade) install(h *upgradedHost) {
 	u.awaitCluster()
 }
 
-// createCluster uses the commands of the last release. Each host runs a master, an agent, Marathon, Chronos and a task.
+// createCluster uses the commands of version 0.1.0. Each host runs a master, an agent, Marathon, Chronos and a task.
 func (u *upgrade) createCluster() {
 	first := u.hosts[0]
 	first.MustRun("systemctl enable --now troupe-master troupe-agent")
@@ -222,7 +223,7 @@ func (u *upgrade) refuseWithEarlierLeaders(h *upgradedHost) {
 	u.awaitCluster()
 }
 
-// newFieldApp writes the definition of an app with a field of version.Features that the last release lacks.
+// newFieldApp writes the definition of an app with a field of version.Features that version 0.1.0 lacks.
 func newFieldApp(id string) string {
 	return `echo '{"id": "` + id + `", "instances": 0, "mem": 32, "networks": [{"mode": "container/bridge"}],
 		"container": {"docker": {"image": "web"}, "portMappings": [{"containerPort": 80, "hostPort": 0, "private": true}]}}' > app.json`

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -9,37 +10,83 @@ import (
 	"github.com/troupe-project/troupe/cmd/package/machine"
 )
 
-// The application of TestApplication runs on the last release, and is upgraded in the order of docs/operations/upgrading.md. No request
-// fails, and no task restarts. Afterwards, it survives a reboot of all hosts, and its job runs.
-func upgradeApplication(t *testing.T, released, current string, images map[string]v1.Image) {
+// This file types the steps of docs/operations/upgrading.md while the application of TestApplication serves requests.
+
+const upgrading = "upgrading"
+
+// releasedApplication is an application on three hosts that began with a released package.
+type releasedApplication struct {
+	*application
+	first *host
+	// current is the path of the package of this version.
+	current string
+}
+
+func newReleasedApplication(t *testing.T, released, current string, images map[string]v1.Image) releasedApplication {
 	a := &application{site: &site{Network: machine.NewNetwork(t, "10.0.0.254"), t: t, deb: released}, image: "shop:1"}
 	a.serveImages(images)
 	a.deploy()
 	a.step("invite hosts", anyFails, a.invite)
 	a.step("add two hosts", noneFails, a.grow)
-	first, runs := a.hosts[0], 0
-	runJob := func() {
-		runs++
-		first.do("troupe job run dump")
-		first.Await(fmt.Sprintf("test $(troupe job history dump | grep --count finished) -ge %d", runs))
-	}
-	runJob()
+	r := releasedApplication{a, a.hosts[0], current}
+	r.runJob()
+	return r
+}
 
+func upgradeFromFirstRelease(a releasedApplication) {
+	a.first.await(upgrading, "troupe version", "^version +0.1.0$")
+	a.first.await(upgrading, "troupe volume list", "^/prod/data .* ready ")
+	a.upgrade(func(_ *host, install func()) { install() })
+	a.first.do(shown(a.t, upgrading, "troupe backup") + " upgraded.backup")
+	a.rebootAll()
+	a.goBack()
+}
+
+func upgradeFromSecondRelease(a releasedApplication) {
+	a.serveRepository()
+	for _, h := range a.hosts {
+		h.installRestic()
+		h.MustRun("systemctl enable --now troupe-batch")
+	}
+	a.first.MustRun("troupe snapshot setup --kit=recovery.kit --to=" + repository + " && troupe snapshot create prod/data")
+
+	a.first.await(upgrading, "troupe version", "^version +0.2.0$")
+	a.upgrade(func(h *host, install func()) {
+		forHost := func(command string) string {
+			return strings.Replace(shown(a.t, upgrading, command), "HOST", h.address, 1)
+		}
+		h.do(forHost("troupe deactivate HOST"))
+		h.awaitOutput("/usr/libexec/troupe/slurm/"+shown(a.t, upgrading, "squeue"), "JOBID")
+		install()
+		h.Await(asUser(forHost("troupe reactivate HOST")))
+	})
+	a.first.enter(upgrading, "troupe snapshot check --all")
+	a.rebootAll()
+	a.goBack()
+}
+
+// upgrade installs the current package on the hosts, with the leader last. No request may fail, and no task may restart. around
+// must call install.
+func (a releasedApplication) upgrade(around func(h *host, install func())) {
 	const tasks = `troupe tasks -o json | jq -r '.[] | select(.state == "TASK_RUNNING") | .task_id.value' | grep -v worker | sort` // The worker scales by itself.
-	before := first.MustRun(tasks)
-	leader := a.leader(first)
+	before := a.first.MustRun(tasks)
+	a.first.enter(upgrading, "troupe backup cluster.backup")
+	leader := a.leader(a.first)
 	for _, h := range []*host{a.other(leader), a.other(a.other(leader)), leader} {
 		a.step("upgrade "+h.name, noneFails, func() {
-			h.Put(current, "/home/eve/dist/troupe_1.0.0.deb")
-			h.enter("upgrading", "sudo apt-get install -y ./dist/troupe_*.deb")
-			h.await("upgrading", "troupe agents", "^"+h.address+" +active ")
+			h.Put(a.current, "/home/eve/dist/troupe_1.0.0.deb")
+			around(h, func() { h.enter(upgrading, "sudo apt-get install -y ./dist/troupe_*.deb") })
+			h.await(upgrading, "troupe agents", "^"+h.address+" +active ")
 		})
 	}
-	a.awaitHealth(first)
-	if after := first.MustRun(tasks); after != before {
-		t.Errorf("the tasks were\n%sand are\n%s", before, after)
+	a.awaitHealth(a.first)
+	if after := a.first.MustRun(tasks); after != before {
+		a.t.Errorf("the tasks were\n%sand are\n%s", before, after)
 	}
+}
 
+// rebootAll makes the current version start all tasks, and run the job.
+func (a releasedApplication) rebootAll() {
 	a.step("reboot all hosts", anyFails, func() {
 		for _, h := range a.hosts {
 			h.ShutDown()
@@ -47,9 +94,35 @@ func upgradeApplication(t *testing.T, released, current string, images map[strin
 		for _, h := range a.hosts {
 			h.PowerOn()
 		}
-		a.awaitInstances(first, "prod/logs", "run on all hosts", onHosts(a.hosts...))
+		a.awaitInstances(a.first, "prod/logs", "run on all hosts", onHosts(a.hosts...))
 		a.awaitVersions("1")
-		a.awaitHealth(first)
+		a.awaitHealth(a.first)
 	})
-	a.step("run the job", noneFails, runJob)
+	a.step("run the job", noneFails, a.runJob)
+}
+
+// goBack installs the released package again. Its masters can't lead, because the apps use secrets and named volumes, so it restores
+// the backup from before the upgrade. The released version must then be able to restart the apps with their data.
+func (a releasedApplication) goBack() {
+	a.step("go back", anyFails, func() {
+		for _, h := range a.hosts {
+			h.Put(a.deb, "/root/released.deb")
+			h.MustRun(shown(a.t, upgrading, "apt-get install --allow-downgrades") + " -y ./released.deb")
+		}
+		a.first.Await("{ troupe masters || true; } 2>&1 | grep 'newer version'")
+		a.first.enter("recovery", "sudo troupe restore cluster.backup --force --masters=10.0.0.1:5050,10.0.0.2:5050,10.0.0.3:5050")
+		a.first.await(upgrading, "troupe masters", " leads ")
+		a.first.await(upgrading, "troupe app list", "^/prod/web +3/3 ")
+		a.awaitVersions("1")
+		a.awaitHealth(a.first)
+	})
+	a.step("restart the database", storageFails, func() { a.first.do("troupe app restart prod/db") })
+	a.step("run the job", noneFails, a.runJob)
+}
+
+func (a releasedApplication) runJob() {
+	const finished = "$(troupe job history dump | grep --count finished)"
+	before := strings.TrimSpace(a.first.MustRun("echo " + finished))
+	a.first.do("troupe job run dump")
+	a.first.Await(fmt.Sprintf("test %s -gt %s", finished, before))
 }

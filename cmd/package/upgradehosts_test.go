@@ -23,7 +23,7 @@ import (
 // A laptop takes over three hosts of version 0.2.0 with `troupe host upgrade`, and then reboots them. Both commands are killed and
 // repeated. A second operator is refused, each host reboots once, and an app with a single instance always responds.
 func TestUpgradeAndRebootHosts(t *testing.T) {
-	released, err := os.ReadFile(onlyPackage(t, releasedPackages(t, pollingRelease)))
+	released, err := os.ReadFile(onlyPackage(t, releasedPackages(t, secondRelease)))
 	if err != nil {
 		t.Fatal(err)
 	}

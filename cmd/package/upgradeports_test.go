@@ -16,18 +16,16 @@ import (
 	"github.com/troupe-project/troupe/messages/version"
 )
 
-// pollingRelease is version 0.2.0, whose agents poll the port table over HTTP.
-const pollingRelease = "4ba1b77e"
-
 // Three hosts with firewalls and confined apps are upgraded one by one, and masters of both versions lead agents of both
 // versions. Private ports stay closed to a machine outside the cluster and to another group, and new ports open for their own.
+// The agents of version 0.2.0 poll the port table over HTTP.
 func TestUpgradeFromReleaseKeepsPortsClosed(t *testing.T) {
 	if !*releaseCheck {
 		t.Skip("runs only with -release")
 	}
 	image := imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t))
 	current := onlyPackage(t, makePackages(t, []string{"deb"}, version.Number))
-	u := newUpgrade(t, onlyPackage(t, releasedPackages(t, pollingRelease)), current)
+	u := newUpgrade(t, onlyPackage(t, releasedPackages(t, secondRelease)), current)
 	u.serveImages(map[string]v1.Image{"busybox": image})
 	for _, h := range u.hosts {
 		h.RunInNetwork("nft add table inet wall ; add chain inet wall input { type filter hook input priority 0 ; policy drop ; } ; " +

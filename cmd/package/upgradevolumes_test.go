@@ -42,7 +42,7 @@ jobs:
     container: {image: writer, volumes: [{containerPath: /data, persistent: {name: db}}]}
 `
 
-// Volumes of the last release, with and without names, keep their rows through the upgrade, in which no task restarts, and
+// Volumes of version 0.1.0, with and without names, keep their rows through the upgrade, in which no task restarts, and
 // through a reboot of all hosts after it. rowModel checks the rows at each start of a task.
 func upgradeVolumes(t *testing.T, u *upgrade) {
 	model := newRowModel(t.Errorf)
@@ -86,7 +86,7 @@ func upgradeVolumes(t *testing.T, u *upgrade) {
 		t.Errorf("%d writers have started during the upgrade; the tasks were\n%sand are\n%s", starts-startsBefore, tasksBefore, after)
 	}
 
-	// The last release has not mounted the volume behind the link. The operator follows the advice.
+	// Version 0.1.0 has not mounted the volume behind the link. The operator follows the advice.
 	save := first.Await(`troupe trouble -o json | jq -er '.troubles[] | select(.kind == "volume_not_mounted" and .affected == ["app /shop/linked"]) | .next'`)
 	first.MustRun(save)
 	first.MustRun("troupe app restart shop/linked")
