@@ -197,7 +197,7 @@ func TestStackOfEarlierRelease(t *testing.T) {
 	if !*releaseCheck {
 		t.Skip("runs only with -release")
 	}
-	for _, commit := range []string{"9d8de443", firstRelease} {
+	for _, commit := range []string{unversionedRelease, firstRelease} {
 		t.Run(commit, func(t *testing.T) { applyStackOf(t, commit) })
 	}
 }
@@ -236,7 +236,7 @@ END`)
 	awaitPage(t, s.Dial, url, "1") // The agent has kept the task.
 	for _, step := range [][2]string{{"2", "1 2"}, {"3", "1 2 3"}} {
 		// Only the apps of 9d8de443 have other volumes and networks than new ones.
-		if output := h.MustRun("VERSION=" + step[0] + " " + apply); strings.Contains(output, "keeps its volumes") != (commit == "9d8de443") {
+		if output := h.MustRun("VERSION=" + step[0] + " " + apply); strings.Contains(output, "keeps its volumes") != (commit == unversionedRelease) {
 			t.Errorf("apply has the wrong notes: %s", output)
 		}
 		awaitPage(t, s.Dial, url, step[1])

@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-project/troupe/messages/version"
 )
 
-// firstRelease and secondRelease are the commits of the versions 0.1.0 and 0.2.0.
-const firstRelease, secondRelease = "72e00a37", "4ba1b77e"
+// The commits of the last build without a version, and of the versions 0.1.0 and 0.2.0.
+const unversionedRelease, firstRelease, secondRelease = "9d8de443", "72e00a37", "4ba1b77e"
 
 func TestUpgradeFromRelease(t *testing.T) {
 	if !*releaseCheck {
@@ -24,6 +24,8 @@ func TestUpgradeFromRelease(t *testing.T) {
 	images := applicationImages(t) // Building a package changes the directory.
 	current := onlyPackage(t, makePackages(t, []string{"deb"}, version.Number))
 	first, second := onlyPackage(t, releasedPackages(t, firstRelease)), onlyPackage(t, releasedPackages(t, secondRelease))
+	unversioned := onlyPackage(t, releasedPackages(t, unversionedRelease))
+	t.Run("without a version", func(t *testing.T) { upgradeUnversioned(t, newUpgrade(t, unversioned, current)) })
 	t.Run("features", func(t *testing.T) { upgradeFeatures(t, newUpgrade(t, first, current)) })
 	t.Run("volumes", func(t *testing.T) { upgradeVolumes(t, newUpgrade(t, first, current)) })
 	t.Run("application of 0.1.0", func(t *testing.T) { upgradeFromFirstRelease(newReleasedApplication(t, first, current, images)) })
@@ -75,6 +77,37 @@ func upgradeFeatures(t *testing.T, u *upgrade) {
 	}
 	last.Await("journalctl --unit=troupe-marathon | grep 'checked uses a feature of a newer version'")
 	first.Await("troupe app scale counter 2")
+}
+
+// Three hosts of a build without a version are upgraded while their tasks keep running, and go back as the manual describes.
+func upgradeUnversioned(t *testing.T, u *upgrade) {
+	u.createCluster()
+	first, before := u.hosts[0], u.processes()
+	first.do("! " + shown(t, upgrading, "troupe version") + " | grep ^version")
+	for _, h := range u.hosts {
+		u.install(h)
+		h.MustRun("grep --word-regexp host1 /etc/hosts || echo 10.0.0.1 host1 >> /etc/hosts")
+	}
+	first.await(upgrading, "troupe trouble", "^all is well$")
+	if after := u.processes(); after != before {
+		t.Fatalf("the tasks were the processes %s, and are %s", before, after)
+	}
+
+	for _, h := range u.hosts {
+		agent := strings.Fields(h.Await("troupe agents -o json | jq -er '.[] | select(.pid | contains(\"@" + h.address + ":\")) | .agent_info.hostname'"))[0]
+		h.do(forHost(t, "troupe drain HOST", agent))
+		h.MustRun(shown(t, upgrading, "apt-get install --allow-downgrades") + " -y /home/eve/dist/troupe_*.deb")
+		h.Await(asUser(forHost(t, "troupe reactivate HOST", agent)))
+		h.await(upgrading, "troupe agents", "^"+agent+" +active ")
+	}
+	u.awaitCluster()
+	first.await(upgrading, "troupe app list", "^/clock +3/3 ")
+}
+
+// forHost returns a command of the page on upgrades, with the name of a host instead of HOST.
+func forHost(t *testing.T, command, name string) string {
+	t.Helper()
+	return strings.Replace(shown(t, upgrading, command), "HOST", name, 1)
 }
 
 // releasedPackages builds the package of a release with its own code. The folder in TROUPE_E2E_RELEASES keeps it between runs.

@@ -52,13 +52,10 @@ func upgradeFromSecondRelease(a releasedApplication) {
 
 	a.first.await(upgrading, "troupe version", "^version +0.2.0$")
 	a.upgrade(func(h *host, install func()) {
-		forHost := func(command string) string {
-			return strings.Replace(shown(a.t, upgrading, command), "HOST", h.address, 1)
-		}
-		h.do(forHost("troupe deactivate HOST"))
+		h.do(forHost(a.t, "troupe deactivate HOST", h.address))
 		h.awaitOutput("/usr/libexec/troupe/slurm/"+shown(a.t, upgrading, "squeue"), "JOBID")
 		install()
-		h.Await(asUser(forHost("troupe reactivate HOST")))
+		h.Await(asUser(forHost(a.t, "troupe reactivate HOST", h.address)))
 	})
 	a.first.enter(upgrading, "troupe snapshot check --all")
 	a.rebootAll()
