@@ -82,6 +82,10 @@ func (r *Runtime) SetClock(d time.Duration) {
 	}
 }
 
+// SkipIDs skips the next n results of Context.NewID. Each runtime counts from 1, so use it for an actor that restarts with the stored
+// IDs of an earlier run.
+func (r *Runtime) SkipIDs(n uint64) { r.lastID += n }
+
 // FireNext advances the clock to the next pending timer and fires it. It panics if there is none, since this is an
 // error in the test.
 func (r *Runtime) FireNext() Effects {

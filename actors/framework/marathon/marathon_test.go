@@ -102,7 +102,7 @@ func runScripts(t *testing.T, images bool) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			w.out.Reset()
 			w.run(t, d)
-			if d.HasArg("quiet") { // IDs after a restart differ between the two kinds of runs.
+			if d.HasArg("quiet") {
 				return ""
 			}
 			return w.out.String()
@@ -122,7 +122,7 @@ type world struct {
 	caller   *local.Caller // of requests
 	t        *testing.T
 	load     load
-	actor    *drawing // nil with images
+	actor    *observed // nil with images
 	images   bool
 	rt       *actortest.Runtime
 	out      strings.Builder
@@ -132,7 +132,7 @@ type world struct {
 	offers   int
 	batch    []*mesos.Offer // that are not sent yet
 	tasks    []*mesos.TaskInfo
-	lives    int
+	lives    uint64
 	clock    time.Duration   // at which the next scheduler starts
 	killed   map[string]bool // by task ID
 	role     string
@@ -172,9 +172,6 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		}
 		if d.HasArg("no_backoff_after") {
 			w.settings.NoBackoffAfter, _ = time.ParseDuration(argument(t, d, "no_backoff_after"))
-		}
-		if w.images { // Each life draws the same IDs, so balancers wouldn't notice the new term.
-			clear(w.entry.balancers)
 		}
 		w.settings.PullBeforeUpdate = w.settings.PullBeforeUpdate || d.HasArg("pull_before_update")
 		w.settings.PinImages = w.settings.PinImages || d.HasArg("pin_images")
@@ -415,25 +412,19 @@ func (w *world) allocation(d *datadriven.TestData) *mesos.Resource_AllocationInf
 	return &mesos.Resource_AllocationInfo{Role: &role}
 }
 
-// drawing is an actor with different random IDs in each run, as outside of tests.
-type drawing struct {
+// observed is an actor whose turns a benchmark can measure.
+type observed struct {
 	actors.Actor
-	lives int
 	// around runs each turn, unless it is nil.
 	around func(msg actors.Message, turn func())
 }
 
-func (d *drawing) Receive(ctx actors.Context, msg actors.Message) {
-	if _, begins := msg.(*local.Started); begins {
-		for range 100 * d.lives {
-			ctx.NewID()
-		}
-	}
-	if d.around != nil {
-		d.around(msg, func() { d.Actor.Receive(ctx, msg) })
+func (o *observed) Receive(ctx actors.Context, msg actors.Message) {
+	if o.around != nil {
+		o.around(msg, func() { o.Actor.Receive(ctx, msg) })
 		return
 	}
-	d.Actor.Receive(ctx, msg)
+	o.Actor.Receive(ctx, msg)
 }
 
 func (w *world) start(again bool) {
@@ -444,19 +435,18 @@ func (w *world) start(again bool) {
 		Info: &mesos.FrameworkInfo{User: new("root"), Name: new("marathon")}, StorePid: store.Text(), MasterPid: master.Text(),
 	}
 	scheduler := marathon.New(w.config())
-	if !w.images {
-		w.actor = &drawing{Actor: framework.New(config, scheduler), lives: w.lives}
+	if w.images {
+		w.rt = actortest.New(self, framework.New(config, scheduler))
+		w.rt.ThroughImages(func() actors.Actor {
+			*scheduler = *marathon.New(w.config())
+			return framework.New(config, scheduler)
+		})
+	} else {
+		w.actor = &observed{Actor: framework.New(config, scheduler)}
 		w.rt = actortest.New(self, w.actor)
-		w.rt.SetClock(w.clock)
-		w.lives++
-		w.see(w.rt.Start())
-		return
 	}
-	w.rt = actortest.New(self, framework.New(config, scheduler))
-	w.rt.ThroughImages(func() actors.Actor {
-		*scheduler = *marathon.New(w.config())
-		return framework.New(config, scheduler)
-	})
+	w.rt.SkipIDs(100 * w.lives)
+	w.lives++
 	w.rt.SetClock(w.clock)
 	w.see(w.rt.Start())
 }
