@@ -106,7 +106,7 @@ func (a releasedApplication) goBack() {
 			h.Put(a.deb, "/root/released.deb")
 			h.MustRun(shown(a.t, upgrading, "apt-get install --allow-downgrades") + " -y ./released.deb")
 		}
-		a.first.Await("{ troupe masters || true; } 2>&1 | grep 'newer version'")
+		a.first.Await(shown(a.t, upgrading, "troupe trouble") + " | grep '" + shown(a.t, upgrading, "no master leads") + ".* unable to lead'")
 		a.first.enter("recovery", "sudo troupe restore cluster.backup --force --masters=10.0.0.1:5050,10.0.0.2:5050,10.0.0.3:5050")
 		a.first.await(upgrading, "troupe masters", " leads ")
 		a.first.await(upgrading, "troupe app list", "^/prod/web +3/3 ")
