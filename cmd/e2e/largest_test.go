@@ -84,7 +84,7 @@ func largestRequests() map[string][]largeRequest {
 		// Its requests name a volume or a snapshot, and need a repository. The invalid ones have the largest size.
 		"/snapshots": {},
 		// Deployers can't apply pods. Deployments result from the changes above.
-		"/v2/pods": {}, "/v2/deployments": {}, "/v2/queue": {}, "/v2/events": {}, "/v2/info": {}, "/v2/plugins": {},
+		"/v2/pods": {}, "/v2/deployments": {}, "/v2/queue": {}, "/v2/events": {}, "/v2/info": {}, "/v2/plugins": {}, "/v2/overview": {},
 		"/calendar": {}, "/graph": {}, "/jobs": {}, "/overview": {}, "/runs": {}, "/schedule": {}, "/stats": {},
 	}
 }
