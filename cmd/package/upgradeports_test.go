@@ -44,7 +44,7 @@ func TestUpgradeFromReleaseKeepsPortsClosed(t *testing.T) {
 
 	step := 0
 	check := func(leaderIsUpgraded bool) {
-		u.electMaster(leaderIsUpgraded)
+		u.electMaster(func(h *upgradedHost) bool { return h.upgraded == leaderIsUpgraded })
 		step++
 		added := u.runConfined(fmt.Sprint("/shop/step", step), servePort, true)
 		for _, task := range strings.Fields(first.Await("troupe app show /shop/web -o json | jq -er '.tasks[].id'")) {
@@ -60,10 +60,13 @@ func TestUpgradeFromReleaseKeepsPortsClosed(t *testing.T) {
 		}
 		check(true)
 	}
+	// An agent of 0.2.0 that restarts during a failover leaves the ports of other hosts open until their agents have re-registered.
+	u.electMaster(func(h *upgradedHost) bool { return h != first })
 	t.Log("downgrade", first.address)
 	first.MustRun("apt-get install -y --allow-downgrades /home/eve/dist/troupe_*.deb")
 	first.upgraded = false
 	u.awaitCluster()
+	check(true)
 	check(false)
 
 	stopProbing()
@@ -96,14 +99,14 @@ func (u *upgrade) runConfined(id, command string, isPrivate bool) []string {
 	return strings.Fields(first.Await("troupe app show " + id + ` -o json | jq -er 'select(.tasksRunning == 3) | .tasks[] | "\(.host):\(.ports[0])"'`))
 }
 
-// electMaster restarts the leading master until one with or without the upgrade leads.
-func (u *upgrade) electMaster(isUpgraded bool) {
+// electMaster restarts the leading master until that of a suitable host leads.
+func (u *upgrade) electMaster(isSuitable func(*upgradedHost) bool) {
 	for range 10 {
 		line := u.hosts[0].Await("troupe masters | grep ' leads '")
 		at := slices.IndexFunc(u.hosts, func(h *upgradedHost) bool { return strings.HasPrefix(line, h.address+":") })
 		leader := u.hosts[at]
-		if leader.upgraded == isUpgraded {
-			u.t.Log(leader.address, "leads; upgraded:", isUpgraded)
+		if isSuitable(leader) {
+			u.t.Log(leader.address, "leads; upgraded:", leader.upgraded)
 			return
 		}
 		leader.MustRun("systemctl stop troupe-master")
@@ -111,7 +114,7 @@ func (u *upgrade) electMaster(isUpgraded bool) {
 		leader.MustRun("systemctl start troupe-master")
 		u.awaitCluster()
 	}
-	u.t.Fatal("the same version wins all elections")
+	u.t.Fatal("no suitable master wins an election")
 }
 
 // probeFromOutside connects to closed addresses again and again, until stop is called.
