@@ -39,7 +39,13 @@ func upgradeFromFirstRelease(a releasedApplication) {
 	a.upgrade(func(_ *host, install func()) { install() })
 	a.first.do(shown(a.t, upgrading, "troupe backup") + " upgraded.backup")
 	a.rebootAll()
-	a.goBack()
+	a.goBack(func() {
+		for _, h := range a.hosts {
+			h.ShutDown()
+			h.PowerOn()
+			h.await(upgrading, "troupe agents", "^"+h.address+" +active ")
+		}
+	})
 }
 
 func upgradeFromSecondRelease(a releasedApplication) {
@@ -59,7 +65,7 @@ func upgradeFromSecondRelease(a releasedApplication) {
 	})
 	a.first.enter(upgrading, "troupe snapshot check --all")
 	a.rebootAll()
-	a.goBack()
+	a.goBack(func() {})
 }
 
 // upgrade installs the current package on the hosts, with the leader last. No request may fail, and no task may restart. around
@@ -100,7 +106,7 @@ func (a releasedApplication) rebootAll() {
 
 // goBack installs the released package again. Its masters can't lead, because the apps use secrets and named volumes, so it restores
 // the backup from before the upgrade. The released version must then be able to restart the apps with their data.
-func (a releasedApplication) goBack() {
+func (a releasedApplication) goBack(afterRestore func()) {
 	a.step("go back", anyFails, func() {
 		for _, h := range a.hosts {
 			h.Put(a.deb, "/root/released.deb")
@@ -109,7 +115,9 @@ func (a releasedApplication) goBack() {
 		a.first.Await(shown(a.t, upgrading, "troupe trouble") + " | grep '" + shown(a.t, upgrading, "no master leads") + ".* unable to lead'")
 		a.first.enter("recovery", "sudo troupe restore cluster.backup --force --masters=10.0.0.1:5050,10.0.0.2:5050,10.0.0.3:5050")
 		a.first.await(upgrading, "troupe masters", " leads ")
+		afterRestore()
 		a.first.await(upgrading, "troupe app list", "^/prod/web +3/3 ")
+		a.first.Await(`[ $(troupe tasks --state=running | grep --count ^prod_web) = 3 ]`)
 		a.awaitVersions("1")
 		a.awaitHealth(a.first)
 	})
