@@ -1212,7 +1212,9 @@ type ReleaseRecord struct {
 	// Role of the reservations; empty: the one of --mesos_role.
 	Role *string `protobuf:"bytes,3,opt,name=role" json:"role,omitempty"`
 	// Time at which the instance was removed.
-	Since         *string `protobuf:"bytes,4,opt,name=since" json:"since,omitempty"`
+	Since *string `protobuf:"bytes,4,opt,name=since" json:"since,omitempty"`
+	// Host of the agent. Volumes on other hosts are copies, and are kept. Earlier versions stored none, which means any host.
+	Host          *string `protobuf:"bytes,5,opt,name=host" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1271,6 +1273,13 @@ func (x *ReleaseRecord) GetRole() string {
 func (x *ReleaseRecord) GetSince() string {
 	if x != nil && x.Since != nil {
 		return *x.Since
+	}
+	return ""
+}
+
+func (x *ReleaseRecord) GetHost() string {
+	if x != nil && x.Host != nil {
+		return *x.Host
 	}
 	return ""
 }
@@ -1450,13 +1459,14 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\x05state\x18\x03 \x01(\tR\x05state\x12\x14\n" +
 	"\x05since\x18\x04 \x01(\tR\x05since\x12\x18\n" +
 	"\amessage\x18\x05 \x01(\tR\amessage\x12A\n" +
-	"\vtermination\x18\x06 \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"u\n" +
+	"\vtermination\x18\x06 \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\x89\x01\n" +
 	"\rReleaseRecord\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x19\n" +
 	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12\x12\n" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12\x14\n" +
-	"\x05since\x18\x04 \x01(\tR\x05since\"@\n" +
+	"\x05since\x18\x04 \x01(\tR\x05since\x12\x12\n" +
+	"\x04host\x18\x05 \x01(\tR\x04host\"@\n" +
 	"\n" +
 	"LostRecord\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x19\n" +

@@ -35,7 +35,7 @@ func orphanName(persistenceID string) string {
 
 func (e volumeEffects) Orphan(c *wire.VolumeCopy) (name string, isOrphan bool) {
 	instance := instanceOfCopy(c)
-	return orphanName(volumes.ID(c)), e.m.instanceOn(instance, c.AgentId, c.Host) == nil && e.m.releases[instance] == nil
+	return orphanName(volumes.ID(c)), e.m.instanceOn(instance, c.AgentId, c.Host) == nil && !e.m.isReleasedOn(instance, c.AgentId, c.Host)
 }
 
 // ownerOfOrphan returns the ID of the app that had an orphaned volume; empty for other volumes, and for one that was just given back.

@@ -61,6 +61,13 @@ func (m *Marathon) instanceOn(id, agentID, host string) *instance {
 	return nil
 }
 
+// isReleasedOn reports whether a request has ended an instance, so that its volumes on an agent must be destroyed. Those on another
+// host are copies, which the request didn't name.
+func (m *Marathon) isReleasedOn(id, agentID, host string) bool {
+	release := m.releases[id]
+	return release != nil && (release.GetAgentId() == agentID || release.GetHost() == host || release.Host == nil)
+}
+
 // reservation returns the instance ID in the label of its reservations.
 func (i *instance) reservation() string { return cmp.Or(i.record.GetReservation(), i.id()) }
 
@@ -186,7 +193,7 @@ func (m *Marathon) useReservations(s *framework.Session, offer *mesos.Offer, all
 		})
 		i := m.instanceOn(owner, offer.GetAgentId().GetValue(), offer.GetHostname())
 		if i == nil {
-			if m.releases[owner] == nil {
+			if !m.isReleasedOn(owner, offer.GetAgentId().GetValue(), offer.GetHostname()) {
 				reserved = reserved.Subtract(reserved.Filter(resources.PersistentVolumes))
 			}
 			if !reserved.IsEmpty() {
@@ -504,7 +511,9 @@ func (m *Marathon) releaseLater(s *framework.Session, i *instance) {
 		return
 	}
 	id := i.reservation()
-	m.releases[id] = &pb.ReleaseRecord{InstanceId: &id, AgentId: i.agent.id.Value, Role: textOf(i.made.role), Since: new(timestamp(s))}
+	m.releases[id] = &pb.ReleaseRecord{
+		InstanceId: &id, AgentId: i.agent.id.Value, Host: textOf(i.agent.host), Role: textOf(i.made.role), Since: new(timestamp(s)),
+	}
 	m.journal.Keep(keyRelease+id, m.releases[id])
 	m.releaseSoon(s, id)
 }
