@@ -165,7 +165,7 @@ func TestImage(t *testing.T) {
 		echo /srv/images > /etc/mesos-slave/docker_registry
 		systemctl start mesos-master mesos-slave`)
 	m.MustRun("mesos-execute --name=inside --docker_image=troupe:" + version.Number + " --shell=false --command=troupe")
-	if got := m.MustRun("mesos-cat inside"); !strings.HasPrefix(got, "Troupe is a cluster manager") {
+	if got := m.MustRun("mesos-cat inside"); !strings.Contains(got, "Usage: troupe COMMAND") {
 		t.Errorf("the image's program prints %q", got)
 	}
 }
