@@ -35,7 +35,7 @@ func (h *Handler) agents(ctx context.Context, s *snapshot, key string) ([]*Expla
 // explainDeactivation adds to the explanation of an absent agent that its return alone doesn't make it usable.
 func (s *snapshot) explainDeactivation(e *Explanation) {
 	if s.view.IsDeactivated(e.ID) {
-		e.Because("deactivated", "it was drained or deactivated, so it gets no tasks after its return", "When it has returned, run: "+command("reactivate", cmp.Or(e.Name, e.ID)))
+		e.Because("deactivated", "it was drained or deactivated, so it gets no tasks after its return", "When it has returned, run: "+command("reactivate", s.argumentFor(e.ID, e.Name)))
 	}
 }
 

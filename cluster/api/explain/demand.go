@@ -74,15 +74,15 @@ const maxInactive = 100
 // withheldAgents returns a reason for each drained or deactivated agent, unless it is known to be too small. Its first
 // value is the host name.
 func (s *snapshot) withheldAgents(d demand) (reasons []*Reason) {
-	add := func(id, host, state, advice string) {
+	add := func(id, host, state, lead string) {
 		if len(reasons) < maxInactive && d.allows(host) && s.view.IsDeactivated(id) {
 			reason := because("deactivated", "agent %s %s", Value{Text: host, Name: host}, state)
-			reason.Agent, reason.Agents, reason.Advice = id, 1, advice
+			reason.Agent, reason.Agents, reason.Advice = id, 1, lead+command("reactivate", s.argumentFor(id, host))
 			reasons = append(reasons, reason)
 		}
 	}
 	absent := func(id, host string) {
-		add(id, host, "was drained or deactivated, and isn't connected", "To use it again, start its host, and run: "+command("reactivate", host))
+		add(id, host, "was drained or deactivated, and isn't connected", "To use it again, start its host, and run: ")
 	}
 	if s.who.SeesOnlyGroups() { // The states of hosts are not theirs to see.
 		return nil
@@ -93,9 +93,9 @@ func (s *snapshot) withheldAgents(d demand) (reasons []*Reason) {
 		case !a.Fact.Connected:
 			absent(a.ID(), hostOf(a))
 		case a.Fact.DrainInfo != nil:
-			add(a.ID(), hostOf(a), "is drained and gets no tasks", "To use it again: "+command("reactivate", s.argumentFor(a)))
+			add(a.ID(), hostOf(a), "is drained and gets no tasks", "To use it again: ")
 		default:
-			add(a.ID(), hostOf(a), "is deactivated and gets no new tasks", "To use it again: "+command("reactivate", s.argumentFor(a)))
+			add(a.ID(), hostOf(a), "is deactivated and gets no new tasks", "To use it again: ")
 		}
 	}
 	for _, info := range s.recovering {

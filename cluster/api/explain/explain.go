@@ -217,7 +217,7 @@ type snapshot struct {
 	expectedAbsences      []*trouble.Trouble  // of deactivated agents; filled by explainAbsence
 	hostNames             map[string][]string // filled by the first call of namesOf
 	quorum                bool                // the masters have a built-in one
-	agentsOnHost          map[string]int      // filled by the first call of argumentFor
+	agentsOnHost          map[string][]string // IDs; filled by the first call of argumentFor
 	newestOnHost          map[string]float64  // time of the last registration; filled by the first call of hasSuccessor
 }
 

@@ -219,6 +219,18 @@ func TestReasonsForIdleAgents(t *testing.T) {
 	}
 }
 
+// A hostname selects the host's registered agent, so the advice names an absent one by its ID.
+func TestAdviceForAbsentAgent(t *testing.T) {
+	drained := &local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S1")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "host-of-S2", Deactivated: true}
+	for want, facts := range map[string][]any{"host-of-S2": {drained}, "S1": {drained, agentFact("S2")}} {
+		for _, query := range []string{"agent=S1", "resources=cpus:1"} {
+			if got := newWorld(t, facts...).get(query).Body.String(); !strings.Contains(got, "troupe reactivate "+want) {
+				t.Errorf("%s: got %s, want the advice to reactivate %s", query, got, want)
+			}
+		}
+	}
+}
+
 func TestReasonsForFailedTasks(t *testing.T) {
 	failed := mesos.TaskState_TASK_FAILED
 	memory := mesos.TaskStatus_REASON_CONTAINER_LIMITATION_MEMORY

@@ -189,25 +189,25 @@ func (s *snapshot) agentsThat(meant func(*view.Agent) bool, describe func(*view.
 		}
 		one := describe(a)
 		one.Hosts = []string{hostOf(a)}
-		one.Next = cmp.Or(one.Next, command("why", s.argumentFor(a)))
+		one.Next = cmp.Or(one.Next, command("why", s.argumentFor(a.ID(), hostOf(a))))
 		found = append(found, suffering[a.ID()].addAffectedTasks(one))
 	}
 	return found
 }
 
 // argumentFor returns the name by which a command selects only this agent: its hostname, or its ID if the host has
-// several agents.
-func (s *snapshot) argumentFor(a *view.Agent) string {
+// another registered agent.
+func (s *snapshot) argumentFor(id, host string) string {
 	if s.agentsOnHost == nil {
-		s.agentsOnHost = map[string]int{}
-		for _, other := range s.agents {
-			s.agentsOnHost[hostOf(other)]++
+		s.agentsOnHost = map[string][]string{}
+		for _, a := range s.agents {
+			s.agentsOnHost[hostOf(a)] = append(s.agentsOnHost[hostOf(a)], a.ID())
 		}
 	}
-	if s.agentsOnHost[hostOf(a)] > 1 {
-		return a.ID()
+	if host == "" || slices.ContainsFunc(s.agentsOnHost[host], func(other string) bool { return other != id }) {
+		return id
 	}
-	return hostOf(a)
+	return host
 }
 
 func disconnectedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
@@ -239,7 +239,7 @@ func drainingAgents(s *snapshot, now time.Time) []*trouble.Trouble {
 	return s.agentsThat(func(a *view.Agent) bool { return a.Fact.DrainInfo != nil }, func(a *view.Agent) *trouble.Trouble {
 		draining := &trouble.Trouble{Kind: "agent_draining", Severity: trouble.Severity_NOTICE, Since: a.Fact.EstimatedDrainStartTime, Text: "agent " + hostOf(a) + " is being drained"}
 		if a.Fact.DrainInfo.GetState() == mesos.DrainState_DRAINED {
-			draining.Text, draining.Next = "agent "+hostOf(a)+" is drained and gets no tasks", command("reactivate", s.argumentFor(a))
+			draining.Text, draining.Next = "agent "+hostOf(a)+" is drained and gets no tasks", command("reactivate", s.argumentFor(a.ID(), hostOf(a)))
 		} else if held := s.heldDrain(a); held != nil {
 			draining.Text = "agent " + hostOf(a) + ": " + held.Text
 		} else if isOverdue(draining.Since, now) {
@@ -253,10 +253,10 @@ func drainingAgents(s *snapshot, now time.Time) []*trouble.Trouble {
 func deactivatedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 	return s.agentsThat(func(a *view.Agent) bool { return a.Fact.Deactivated && a.Fact.DrainInfo == nil && a.Fact.Connected }, func(a *view.Agent) *trouble.Trouble {
 		if failed := s.heldDrain(a); failed != nil {
-			return &trouble.Trouble{Kind: "drain_failed", Next: command("why", s.argumentFor(a)), Text: "agent " + hostOf(a) + " gets no new tasks: " + failed.Text}
+			return &trouble.Trouble{Kind: "drain_failed", Next: command("why", s.argumentFor(a.ID(), hostOf(a))), Text: "agent " + hostOf(a) + " gets no new tasks: " + failed.Text}
 		}
 		return &trouble.Trouble{
-			Kind: "agent_deactivated", Next: command("reactivate", s.argumentFor(a)),
+			Kind: "agent_deactivated", Next: command("reactivate", s.argumentFor(a.ID(), hostOf(a))),
 			Text: "agent " + hostOf(a) + " is deactivated and gets no new tasks",
 		}
 	})
