@@ -113,8 +113,14 @@ func TestHostCommands(t *testing.T) {
 	}
 	l.wantHosts(strings.Replace("host3 host4", leading.name, leading.name+"*", 1))
 	last.MustRun("[ ! -e /etc/troupe/ssl/ca.key ]")
+	l.Await(asUser("troupe volume create notes --host=" + leading.address))
+	l.must(`troupe apply - <<< '{id: writer, cmd: "echo start >> data/starts; exec sleep 1000", cpus: 0.1, mem: 32,
+		container: {volumes: [{containerPath: data, mode: RW, persistent: {name: notes}}]}}'`)
 	l.must("troupe host remove --delete_data " + leading.name)
 	leading.wantUninstalled()
+	leading.MustRun("[ ! -e " + workDir + "/volumes ]")
+	last.Await("[ $(cat " + workDir + "/volumes/roles/*/notes*/data/starts | wc -l) = 2 ]")
+	l.must("troupe volume list -o json | jq -e 'debug | length == 1'")
 	l.wantHosts(last.name + "*")
 	l.must("troupe secret list | grep shop/key")
 	l.Await(asUser(`troupe trouble -o json | jq -e '.troubles // [] | map(select(.kind | IN("restless_leaders", "tunnel_slow") | not)) | debug == []'`))
