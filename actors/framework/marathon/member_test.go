@@ -153,7 +153,7 @@ func (w *world) seeMembers(msg actors.Message) bool {
 				fmt.Fprintf(&w.out, "%s: %s\n", problem.Path, text)
 			}
 		}
-	case *wire.ReportTroubles, *pb.AppsChanged: // IDs after a restart differ between the two kinds of runs.
+	case *wire.ReportTroubles, *pb.AppsChanged: // The scripts of members omit these.
 	default:
 		return false
 	}
