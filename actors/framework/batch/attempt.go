@@ -145,7 +145,8 @@ func (q *queue) updateTask(s *framework.Session, a attempt, rank int, status *me
 // killDue ends an attempt that has an outcome, or has reached its time limit.
 func (q *queue) killDue(s *framework.Session, a attempt) {
 	id, item := a.id(), a.item()
-	if item.Outcome == pb.Outcome_UNDECIDED && !slices.ContainsFunc(item.Tasks, isMissing) { // A lost host is no timeout.
+	canStop := q.connected && !slices.ContainsFunc(item.Tasks, isMissing) // Otherwise the tasks may already have stopped for another reason.
+	if item.Outcome == pb.Outcome_UNDECIDED && canStop {
 		a.decide(pb.Outcome_TIMEOUT, timeoutMessage)
 		q.Keep(itemKey(a.job.id(), a.index), item)
 	}
