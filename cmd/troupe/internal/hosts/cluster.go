@@ -85,12 +85,15 @@ func (c *cluster) list(ctx context.Context) (servers, []*host, error) {
 // listSettled is like list, but first waits for the end of a recent election or join, which an interrupted command may have caused.
 // After cli.FailoverTime, it returns the hosts as they are.
 func (c *cluster) listSettled(ctx context.Context) (servers, []*host, error) {
-	for began := time.Now(); ; {
-		s, all, err := c.list(ctx)
-		if err != nil || !slices.ContainsFunc(all, (*host).isSettling) || time.Since(began) > cli.FailoverTime || !sleep.For(ctx, time.Second) {
-			return s, all, err
-		}
+	s, all, err := c.list(ctx)
+	deadline := time.Now().Add(cli.FailoverTime)
+	for err == nil && slices.ContainsFunc(all, (*host).isSettling) && time.Now().Before(deadline) && sleep.For(ctx, time.Second) {
+		err = eventually(ctx, func() (err error) {
+			s, all, err = c.list(ctx)
+			return err
+		})
 	}
+	return s, all, err
 }
 
 // eventually repeats an attempt for up to a minute, which covers elections and the start of services.
