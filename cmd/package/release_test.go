@@ -42,7 +42,10 @@ func TestReleaseIsReproducible(t *testing.T) {
 		t.Skip("builds for all platforms; run it with -release")
 	}
 	t.Chdir("../..")
-	build := shown(t, "../CONTRIBUTING", "go run ./cmd/package --release")
+	const build = "go run ./cmd/package --release"
+	if !strings.Contains(readFile(t, "CONTRIBUTING.md"), build) {
+		t.Errorf("CONTRIBUTING.md doesn't contain %s", build)
+	}
 	first, second := t.TempDir(), t.TempDir()
 	shell(t, ".", "umask 022; git clone --quiet . "+first+"; cd "+first+"; TZ=UTC "+build)
 	shell(t, ".", "umask 077; git clone --quiet . "+second+"; cd "+second+"; git tag v0.0.1; echo x > cmd/package/files/defaults/untracked.yaml; TZ=Asia/Tokyo "+build)
