@@ -319,6 +319,6 @@ func (g *Ingress) HAProxyHosts(now time.Time) (hosts []string) {
 func denial(label string) *pb.DomainProblem {
 	return &pb.DomainProblem{
 		Cause: "protection_unsupported", Text: "the built-in load balancer denies all requests, because it can't enforce the label " + label,
-		Advice: "Serve the app with HAProxy (troupe lb --domain_certificates), or remove the label to serve it to everyone.",
+		Advice: "Set --password or --allow with troupe app update, and then remove the label. Or serve the app with HAProxy (troupe lb --domain_certificates).",
 	}
 }
