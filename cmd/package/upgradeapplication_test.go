@@ -37,7 +37,7 @@ func upgradeFromFirstRelease(a releasedApplication) {
 	a.first.await(upgrading, "troupe version", "^version +0.1.0$")
 	a.first.await(upgrading, "troupe volume list", "^/prod/data .* ready ")
 	a.upgrade(func(_ *host, install func()) { install() })
-	a.first.do(shown(a.t, upgrading, "troupe backup") + " upgraded.backup")
+	a.first.enter(upgrading, "troupe backup upgraded.backup")
 	a.rebootAll()
 	a.goBack(func() {
 		for _, h := range a.hosts {
