@@ -21,6 +21,8 @@ const (
 	refusedByFormer = "agent_reregister_timeout"
 
 	servicePrincipal, serviceSecret = "troupe", "benchmark"
+	// credentialsVariable makes Marathon and the batch queue require a credential.
+	credentialsVariable = "MESOSPHERE_HTTP_CREDENTIALS"
 )
 
 var serviceNames = []string{"master", "agent", "marathon"}
@@ -71,11 +73,12 @@ func (s *services) start(name string, flags ...string) *daemon {
 }
 
 // writeCredentials creates the credentials of the services below root, and returns the file with the one that may change the cluster.
+// It sets credentialsVariable for all later daemons.
 func writeCredentials(root string) string {
 	check(os.MkdirAll(root+"/etc/troupe", 0o700))
 	check(os.WriteFile(root+"/etc/troupe/credential", []byte(servicePrincipal+" "+serviceSecret), 0o600))
 	check(os.WriteFile(root+"/etc/troupe/reader", []byte("reader "+serviceSecret), 0o600))
-	check(os.Setenv("MESOSPHERE_HTTP_CREDENTIALS", servicePrincipal+":"+serviceSecret))
+	check(os.Setenv(credentialsVariable, servicePrincipal+":"+serviceSecret))
 	return root + "/etc/troupe/credential"
 }
 

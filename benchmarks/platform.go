@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -61,6 +62,7 @@ func (e *environment) runPlatform(ctx context.Context, agents int) [2]cost {
 	raiseFileLimit(uint64(hosts.Files() + 4*otherFiles))
 	root := e.folder("platform")
 	credential := writeCredentials(root)
+	defer os.Unsetenv(credentialsVariable) // The next benchmark has no credential.
 	p := &platform{agents: agents, master: e.start(ctx, "master", "--config="+writeDefaults(e.troupe, "master", root))}
 	defer p.master.stop()
 	check(p.master.awaitGauge(ctx, "master/elected", 1))
