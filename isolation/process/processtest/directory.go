@@ -66,10 +66,23 @@ func workingIn(directory string) []int {
 		works, _ := os.Readlink(filepath.Join("/proc", entry.Name(), "cwd"))
 		arguments, _ := os.ReadFile(filepath.Join("/proc", entry.Name(), "cmdline"))
 		if works == directory || strings.HasPrefix(works, directory+"/") || strings.Contains(string(arguments), directory) {
-			pids = append(pids, pid)
+			pids = append(append(pids, shimsOf(pid)...), pid)
 		}
 	}
 	return pids
+}
+
+// shimsOf returns the shims that supervise a process, the outermost first. They must end before it, because they would write
+// its exit status into the agent's directory.
+func shimsOf(pid int) []int {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, rest, _ := strings.Cut(string(status), "\nPPid:")
+	var parent int
+	fmt.Sscan(rest, &parent) // It stays 0 if the process has exited.
+	if arguments, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", parent)); !strings.HasPrefix(string(arguments), "troupe-shim") {
+		return nil
+	}
+	return append(shimsOf(parent), parent)
 }
 
 // end kills a process and waits until it has exited. A pidfd makes this possible for processes that are not children of
