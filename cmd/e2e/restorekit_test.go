@@ -343,7 +343,6 @@ func TestRepeatedRestoreKeepsHost(t *testing.T) {
 		list := c.run(0, "", "volume list")
 		return errorUnless(!strings.Contains(list, "/data "), list)
 	})
-	c.awaitMatch("volume list -o json", `(?s)"available": true.*"available": true`)
 	c.run(0, "", "volume restore data --snapshot=latest --discard_current --yes", "/data: ready on fuller")
 }
 

@@ -16,6 +16,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // maxVolumeSize is the largest size in MB that resources represent exactly.
@@ -171,21 +172,29 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 	if refused := m.refuseMounted(name); refused != nil && !msg.Online {
 		return nil, refused
 	}
-	earlier := m.volumes.Of(name)
+	earlier, host := m.volumes.Of(name), cmp.Or(msg.Host, m.hostOfRestore(name))
 	g := m.newVolume(s, name, role, pb.VolumeRecord_RESTORING, disk)
 	for _, interrupted := range earlier {
 		if interrupted.State == pb.VolumeRecord_RESTORING {
 			m.volumes.Abandon(volumeEffects{m, s}, interrupted)
 		}
 	}
-	g.Host, g.Restored, g.FormerWriter = msg.Host, !msg.Empty, m.volumes.LastWriter(current)
+	g.Host, g.Restored, g.FormerWriter = host, !msg.Empty, m.volumes.LastWriter(current)
 	if g.Confirmed = isConfirmed(msg); g.Restored {
 		g.Origin = m.originOfRestore(name)
 	}
-	if g.Host == "" && current.GetPresent() {
-		g.Host = current.Host
-	}
 	return g, nil
+}
+
+// hostOfRestore returns the host on which a volume stays if a restore names none; empty if that host is not available. If an
+// interrupted restore has discarded the current generation, only the generation of that restore still has the host.
+func (m *Marathon) hostOfRestore(name string) string {
+	g := cmp.Or(m.volumes.Current(name), m.volumes.Restoring(name))
+	isChosen := func(host *wire.VolumeHost) bool { return g.Host == host.Host || g.Host == host.AgentId }
+	if g.GetPresent() || g.GetState() == pb.VolumeRecord_RESTORING && !g.Created && slices.ContainsFunc(m.volumes.Hosts(), isChosen) {
+		return g.Host
+	}
+	return ""
 }
 
 // createOnRequest handles CREATE. It can be repeated, and can correct a volume for which no agent was found yet.

@@ -233,11 +233,7 @@ func (c client) fill(ctx context.Context, name string, settings marathonapi.Volu
 	if settings.Size == 0 && current.Size == 0 && (current.ID == "" || current.Lost) {
 		settings.Size = one.Size
 	}
-	earlier := slices.IndexFunc(existing, func(v marathonapi.Volume) bool { return v.Name == appid.Absolute(name) && v.State == "restoring" })
-	isRepeated := earlier >= 0
-	if isRepeated && current.ID == "" && existing[earlier].Available { // After --discard_current, only this entry has the volume's host.
-		settings.Host = cmp.Or(settings.Host, existing[earlier].AgentID)
-	}
+	isRepeated := slices.ContainsFunc(existing, func(v marathonapi.Volume) bool { return v.Name == appid.Absolute(name) && v.State == "restoring" })
 	discard = discard && current.PersistenceID != ""
 	if discard {
 		if err := checkDiscard(ctx, leader, current, settings, one); err != nil {
