@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
+	"github.com/troupe-project/troupe/isolation/internal/program"
 	"github.com/troupe-project/troupe/isolation/process"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -21,9 +22,6 @@ import (
 // Cleanup jobs for temporary files can remove the files of long-running containers. The container and its shim continue
 // to run, and the shim keeps the file `exit` open. The kernel reports the path of an open file even after its removal.
 // A recovering agent uses this path to find such containers, and restores their files.
-
-// shimName is the name of shims in the process list.
-const shimName = "troupe-shim"
 
 // restore restores missing runtime directories of running containers, as far as recovery needs them. It returns an
 // error if it finds containers of this agent in another runtime directory.
@@ -61,7 +59,7 @@ func (c *Containerizer) restore() error {
 // accessible.
 func exitOf(pid int) (made, open string) {
 	home := filepath.Join("/proc", strconv.Itoa(pid))
-	if name, err := process.ReadFile(home + "/cmdline"); err != nil || strings.TrimRight(string(name), "\x00") != shimName {
+	if name, err := process.ReadFile(home + "/cmdline"); err != nil || strings.TrimRight(string(name), "\x00") != program.ShimName {
 		return "", ""
 	}
 	descriptors, _ := os.ReadDir(filepath.Join(home, "fd"))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/program"
 	"golang.org/x/sys/unix"
 )
 
@@ -59,7 +60,7 @@ func forkShim() (*idleShim, error) {
 		unix.Prctl(unix.PR_SET_TIMERSLACK, monitorSlack, 0, 0, 0)
 		defer unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(slack), 0, 0, 0)
 	}
-	process, err := os.StartProcess("/proc/self/exe", []string{shimName}, &os.ProcAttr{
+	process, err := os.StartProcess("/proc/self/exe", []string{program.ShimName}, &os.ProcAttr{
 		Dir: "/", Env: shim.Environment(), Files: []*os.File{theirs, null, null}, Sys: &syscall.SysProcAttr{Setsid: true},
 	})
 	if err != nil {

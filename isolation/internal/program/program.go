@@ -10,6 +10,9 @@ import (
 
 const self = "/proc/self/exe"
 
+// ShimName is the name of the program in the process list while it runs as a shim.
+const ShimName = "troupe-shim"
+
 // Open returns a descriptor of the program that can be executed. It is on a read-only mount of its own, unless the file was
 // deleted, this process can't mount, or Linux is older than 5.12.
 func Open() (fd int, err error) {

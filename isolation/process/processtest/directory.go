@@ -19,6 +19,8 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/isolation/internal/program"
 )
 
 // TempDir is like t.TempDir. Before the directory is removed at the end of the test, it kills all processes that use it
@@ -79,7 +81,7 @@ func shimsOf(pid int) []int {
 	_, rest, _ := strings.Cut(string(status), "\nPPid:")
 	var parent int
 	fmt.Sscan(rest, &parent) // It stays 0 if the process has exited.
-	if arguments, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", parent)); !strings.HasPrefix(string(arguments), "troupe-shim") {
+	if arguments, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", parent)); !strings.HasPrefix(string(arguments), program.ShimName) {
 		return nil
 	}
 	return append(shimsOf(parent), parent)
