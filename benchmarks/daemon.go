@@ -19,28 +19,29 @@ const patience = 2 * time.Minute
 
 // daemon is a process that serves HTTP on the loopback interface.
 type daemon struct {
-	address string
-	startup time.Duration // from the start of the process until /health responds
-	line    []string
-	command *exec.Cmd
-	log     *os.File
+	address   string
+	startup   time.Duration // from the start of the process until /health responds
+	line      []string
+	variables []string // added to the environment
+	command   *exec.Cmd
+	log       *os.File
 }
 
 // startDaemon runs a command with the additional flags --ip and --port. Its log is written to a file in dir.
-func startDaemon(ctx context.Context, dir string, line []string) (*daemon, error) {
+func startDaemon(ctx context.Context, dir string, line []string, variables ...string) (*daemon, error) {
 	port, err := loopback.FreePorts(1)
 	if err != nil {
 		return nil, err
 	}
-	return startDaemonAt(ctx, port, dir, line)
+	return startDaemonAt(ctx, port, dir, line, variables...)
 }
 
-func startDaemonAt(ctx context.Context, port int, dir string, line []string) (*daemon, error) {
+func startDaemonAt(ctx context.Context, port int, dir string, line []string, variables ...string) (*daemon, error) {
 	log, err := os.CreateTemp(dir, "log-")
 	if err != nil {
 		return nil, err
 	}
-	d := &daemon{address: fmt.Sprintf("127.0.0.1:%d", port), log: log}
+	d := &daemon{address: fmt.Sprintf("127.0.0.1:%d", port), log: log, variables: variables}
 	d.line = append(line, "--ip=127.0.0.1", "--port="+strconv.Itoa(port))
 	return d, d.restart(ctx)
 }
@@ -48,6 +49,7 @@ func startDaemonAt(ctx context.Context, port int, dir string, line []string) (*d
 // restart starts the process again after kill.
 func (d *daemon) restart(ctx context.Context) error {
 	d.command = exec.CommandContext(ctx, d.line[0], d.line[1:]...)
+	d.command.Env = append(os.Environ(), d.variables...)
 	d.command.Stdout, d.command.Stderr = d.log, d.log
 	began := time.Now()
 	if err := d.command.Start(); err != nil {

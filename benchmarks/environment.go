@@ -57,7 +57,12 @@ func (e *environment) folder(name string) string { return must(os.MkdirTemp(e.di
 
 // start runs a troupe daemon.
 func (e *environment) start(ctx context.Context, args ...string) *daemon {
-	d := must(startDaemon(ctx, e.dir, append([]string{e.troupe}, append(args, "--hostname=127.0.0.1")...)))
+	return e.startWith(ctx, nil, args)
+}
+
+// startWith is like start, with additional environment variables.
+func (e *environment) startWith(ctx context.Context, variables, args []string) *daemon {
+	d := must(startDaemon(ctx, e.dir, append([]string{e.troupe}, append(args, "--hostname=127.0.0.1")...), variables...))
 	e.running = append(e.running, d.stop)
 	return d
 }

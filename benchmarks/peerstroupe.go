@@ -21,8 +21,8 @@ const (
 	refusedByFormer = "agent_reregister_timeout"
 
 	servicePrincipal, serviceSecret = "troupe", "benchmark"
-	// credentialsVariable makes Marathon and the batch queue require a credential.
-	credentialsVariable = "MESOSPHERE_HTTP_CREDENTIALS"
+	// marathonCredential is the environment variable that makes Marathon and the batch queue require a credential.
+	marathonCredential = "MESOSPHERE_HTTP_CREDENTIALS=" + servicePrincipal + ":" + serviceSecret
 )
 
 var serviceNames = []string{"master", "agent", "marathon"}
@@ -69,16 +69,16 @@ func (s *services) clientFlags() []string {
 
 // start runs a daemon with the defaults of its service.
 func (s *services) start(name string, flags ...string) *daemon {
-	return s.startProcess(name, exec.Command(s.Troupe, append([]string{name, "--config=" + writeDefaults(s.Troupe, name, s.Dir), "--hostname=127.0.0.1"}, flags...)...))
+	command := exec.Command(s.Troupe, append([]string{name, "--config=" + writeDefaults(s.Troupe, name, s.Dir), "--hostname=127.0.0.1"}, flags...)...)
+	command.Env = append(os.Environ(), marathonCredential)
+	return s.startProcess(name, command)
 }
 
 // writeCredentials creates the credentials of the services below root, and returns the file with the one that may change the cluster.
-// It sets credentialsVariable for all later daemons.
 func writeCredentials(root string) string {
 	check(os.MkdirAll(root+"/etc/troupe", 0o700))
 	check(os.WriteFile(root+"/etc/troupe/credential", []byte(servicePrincipal+" "+serviceSecret), 0o600))
 	check(os.WriteFile(root+"/etc/troupe/reader", []byte("reader "+serviceSecret), 0o600))
-	check(os.Setenv(credentialsVariable, servicePrincipal+":"+serviceSecret))
 	return root + "/etc/troupe/credential"
 }
 

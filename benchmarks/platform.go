@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -62,14 +61,14 @@ func (e *environment) runPlatform(ctx context.Context, agents int) [2]cost {
 	raiseFileLimit(uint64(hosts.Files() + 4*otherFiles))
 	root := e.folder("platform")
 	credential := writeCredentials(root)
-	defer os.Unsetenv(credentialsVariable) // The next benchmark has no credential.
 	p := &platform{agents: agents, master: e.start(ctx, "master", "--config="+writeDefaults(e.troupe, "master", root))}
 	defer p.master.stop()
 	check(p.master.awaitGauge(ctx, "master/elected", 1))
 	fleet, _ := join(ctx, p.master, hosts)
 	defer fleet.stop()
 	client := []string{"--master=" + p.master.address, "--credential=" + credential}
-	p.marathon = marathon{e.start(ctx, append([]string{"marathon", "--config=" + writeDefaults(e.troupe, "marathon", root), "--work_dir=" + root + "/marathon"}, client...)...)}
+	p.marathon = marathon{e.startWith(ctx, []string{marathonCredential},
+		append([]string{"marathon", "--config=" + writeDefaults(e.troupe, "marathon", root), "--work_dir=" + root + "/marathon"}, client...))}
 	defer p.marathon.stop()
 	p.marathon.address = servicePrincipal + ":" + serviceSecret + "@" + p.marathon.address
 
