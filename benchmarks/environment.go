@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,6 +10,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/benchmarks/pretend"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
@@ -37,11 +40,25 @@ func newEnvironment(ctx context.Context, troupe string, size size) (*environment
 	} else {
 		e.troupe, err = processtest.Build(ctx, dir, "cmd/troupe")
 	}
+	if err == nil {
+		err = evict(e.troupe)
+	}
 	if err != nil {
 		e.close()
 		return nil, err
 	}
 	return e, nil
+}
+
+// evict removes a program from the page cache, so that it is read from disk as after a reboot. The kernel maps cached pages in the
+// units in which they were written, so the RSS of a new file would depend on the tool that wrote it.
+func evict(program string) error {
+	file, err := os.Open(program)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return errors.Join(file.Sync(), unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED))
 }
 
 // close stops all processes of benchmarks that failed.

@@ -60,6 +60,7 @@ func measurePeers(ctx context.Context, e *environment) []report.Measurement {
 	c, images := &contest{environment: e}, e.makeImage()
 	defer c.add(ctx, troupeName, e.troupe, images)()
 	if e.former != "" {
+		check(evict(e.former))
 		defer c.add(ctx, formerName, must(filepath.Abs(e.former)), images)()
 	}
 	if e.peers.swarm {

@@ -29,8 +29,12 @@ type swarm struct {
 }
 
 func startSwarm(ctx context.Context, settings machineSettings) manager {
-	if _, err := exec.LookPath("dockerd"); err != nil {
-		check(fmt.Errorf("install the package docker.io, or use --swarm=false: %w", err))
+	for _, daemon := range []string{"dockerd", "containerd"} {
+		path, err := exec.LookPath(daemon)
+		if err != nil {
+			check(fmt.Errorf("install the package docker.io, or use --swarm=false: %w", err))
+		}
+		check(evict(path))
 	}
 	socket, config := filepath.Join(settings.Dir, "socket"), filepath.Join(settings.Dir, "daemon.json")
 	check(os.WriteFile(config, []byte("{}"), 0o600))
