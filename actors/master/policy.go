@@ -124,7 +124,7 @@ func (c *policyChange) stored(ctx actors.Context, m *Master, _ bool) {
 	p := m.policyOf(c.agentID)
 	a := m.agents.Get(c.agentID)
 	outcome := ok
-	if p == nil || a == nil && !c.policy.deactivated {
+	if p == nil || a == nil && !c.policy.deactivated { // Mesos also answers this after it has reactivated an absent agent.
 		outcome = refused(statusConflict, "Agent removed while processing the call")
 	}
 	if p != nil {

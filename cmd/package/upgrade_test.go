@@ -97,6 +97,7 @@ func upgradeUnversioned(t *testing.T, u *upgrade) {
 		agent := strings.Fields(h.Await("troupe agents -o json | jq -er '.[] | select(.pid | contains(\"@" + h.address + ":\")) | .agent_info.hostname'"))[0]
 		h.do(forHost(t, "troupe drain HOST", agent))
 		h.MustRun(shown(t, upgrading, "apt-get install --allow-downgrades") + " -y /home/eve/dist/troupe_*.deb")
+		h.await(upgrading, "troupe agents", "^"+agent+" +drained ")
 		h.Await(asUser(forHost(t, "troupe reactivate HOST", agent)))
 		h.await(upgrading, "troupe agents", "^"+agent+" +active ")
 	}
