@@ -190,8 +190,11 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 // interrupted restore has discarded the current generation, only the generation of that restore still has the host.
 func (m *Marathon) hostOfRestore(name string) string {
 	g := cmp.Or(m.volumes.Current(name), m.volumes.Restoring(name))
+	if g == nil {
+		return ""
+	}
 	isChosen := func(host *wire.VolumeHost) bool { return g.Host == host.Host || g.Host == host.AgentId }
-	if g.GetPresent() || g.GetState() == pb.VolumeRecord_RESTORING && !g.Created && slices.ContainsFunc(m.volumes.Hosts(), isChosen) {
+	if g.Present || g.State == pb.VolumeRecord_RESTORING && !g.Created && slices.ContainsFunc(m.volumes.Hosts(), isChosen) {
 		return g.Host
 	}
 	return ""
