@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
@@ -147,22 +148,32 @@ func (e *Engine) Kill() {
 }
 
 func (e *Engine) end() {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	list, err := e.ContainerList(ctx, client.ContainerListOptions{All: true})
-	for _, item := range list.Items {
-		_, err = e.ContainerRemove(ctx, item.ID, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
-		if err != nil {
-			break
-		}
-	}
-	if err != nil {
+	if err := e.removeContainers(); err != nil {
 		e.t.Errorf("remove the containers of the test: %v", err)
 	}
 	e.leash.Close()
 	e.process.Wait()
 	if e.t.Failed() {
 		e.t.Logf("log of dockerd:\n%s", e.log())
+	}
+}
+
+// removeContainers returns when the engine has no containers. A containerizer removes containers in the background, and
+// the engine completes such a removal even after its client has disconnected.
+func (e *Engine) removeContainers() error {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	for ; ; time.Sleep(20 * time.Millisecond) {
+		list, err := e.ContainerList(ctx, client.ContainerListOptions{All: true})
+		if err != nil || len(list.Items) == 0 {
+			return err
+		}
+		for _, item := range list.Items {
+			_, err := e.ContainerRemove(ctx, item.ID, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
+			if err != nil && !errdefs.IsConflict(err) && !errdefs.IsNotFound(err) {
+				return err
+			}
+		}
 	}
 }
 
