@@ -117,7 +117,7 @@ func (m *Marathon) refuseMemberHost(name, host string) *pb.Refused {
 	set, number := memberOn(name, m.usersByVolume()[name])
 	for n := range memberCount(set) {
 		for _, g := range m.placesOfMember(set, n) {
-			if n != number && host != "" && (host == g.Host || host == g.AgentId) && !set.GetMemberPolicy().GetShareHosts() {
+			if n != number && host != "" && matchesHost(host, g.Host, g.AgentId) && !set.GetMemberPolicy().GetShareHosts() {
 				return refuse(conflict, "Volume %s can't be on %s, which has the member %s; choose another host, %s", name, g.Host, memberName(set.GetId(), n), sharingAdvice)
 			}
 		}

@@ -193,7 +193,7 @@ func (m *Marathon) hostOfRestore(name string) string {
 	if g == nil {
 		return ""
 	}
-	isChosen := func(host *wire.VolumeHost) bool { return g.Host == host.Host || g.Host == host.AgentId }
+	isChosen := func(host *wire.VolumeHost) bool { return matchesHost(g.Host, host.Host, host.AgentId) }
 	if g.Present || g.State == pb.VolumeRecord_RESTORING && !g.Created && slices.ContainsFunc(m.volumes.Hosts(), isChosen) {
 		return g.Host
 	}
@@ -207,7 +207,7 @@ func (m *Marathon) createOnRequest(s *framework.Session, name, role string, disk
 	case g == nil:
 		g = m.newVolume(s, name, role, pb.VolumeRecord_CURRENT, disk)
 	case g.Id == "":
-	case host != "" && host != g.Host && host != g.AgentId:
+	case host != "" && !matchesHost(host, g.Host, g.AgentId):
 		return nil, refuse(conflict, "Volume %s already exists on %s; `troupe volume move` takes it to another host", name, g.Host)
 	case disk.GetSize() != g.Disk.GetSize():
 		return nil, refuse(conflict, "Volume %s already exists with another size; the definitions of its apps can change the size", name)
@@ -322,7 +322,7 @@ func (m *Marathon) useVolume(s *framework.Session, msg *pb.ChangeVolume) (*pb.Vo
 	}
 	found := slices.DeleteFunc(slices.Clone(m.volumes.Of(name)), func(g *pb.VolumeRecord) bool {
 		return g.State == pb.VolumeRecord_DELETING || g.State == pb.VolumeRecord_DELETED || g.Id == "" || numbered && g != m.volumes.Find(appid.Absolute(msg.Id)) ||
-			msg.Host != "" && msg.Host != g.Host && msg.Host != g.AgentId || msg.Generation != 0 && msg.Generation != g.Generation
+			msg.Host != "" && !matchesHost(msg.Host, g.Host, g.AgentId) || msg.Generation != 0 && msg.Generation != g.Generation
 	})
 	if present := slices.DeleteFunc(slices.Clone(found), func(g *pb.VolumeRecord) bool { return !g.Present }); len(present) > 0 {
 		found = present

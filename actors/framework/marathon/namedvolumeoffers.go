@@ -256,10 +256,15 @@ func (m *Marathon) awaitsAgents(g *pb.VolumeRecord) bool {
 // movedByRestore returns the instances with constraints that a new generation takes away from a connected host.
 func (m *Marathon) movedByRestore(g *pb.VolumeRecord) []*instance {
 	current := m.volumes.Current(g.Name)
-	if g.State != pb.VolumeRecord_RESTORING || !current.GetPresent() || g.Host == current.Host || g.Host == current.AgentId {
+	if g.State != pb.VolumeRecord_RESTORING || !current.GetPresent() || matchesHost(g.Host, current.Host, current.AgentId) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(m.instancesOn(g.Name)), func(i *instance) bool { return len(i.app.definition().GetConstraints()) == 0 })
+}
+
+// matchesHost reports whether a client has requested this host. A request contains the host's name or its agent's ID.
+func matchesHost(requested, name, agentID string) bool {
+	return requested == name || requested == agentID
 }
 
 // suitsHost reports whether the apps that name a new generation can run on the agent of an offer. A host that the client
@@ -270,7 +275,7 @@ func (m *Marathon) suitsHost(s *framework.Session, g *pb.VolumeRecord, users []*
 	case !m.agentSupports(agentID, namedVolumeFeature), !m.suitsRequest(g, one.offer):
 		return false
 	case g.Host != "":
-		return (g.Host == place.host || g.Host == agentID) && !slices.ContainsFunc(m.movedByRestore(g), func(i *instance) bool {
+		return matchesHost(g.Host, place.host, agentID) && !slices.ContainsFunc(m.movedByRestore(g), func(i *instance) bool {
 			return slices.ContainsFunc(constraintsOf(i.app.definition()), func(c constraint) bool { return !c.allows(place, nil, 1) })
 		})
 	case inMaintenance(one.offer, s.Now(), m.config.Draining), m.volumes.Current(g.Name).GetLost() && m.separatesJob(m.volumes.Current(g.Name), agentID):

@@ -185,7 +185,7 @@ func (m *Marathon) chooseHost(plan *movePlan, group movingGroup, requested strin
 	var bestRest resources.Resources
 	var reasons []string
 	for _, host := range m.volumes.Hosts() {
-		if requested == "" && host.AgentId == first.AgentId || requested != "" && requested != host.Host && requested != host.AgentId {
+		if requested == "" && host.AgentId == first.AgentId || requested != "" && !matchesHost(requested, host.Host, host.AgentId) {
 			continue
 		}
 		room, isKnown := plan.rooms[host.AgentId]
