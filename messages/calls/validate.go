@@ -207,8 +207,8 @@ const ServicePortHeader = "Troupe-Service-Port"
 // a shell would return: 127 if the program doesn't exist, 126 if it can't be executed.
 const ExitStatusHeader = "Troupe-Exit-Status"
 
-// WaitStatusTrailer follows the output of a session if the request has the header "TE: trailers". It contains the
-// exit_status of WAIT_CONTAINER, which the agent keeps only for a minute.
+// WaitStatusTrailer follows the output of a container if the request has the header "TE: trailers". It contains the
+// exit_status of WAIT_CONTAINER, which the agent may no longer have at that time.
 const WaitStatusTrailer = "Troupe-Wait-Status"
 
 // StandsAlone reports whether a call requires a separate request. All others are answered in order.

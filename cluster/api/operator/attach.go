@@ -54,12 +54,7 @@ func (a *Agent) openSession(q *agentQuestion) {
 		web.Refuse(http.StatusInternalServerError, "Failed to launch the container: "+err.Error()).Send(w)
 		return
 	}
-	// The result of a command expires, possibly before a slow client has received its output.
-	ended := make(chan *local.ContainerTerminated, 1)
-	go func() {
-		end, _ := a.Containers.Await(r.Context(), id) // nil after an error
-		ended <- end
-	}()
+	ended := a.awaitInBackground(r.Context(), id)
 	finish, err := records.BeginPausable()
 	defer finish()
 	var end *local.ContainerTerminated
@@ -68,7 +63,27 @@ func (a *Agent) openSession(q *agentQuestion) {
 	}
 	if end == nil {
 		a.Containers.Destroy(id)
-	} else if end.GetWaitStatus() >= 0 && r.Header.Get("TE") == "trailers" {
+	} else if acceptsTrailers(r) {
+		setWaitStatus(w, end)
+	}
+}
+
+// awaitInBackground delivers the result of a container, or nil after an error. Call it before sending the output, because
+// the agent can discard the result before a slow client has received all output.
+func (a *Agent) awaitInBackground(ctx context.Context, id *mesos.ContainerID) <-chan *local.ContainerTerminated {
+	ended := make(chan *local.ContainerTerminated, 1)
+	go func() {
+		end, _ := a.Containers.Await(ctx, id)
+		ended <- end
+	}()
+	return ended
+}
+
+func acceptsTrailers(r *http.Request) bool { return r.Header.Get("TE") == "trailers" }
+
+// setWaitStatus adds a container's wait status as a trailer, if the status is known.
+func setWaitStatus(w http.ResponseWriter, end *local.ContainerTerminated) {
+	if end != nil && end.GetWaitStatus() >= 0 {
 		w.Header().Set(http.TrailerPrefix+calls.WaitStatusTrailer, strconv.Itoa(int(end.GetWaitStatus())))
 	}
 }
@@ -87,10 +102,14 @@ func (a *Agent) attachOutput(q *agentQuestion) {
 		return
 	}
 	web.Long(w, r)
+	ended := a.awaitInBackground(r.Context(), id)
 	finish, err := records.BeginPausable()
 	defer finish()
 	if err != nil || a.stream(r.Context(), records, id) != nil {
 		panic(http.ErrAbortHandler) // so that the client doesn't mistake the error for the end of the container
+	}
+	if acceptsTrailers(r) {
+		setWaitStatus(w, <-ended)
 	}
 }
 

@@ -38,6 +38,10 @@ func (s silent) Output(context.Context, *mesos.ContainerID, func(*agentv1.Proces
 	return nil
 }
 
+func (silent) Await(context.Context, *mesos.ContainerID) (*local.ContainerTerminated, error) {
+	return &local.ContainerTerminated{}, nil
+}
+
 // Heartbeats keep proxies from closing connections without data.
 func TestHeartbeatsOfSilentContainer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -146,6 +150,25 @@ func TestSessionWaitsForPausedClient(t *testing.T) {
 			}}})
 			if got := client.Result().Trailer.Get(calls.WaitStatusTrailer); got != want || (client.Body.Len() > 0) != (want != "") {
 				t.Errorf("permitted for %v: got the output %q and the status %q", permitted, client.Body, got)
+			}
+		})
+	}
+}
+
+// The output of a task ends with its exit status, even if the agent has forgotten the container by then.
+func TestAttachedOutputEndsWithStatus(t *testing.T) {
+	for accepted, want := range map[string]string{"trailers": "768", "": ""} {
+		synctest.Test(t, func(t *testing.T) {
+			r := httptest.NewRequestWithContext(t.Context(), "POST", "/api/v1", nil)
+			r.Header.Set("TE", accepted)
+			client := &pausedClient{ResponseRecorder: httptest.NewRecorder(), until: time.Now().Add(10 * time.Minute)}
+			client.SetWriteDeadline(time.Now().Add(web.WriteTimeout))
+			agent := &Agent{Heartbeat: time.Hour, Containers: briefCommand{began: time.Now()}}
+			agent.attachOutput(&agentQuestion{w: client, r: r, call: &agentv1.Call{
+				AttachContainerOutput: &agentv1.Call_AttachContainerOutput{ContainerId: &mesos.ContainerID{Value: new("c")}},
+			}})
+			if got := client.Result().Trailer.Get(calls.WaitStatusTrailer); got != want || client.Body.Len() == 0 {
+				t.Errorf("TE: %q: got the output %q and the status %q", accepted, client.Body, got)
 			}
 		})
 	}

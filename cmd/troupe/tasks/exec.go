@@ -289,7 +289,7 @@ func accessEnded(task string, refusal error) error {
 
 // watch does this until the agent stops responding. began reports whether the agent knew the container.
 func watch(ctx context.Context, agent cli.Endpoint, container *mesos.ContainerID) (status int, began bool, err error) {
-	// Request the exit status in advance, since the agent then forgets the task's container.
+	// Agents of Mesos and of earlier releases send no trailer. Request their exit status before they forget the container.
 	type ending struct {
 		status int
 		err    error
@@ -306,6 +306,9 @@ func watch(ctx context.Context, agent cli.Endpoint, container *mesos.ContainerID
 	defer output.Close()
 	if err := copyOutput(output, os.Stdout, os.Stderr); err != nil {
 		return 0, true, err
+	}
+	if status, ok := statusInTrailer(output.response.Trailer); ok {
+		return status, true, nil
 	}
 	ended := <-end
 	return ended.status, true, ended.err

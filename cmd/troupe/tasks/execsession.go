@@ -132,11 +132,17 @@ func (s execSession) run(ctx context.Context, program []string, hasTerminal bool
 func (s execSession) exitStatus(ctx context.Context, trailer http.Header) (int, error) {
 	status, err := endOf(ctx, s.agent, s.id)
 	if refused, _ := errors.AsType[agentRefusal](err); refused.status == http.StatusNotFound {
-		if sent, err := strconv.ParseInt(trailer.Get(calls.WaitStatusTrailer), 10, 32); err == nil {
-			return shellStatus(int32(sent)), nil
+		if sent, ok := statusInTrailer(trailer); ok {
+			return sent, nil
 		}
 	}
 	return status, err
+}
+
+// statusInTrailer returns the exit status that follows a container's output, if the agent has sent one.
+func statusInTrailer(trailer http.Header) (status int, ok bool) {
+	sent, err := strconv.ParseInt(trailer.Get(calls.WaitStatusTrailer), 10, 32)
+	return shellStatus(int32(sent)), err == nil
 }
 
 // isOutage reports whether a call failed because its agent was lost or unavailable.

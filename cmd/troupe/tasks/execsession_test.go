@@ -140,3 +140,27 @@ func TestExecAfterResultHasExpired(t *testing.T) {
 		t.Errorf("got the status %d, %v", status, err)
 	}
 }
+
+// An agent that finishes its recovery can refuse the request for the exit status, and accept the one for the output.
+func TestAttachReturnsExitStatus(t *testing.T) {
+	for name, hasTrailer := range map[string]bool{"recovering agent": true, "agent of Mesos": false} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			isWait := r.Header.Get("TE") != "trailers"
+			switch {
+			case isWait && hasTrailer:
+				http.Error(w, "Agent has not finished recovery", http.StatusServiceUnavailable)
+			case isWait:
+				response, _ := proto.Marshal(&agentv1.Response{WaitContainer: &agentv1.Response_WaitContainer{ExitStatus: new(int32(3 << 8))}})
+				w.Write(response)
+			case hasTrailer:
+				w.(http.Flusher).Flush()
+				w.Header().Set(http.TrailerPrefix+calls.WaitStatusTrailer, "768")
+			}
+		}))
+		agent := cli.Endpoint{Access: cli.Access{Scheme: "http", Client: server.Client()}, Address: server.Listener.Addr().String()}
+		if status, _, err := watch(t.Context(), agent, &mesos.ContainerID{Value: new("c")}); status != 3 || err != nil {
+			t.Errorf("%s: got the status %d, %v", name, status, err)
+		}
+		server.Close()
+	}
+}
