@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -19,12 +21,6 @@ import (
 type memberSet struct {
 	// queues contains a demand for each member, by number. The app's queue is their sum.
 	queues []*demand
-	// configuration is the target of the last update. This state isn't stored, so a new leader begins the update again.
-	configuration string
-	// broken contains the IDs of the tasks that weren't ready when the update began.
-	broken []string
-	// unreached contains the versions of the other members that the update hasn't asked to stop yet, by number.
-	unreached map[int32]string
 }
 
 // isMember reports whether the demand is for the instance of one member.
@@ -120,12 +116,36 @@ func (m *Marathon) balanceMembers(s *framework.Session, a *app) (launch int) {
 // before the update has reached it, while another member isn't ready. That member restarts with its former version, because a faulty
 // version could otherwise reach a majority.
 func (m *Marathon) nextVersion(a *app, number int32) *pb.App {
-	current, former := a.current(), a.at(a.set.unreached[number])
-	if former == nil || !m.isDeploying(a.id()) || a.set.configuration != configurationOf(current) || ready(a) >= int(current.GetMembers())-1 ||
+	current, former := a.current(), a.at(a.unreachedVersion(number))
+	if former == nil || !m.isDeploying(a.id()) || a.record.MemberUpdate.GetConfiguration() != configurationOf(current) || ready(a) >= int(current.GetMembers())-1 ||
 		former.GetRole() != current.GetRole() || former.GetConfined() != current.GetConfined() {
 		return current
 	}
 	return former
+}
+
+// unreachedVersion returns the version of a member that the last update hasn't asked to stop; empty for other members.
+func (a *app) unreachedVersion(number int32) string {
+	if versions := a.record.GetMemberUpdate().GetUnreached(); int(number) < len(versions) {
+		return versions[number]
+	}
+	return ""
+}
+
+func (a *app) setUnreachedVersion(number int32, version string) {
+	update := a.record.MemberUpdate
+	for len(update.Unreached) <= int(number) {
+		update.Unreached = append(update.Unreached, "")
+	}
+	update.Unreached[number] = version
+}
+
+// resumeMemberUpdate continues an update that version 0.3.0 has begun without storing its progress. No member counts as broken, because
+// the update may be the cause of its failure.
+func (m *Marathon) resumeMemberUpdate(a *app) {
+	if a.record.MemberUpdate == nil && hasMembers(a.current()) && m.isDeploying(a.id()) {
+		a.record.MemberUpdate = &pb.MemberUpdate{Configuration: new(configurationOf(a.current()))}
+	}
 }
 
 // awaitsStaleMember reports whether a member is about to return with its former version. The deployment must still update it.
@@ -161,6 +181,7 @@ const stopNotice = 30 * time.Second
 // updateMembers requests the stops that an update or the move of a volume needs now, and withdraws all others.
 func (m *Marathon) updateMembers(s *framework.Session, a *app, members []*instance) {
 	var next []*instance
+	stored := proto.CloneOf(a.record.MemberUpdate)
 	switch current := a.current(); {
 	case m.restartsTogether(a):
 		next = slices.DeleteFunc(slices.Clone(a.instances), func(i *instance) bool { return !i.stale(current) })
@@ -177,13 +198,16 @@ func (m *Marathon) updateMembers(s *framework.Session, a *app, members []*instan
 		default:
 			s.StopMember(i.taskID, framework.StopOptions{Notice: stopNotice})
 			if slices.Contains(next, i) {
-				delete(a.set.unreached, i.record.GetMember())
+				a.setUnreachedVersion(i.record.GetMember(), "")
 			}
 			if !i.record.GetStopRequested() {
 				i.record.StopRequested = new(true)
 				m.keepInstance(i)
 			}
 		}
+	}
+	if !proto.Equal(stored, a.record.MemberUpdate) {
+		m.keep(a)
 	}
 }
 
@@ -192,13 +216,14 @@ func (m *Marathon) updateMembers(s *framework.Session, a *app, members []*instan
 // Members that were broken before the update stop at once, because they may only be able to recover together. The other members wait until
 // the updated ones are ready. This also applies to a member that fails during the update, because the new version may be the cause.
 func (a *app) nextToUpdate(members []*instance) (next []*instance) {
-	current, set := a.current(), a.set
+	current, update := a.current(), a.record.MemberUpdate
 	isOutdated := func(i *instance) bool { return i != nil && i.stale(current) && !i.record.GetKilling() }
-	if set.configuration != configurationOf(current) {
-		set.configuration, set.broken, set.unreached = configurationOf(current), nil, map[int32]string{}
+	if update == nil || update.GetConfiguration() != configurationOf(current) {
+		update = &pb.MemberUpdate{Configuration: new(configurationOf(current))}
+		a.record.MemberUpdate = update
 		for _, i := range members {
 			if isOutdated(i) && !i.ready() {
-				set.broken = append(set.broken, i.taskID)
+				update.Broken = append(update.Broken, i.taskID)
 			}
 		}
 	}
@@ -206,17 +231,19 @@ func (a *app) nextToUpdate(members []*instance) (next []*instance) {
 	isSettled := len(a.instances) == len(members)
 	for n, i := range members {
 		if i != nil && !i.stale(current) {
-			delete(set.unreached, int32(n))
+			a.setUnreachedVersion(int32(n), "")
 		}
 		switch {
 		case !isOutdated(i):
 			isSettled = isSettled && i != nil && i.ready()
 		case i.ready():
-			healthy, set.unreached[int32(n)] = i, i.made.version
-		case slices.Contains(set.broken, i.taskID):
+			healthy = i
+			a.setUnreachedVersion(int32(n), i.made.version)
+		case slices.Contains(update.Broken, i.taskID):
 			next = append(next, i)
 		default:
-			unready, set.unreached[int32(n)] = i, i.made.version
+			unready = i
+			a.setUnreachedVersion(int32(n), i.made.version)
 		}
 	}
 	if one := cmp.Or(unready, healthy); len(next) == 0 && isSettled && one != nil {

@@ -36,6 +36,7 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 		a.ready = a.readyInstances()
 		m.keepLevel(a) // An earlier version may have stored a higher one than necessary.
 		m.resumeShortfall(s, a)
+		m.resumeMemberUpdate(a)
 		m.indexServicePorts(a)
 		m.watchPublishedPorts(a)
 		for _, i := range a.instances {
