@@ -242,6 +242,8 @@ func (m *Master) showNetwork(withTable bool) *routing.Network {
 	if shown.Unavailable == "" && n.addressRange == "" {
 		if chosen, err := m.chooseRange(); err != nil {
 			shown.Unavailable = err.Error()
+		} else if chosen == "" && m.hasStartingRouter() {
+			shown.Starting = true
 		} else if chosen == "" && len(states) > 0 {
 			shown.Unavailable = "no agent can run a router; on " + shown.Agents[0].Hostname + ", " + shown.Agents[0].Refusal
 		}
@@ -250,6 +252,16 @@ func (m *Master) showNetwork(withTable bool) *routing.Network {
 		shown.Table = n.table.Snapshot()
 	}
 	return shown
+}
+
+// hasStartingRouter reports whether the router of a connected agent hasn't sent its first report yet.
+func (m *Master) hasStartingRouter() bool {
+	for id, r := range m.network.routers.All() {
+		if a := m.agents.Get(id); r.report == nil && a != nil && a.connected {
+			return true
+		}
+	}
+	return false
 }
 
 // portProbe is a wire.ProbePort that was passed to an agent.

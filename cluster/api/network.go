@@ -68,7 +68,7 @@ func (m *Master) networkState(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !seesAll {
-		shown = &routing.Network{Unavailable: shown.Unavailable, Range: shown.Range}
+		shown = &routing.Network{Unavailable: shown.Unavailable, Starting: shown.Starting, Range: shown.Range}
 	}
 	handler.SendMessage(w, r, shown)
 }

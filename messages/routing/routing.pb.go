@@ -860,6 +860,8 @@ type Network struct {
 	Table *Change `protobuf:"bytes,4,opt,name=table" json:"table,omitempty"`
 	// Marathon has sent its services to this master.
 	ServicesKnown bool `protobuf:"varint,5,opt,name=services_known,json=servicesKnown" json:"services_known,omitempty"`
+	// It isn't known yet whether apps can join, because the first router is starting.
+	Starting      bool `protobuf:"varint,6,opt,name=starting" json:"starting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -925,6 +927,13 @@ func (x *Network) GetTable() *Change {
 func (x *Network) GetServicesKnown() bool {
 	if x != nil {
 		return x.ServicesKnown
+	}
+	return false
+}
+
+func (x *Network) GetStarting() bool {
+	if x != nil {
+		return x.Starting
 	}
 	return false
 }
@@ -1095,13 +1104,14 @@ const file_routing_routing_proto_rawDesc = "" +
 	"\x05range\x18\x01 \x01(\tR\x05range\x12\x1c\n" +
 	"\tpublisher\x18\x02 \x01(\tR\tpublisher\x12*\n" +
 	"\x05hosts\x18\x03 \x03(\v2\x14.troupe.routing.HostR\x05hosts\x12#\n" +
-	"\rremoved_hosts\x18\x04 \x03(\tR\fremovedHosts\"\xca\x01\n" +
+	"\rremoved_hosts\x18\x04 \x03(\tR\fremovedHosts\"\xe6\x01\n" +
 	"\aNetwork\x12 \n" +
 	"\vunavailable\x18\x01 \x01(\tR\vunavailable\x12\x14\n" +
 	"\x05range\x18\x02 \x01(\tR\x05range\x122\n" +
 	"\x06agents\x18\x03 \x03(\v2\x1a.troupe.routing.AgentStateR\x06agents\x12,\n" +
 	"\x05table\x18\x04 \x01(\v2\x16.troupe.routing.ChangeR\x05table\x12%\n" +
-	"\x0eservices_known\x18\x05 \x01(\bR\rservicesKnown\"\xf5\x01\n" +
+	"\x0eservices_known\x18\x05 \x01(\bR\rservicesKnown\x12\x1a\n" +
+	"\bstarting\x18\x06 \x01(\bR\bstarting\"\xf5\x01\n" +
 	"\n" +
 	"AgentState\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x1a\n" +
