@@ -1,8 +1,10 @@
 package cgroups
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"maps"
 	"math"
 	"os"
@@ -168,7 +170,7 @@ func (m memory) watch(g groups) (<-chan *container.Limitation, func(), error) {
 }
 
 // listenV1 opens an event file descriptor, as described in Documentation/admin-guide/cgroup-v1/memory.rst.
-func listenV1(group string) (*os.File, error) {
+func listenV1(group string) (io.ReadCloser, error) {
 	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
 	if err != nil {
 		return nil, err
@@ -190,18 +192,41 @@ func listenV1(group string) (*os.File, error) {
 // since Linux 5.2.
 const localEventsFile = "memory.events.local"
 
-// listenV2 opens an inotify descriptor for changes of the group's events.
-func listenV2(group string) (*os.File, error) {
-	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
+// listenV2 opens the group's events. The file itself can be polled, so a container needs none of the few inotify instances.
+func listenV2(group string) (io.ReadCloser, error) {
+	file, err := os.Open(filepath.Join(group, localEventsFile))
 	if err != nil {
 		return nil, err
 	}
-	events := os.NewFile(uintptr(fd), "out-of-memory events")
-	if _, err := unix.InotifyAddWatch(fd, group+"/"+localEventsFile, unix.IN_MODIFY); err != nil {
-		events.Close()
+	content, err := io.ReadAll(file)
+	if err != nil {
+		file.Close()
 		return nil, err
 	}
-	return events, nil
+	return &eventsFile{file, string(content)}, nil
+}
+
+// eventsFile is a file of cgroup v2 whose changes wake up Go's poller.
+type eventsFile struct {
+	*os.File
+	content string
+}
+
+// Read waits until the content has changed, and returns it.
+func (f *eventsFile) Read(buffer []byte) (n int, err error) {
+	raw, err := f.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	closed := raw.Read(func(fd uintptr) bool {
+		n, err = unix.Pread(int(fd), buffer, 0)
+		return err != nil || string(buffer[:n]) != f.content
+	})
+	if err := cmp.Or(closed, err); err != nil {
+		return 0, err
+	}
+	f.content = string(buffer[:n])
+	return n, nil
 }
 
 // isOutOfMemory reports whether the group ran out of memory. The argument event is the data that was read from the
