@@ -16,21 +16,6 @@ vars:
   PACKAGES: $(($(nproc) + 1))
   # With less garbage collection, the compiler and the linters need less processor time. It has no effect on their results.
   TOOLS: -toolexec='env GOGC=400'
-  # These tests need the most processor time for what they find, so only release-check runs them.
-  SLOW: "^Test(Injected.*BugsAreDetected|ChecksFindPlantedBugs|RandomOperatorFindsBugs|Former.*Failures|ScriptsThroughImages|\
-    WebUI(Pictures.*|OnBadDay|WithLargeCluster|WithManyJobs|States|Terminal|Keyboard|AfterFailover|BehindProxy|ReleasesConnections|MenuGrows)|\
-    WebUI(FormsOfDeployer|HidesForbiddenActions|LinksToOutputOfBatchJob|FormWithSecretAndVolume|Secrets)|\
-    (Batch|Agent|CanariesIn)WebUI|NextSteps|FirstSessionInBrowser|TitlesContainClusterName|\
-    HostCommands|ApplicationFromLaptop|\
-    ImageTransfersKeepLeader|LargestRequests|BackupsOfRunningSQLite|Image|CustomProgram|ReleasedPrograms|MixedVersions|KilledCommands|GuidesForMesos|SlurmOracle|\
-    ToolsWithoutZooKeeper|MigrateFromZooKeeperAndBack|KitRestoresVolumeWithoutCurrentGeneration|KitStopsTasksOfReplacedCluster|Chronos|\
-    MembersAreRestoredFromSnapshots|\
-    WebUI(Snapshots|Actions)|ChronosWebUI|MarathonWebUIActions|AppUsageAndRecentLogs|LoginFromStandby|AccessAtEveryPort|Certificates|\
-    BuildAndDeploy|PushNamesPinnedApps|FilesInDocker|VolumeIsFilledFromImage|PostgreSQLKeepsRows|DeletionOfVolumesIsConfirmed|\
-    RestoreFromKit|VolumesOfAnAppAreRestoredTogether|ComposeKeepsAnonymousVolumes|ComposeUpgradeWhileStopped|AppsOfGuides|BlueGreenDeployment|Scaling|\
-    ZooKeeperDataLoss|RestoreToZooKeeper|TakeOver(Marathon|Chronos)|WordCount|KilledRollback|Trouble(Frameworks|Masters)|Faults|SecondHost|\
-    ClientCompiles|CgroupV2|XFSInGuest|BuiltInQuorum|NetworkSurvivesFaults|EveryTypeOfFaultOccurs|\
-    Packages|PackagesForEachProcessor|ShutdownAndPurge|Laptop|UpgradeAndRebootHosts|LostFirstMaster|Members|RestoreOnNewHosts|KitOnOneHost|StacksUnder.*)$"
   LONG_TEST: go test -vet=off -count=1 -timeout 90m
   OPERATOR: go test -vet=off -count=1 -timeout 0 -v ./cmd/package -run TestRandomOperator -args --duration=30m
   # The race detector would find nothing in these packages and take minutes. Actors and messages have no goroutines,
@@ -82,17 +67,22 @@ tasks:
       - GOGC=200 go run {{.STATICCHECK}} -checks=inherit,-SA1019 ./...
 
   test:
-    desc: Run all tests except those of release-check
+    desc: Run all tests except the slow ones
     cmds:
       # These begin first, because they take the longest. Most of them wait while others use the processors. `task lint` runs vet.
-      - go test {{.TOOLS}} -vet=off -p {{.PACKAGES}} -timeout 40m -skip '{{.SLOW}}' {{.CLI_ARGS}} ./cmd/e2e ./cmd/package ./cmd/chaos {{.ONLY | default "./..."}}
+      - go test {{.TOOLS}} -vet=off -p {{.PACKAGES}} -timeout 40m {{.CLI_ARGS}} ./cmd/e2e ./cmd/package ./cmd/chaos {{.ONLY | default "./..."}}
+
+  slow:
+    desc: Run the slow tests of an area, or list the areas (root; task slow AREA=hosts -- -v)
+    cmds:
+      - ./.ci/slow {{.AREA}} {{.CLI_ARGS}}
 
   race:
     desc: Run the tests with the race detector, except those without goroutines or with separate processes (needs a C compiler)
     cmds:
       # CGO_ENABLED is not in env, because an exported variable, as in the README, would override it. The tags select the
       # same code as without cgo.
-      - CGO_ENABLED=1 go test -race {{.TOOLS}} -tags=netgo,osusergo -vet=off -p {{.PACKAGES}} -timeout 20m -skip '{{.SLOW}}' {{.CLI_ARGS}}
+      - CGO_ENABLED=1 go test -race {{.TOOLS}} -tags=netgo,osusergo -vet=off -p {{.PACKAGES}} -timeout 20m {{.CLI_ARGS}}
         $(go list {{.ONLY | default "./..."}} | grep -Ev '{{.WITHOUT_RACES}}')
 
   rewrite:
@@ -108,7 +98,7 @@ tasks:
   simulate:
     desc: Simulate clusters with all faults for SEEDS new seeds, each twice, and outside CI all seeds that have ever failed (SEEDS=1000 task simulate)
     cmds:
-      - test -n "$CI" || go test -count=1 -timeout 90m -run FormerFailures ./actors/simulation/cluster
+      - test -n "$CI" || TROUPE_SLOW=simulation go test -count=1 -timeout 90m -run FormerFailures ./actors/simulation/cluster
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=10 --frameworks=5 --hours=0.25 --pause=3secs --twice {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=3 --quorum --hours=0.25 --pause=3secs {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --chronos --hours=0.25 --calm=20mins {{.CLI_ARGS}}
@@ -121,56 +111,46 @@ tasks:
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --members --hours=0.25 --pause=1mins --calm=20mins {{.CLI_ARGS}}
 
   release-check:
-    desc: Run the checks that take too long for CI, before a release (root)
+    desc: Run the checks that take too long for CI, except those that have passed at this commit (root)
     cmds:
       # These need the machine for themselves: under load, snapshots exceed the limit of their pause.
-      - task: release-packages
-      - task: release-processes
+      - task: release-tests
       - task: release-stress
 
-  release-packages:
-    desc: Run the part of release-check that installs the package on several machines (root)
+  release-tests:
+    desc: Run the part of release-check with the slow tests of all areas, and the race detector (root)
+    vars:
+      AREAS: {sh: "./.ci/slow | cut -d: -f1"}
+      # All other tests use restic 0.14. Only cmd/internal/restic tests both versions by itself.
+      NEW_RESTIC: env PATH=/usr/local/lib/troupe-restic/bin:"$PATH" TROUPE_SLOW=snapshots
     cmds:
       - ./.ci/setup --release
-      - '{{.LONG_TEST}} ./cmd/package -run "TestUpgradeFromRelease|TestRecoveryProcedures|TestBatch|TestStack|TestApplication(Alerts|Ingress|Snapshots)" -release'
-      - '{{.LONG_TEST}} ./cmd/package -run TestApplicationBatch -release'
-      - '{{.LONG_TEST}} -v ./cmd/package -run TestPostgreSQL -release' # It prints the longest gap between writes in each step.
-      # These run alone. The guest's clock keeps running while other tests use the processors, so its timeouts would expire.
-      - '{{.LONG_TEST}} ./cmd/package -run TestRealHost -release'
-      - '{{.LONG_TEST}} ./cmd/package -run "TestNFS|TestAppArmor" -release'
-
-  release-processes:
-    desc: Run the part of release-check that starts daemons and other programs on this machine (root)
-    cmds:
-      - ./.ci/setup --release
-      - task: race
-      - '{{.LONG_TEST}} -p 1 ./... -run ''{{.SLOW}}'''
-      - '{{.LONG_TEST}} ./cmd/e2e -run TestDistributionConformance -conformance'
-      - TIME_LIMITS=1 {{.LONG_TEST}} ./cmd/e2e -run TestSlurmOracle
-      - SPARK_PREFIX=/usr/local/lib/troupe-spark {{.LONG_TEST}} ./cmd/e2e -run TestSparkAsTwoApps
-      - '{{.LONG_TEST}} ./cmd/e2e -run "TestBackupsOfRunning|TestSnapshotTargets|TestSnapshotsWithFaults|TestSnapshotsSkip" -backups 20'
-      # The tests above and those of CI use restic 0.14. Only cmd/internal/restic tests both versions by itself.
-      - PATH=/usr/local/lib/troupe-restic/bin:$PATH {{.LONG_TEST}} ./cmd/e2e -run 'Snapshot|Kit|Restore|Rollback|TestBackupsOfRunning' -backups 20
-      - PATH=/usr/local/lib/troupe-restic/bin:$PATH {{.LONG_TEST}} ./cmd/package -run TestApplicationSnapshots -release
+      - ./.ci/once race {{.TASK_EXE}} race
+      - for: {var: AREAS}
+        cmd: ./.ci/once slow-{{.ITEM}} ./.ci/slow {{.ITEM}}
+      - ./.ci/once new-restic {{.NEW_RESTIC}} {{.LONG_TEST}} -p 1 ./cmd/e2e ./cmd/package -run 'Snapshot|Kit|Restore|Rollback|TestBackupsOfRunning'
 
   release-stress:
-    desc: Run the part of release-check with random faults, floods of requests and two builds of the release (root)
-    deps: [chaos-volumes, release-requests, release-computations] # at the same time, because the first one mostly waits
+    desc: Run the part of release-check with random faults and floods of requests (root)
+    deps: [release-operator, release-requests, release-computations] # at the same time, because the first one mostly waits
+
+  release-operator:
+    internal: true
+    cmds:
+      - ./.ci/once operator {{.OPERATOR}}
 
   release-requests:
     internal: true
     cmds:
-      - '{{.LONG_TEST}} ./cmd/e2e -run TestLargestRequests -repetitions 1000'
+      - TROUPE_SLOW=access ./.ci/once requests {{.LONG_TEST}} ./cmd/e2e -run TestLargestRequests -repetitions 1000
 
   release-computations:
     internal: true
     cmds:
-      - task: simulate
-        vars: {SEEDS: 250} # for each of nine kinds of cluster, so 2,250 new seeds in all
-      - go run ./cmd/troupe simulate --seeds=250 --agents=5 --frameworks=0 --volumes --snapshots --pause=1mins --calm=20mins
-      - '{{.LONG_TEST}} ./actors/framework/batch -run TestPromises -seeds 1000 -first_seed $(date +%s)'
-      - '{{.LONG_TEST}} ./cluster/imagestore ./cluster/invitation -run TestModel -seeds 1000 -first_seed $(date +%s)'
-      - '{{.LONG_TEST}} ./cmd/package -run TestRelease -release'
+      - ./.ci/once seeds {{.TASK_EXE}} simulate SEEDS=250 # for each kind of cluster
+      - ./.ci/once snapshot-seeds go run ./cmd/troupe simulate --seeds=250 --agents=5 --frameworks=0 --volumes --snapshots --pause=1mins --calm=20mins
+      - ./.ci/once batch-seeds {{.LONG_TEST}} ./actors/framework/batch -run TestPromises -seeds 1000 -first_seed $(date +%s)
+      - ./.ci/once model-seeds {{.LONG_TEST}} ./cluster/imagestore ./cluster/invitation -run TestModel -seeds 1000 -first_seed $(date +%s)
 
   promise:
     desc: Record the Go API, commands, flags, routes, columns and exit statuses of the working tree as released

@@ -33,7 +33,7 @@ var bugs = []bug{
 
 // The history checker detects each of these bugs. Without the bug, the same seed passes.
 func TestInjectedBugsAreDetected(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	for _, b := range bugs {
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
 			for seed := b.seed; seed < b.seed+100; seed++ {

@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/cluster/internal/modeltest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/images"
 )
 
@@ -29,6 +30,7 @@ type modelBug struct {
 }
 
 func TestInjectedModelBugsAreDetected(t *testing.T) {
+	hosttest.Slow(t, "simulation")
 	for name, test := range map[string]struct {
 		check string
 		bug   modelBug

@@ -19,6 +19,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/internal/modeltest"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -32,6 +33,7 @@ type modelBug struct {
 }
 
 func TestInjectedModelBugsAreDetected(t *testing.T) {
+	hosttest.Slow(t, "simulation")
 	for name, test := range map[string]struct {
 		check string
 		bug   modelBug

@@ -78,6 +78,7 @@ func newTrials(t *testing.T, chronos, quorum bool) *trials {
 
 // The cluster recovers from each single fault.
 func TestFaults(t *testing.T) {
+	hosttest.Slow(t, "failures")
 	trials := newTrials(t, false, false)
 	for _, f := range slices.Concat(faults, zooKeeperFaults) {
 		t.Run(f.name, func(t *testing.T) {
@@ -104,6 +105,7 @@ func TestQuorum(t *testing.T) {
 
 // Chronos runs each job exactly once whenever it is due, in spite of random faults.
 func TestChronos(t *testing.T) {
+	hosttest.Slow(t, "failures")
 	breakForShort(t, newTrials(t, true, false), slices.Concat(faults, zooKeeperFaults))
 }
 

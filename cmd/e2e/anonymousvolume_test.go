@@ -36,6 +36,7 @@ func (c *volumeCluster) output(args ...string) string {
 // A Compose service keeps the VOLUME of its image, its anonymous volumes and its host name, and can still be scaled. One that
 // has run without them gets a warning, and its files can be copied as the manual shows.
 func TestComposeKeepsAnonymousVolumes(t *testing.T) {
+	hosttest.Slow(t, "compose")
 	t.Parallel()
 	if !networktest.Alone(t) {
 		return

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -196,6 +197,7 @@ func workDirOf(t *testing.T, d *daemon) string {
 // The same with several masters: the registry is restored to another ZooKeeper path, and over the existing one, while
 // no master is running.
 func TestRestoreToZooKeeper(t *testing.T) {
+	hosttest.Slow(t, "mesos")
 	t.Parallel()
 	servers := zktest.Start(t, 1)
 	e := elect(t, servers, 2, 1)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // An invalid --zk or --master results in a one-line error and exit status 1.
@@ -171,6 +172,7 @@ func TestZooKeeperPathOfOtherProgram(t *testing.T) {
 
 // Commands that can't find a master report the failed step.
 func TestToolsWithoutZooKeeper(t *testing.T) {
+	hosttest.Slow(t, "mesos")
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "registry.backup")
 	master, _ := cluster(t, 1) // by then, the registry exists

@@ -194,6 +194,7 @@ func TestStepsAndRestartsOfAgents(t *testing.T) {
 }
 
 func TestBatchWebUI(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	sh, master := batchShell(t)

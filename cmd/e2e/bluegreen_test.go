@@ -12,11 +12,13 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cluster/balancer"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // Clients don't notice a blue-green deployment, even if the command is killed between two steps and then continued or
 // reverted.
 func TestBlueGreenDeployment(t *testing.T) {
+	hosttest.Slow(t, "mesos")
 	// Not parallel, since the balancer must follow each step within the grace period of the tasks.
 	marathon, lb, front := balance(t)
 	app := filepath.Join(t.TempDir(), "web.json")

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -30,6 +31,7 @@ func envelope(name, value string) []byte {
 // the same path waits until the original has stopped, continues with the same framework ID, and prevents the original
 // from leading when it is started later.
 func TestTakeOverChronos(t *testing.T) {
+	hosttest.Slow(t, "mesos")
 	t.Parallel()
 	master, _ := cluster(t, 1)
 	dir := processtest.TempDir(t)

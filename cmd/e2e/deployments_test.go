@@ -119,6 +119,7 @@ func TestReleasesAndCanaries(t *testing.T) {
 
 // Canaries are aborted and promoted in the web UI.
 func TestCanariesInWebUI(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	master, _ := cluster(t, 1)

@@ -11,12 +11,14 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
 // A program in a separate module extends troupe with authenticators, an authorizer, hooks, an isolator and a container
 // logger.
 func TestCustomProgram(t *testing.T) {
+	hosttest.Slow(t, "frameworks")
 	t.Parallel()
 	module, err := filepath.Abs("../..")
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
 	"github.com/troupe-project/troupe/cmd/node"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -241,6 +242,7 @@ func TestZooKeeperOutage(t *testing.T) {
 // ZooKeeper returns without its data and restarts its counters. After the registry is restored from a backup, all nodes
 // continue: agents and frameworks accept the next leader, although they know higher epochs.
 func TestZooKeeperDataLoss(t *testing.T) {
+	hosttest.Slow(t, "mesos")
 	t.Parallel()
 	servers := zktest.Start(t, 1)
 	session, ensemble := openZooKeeper(t, servers.URL("/others"))

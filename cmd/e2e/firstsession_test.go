@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 	"github.com/troupe-project/troupe/isolation/network/networktest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
@@ -17,6 +18,7 @@ import (
 // A new user does the five tasks of a first session by clicks, beginning on the master's first page: deploy an image,
 // scale it, find out why an update fails, read its log, and roll back.
 func TestFirstSessionInBrowser(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	if !networktest.Alone(t) {
 		return

@@ -18,6 +18,7 @@ import (
 // Guides for Mesos work without changes: testdata/guides contains their commands, which run on hosts where Troupe's
 // package replaces that of Mesos.
 func TestGuidesForMesos(t *testing.T) {
+	hosttest.Slow(t, "mesos")
 	t.Parallel()
 	pages, err := filepath.Glob("testdata/guides/*.md")
 	if err != nil || len(pages) == 0 {

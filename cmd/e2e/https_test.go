@@ -29,6 +29,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/balancer/haproxytest"
 	"github.com/troupe-project/troupe/cluster/certificates/pebbletest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 	"github.com/troupe-project/troupe/isolation/network/networktest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
@@ -379,6 +380,7 @@ func checkBalancerPermissions(t *testing.T, e *entrance, domain string) {
 
 // Domains that point elsewhere or are taken, a team's own certificate, and HAProxy.
 func TestCertificates(t *testing.T) {
+	hosttest.Slow(t, "apps")
 	t.Parallel()
 	e := startEntrance(t, 1, 1)
 	builtin, haproxy := entryHosts[0], entryHosts[1]

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"errors"
-	"flag"
 	"io"
 	"net"
 	"os"
@@ -102,13 +101,9 @@ func TestDockerPush(t *testing.T) {
 	}
 }
 
-var conformance = flag.Bool("conformance", false, "download and run the conformance suite of the OCI distribution specification")
-
 // The suite is a module of its own, so that Troupe doesn't depend on it.
 func TestDistributionConformance(t *testing.T) {
-	if !*conformance {
-		t.Skip("runs only with -conformance")
-	}
+	hosttest.Slow(t, "images")
 	master, ca, token := startImageRegistry(t)
 	suite := filepath.Join(t.TempDir(), "conformance")
 	if output, err := exec.Command("go", "build", "-C", "testdata/conformance", "-o", suite, "github.com/opencontainers/distribution-spec/conformance").CombinedOutput(); err != nil {

@@ -230,8 +230,8 @@ jobs:
 
 // A real engine builds the images for flags, Troupe's files and Compose files.
 func TestBuildAndDeploy(t *testing.T) {
+	hosttest.Slow(t, "images")
 	t.Parallel()
-	hosttest.Long(t)
 	engine := dockertest.Start(t)
 	c := newSecretCluster(t)
 	c.env = []string{"DOCKER_HOST=unix://" + engine.Socket, "XDG_CACHE_HOME=" + c.dir}
@@ -420,8 +420,8 @@ jobs:
 
 // A push that moves a tag names the apps that keep the former image, and the usual commands deploy the new one.
 func TestPushNamesPinnedApps(t *testing.T) {
+	hosttest.Slow(t, "images")
 	t.Parallel()
-	hosttest.Long(t)
 	hosttest.NeedRoot(t, "to unpack and mount images")
 	c := newSecretCluster(t)
 	c.env = []string{"XDG_CACHE_HOME=" + c.dir}

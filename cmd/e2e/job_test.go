@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/examples/wordcount"
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cmd/node"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -130,6 +131,7 @@ func countsAt(t *testing.T, url string) map[string]int {
 // TestWordCount runs two hundred tasks on three agents with the correct result, while one of the agents is restarted.
 // Every task ends once.
 func TestWordCount(t *testing.T) {
+	hosttest.Slow(t, "frameworks")
 	t.Parallel()
 	const pieces = 200
 	master, agents := cluster(t, 3)

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/network/networktest"
 )
 
@@ -119,6 +120,7 @@ func killedFiles() map[string]string {
 // Each command is killed after each of its requests that change something, and after the read that follows. The cluster then ends as
 // without the kill; if the change spans servers, after one repetition.
 func TestKilledCommands(t *testing.T) {
+	hosttest.Slow(t, "failures")
 	t.Parallel()
 	if !networktest.Alone(t) {
 		return

@@ -98,7 +98,7 @@ type flooded struct {
 // The largest requests of a deployer, however often they are repeated, leave the leader in place and the memory of the daemons
 // bounded. The test isn't parallel, because it loads the machine.
 func TestLargestRequests(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "access")
 	c, largest := startFlooded(t), largestRequests()
 	epochs := c.epochs(t)
 	for _, node := range []struct {

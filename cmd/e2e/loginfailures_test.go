@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/provider"
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // newHTTPClient returns a client with its own cookies.
@@ -190,6 +191,7 @@ func TestLoginOverTLS(t *testing.T) {
 
 // A user who opens a standby master logs in once, at the leading master.
 func TestLoginFromStandby(t *testing.T) {
+	hosttest.Slow(t, "access")
 	t.Parallel()
 	dir := t.TempDir()
 	known := filepath.Join(dir, "credentials")

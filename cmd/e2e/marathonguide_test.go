@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
 	"github.com/troupe-project/troupe/isolation/docker/dockertest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
@@ -30,6 +31,7 @@ const nginxApp = `{
 // The typical first apps in guides: a web server in Docker and a shell loop. They are scaled, and survive the loss of
 // an agent, of the leading master and of the leading Marathon.
 func TestAppsOfGuides(t *testing.T) {
+	hosttest.Slow(t, "mesos")
 	t.Parallel()
 	engine := dockertest.Start(t)
 	const serve = `for port in 80 8080; do mkdir $port; echo "nginx at $port" > $port/index.html; httpd -p $port -h $port; done; exec sleep 1000`

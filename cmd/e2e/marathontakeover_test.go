@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	"github.com/troupe-project/troupe/messages/marathon/former"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -30,6 +31,7 @@ const (
 // original has stopped, continues with the task and the same framework ID, and prevents the original from leading until
 // the apps are returned.
 func TestTakeOverMarathon(t *testing.T) {
+	hosttest.Slow(t, "mesos")
 	t.Parallel()
 	master, _ := cluster(t, 1)
 	dir := processtest.TempDir(t)

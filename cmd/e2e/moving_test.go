@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
@@ -193,6 +194,7 @@ func amongThemselves(t *testing.T, dir string) *site {
 
 // A cluster moves from ZooKeeper to the built-in quorum and back while tasks are running.
 func TestMigrateFromZooKeeperAndBack(t *testing.T) {
+	hosttest.Slow(t, "mesos")
 	t.Parallel()
 	dir, servers := processtest.TempDir(t), zktest.Start(t, 1)
 	withZooKeeper := &site{

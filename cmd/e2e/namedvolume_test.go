@@ -437,8 +437,8 @@ func TestWriterDuringRestore(t *testing.T) {
 
 // With each engine, a new volume gets the files of the image once, and keeps their owners through a move.
 func TestVolumeIsFilledFromImage(t *testing.T) {
+	hosttest.Slow(t, "apps")
 	t.Parallel()
-	hosttest.Long(t)
 	hosttest.NeedRoot(t, "to unpack and mount images")
 	owned := func(entry *imagetest.Entry, mode int64) *imagetest.Entry {
 		entry.Uid, entry.Gid, entry.Mode = 999, 998, mode
@@ -521,8 +521,8 @@ func postgresImage(t *testing.T) v1.Image {
 
 // PostgreSQL keeps its rows through an update, a crash and a move.
 func TestPostgreSQLKeepsRows(t *testing.T) {
+	hosttest.Slow(t, "databases")
 	t.Parallel()
-	hosttest.Long(t)
 	hosttest.NeedRoot(t, "to unpack and mount images")
 	image := postgresImage(t)
 	// The application test covers the built-in engine.
@@ -558,8 +558,8 @@ func TestPostgreSQLKeepsRows(t *testing.T) {
 
 // Commands on a terminal and the web UI ask before they delete data.
 func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
+	hosttest.Slow(t, "apps")
 	t.Parallel()
-	hosttest.Long(t)
 	c := startVolumeCluster(t)
 	master := "--master=" + c.master.address
 	for id, disk := range map[string]string{"/shop/own": `"size": 8`, "/shop/db": `"name": "data"`} {

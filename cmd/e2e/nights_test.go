@@ -98,6 +98,7 @@ func (n night) quiet() {
 
 // The report contains the cause in one line, and a command that helps.
 func TestTroubleFrameworks(t *testing.T) {
+	hosttest.Slow(t, "failures")
 	t.Parallel()
 	master, agents := cluster(t, 2)
 	marathon := start(t, "marathon", "--master="+master.address, "--work_dir="+filepath.Join(processtest.TempDir(t), "marathon"), "--mesos_role=shop")
@@ -398,6 +399,7 @@ func TestTroubleLostServices(t *testing.T) {
 // Without a majority of ZooKeeper servers, there is no leader, but masters still report this. Before that, each missing
 // server and master is reported.
 func TestTroubleMasters(t *testing.T) {
+	hosttest.Slow(t, "failures")
 	t.Parallel()
 	servers := zktest.Start(t, 3)
 	e := electFor(t, short, servers, 3, 0)

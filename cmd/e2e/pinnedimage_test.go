@@ -216,6 +216,7 @@ func TestRepeatedPullOfFailingImage(t *testing.T) {
 
 // A stopped Compose project is upgraded, started and rolled back.
 func TestComposeUpgradeWhileStopped(t *testing.T) {
+	hosttest.Slow(t, "compose")
 	t.Parallel()
 	if !networktest.Alone(t) {
 		return

@@ -146,6 +146,7 @@ func askAs(t *testing.T, name, method, address, body string) (status int, text s
 
 // The permissions of a user are the same at the ports of the master, the agent, Marathon and Chronos.
 func TestAccessAtEveryPort(t *testing.T) {
+	hosttest.Slow(t, "access")
 	t.Parallel()
 	c := startTeam(t)
 	streams := map[string]io.ReadCloser{}

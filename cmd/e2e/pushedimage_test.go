@@ -208,7 +208,7 @@ func TestMastersRepairImages(t *testing.T) {
 
 // A large push during 200 pulls costs the leader neither its term nor much memory. The test isn't parallel, because it loads the machine.
 func TestImageTransfersKeepLeader(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "images")
 	e := electThemselvesIn(t, []string{t.TempDir(), t.TempDir(), t.TempDir()})
 	c := &flooded{daemons: e.masters}
 	c.master = e.leader()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -19,6 +20,7 @@ import (
 
 // The programs can be built and behave as before.
 func TestReleasedPrograms(t *testing.T) {
+	hosttest.Slow(t, "upgrades")
 	t.Parallel()
 	bin, state := t.TempDir(), t.TempDir()
 	for _, args := range [][]string{{"build", "-o", bin, "./..."}, {"test", "./..."}} {

@@ -67,8 +67,8 @@ func filesBelow(t *testing.T, folder string) (paths []string) {
 // Other hosts first rehearse the restore of a cluster, and then take its place. Both of its hosts survive: one is awaited, and the
 // other one returns unexpectedly.
 func TestRestoreFromKit(t *testing.T) {
+	hosttest.Slow(t, "snapshots")
 	t.Parallel()
-	hosttest.Long(t)
 	needProgram(t, "restic")
 	c := newSecretCluster(t)
 	c.startSingleMaster()
@@ -160,8 +160,8 @@ func TestRestoreFromKit(t *testing.T) {
 
 // The state was saved while a volume had only a restore in progress, for which no host had room.
 func TestKitRestoresVolumeWithoutCurrentGeneration(t *testing.T) {
+	hosttest.Slow(t, "snapshots")
 	t.Parallel()
-	hosttest.Long(t)
 	needProgram(t, "restic")
 	c := newSecretCluster(t)
 	c.startSingleMaster()
@@ -226,8 +226,8 @@ func TestKitRestoresVolumeWithoutCurrentGeneration(t *testing.T) {
 // A restored cluster is rolled back to a state of the former one. /cache has no snapshot. The host has no room for another generation of
 // /data, so the command is still waiting when it is killed.
 func TestKilledRollback(t *testing.T) {
+	hosttest.Slow(t, "snapshots")
 	t.Parallel()
-	hosttest.Long(t)
 	needProgram(t, "restic")
 	c := newSecretCluster(t)
 	c.startSingleMaster()
@@ -270,8 +270,8 @@ func TestKilledRollback(t *testing.T) {
 
 // The new cluster already runs the app, on an empty volume. Its instance must not continue next to the restored one.
 func TestKitStopsTasksOfReplacedCluster(t *testing.T) {
+	hosttest.Slow(t, "snapshots")
 	t.Parallel()
-	hosttest.Long(t)
 	needProgram(t, "restic")
 	c := newSecretCluster(t)
 	c.startSingleMaster()
@@ -380,8 +380,8 @@ func TestRestoreKeepsSnapshotSetup(t *testing.T) {
 
 // A snapshot returns a whole set to the data of one member, in the running cluster and on other hosts.
 func TestMembersAreRestoredFromSnapshots(t *testing.T) {
+	hosttest.Slow(t, "snapshots")
 	t.Parallel()
-	hosttest.Long(t)
 	needProgram(t, "restic")
 	c := newSecretCluster(t)
 	c.startSingleMaster()

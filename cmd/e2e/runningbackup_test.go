@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
-var backups = flag.Int("backups", 0, "number of archives and of snapshots that tests restore; 0: only three archives of SQLite")
+var backups = flag.Int("backups", 20, "number of archives and of snapshots that tests restore")
 
 // onFileSystems runs a test with the volume "data" on host1, once with copies and once with clones.
 func onFileSystems(t *testing.T, agentFlags []string, test func(*testing.T, *volumeCluster)) {
@@ -80,13 +80,13 @@ func unpackSnapshot(t *testing.T, kit, id string) string {
 }
 
 func TestBackupsOfRunningSQLite(t *testing.T) {
+	hosttest.Slow(t, "snapshots")
 	t.Parallel()
-	hosttest.Long(t)
 	hosttest.NeedRoot(t, "to mount disks")
 	onFileSystems(t, nil, func(t *testing.T, c *volumeCluster) {
 		c.runSQLite()
 		var counts []int
-		for range max(3, *backups) {
+		for range *backups {
 			directory := t.TempDir()
 			c.succeeds("were paused", "volume", "backup", "data", directory+"/db.tar", "--max_pause=1mins")
 			if output, err := exec.Command("tar", "-xf", directory+"/db.tar", "-C", directory).CombinedOutput(); err != nil {
@@ -94,12 +94,10 @@ func TestBackupsOfRunningSQLite(t *testing.T) {
 			}
 			counts = append(counts, checkSQLite(t, directory))
 		}
-		if *backups > 0 {
-			kit := c.setUpSnapshots()
-			for range *backups {
-				c.succeeds(`of /data .* pause: \d`, "snapshot", "create", "data")
-				counts = append(counts, checkSQLite(t, unpackSnapshot(t, kit, c.lastSnapshotOf("data"))))
-			}
+		kit := c.setUpSnapshots()
+		for range *backups {
+			c.succeeds(`of /data .* pause: \d`, "snapshot", "create", "data")
+			counts = append(counts, checkSQLite(t, unpackSnapshot(t, kit, c.lastSnapshotOf("data"))))
 		}
 		if !slices.IsSorted(counts) || counts[0] == counts[len(counts)-1] {
 			t.Errorf("the app hasn't continued; the backups have %v transactions", counts)
@@ -117,10 +115,8 @@ func (c *volumeCluster) lastSnapshotOf(volume string) string {
 }
 
 func TestBackupsOfRunningPostgreSQL(t *testing.T) {
+	hosttest.Slow(t, "snapshots")
 	t.Parallel()
-	if *backups == 0 {
-		t.Skip("task release-check runs this test, with -backups")
-	}
 	hosttest.NeedRoot(t, "to mount disks and images")
 	image := imagetest.Serve(t, nil).Push("postgres:1", postgresImage(t))
 	onFileSystems(t, []string{"--isolation=filesystem/linux,docker/runtime,namespaces/pid", "--image_providers=docker"}, func(t *testing.T, c *volumeCluster) {
@@ -172,10 +168,8 @@ func TestBackupsOfRunningPostgreSQL(t *testing.T) {
 
 // restic skips the unchanged files of a copy, but not one that only looks unchanged.
 func TestSnapshotsSkipUnchangedFiles(t *testing.T) {
+	hosttest.Slow(t, "snapshots")
 	t.Parallel()
-	if *backups == 0 {
-		t.Skip("task release-check runs this test, with -backups")
-	}
 	hosttest.NeedRoot(t, "to mount disks")
 	onFileSystems(t, nil, func(t *testing.T, c *volumeCluster) {
 		c.succeeds("", "app", "run", "db", "--file="+writeTemporary(t, []byte(`{"mem": 32, "portDefinitions": [], `+startedOnce+`}`)),

@@ -26,7 +26,7 @@ apps:
 // Apps from a file run on every agent, scale with their real memory usage and with a queue, and preempt another one. The
 // commands and the web UI show this, and the file shows no drift.
 func TestScaling(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "apps")
 	t.Parallel()
 	var length atomic.Int32
 	queue := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, length.Load()) }))

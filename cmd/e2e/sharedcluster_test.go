@@ -12,8 +12,8 @@ import (
 
 // sharedCluster has Marathon, a registry, and an agent with room for many containers. It needs its own network.
 type sharedCluster struct {
-	master, marathon *daemon
-	registry         *imagetest.Registry
+	master, agent, marathon *daemon
+	registry                *imagetest.Registry
 	// image contains BusyBox.
 	image string
 }
@@ -33,7 +33,7 @@ func startSharedCluster(t *testing.T, program string, masterFlags ...string) *sh
 		return d
 	}
 	c.master = start("master", append([]string{"--allocation_interval=10ms", "--service_principals=marathon"}, masterFlags...)...)
-	start("agent", "--master="+c.master.address, "--resources=cpus:200;mem:65536;disk:1024", "--registration_backoff_factor=10ms",
+	c.agent = start("agent", "--master="+c.master.address, "--resources=cpus:200;mem:65536;disk:1024", "--registration_backoff_factor=10ms",
 		"--isolation=filesystem/linux,docker/runtime,namespaces/pid,network/cni,volume/secret", "--image_providers=docker")
 	c.master.awaitAgents(1)
 	c.marathon = start("marathon", "--master="+c.master.address, "--pin_images", "--decline_offer_duration=100", "--mesos_authentication_principal=marathon",

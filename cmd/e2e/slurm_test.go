@@ -49,8 +49,8 @@ const mpiexec = "LD_LIBRARY_PATH=$(echo /usr/local/lib/troupe-mpich/usr/lib/*-gn
 
 // The scripts in testdata/slurm print the same on real Slurm and on Troupe, apart from slurmDifferences.
 func TestSlurmOracle(t *testing.T) {
+	hosttest.Slow(t, "batch")
 	t.Parallel()
-	hosttest.Long(t)
 	hosttest.NeedRoot(t, "to run Slurm in namespaces")
 	if missing := slurmtest.Missing(); missing != "" {
 		hosttest.Need(t, missing)
@@ -60,10 +60,7 @@ func TestSlurmOracle(t *testing.T) {
 	}
 	// Each script has a text that shows that it hasn't failed on both sides.
 	scripts := map[string]string{"jobs": "1 3 sub", "lists": `4_\[2,5,9%1]`, "steps": "0/4 0\n1/4 0\n2/4 1\n3/4 1", "signals": "task 1 USR2",
-		"options": "(?s)host2\n.*1 CUDA=1\n.*3 numbers"}
-	if os.Getenv("TIME_LIMITS") != "" { // It takes three minutes.
-		scripts["limits"] = "TIMEOUT"
-	}
+		"options": "(?s)host2\n.*1 CUDA=1\n.*3 numbers", "limits": "TIMEOUT"}
 	var running sync.WaitGroup // The scripts mostly wait, so they don't count as parallel tests.
 	for name, expected := range scripts {
 		running.Go(func() { t.Run(name, func(t *testing.T) { compareWithSlurm(t, name, expected) }) })

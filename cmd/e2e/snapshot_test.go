@@ -135,8 +135,8 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 // The app records the contents of its two volumes at each start. They never differ, unless the user asks for that. The app then fails, and
 // the restore is undone as its error advises.
 func TestVolumesOfAnAppAreRestoredTogether(t *testing.T) {
+	hosttest.Slow(t, "snapshots")
 	t.Parallel()
-	hosttest.Long(t)
 	needProgram(t, "restic")
 	c := startVolumeCluster(t)
 	c.marathon.kill(syscall.SIGTERM)

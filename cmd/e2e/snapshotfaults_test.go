@@ -32,11 +32,8 @@ func signalRestic(parent *daemon, signal syscall.Signal) (found int) {
 // restic, the agent or the target is killed at a random moment of a snapshot. The app continues, no lock needs an operator, and each
 // listed snapshot has a consistent database.
 func TestSnapshotsWithFaults(t *testing.T) {
+	hosttest.Slow(t, "snapshots")
 	t.Parallel()
-	if *backups == 0 {
-		t.Skip("task release-check runs this test, with -backups")
-	}
-	hosttest.Long(t)
 	needProgram(t, "restic")
 	port, folder, kit := freePort(t), t.TempDir(), filepath.Join(t.TempDir(), "recovery.kit")
 	serve := func() *os.Process {

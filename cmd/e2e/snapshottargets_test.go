@@ -76,11 +76,8 @@ var snapshotTargets = map[string]func(t *testing.T) (right, wrong []string){
 
 // Each kind of target refuses wrong credentials, and returns the files that it has stored.
 func TestSnapshotTargets(t *testing.T) {
+	hosttest.Slow(t, "snapshots")
 	t.Parallel()
-	if *backups == 0 {
-		t.Skip("task release-check runs this test, with -backups")
-	}
-	hosttest.Long(t)
 	needProgram(t, "restic")
 	for name, serve := range snapshotTargets {
 		t.Run(name, func(t *testing.T) {

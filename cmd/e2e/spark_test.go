@@ -11,11 +11,12 @@ import (
 	"github.com/troupe-project/troupe/isolation/network/networktest"
 )
 
-// The example of the manual runs on real Spark. SPARK_PREFIX is a conda environment with pyspark and openjdk.
+// The example of the manual runs on real Spark.
 func TestSparkAsTwoApps(t *testing.T) {
-	prefix := os.Getenv("SPARK_PREFIX")
-	if prefix == "" {
-		t.Skip("runs only with SPARK_PREFIX, as in `task release-check`")
+	hosttest.Slow(t, "batch")
+	const prefix = "/usr/local/lib/troupe-spark"
+	if _, err := os.Stat(prefix); err != nil {
+		hosttest.Need(t, "Spark (.ci/setup --release)")
 	}
 	if !networktest.Alone(t) { // The example has fixed ports.
 		return

@@ -335,6 +335,7 @@ func TestFilesWithoutDocker(t *testing.T) {
 }
 
 func TestFilesInDocker(t *testing.T) {
+	hosttest.Slow(t, "apps")
 	t.Parallel()
 	c := newSecretCluster(t)
 	c.dir, _, _ = hosttest.FreezableDisk(t, 1024) // In memory, the agent may keep secrets in its runtime directory.

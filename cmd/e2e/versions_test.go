@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -17,8 +18,8 @@ import (
 	"github.com/troupe-project/troupe/isolation/network/networktest"
 )
 
-// The commits of the releases 0.1.0 and 0.2.0.
-const firstRelease, secondRelease = "72e00a37", "4ba1b77e"
+// The commits of the releases 0.1.0, 0.2.0 and 0.3.0.
+const firstRelease, secondRelease, lastRelease = "72e00a37", "4ba1b77e", "c2ff86b3"
 
 // releasesVariable names a folder in which the programs of releases are kept between runs, as troupe-COMMIT.
 const releasesVariable = "TROUPE_E2E_RELEASES"
@@ -41,8 +42,40 @@ func releasedProgram(t *testing.T, commit string) string {
 	return program
 }
 
+// The daemons of the last release are upgraded one at a time. The commands of both versions work at each step, and no task restarts.
+func TestUpgradeOfDaemons(t *testing.T) {
+	// Not parallel, since it sets releasesVariable.
+	hosttest.NeedRoot(t, "to create networks")
+	released := releasedProgram(t, lastRelease)
+	if !networktest.Alone(t) {
+		return
+	}
+	c := startSharedCluster(t, released, "--network_range=auto")
+	current := &versionUser{t: t, cluster: c, program: binary, other: released, folder: t.TempDir()}
+	former := &versionUser{t: t, cluster: c, program: released, other: binary, folder: t.TempDir()}
+	unchanged := "apply " + (&versionUser{t: t, cluster: c, folder: t.TempDir()}).stack("kept", "db", 1, true)
+	former.run(0, unchanged)
+	before := former.apps("kept")
+	for step, d := range []*daemon{c.master, c.marathon, c.agent} {
+		d.kill(syscall.SIGKILL)
+		d.program = binary
+		d.restart()
+		eventually(t, "the cluster has recovered", func() error {
+			got := current.try(binary, "exec", "kept/db", "--", "true")
+			return errorUnless(got.status == 0 && current.try(binary, "app", "list").status == 0, got)
+		})
+		for group, u := range map[string]*versionUser{"current": current, "former": former} {
+			u.run(0, "apply "+u.stack(group, "db", step+1, true))
+			u.inside(group+"/db", "echo row >> /data/rows; cat /data/rows", strings.Repeat("row\n", step+1))
+			u.run(0, unchanged)
+			u.await("kept", before, "db 1 [kept], web 1 [kept]")
+		}
+	}
+}
+
 // Commands and clusters of different versions work together.
 func TestMixedVersions(t *testing.T) {
+	hosttest.Slow(t, "upgrades")
 	// Not parallel, since it sets releasesVariable. The subtests can't build programs, because their networks have no module proxy.
 	hosttest.NeedRoot(t, "to create networks")
 	programs := map[string]string{firstRelease: releasedProgram(t, firstRelease), secondRelease: releasedProgram(t, secondRelease)}

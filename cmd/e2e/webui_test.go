@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -178,6 +179,7 @@ goroutine 1 [running]:
 
 // The titles of pages contain the cluster's name, to distinguish several clusters.
 func TestTitlesContainClusterName(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	master := start(t, "master", "--work_dir="+processtest.TempDir(t), "--cluster=<b>attic")
@@ -193,6 +195,7 @@ func TestTitlesContainClusterName(t *testing.T) {
 
 // TestWebUIBehindProxy opens the pages of a master and a Marathon below paths of a reverse proxy.
 func TestWebUIBehindProxy(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	master, _ := cluster(t, 1)
@@ -217,6 +220,7 @@ func TestWebUIBehindProxy(t *testing.T) {
 // Browsers open six connections to a server, also for the pages that they keep for the back button. If these pages kept
 // their streams, the seventh page would not be loaded. They subscribe again when the user returns.
 func TestWebUIReleasesConnections(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	master := start(t, "master", "--work_dir="+processtest.TempDir(t))

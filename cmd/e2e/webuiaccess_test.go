@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // The pages show who is logged in, only this user's groups, and only the buttons that work.
@@ -86,6 +88,7 @@ func (c *shared) testPages(t *testing.T) {
 
 // The forms choose a group and a network with which a deployer's definitions are valid.
 func TestWebUIFormsOfDeployer(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	c := startShared(t)
@@ -118,6 +121,7 @@ func TestWebUIFormsOfDeployer(t *testing.T) {
 
 // The page of a batch job without an image links to its output only for those who may read it.
 func TestWebUILinksToOutputOfBatchJob(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	c := startShared(t)

@@ -9,12 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
 // Operators' actions in the web UI take effect: weights, the log level, draining and reactivating an agent, and
 // maintenance.
 func TestWebUIActions(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	master, _ := cluster(t, 1)
@@ -72,6 +74,7 @@ func TestWebUIActions(t *testing.T) {
 // Actions on apps and groups in Marathon's web UI take effect: killing an instance, restarting an app and restoring its
 // previous version, and scaling and deleting a group.
 func TestMarathonWebUIActions(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	master, _ := cluster(t, 1)
@@ -130,6 +133,7 @@ func TestMarathonWebUIActions(t *testing.T) {
 
 // An agent has its own pages with its tasks and files, and links to the master's.
 func TestAgentWebUI(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	master, agents := cluster(t, 1)

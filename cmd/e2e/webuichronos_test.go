@@ -10,12 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
 // All steps for a job in the browser: it is created in a form that explains the schedule, run manually, changed,
 // disabled and deleted. Its output is available with one click, even after failures.
 func TestChronosWebUI(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	b.must("Emulation.setTimezoneOverride", map[string]any{"timezoneId": "Asia/Tokyo"}, nil)
@@ -114,6 +116,7 @@ func TestChronosWebUI(t *testing.T) {
 // Each page of Chronos fits into its window, wide and narrow, and each control has a name. Like TestWebUIPictures, it
 // can save screenshots.
 func TestWebUIPicturesOfChronos(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	master, _ := cluster(t, 2)
@@ -150,6 +153,7 @@ func TestWebUIPicturesOfChronos(t *testing.T) {
 // With three hundred jobs, all due at midnight and many of them dependent, every page is readable and has a limited
 // number of elements.
 func TestWebUIWithManyJobs(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	// Not parallel, since it loads the machine.
 	b := openBrowser(t)
 	master, _ := cluster(t, 0)

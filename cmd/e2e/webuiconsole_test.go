@@ -10,11 +10,13 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
 // TestWebUIOnBadDay opens the pages of a cluster in which apps fail and wait, and then Marathon is down.
 func TestWebUIOnBadDay(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	dir := processtest.TempDir(t)
@@ -152,6 +154,7 @@ func TestWebUIOnBadDay(t *testing.T) {
 
 // When its master has failed, a page links to the same view on the others.
 func TestWebUIAfterFailover(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	e := electThemselves(t, 3, 0)

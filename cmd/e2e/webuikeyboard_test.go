@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -42,6 +43,7 @@ func (b *browser) unnamed() (found []string) {
 // Everything on a page can be reached with the keyboard in order, and the focus is visible. A dialog opens and closes
 // with keys, and returns the focus.
 func TestWebUIKeyboard(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	master, _ := cluster(t, 1)

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/api/apitest"
 	"github.com/troupe-project/troupe/cluster/webui"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -95,6 +96,7 @@ func manyTask(i int, state mesos.TaskState) *local.MasterFact {
 // before all others are loaded, all can be found, only the first ones become elements, and the browser needs little
 // memory.
 func TestWebUIWithLargeCluster(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	// Not parallel, since it loads the machine.
 	address, tell := large(t)
 	address, release := holdBack(t, address, "/state-rows")

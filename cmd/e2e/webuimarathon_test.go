@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
@@ -104,6 +105,7 @@ func TestMarathonWebUI(t *testing.T) {
 // The page of an app shows the last errors of a failed instance, and what the instances used in the last hour. Its logs
 // can be limited to recent lines.
 func TestAppUsageAndRecentLogs(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	dir := processtest.TempDir(t)
 	master := start(t, "master", "--work_dir="+filepath.Join(dir, "master"), "--service_principals=marathon")

@@ -19,6 +19,7 @@ import (
 // window, each page has a heading, each control has a name, and axe finds nothing. With PICTURES=FOLDER, it saves
 // screenshots there, some of which are in docs/images.
 func TestWebUIPictures(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	if _, err := exec.LookPath("python3"); err != nil {
 		hosttest.Need(t, "python3")
@@ -174,6 +175,7 @@ func (b *browser) photograph(file string) {
 
 // On narrow screens, the whole menu remains visible when entries for services are added.
 func TestWebUIMenuGrows(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	master := start(t, "master", "--work_dir="+processtest.TempDir(t), "--service_principals=batch")
 	b := openBrowser(t)

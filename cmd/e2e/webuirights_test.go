@@ -5,10 +5,13 @@ import (
 	"net/http"
 	"path/filepath"
 	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // Users log in on a page. One with read-only access sees no buttons for forbidden actions, and an operator sees all.
 func TestWebUIHidesForbiddenActions(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	dir := t.TempDir()
 	known, rules := filepath.Join(dir, "credentials"), filepath.Join(dir, "acls")

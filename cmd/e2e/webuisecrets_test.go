@@ -4,10 +4,13 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // The page for secrets sets a value, restarts its users, and lists them without the value.
 func TestWebUISecrets(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	c := newSecretCluster(t)
@@ -48,6 +51,7 @@ func TestWebUISecrets(t *testing.T) {
 
 // The form of an app gives it a domain, a secret and a volume, and shows them again.
 func TestWebUIFormWithSecretAndVolume(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	c := newSecretCluster(t)

@@ -4,11 +4,14 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // The page of the volumes shows their used sizes, takes a snapshot, and restores it. Before the user confirms, it warns
 // of changed secrets. It doesn't restore only one of the volumes that apps connect, even if another one has no snapshots.
 func TestWebUISnapshots(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	s := newSecretCluster(t)

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -13,6 +14,7 @@ import (
 
 // An app without running instances is shown as down, and idle resources of a healthy agent aren't shown as a problem.
 func TestWebUIStates(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	master, _ := cluster(t, 1)
@@ -43,6 +45,7 @@ func TestWebUIStates(t *testing.T) {
 
 // The next steps of problems lead to pages with the answers that the commands print. Failures are grouped by task name.
 func TestNextSteps(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	master, _ := cluster(t, 1)

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // A browser that opens the address of `troupe ui` is logged in. It can use a terminal in a task until the user logs out.
 func TestWebUITerminal(t *testing.T) {
+	hosttest.Slow(t, "webui")
 	t.Parallel()
 	b := openBrowser(t)
 	dir := processtest.TempDir(t)

@@ -14,7 +14,7 @@ import (
 // The client for macOS and Windows has no type errors and contains no daemon. Checking the source takes a fraction of
 // the time of a build, which would compile the standard library and all dependencies for each system.
 func TestClientCompiles(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "release")
 	for _, system := range []string{"darwin", "windows"} {
 		t.Run(system, func(t *testing.T) {
 			loaded, err := packages.Load(&packages.Config{

@@ -22,11 +22,9 @@ import (
 )
 
 // The team of TestApplication gets emails and webhooks. Planned work sends nothing. Each fault causes one message within two
-// minutes, and one when it is resolved. The test waits for real minutes, so it is part of `task release-check`.
+// minutes, and one when it is resolved. The test waits for real minutes.
 func TestApplicationAlerts(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
+	hosttest.Slow(t, "failures")
 	a := newApplication(t)
 	a.serveImages(applicationImages(t))
 	o := &onCall{application: a}

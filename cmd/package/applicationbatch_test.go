@@ -13,9 +13,7 @@ const batchTools, snakemakeRoot = "/usr/local/lib/troupe-batch-tools", "/usr/loc
 
 // Unchanged tools use Slurm's commands on three hosts with a shared home directory, and no request to the application fails.
 func TestApplicationBatch(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
+	hosttest.Slow(t, "batch")
 	if _, err := os.Stat(snakemakeRoot); err != nil {
 		hosttest.Need(t, "the programs of `.ci/setup --release`")
 	}

@@ -9,11 +9,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // A team starts with servers that have only sshd. On a laptop, it types the file and the commands of the README, the further commands of
 // docs/guide/start.md, and then those of docs/guide/hosts.md.
 func TestApplicationFromLaptop(t *testing.T) {
+	hosttest.Slow(t, "hosts")
 	a := &application{site: newSite(t)}
 	a.serveImages(applicationImages(t))
 	a.serveRepository()

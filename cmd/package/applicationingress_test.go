@@ -14,15 +14,15 @@ import (
 	"time"
 
 	"golang.org/x/crypto/bcrypt"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // The shop of TestApplication shares its domain with an app that has a password. Both are behind a proxy that redirects to
 // HTTPS. No request fails during renewals and an upgrade, although there is only one balancer. The test builds a second
-// package, so it is part of `task release-check`.
+// package.
 func TestApplicationIngress(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
+	hosttest.Slow(t, "apps")
 	next := filepath.Join(t.TempDir(), "next.deb")
 	t.Run("next package", func(t *testing.T) { // Its end restores the directory.
 		if err := os.Rename(onlyPackage(t, makePackages(t, []string{"deb"}, nextVersion)), next); err != nil {

@@ -12,11 +12,9 @@ import (
 )
 
 // All hosts of the shop of TestApplication are destroyed. Three new ones get the usual installation, the kit and one command. The
-// test waits for a scheduled snapshot, so it is part of `task release-check`.
+// test waits for a scheduled snapshot.
 func TestApplicationSnapshots(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
+	hosttest.Slow(t, "snapshots")
 	a := newApplication(t)
 	a.serveImages(applicationImages(t))
 	a.serveRepository()

@@ -1,12 +1,14 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+)
 
 // Jobs move to the masters with the first invitation, run as their user on all hosts, and survive the loss of the leading host.
 func TestBatchOnThreeHosts(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
+	hosttest.Slow(t, "batch")
 	s := newSite(t)
 	first, second, third := s.addHost(), s.addHost(), s.addHost()
 	first.MustRun("systemctl enable --now troupe-master troupe-agent troupe-batch")

@@ -13,9 +13,7 @@ const openMPI, batchtoolsRoot = "/usr/local/lib/troupe-openmpi", "/usr/local/lib
 
 // Open MPI names its folders in /tmp after process IDs, and batchtools asks for states that no job has.
 func TestBatchWithOpenMPIAndR(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
+	hosttest.Slow(t, "batch")
 	if _, err := os.Stat(batchtoolsRoot); err != nil {
 		hosttest.Need(t, "the programs of `.ci/setup --release`")
 	}

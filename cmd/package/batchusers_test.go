@@ -3,13 +3,13 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // A deployer's job on the hosts' file system runs as the user of the grant, with the limits that docs/reference/batch-queue.md lists.
 func TestBatchUsers(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
+	hosttest.Slow(t, "batch")
 	s := newSite(t)
 	first, second := s.addHost(), s.addHost()
 	first.MustRun("systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-batch")

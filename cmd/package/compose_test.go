@@ -28,7 +28,7 @@ type stack struct {
 	answers [][2]string // the path, and the words of the response
 }
 
-// allStacks are shaped like well-known ones. Without -release, only the first one runs.
+// allStacks are shaped like well-known ones.
 var allStacks = []stack{
 	{"proxy", 80, [][2]string{{"/", "the front page"}, {"/cgi-bin/api", "hello from api"}}},
 	{"shared", 8004, [][2]string{{"/pages/", "seeded added"}, {"/mode", "read-only"}}},
@@ -41,24 +41,17 @@ var allStacks = []stack{
 // stackFiles is an absolute path, because tests that build packages change the directory.
 var stackFiles, _ = filepath.Abs("testdata/compose")
 
-func stacks() []stack {
-	if *releaseCheck {
-		return allStacks
-	}
-	return allStacks[:1]
-}
-
-func stackImages(t *testing.T) map[string]v1.Image {
+func busyboxImage(t *testing.T) v1.Image {
 	var applets []*imagetest.Entry
 	for _, name := range []string{"hostname", "httpd", "ping", "wget"} {
 		applets = append(applets, imagetest.Link("bin/"+name, "busybox"))
 	}
-	images := map[string]v1.Image{"busybox": imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t), imagetest.Layer(t, applets...))}
-	if *releaseCheck {
-		all := applicationImages(t)
-		images["postgres"], images["redis"], images["python"] = all["postgres"], all["redis"], all["shop:1"]
-	}
-	return images
+	return imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t), imagetest.Layer(t, applets...))
+}
+
+func stackImages(t *testing.T) map[string]v1.Image {
+	all := applicationImages(t)
+	return map[string]v1.Image{"busybox": busyboxImage(t), "postgres": all["postgres"], "redis": all["redis"], "python": all["shop:1"]}
 }
 
 type dialer = func(ctx context.Context, protocol, address string) (net.Conn, error)
@@ -87,7 +80,7 @@ func awaitPage(t *testing.T, dial dialer, url, want string) {
 
 // The expected answers are those under Docker Compose.
 func TestStacksUnderDockerCompose(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "compose")
 	if _, err := exec.LookPath("docker-compose"); err != nil {
 		hosttest.Need(t, "docker-compose (.ci/setup)")
 	}
@@ -96,7 +89,7 @@ func TestStacksUnderDockerCompose(t *testing.T) {
 	for name, image := range stackImages(t) {
 		engine.Load(name+":latest", image)
 	}
-	for _, s := range stacks() {
+	for _, s := range allStacks {
 		folder := filepath.Join(t.TempDir(), s.name) // Services write to it.
 		if err := os.CopyFS(folder, os.DirFS(filepath.Join(stackFiles, s.name))); err != nil {
 			t.Fatal(err)
@@ -113,6 +106,7 @@ func TestStacksUnderDockerCompose(t *testing.T) {
 // The stacks run unchanged on two hosts. Before the second one joins, the first one is a fresh installation whose ports
 // are in demand.
 func TestStacksUnderTroupe(t *testing.T) {
+	hosttest.Slow(t, "compose")
 	s := newSite(t)
 	s.serveImages(stackImages(t))
 	first, second := s.addHost(), s.addHost()
@@ -131,7 +125,7 @@ func TestStacksUnderTroupe(t *testing.T) {
 	}
 	first.MustRun("systemctl disable troupe-lb")
 
-	for _, one := range stacks() {
+	for _, one := range allStacks {
 		first.putFolder(filepath.Join(stackFiles, one.name), "/home/eve/"+one.name)
 		output := first.MustRun(asUser("cd " + one.name + " && " + shown(t, "compose", "troupe apply compose.yaml") + " --timeout=3mins || ! troupe app list"))
 		t.Log(output, first.MustRun("troupe tasks"))
@@ -178,7 +172,7 @@ END`))
 // Without root, a local cluster can't run images. With root, it publishes any port.
 func TestStackInLocalCluster(t *testing.T) {
 	s := newSite(t)
-	s.serveImages(stackImages(t))
+	s.serveImages(map[string]v1.Image{"busybox": busyboxImage(t)})
 	h := s.addHost()
 	h.putFolder(filepath.Join(stackFiles, "proxy"), "/home/eve/proxy")
 	const apply = "cd proxy && troupe apply compose.yaml --timeout=2mins"
@@ -194,9 +188,7 @@ func TestStackInLocalCluster(t *testing.T) {
 
 // A stack that an earlier release has imported keeps its data when this version applies the same file.
 func TestStackOfEarlierRelease(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
+	hosttest.Slow(t, "upgrades")
 	for _, commit := range []string{unversionedRelease, firstRelease} {
 		t.Run(commit, func(t *testing.T) { applyStackOf(t, commit) })
 	}

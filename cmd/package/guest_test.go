@@ -39,6 +39,7 @@ busybox sleep 10000 & wait`
 // The package works in a virtual machine with Debian's kernel, systemd and cgroup v2. The other tests of the package share
 // the kernel of their host, which can lack controllers and swap. The steps are in testdata/guest/check.
 func TestRealHost(t *testing.T) {
+	hosttest.Slow(t, "kernel")
 	got := checkInGuest(t, "check")
 	const want = `cgroups: cgroup2fs
 swap: /swap
@@ -62,6 +63,7 @@ task before the network stops: up saved
 // The host's AppArmor profiles apply to its own programs, and not to those of images with the same path. Without the
 // parser, the agent can't prevent that, and reports it.
 func TestAppArmor(t *testing.T) {
+	hosttest.Slow(t, "kernel")
 	got := checkInGuest(t, "apparmor", "/usr/local/lib/troupe-apparmor/sbin/apparmor_parser")
 	const want = `profiles: host-busybox (enforce)
 image without the parser: AppArmor host-busybox denied
@@ -77,7 +79,8 @@ joined command: troupe-image written
 // Jobs and apps work on NFS with root_squash, and the agent outlasts a server that stops responding. The steps are in
 // testdata/guest/nfs.
 func TestNFS(t *testing.T) {
-	if _, err := os.Stat(nfsPrograms); err != nil && *releaseCheck {
+	hosttest.Slow(t, "kernel")
+	if _, err := os.Stat(nfsPrograms); err != nil {
 		hosttest.Need(t, "the programs of an NFS server (.ci/setup --release)")
 	}
 	got := checkInGuest(t, "nfs", nfsPrograms+"/exportfs", nfsPrograms+"/rpc.mountd", nfsPrograms+"/rpc.nfsd")
@@ -104,9 +107,6 @@ after the return of the server: 2 instances
 
 // checkInGuest runs a script of guestScripts in a guest with the package and further programs, and returns its reports.
 func checkInGuest(t *testing.T, script string, programs ...string) string {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
 	kernels, _ := filepath.Glob(guestKernel + "/boot/vmlinuz-*")
 	_, errQEMU := exec.LookPath("qemu-system-x86_64")
 	if _, err := os.Stat(guestSystem); err != nil || errQEMU != nil || len(kernels) == 0 || runtime.GOARCH != "amd64" {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // hostsPage describes `troupe host`.
@@ -32,8 +34,21 @@ func (h *host) wantUninstalled() {
 	h.MustRun(`! { ls /usr/bin/troupe /etc/troupe/{ssl/*,credential,*.yaml} 2> /dev/null; pgrep --list-full --exact --runstates=D,R,S,T troupe; } | grep .`)
 }
 
+// Two empty servers become a cluster that runs an app on both.
+func TestHostAdd(t *testing.T) {
+	s := newSite(t)
+	l := s.addLaptop()
+	s.addServer()
+	s.addServer()
+	l.must("troupe host add root@10.0.0.1 root@10.0.0.2")
+	l.wantHosts("host1* host2")
+	l.must(`troupe apply - <<< '{id: web, cmd: sleep 1000, cpus: 0.1, mem: 32, instances: 2, constraints: [[hostname, UNIQUE]]}'`)
+	l.must("troupe app list | grep ' 2/2 '")
+}
+
 // A cluster grows from one host to four and shrinks to one again, with commands that are refused, killed and repeated.
 func TestHostCommands(t *testing.T) {
+	hosttest.Slow(t, "hosts")
 	s := newSite(t)
 	l := s.addLaptop()
 	first, second, third, fourth := s.addServer(), s.addServer(), s.addServer(), s.addServer()

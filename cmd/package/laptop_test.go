@@ -3,10 +3,13 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // A machine that has only the binary uses a cluster after one line, until its credential is revoked.
 func TestLaptop(t *testing.T) {
+	hosttest.Slow(t, "hosts")
 	s := newSite(t)
 	first, second := s.addHost(), s.addHost()
 	laptop := s.Boot("laptop", "10.0.0.100")

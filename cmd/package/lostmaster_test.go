@@ -4,11 +4,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // A host joined as an agent when the cluster had one master, which is lost after two others have joined. Marathon on the
 // remaining masters and the tools of the agent's host continue, also after a restart.
 func TestLostFirstMaster(t *testing.T) {
+	hosttest.Slow(t, "hosts")
 	s := newSite(t)
 	for range 4 {
 		s.addHost()

@@ -34,6 +34,7 @@ const daemons = "mesos-master mesos-slave marathon chronos mesos-dns"
 // A package can be installed, runs a cluster on one host without configuration, can be upgraded without affecting
 // tasks, and can be removed without deleting users' files and the data of tasks.
 func TestPackages(t *testing.T) {
+	hosttest.Slow(t, "hosts")
 	// Before Troupe had a version number, packages were named after their commit. Both tools refuse a downgrade.
 	folder := makePackages(t, []string{"deb", "rpm"}, "0.0.0-20261226030405-9d8de4430000+dirty", "")
 	for _, format := range []struct{ name, install, upgrade, installed, remove string }{
@@ -107,6 +108,7 @@ func TestPackages(t *testing.T) {
 
 // Packages for ARM and AMD contain the same files. This test uses arbitrary files as programs, since it can't run both.
 func TestPackagesForEachProcessor(t *testing.T) {
+	hosttest.Slow(t, "release")
 	hosttest.NeedRoot(t, "to look into packages on a machine of their own")
 	t.Chdir("../..")
 	folder := t.TempDir()
@@ -148,6 +150,7 @@ func TestPackagesForEachProcessor(t *testing.T) {
 
 // Troupe runs its own image from the output directory.
 func TestImage(t *testing.T) {
+	hosttest.Slow(t, "hosts")
 	folder := makePackages(t, []string{"deb", "image"}, "")
 	machine.EnterNetwork(t)
 	m := machine.Boot(t, "host")

@@ -27,9 +27,7 @@ var writerFiles, _ = filepath.Abs("testdata/postgresql")
 // The files in docs/examples/postgresql run on three hosts, while a client on each host writes numbered rows. None that was
 // acknowledged may be missing after any step. With INSPECT=1, the machines of a failed test keep running.
 func TestPostgreSQLWithPatroni(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
+	hosttest.Slow(t, "databases")
 	d := &database{site: newSite(t)}
 	d.recorded, d.ledger = true, newLedger(t)
 	d.serveImages(map[string]v1.Image{"patroni": patroniImage(t)})
@@ -317,9 +315,7 @@ func (d *database) restoreSet() {
 
 // The single instance of docs/guide/data.md gets a new major version, and can return to the former one.
 func TestPostgreSQLMajorUpgrade(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
+	hosttest.Slow(t, "databases")
 	s := newSite(t)
 	s.serveImages(map[string]v1.Image{
 		"postgres:15": postgresImage(t, "/usr/lib/postgresql/15/bin"),

@@ -3,13 +3,13 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // The procedures of docs/operations/recovery.md work as they are written, and no task restarts during them.
 func TestRecoveryProcedures(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
+	hosttest.Slow(t, "failures")
 	const (
 		page      = "recovery"
 		stop      = "sudo systemctl stop troupe-master"

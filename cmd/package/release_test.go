@@ -8,7 +8,6 @@ import (
 	"debug/macho"
 	"debug/pe"
 	"encoding/json"
-	"flag"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -19,10 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/version"
 )
-
-var releaseCheck = flag.Bool("release", false, "also run the slow tests of `task release-check`")
 
 // shell runs a script in a directory and returns its output.
 func shell(t *testing.T, dir, script string) string {
@@ -38,9 +36,7 @@ func shell(t *testing.T, dir, script string) string {
 
 // Two builds of the current commit, in clones with different paths, tags, umasks and time zones, have the same bytes.
 func TestReleaseIsReproducible(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("builds for all platforms; run it with -release")
-	}
+	hosttest.Slow(t, "release")
 	t.Chdir("../..")
 	const build = "go run ./cmd/package --release"
 	if !strings.Contains(readFile(t, "CONTRIBUTING.md"), build) {

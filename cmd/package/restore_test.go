@@ -11,6 +11,7 @@ import (
 // The only master's host is lost. Two new hosts restore the cluster from a backup and the data key, and from nothing else.
 // The surviving agent keeps its ID, its task and its volume, and gets the secret from the new masters.
 func TestRestoreOnNewHosts(t *testing.T) {
+	hosttest.Slow(t, "hosts")
 	s := newSite(t)
 	for range 4 {
 		s.addHost()

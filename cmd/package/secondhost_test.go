@@ -6,12 +6,14 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
 // The troupe-* services of a fresh package can only be reached from their host, where changes require the credential.
 // `troupe invite` prints the command with which a second host joins; tasks continue.
 func TestSecondHost(t *testing.T) {
+	hosttest.Slow(t, "hosts")
 	s := newSite(t)
 	layers := []v1.Layer{imagetest.Busybox(t), imagetest.Layer(t, imagetest.Folder("www"), imagetest.File("www/index.html", "hello"))}
 	s.serveImages(map[string]v1.Image{ // a web server, and a version of it that fails

@@ -6,12 +6,14 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
 // A shutdown stops tasks with their grace period, before systemd stops the network. Purging the package leaves nothing of
 // them, and their ports are free for other programs.
 func TestShutdownAndPurge(t *testing.T) {
+	hosttest.Slow(t, "hosts")
 	s := newSite(t)
 	s.serveImages(map[string]v1.Image{
 		"web": imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{"busybox", "httpd", "-f", "-p", "80"}}, imagetest.Busybox(t)),

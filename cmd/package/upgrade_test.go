@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cmd/package/machine"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -18,9 +19,7 @@ import (
 const unversionedRelease, firstRelease, secondRelease = "9d8de443", "72e00a37", "4ba1b77e"
 
 func TestUpgradeFromRelease(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
+	hosttest.Slow(t, "upgrades")
 	images := applicationImages(t) // Building a package changes the directory.
 	current := onlyPackage(t, makePackages(t, []string{"deb"}, version.Number))
 	first, second := onlyPackage(t, releasedPackages(t, firstRelease)), onlyPackage(t, releasedPackages(t, secondRelease))

@@ -17,12 +17,14 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
 // A laptop takes over three hosts of version 0.2.0 with `troupe host upgrade`, and then reboots them. Both commands are killed and
 // repeated. A second operator is refused, each host reboots once, and an app with a single instance always responds.
 func TestUpgradeAndRebootHosts(t *testing.T) {
+	hosttest.Slow(t, "hosts")
 	released, err := os.ReadFile(onlyPackage(t, releasedPackages(t, secondRelease)))
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 	"github.com/troupe-project/troupe/messages/version"
 )
@@ -20,9 +21,7 @@ import (
 // versions. Private ports stay closed to a machine outside the cluster and to another group, and new ports open for their own.
 // The agents of version 0.2.0 poll the port table over HTTP.
 func TestUpgradeFromReleaseKeepsPortsClosed(t *testing.T) {
-	if !*releaseCheck {
-		t.Skip("runs only with -release")
-	}
+	hosttest.Slow(t, "upgrades")
 	image := imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t))
 	current := onlyPackage(t, makePackages(t, []string{"deb"}, version.Number))
 	u := newUpgrade(t, onlyPackage(t, releasedPackages(t, secondRelease)), current)

@@ -24,6 +24,7 @@ func TestMain(m *testing.M) { guest.Main(m) }
 
 // Few hosts have an unused XFS disk, and some kernels don't support quotas. The guest has both.
 func TestXFSInGuest(t *testing.T) {
+	hosttest.Slow(t, "kernel")
 	if guest.Inside() {
 		t.Skip("this is the guest")
 	}

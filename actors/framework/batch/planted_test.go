@@ -178,7 +178,7 @@ func plantedBugs() map[string]bug {
 func isInGang(task *mesos.Task) bool { return demands.Label(task.Labels, demands.GangLabel) != "" }
 
 func TestChecksFindPlantedBugs(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	for want, planted := range plantedBugs() {
 		t.Run(want, func(t *testing.T) {
 			for seed := planted.seed; seed < planted.seed+60; seed++ {

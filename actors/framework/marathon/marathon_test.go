@@ -89,7 +89,7 @@ func TestScripts(t *testing.T) { runScripts(t, false) }
 
 // The effects are the same if the framework is saved to an image and restored after every turn.
 func TestScriptsThroughImages(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	runScripts(t, true)
 }
 

@@ -272,7 +272,7 @@ func runApps(t *testing.T, seed uint64, sorts string, planted *bug) error {
 // Each bug in Marathon is found within a few seeds, by the checker for the violated guarantee, and the same seed passes
 // without it.
 func TestInjectedMarathonBugsAreDetected(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	type run struct {
 		seed   uint64
 		faults string
@@ -306,7 +306,7 @@ func TestInjectedMarathonBugsAreDetected(t *testing.T) {
 
 // Seeds that once found errors in Marathon must pass.
 func TestFormerMarathonFailures(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	for _, seed := range []uint64{
 		700053, // An app whose deployment was replaced before it started lost an instance because of the old target.
 	} {

@@ -109,7 +109,7 @@ func runJobs(t *testing.T, seed uint64, sorts string, planted *bug) error {
 
 // Each bug in Chronos is found within a few seeds, and the same seed passes without it.
 func TestInjectedChronosBugsAreDetected(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	for _, b := range jobBugs {
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
 			for seed := uint64(1); seed <= seeds; seed++ {

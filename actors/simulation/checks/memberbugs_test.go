@@ -104,7 +104,7 @@ func TestMembersSurviveFaults(t *testing.T) {
 
 // A bug can also violate other checks, so seeds in which those fail first are skipped.
 func TestInjectedMemberBugsAreDetected(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	for _, b := range memberBugs {
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
 			for seed := uint64(1); seed <= 4*seeds; seed++ {

@@ -134,7 +134,7 @@ const seeds = 10
 
 // Each bug is found within a few seeds, by the checker for the violated guarantee. The same seeds pass without the bug.
 func TestInjectedBugsAreDetected(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	for _, b := range bugs {
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
 			for seed := uint64(1); seed <= seeds; seed++ {

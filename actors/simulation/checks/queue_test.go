@@ -185,7 +185,7 @@ func (h hasty) Behaves(b actors.Behaviour) bool {
 // Typical errors of framework authors, and missing guarantees of the SDK, are found within a few seeds. The same seeds
 // pass without the error.
 func TestInjectedQueueBugsAreDetected(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	for _, test := range []struct {
 		name string
 		bug  queueBug

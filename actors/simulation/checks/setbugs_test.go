@@ -63,7 +63,7 @@ func TestSetsSurviveFaults(t *testing.T) {
 
 // A bug can also violate other checks, so seeds in which those fail first are skipped.
 func TestInjectedSetBugsAreDetected(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	for _, b := range setBugs {
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
 			for seed := uint64(1); seed <= 10*seeds; seed++ {

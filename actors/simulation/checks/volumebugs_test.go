@@ -166,7 +166,7 @@ func TestRandomOperatorLosesNoData(t *testing.T) {
 
 // A bug can also violate other checks, so seeds in which those fail first are skipped.
 func TestRandomOperatorFindsBugs(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	for _, b := range slices.Concat(volumeBugs, snapshotBugs) {
 		snapshots := slices.Contains(snapshotBugs, b)
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {

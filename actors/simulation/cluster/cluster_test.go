@@ -74,7 +74,7 @@ func small(seed uint64) cluster.Options {
 
 // Masters with a built-in quorum keep their guarantees despite failures of processes, network and disks.
 func TestBuiltInQuorum(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	for seed := range uint64(3) {
 		options := small(seed)
 		options.Quorum, options.Encode = true, true
@@ -119,7 +119,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 }
 
 func TestEveryTypeOfFaultOccurs(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	for _, sort := range strings.Split("delay,loss,duplicate,reorder,partition,oneway,crash,freeze,clock,slowdisk,torndisk,executor,framework,master,operators,outage", ",") {
 		t.Run(sort, func(t *testing.T) {
 			options := small(3)

@@ -266,6 +266,21 @@ func TestFailoverKeepsRoutes(t *testing.T) {
 	}
 }
 
+// Commands wait for the first report of a router, instead of refusing apps.
+func TestNetworkIsStarting(t *testing.T) {
+	s := newScene(t, 1)
+	s.World.Send(s.agents[0].PID("router"), &local.RouterChanged{})
+	s.pass(time.Second)
+	if n := s.network(); !n.Starting || n.Unavailable != "" {
+		t.Errorf("before the first report: %v", n)
+	}
+	s.World.Send(s.agents[0].PID("router"), &local.RouterChanged{Report: &routing.RouterReport{Unavailable: "no nftables"}})
+	s.pass(time.Second)
+	if n := s.network(); n.Starting || !strings.Contains(n.Unavailable, "no nftables") {
+		t.Errorf("after the report: %v", n)
+	}
+}
+
 func TestRangeAvoidsRoutes(t *testing.T) {
 	s := newScene(t, 2)
 	s.report(s.agents[0], func(r *routing.RouterReport) { r.Routes = []string{"10.0.0.0/8", "172.16.0.0/12"} })
@@ -477,7 +492,7 @@ func stormWithNetwork(seed uint64, faults Faults) (*Cluster, error) {
 }
 
 func TestNetworkSurvivesFaults(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	for seed, faults := range []Faults{0, AllFaults, AllFaults, AllFaults} {
 		c, err := stormWithNetwork(uint64(seed+1), faults)
 		if err = errors.Join(err, c.Run(t.Context(), nil)); err != nil {

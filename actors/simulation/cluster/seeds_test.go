@@ -16,7 +16,7 @@ import (
 
 // TestFormerFailures runs all seeds in seeds.txt, each of which has failed before.
 func TestFormerFailures(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	file, err := os.Open("../testdata/seeds.txt")
 	if err != nil {
 		t.Fatal(err)

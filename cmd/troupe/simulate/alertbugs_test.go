@@ -110,7 +110,7 @@ func runAlerts(t *testing.T, seed uint64, bug alertBug) error {
 
 // A bug can also violate other checks, so seeds in which those fail first are skipped.
 func TestInjectedAlertBugsAreDetected(t *testing.T) {
-	hosttest.Long(t)
+	hosttest.Slow(t, "simulation")
 	const seeds = 40
 	for _, bug := range alertBugs {
 		t.Run(strings.ReplaceAll(bug.name, " ", "_"), func(t *testing.T) {

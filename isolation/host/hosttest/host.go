@@ -28,6 +28,15 @@ func Long(t testing.TB) {
 	}
 }
 
+// Slow skips the test unless `task slow` runs its area. It is for tests that need too much time for CI. Call it in the test function
+// itself, with a literal, because .ci/slow searches for these calls.
+func Slow(t testing.TB, area string) {
+	t.Helper()
+	if os.Getenv("TROUPE_SLOW") != area {
+		t.Skipf("slow test; run it with: task slow AREA=%s", area)
+	}
+}
+
 // Need skips the test if a requirement is missing. An empty string means that nothing is missing. In continuous
 // integration, where CI is set, the test fails instead, so that the missing requirement is noticed.
 func Need(t testing.TB, missing string) {

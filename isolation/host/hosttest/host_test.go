@@ -39,3 +39,14 @@ func TestNeed(t *testing.T) {
 		}
 	}
 }
+
+func TestSlow(t *testing.T) {
+	const skipped = "skipped: slow test; run it with: task slow AREA=hosts"
+	for area, want := range map[string]string{"": skipped, "webui": skipped, "hosts": ""} {
+		t.Setenv("TROUPE_SLOW", area)
+		var v verdict
+		if Slow(&v, "hosts"); v.ended != want {
+			t.Errorf("with the area %q: %q", area, v.ended)
+		}
+	}
+}
