@@ -11,12 +11,16 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-project/troupe/messages/headroom"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // catalog contains the records of one master, and counts the references to each file.
 type catalog struct {
+	// reserve has space for the records of deletions. It exists from the first record on.
+	reserve headroom.Reserve
+
 	dir string
 	// release removes a file without references. It is called with mu held.
 	release func(digest string)
@@ -72,6 +76,9 @@ func openCatalog(dir string, release func(digest string)) *catalog {
 			c.set(r)
 		}
 	}
+	if c.reserve.Dir = filepath.Join(filepath.Dir(dir), "reserve"); len(c.entries) > 0 {
+		c.reserve.Fill(0)
+	}
 	return c
 }
 
@@ -86,8 +93,9 @@ func (c *catalog) merge(records []*record) (changed bool, err error) {
 	if len(newer) == 0 {
 		return false, nil
 	}
+	defer c.reserve.Fill(0)
 	defer c.hold(filesOf(newer...))() // One record can release a file that a later one names.
-	if err := writeRecords(c.dir, newer...); err != nil {
+	if err := c.reserve.Spend(func() error { return writeRecords(c.dir, newer...) }); err != nil {
 		return false, err
 	}
 	c.mu.Lock()

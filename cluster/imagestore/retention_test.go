@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/random"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/images"
 )
 
@@ -144,5 +145,18 @@ func TestPrune(t *testing.T) {
 	for below, refusal := range map[string]string{"blog": "Not authorized", "shop/none": "no repository or group"} {
 		_, err := m.Prune(t.Context(), images.Prune{Below: below}, deployerOf("/shop"), &c.users)
 		expectError(t, err, refusal)
+	}
+}
+
+func TestDeleteOnFullDisk(t *testing.T) {
+	c := startCluster(t, 1)
+	m, disk := c.masters[0], hosttest.SmallDisk(t, 8<<10)
+	m.config.Dir = disk
+	m.restart()
+	m.push("shop/web:1", newImage())
+	hosttest.FillDisk(t, disk)
+	m.restart()
+	if _, err := m.Delete(t.Context(), "shop/web", "1", nil, &c.users); err != nil || sizeOf(m.files.dir) != 0 {
+		t.Errorf("%d bytes remain, error %v", sizeOf(m.files.dir), err)
 	}
 }

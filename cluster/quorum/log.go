@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/internal/replaced"
+	"github.com/troupe-project/troupe/messages/headroom"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/logfile"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -19,9 +20,10 @@ import (
 
 // Files below the master's work_dir.
 const (
-	folderName = "quorum"
-	logName    = "log"
-	unfinished = "log.unfinished" // replaces the log once it is complete
+	folderName  = "quorum"
+	logName     = "log"
+	reserveName = "reserve"
+	unfinished  = "log.unfinished" // replaces the log once it is complete
 	// begun is an empty file. It shows that a log without records was cut off, and isn't the new log of an earlier version.
 	begun       = "log.begun"
 	permissions = 0o600 // registries contain names of users and machines
@@ -42,6 +44,8 @@ type Log struct {
 	// file systems, a write that extends the file also causes a write to the journal, and takes twice as long to sync.
 	end, room int64
 	log       zerolog.Logger
+	// reserve has space for the next file, which each start of a master writes.
+	reserve headroom.Reserve
 }
 
 // advance is the number of zeros that are written at a time.
@@ -64,7 +68,7 @@ func OpenLog(workDir string, log zerolog.Logger) (*Log, error) {
 		}
 		return nil, fmt.Errorf("lock quorum log in %s: %w", path, err)
 	}
-	return &Log{folder: folder, path: path, log: log}, nil
+	return &Log{folder: folder, path: path, log: log, reserve: headroom.Reserve{Dir: filepath.Join(path, reserveName)}}, nil
 }
 
 // Directory returns the directory of the log.
@@ -104,6 +108,9 @@ func (l *Log) Receive(messenger actors.Messenger, from actors.PID, msg actors.Me
 			written.Error = l.problem(err)
 		}
 		messenger.Send(from, written)
+	}
+	if l.file != nil {
+		l.reserve.Fill(l.end - l.end%advance)
 	}
 }
 
@@ -166,6 +173,15 @@ func (l *Log) read() (*local.QuorumLogRead, error) {
 
 // begin replaces the log with a file that contains only this write. With KeepFormer, a log with data is kept next to it.
 func (l *Log) begin(first *local.WriteQuorumLog) error {
+	if err := l.reserve.Spend(func() error { return l.replace(first) }); err != nil {
+		return err
+	}
+	headroom.Extend(l.file, l.end)
+	return nil
+}
+
+// replace is one attempt of begin.
+func (l *Log) replace(first *local.WriteQuorumLog) error {
 	l.closeFile()
 	content, err := logfile.Begin(first)
 	if err != nil {
@@ -202,6 +218,7 @@ func (l *Log) makeRoom(size int) {
 	if l.end+int64(size) <= l.room {
 		return
 	}
+	headroom.Extend(l.file, l.end)
 	zeros := make([]byte, size+advance)
 	if _, err := l.file.WriteAt(zeros, l.end); err == nil {
 		l.room = l.end + int64(len(zeros))

@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
@@ -304,5 +305,38 @@ func TestStartWithoutMasters(t *testing.T) {
 	}
 	if !LeavesBehind(workDir) {
 		t.Error("without a log, the local registry was removed")
+	}
+}
+
+// lastResponse keeps the last message of a log.
+type lastResponse struct {
+	actors.Messenger
+	msg actors.Message
+}
+
+func (r *lastResponse) Send(_ actors.PID, msg actors.Message) { r.msg = msg }
+
+// A master starts and writes on a full disk, also if its log is larger than the usual headroom.
+func TestLogUsesHeadroomOnFullDisk(t *testing.T) {
+	workDir := hosttest.SmallDisk(t, 32<<10)
+	for n, size := range []int{1 << 20, 10_000, 10_000} {
+		l, err := OpenLog(workDir, zerolog.Nop())
+		if err != nil {
+			t.Fatal(err)
+		}
+		var last lastResponse
+		l.Receive(&last, actors.PID{}, &local.ReadQuorumLog{})
+		if read := last.msg.(*local.QuorumLogRead); read.Error != "" || len(read.Entries) != n {
+			t.Fatalf("start %d: %d entries, error %q", n, len(read.Entries), read.Error)
+		}
+		if n > 0 {
+			hosttest.FillDisk(t, workDir)
+		}
+		l.Receive(&last, actors.PID{}, &local.WriteQuorumLog{Term: 1, Entries: []*wire.LogEntry{entry(uint64(n+1), 1, strings.Repeat("x", size))}})
+		if written := last.msg.(*local.QuorumLogWritten); written.Error != "" {
+			t.Fatalf("write %d: %s", n, written.Error)
+		}
+		l.Close()
+		hosttest.FillDisk(t, workDir)
 	}
 }

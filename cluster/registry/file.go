@@ -15,6 +15,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/troupe-project/troupe/messages/headroom"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -36,7 +37,10 @@ var bucket = []byte("registry")
 // File stores entries in a bbolt file. Each write is a transaction, which is on disk when it returns.
 type File struct {
 	db   *bbolt.DB
-	path string // bbolt clears its own copy when the file is closed, possibly during a write
+	path string   // bbolt clears its own copy when the file is closed, possibly during a write
+	disk *os.File // closed by db
+	// extendedAt is the end of the used pages when the file last got its whole headroom. The lock of transactions protects it.
+	extendedAt int64
 }
 
 // OpenFile opens the registry in workDir, and creates both if necessary. It fails with ErrInUse if another process uses
@@ -57,7 +61,7 @@ func OpenFile(workDir string) (*File, error) {
 		disk.Close()
 		return nil, fmt.Errorf("open the master's state: %w", err)
 	}
-	file := &File{db: db, path: disk.Name()}
+	file := &File{db: db, path: disk.Name(), disk: disk}
 	file.release()
 	return file, nil
 }
@@ -239,6 +243,9 @@ func (f *File) Fetch() ([]*local.Entry, error) {
 // Store implements Store.
 func (f *File) Store(put []*local.Entry, delete []string) error {
 	err := f.update(func(tx *bbolt.Tx) error {
+		if end := tx.Size(); end != f.extendedAt && headroom.Extend(f.disk, end) {
+			f.extendedAt = end
+		}
 		entries := tx.Bucket(bucket)
 		sum, valid := storedSum(tx, tx.ID()-1)
 		if !valid {

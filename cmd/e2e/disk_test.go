@@ -30,19 +30,9 @@ func smallDisk(t *testing.T, megabytes int) string {
 // fillUp fills the disk completely. The returned function frees the space.
 func fillUp(t *testing.T, dir string) (free func()) {
 	t.Helper()
-	path := filepath.Join(dir, "filling")
-	file, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	for size := 1 << 20; size > 0; {
-		if _, err := file.Write(make([]byte, size)); err != nil {
-			size /= 2
-		}
-	}
+	hosttest.FillDisk(t, dir)
 	return func() {
-		if err := os.Remove(path); err != nil {
+		if err := os.Remove(filepath.Join(dir, "filling")); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -48,7 +48,9 @@ func (a adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors
 	case *local.StoreSentinel:
 		stored(msg.GetCorrelation(), func(b *batch, op *operation) { s.storeSentinel(b, op, msg) })
 	case *local.StoreResources:
-		stored(msg.GetCorrelation(), func(_ *batch, op *operation) { op.valid(s.storeResources(msg)) })
+		stored(msg.GetCorrelation(), func(_ *batch, op *operation) {
+			op.valid(s.reserve.Spend(func() error { return s.storeResources(msg) }))
+		})
 	case *local.SyncDiskRecords:
 		go s.syncDiskRecords(messenger, from, msg)
 	case *local.FindLastWrite:

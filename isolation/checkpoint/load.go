@@ -91,7 +91,9 @@ func (l *loading) compareBootID() (rebooted bool) {
 	if former == l.store.bootID {
 		return false
 	}
-	err = l.store.writeNow(func(b *batch, op *operation) { b.replace(op, path, []byte(l.store.bootID)) })
+	err = l.store.reserve.Spend(func() error {
+		return l.store.writeNow(func(b *batch, op *operation) { b.replace(op, path, []byte(l.store.bootID)) })
+	})
 	if err != nil {
 		l.report(fmt.Errorf("store boot ID: %w", err))
 	}

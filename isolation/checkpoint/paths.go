@@ -40,6 +40,7 @@ const (
 	legacyTargetFile    = "resources.target"
 
 	// Only Troupe creates these files.
+	reserveFolder     = "reserve"        // see Store.reserve
 	retiredLink       = "retired"        // the former latestLink of a retired agent
 	commandMarkerFile = "command.marker" // marks the built-in executor of a command task
 	taskLaunchFile    = "task.launch"    // launch information of a task that task.info, as in Mesos, doesn't contain

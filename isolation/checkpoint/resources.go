@@ -184,7 +184,7 @@ func (s *Store) resourceState(file string) (*local.ResourceState, error) {
 
 // resources loads the agent's resources and operations, and first completes an interrupted operation.
 func (l *loading) resources() ([]*mesos.Resource, []*mesos.Operation) {
-	if err := errors.Join(l.store.importLegacyResources(), l.store.applyTarget()); err != nil {
+	if err := errors.Join(l.store.importLegacyResources(), l.store.reserve.Spend(l.store.applyTarget)); err != nil {
 		l.report(fmt.Errorf("complete the last operation on resources: %w", err))
 	}
 	state, err := l.store.resourceState(resourceStateFile)

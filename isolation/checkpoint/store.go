@@ -10,7 +10,9 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/diskusage"
 	"github.com/troupe-project/troupe/isolation/process"
+	"github.com/troupe-project/troupe/messages/headroom"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -20,6 +22,8 @@ type Store struct {
 	bootID  string
 	log     zerolog.Logger
 	lock    *host.LockedDirectory
+	// reserve lets the agent start on a full disk, and destroy volumes there. Each check of the disk fills it first.
+	reserve *headroom.Reserve
 	// Foreign contains running executors that were started by mesos-agent in this work directory.
 	Foreign []MesosExecutor
 	// ExitedInDocker contains executors of mesos-agent that have exited, and whose Docker containers may still be running.
@@ -63,6 +67,10 @@ func Open(workDir string, log zerolog.Logger) (*Store, error) {
 	if err := os.MkdirAll(filepath.Join(workDir, metaFolder), 0o755); err != nil {
 		return nil, fmt.Errorf("create work_dir: %w", err)
 	}
+	reserve := &headroom.Reserve{Dir: filepath.Join(workDir, metaFolder, reserveFolder)}
+	if diskusage.IsFull(reserve.Dir) {
+		reserve.Lend() // The other parts of the agent create files when they start, too.
+	}
 	probe, err := os.CreateTemp(filepath.Join(workDir, metaFolder), "probe")
 	if err != nil {
 		return nil, fmt.Errorf("work_dir is not writable: %w", err)
@@ -82,7 +90,7 @@ func Open(workDir string, log zerolog.Logger) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("work_dir: %w", err)
 	}
-	store := &Store{workDir: workDir, bootID: bootID, log: log, lock: lock, Foreign: executors,
+	store := &Store{workDir: workDir, bootID: bootID, log: log, lock: lock, reserve: reserve, Foreign: executors,
 		deleting: make(chan struct{}, maxDeletions), untruncated: map[string]int64{}}
 	for _, executor := range exited {
 		if executor.InDocker {

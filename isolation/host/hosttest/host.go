@@ -81,6 +81,21 @@ func SmallDisk(t testing.TB, kilobytes int) string {
 	return directory
 }
 
+// FillDisk extends the file "filling" in a directory on a small disk, until the disk has no free block.
+func FillDisk(t testing.TB, directory string) {
+	t.Helper()
+	file, err := os.OpenFile(filepath.Join(directory, "filling"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	for zeros := make([]byte, 1<<20); len(zeros) > 0; {
+		if _, err := file.Write(zeros); err != nil {
+			zeros = zeros[:len(zeros)/2]
+		}
+	}
+}
+
 // LetOthersIn gives other users access to a directory of the test. By default, test directories are private.
 func LetOthersIn(t testing.TB, directory string) {
 	t.Helper()

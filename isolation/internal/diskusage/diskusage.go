@@ -107,3 +107,12 @@ func ignoreMissing(err error) error {
 	}
 	return err
 }
+
+// IsFull reports whether the creation of a few small files below a path may fail for lack of blocks or inodes. It counts only the blocks
+// that are available to all users, because ext4 reports free blocks that even root can't use.
+func IsFull(path string) bool {
+	const minBytes, minInodes = 1 << 20, 32
+	var disk unix.Statfs_t
+	return unix.Statfs(path, &disk) == nil &&
+		(disk.Blocks > 0 && disk.Bavail*uint64(disk.Bsize) < minBytes || disk.Files > 0 && disk.Ffree < minInodes)
+}
