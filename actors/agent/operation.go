@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -73,6 +74,13 @@ func (a *Agent) applyOperation(ctx actors.Context, msg *wire.ApplyOperation) {
 func (a *Agent) totalAfter(operation *mesos.Offer_Operation) (resources.Resources, error) {
 	if volumes := resources.New(operation.GetCreate().GetVolumes()...); !volumes.IsEmpty() && a.total.Contains(volumes) {
 		return a.total, nil
+	}
+	for _, volume := range operation.GetDestroy().GetVolumes() {
+		for t := range a.activeTasks() { // The master may not account for all of them.
+			if t.needsVolume(volume) {
+				return a.total, fmt.Errorf("volume %s is mounted by the task %s", volume.GetDisk().GetPersistence().GetId(), t.id())
+			}
+		}
 	}
 	return a.total.Apply(operation)
 }

@@ -237,6 +237,16 @@ func (a *Agent) eachMount(visit func(*task, namedvolume.Mount)) {
 	}
 }
 
+// needsVolume reports whether a task mounts a volume by its name, or holds it as a resource. As in Mesos, the removal of a framework
+// releases its resources at once.
+func (t *task) needsVolume(volume *mesos.Resource) bool {
+	isMounted := slices.ContainsFunc(volumes.Mounts(t.state.GetContainer(), t.executor.info.GetContainer()), func(mount namedvolume.Mount) bool {
+		return mount.ID == volume.GetDisk().GetPersistence().GetId()
+	})
+	held := resources.New(slices.Concat(t.state.GetResources(), t.executor.info.GetResources())...).Unallocate()
+	return isMounted || !t.executor.framework.terminating && held.Contains(resources.New(volume))
+}
+
 // stopReplacedTasks kills the tasks whose writes would never be read, because their volume was replaced or is being moved.
 func (a *Agent) stopReplacedTasks(ctx actors.Context) {
 	isReplaced := func(found *wire.FoundVolume) bool {
