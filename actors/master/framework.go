@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/sets"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -37,6 +38,8 @@ type framework struct {
 	// Receiver of its events; zero while it is disconnected. streamID is empty for frameworks that are actors.
 	pid      actors.PID
 	streamID string
+	// rights are those of its subscription. They apply to requests that carry none.
+	rights rights.Set
 	// Its last scheduler used libmesos.
 	libprocess bool
 

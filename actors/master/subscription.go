@@ -204,6 +204,7 @@ func (m *Master) resubscribe(ctx actors.Context, f *framework, from caller, subs
 
 // connect sets the framework's connection.
 func (m *Master) connect(ctx actors.Context, f *framework, from caller) {
+	f.rights = from.rights
 	f.pid, f.streamID = from.pid, from.streamID
 	m.frameworksByPID[from.pid] = f
 	ctx.Watch(from.pid)

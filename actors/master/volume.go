@@ -180,18 +180,21 @@ func (m *Master) succeeds(f *framework, formerID string) bool {
 	return f.info.GetName() == name && m.isService(f) && (former == nil || !former.connected())
 }
 
+// ownsCopy reports whether a framework manages a volume.
+func (m *Master) ownsCopy(f *framework, c *wire.VolumeCopy) bool {
+	if label := volumes.Label(c); label.Name != "" {
+		return label.Framework == f.info.GetName() && (m.isService(f) || c.Resource.GetDisk().GetPersistence().GetPrincipal() == f.info.GetPrincipal())
+	}
+	return slices.ContainsFunc(c.Resource.GetReservations(), func(r *mesos.Resource_ReservationInfo) bool {
+		return slices.ContainsFunc(r.GetLabels().GetLabels(), func(l *mesos.Label) bool {
+			return l.GetKey() == volumes.LabelFramework && (l.GetValue() == f.id || m.succeeds(f, l.GetValue()))
+		})
+	})
+}
+
 // reportCopies responds to a framework that creates volumes, and passes its decisions to the agents.
 func (m *Master) reportCopies(ctx actors.Context, f *framework, request *wire.ManagedVolumes, synced *wire.VolumesSynced) {
-	isOwn := func(c *wire.VolumeCopy) bool {
-		if label := volumes.Label(c); label.Name != "" {
-			return label.Framework == f.info.GetName() && (m.isService(f) || c.Resource.GetDisk().GetPersistence().GetPrincipal() == f.info.GetPrincipal())
-		}
-		return slices.ContainsFunc(c.Resource.GetReservations(), func(r *mesos.Resource_ReservationInfo) bool {
-			return slices.ContainsFunc(r.GetLabels().GetLabels(), func(l *mesos.Label) bool {
-				return l.GetKey() == volumes.LabelFramework && (l.GetValue() == f.id || m.succeeds(f, l.GetValue()))
-			})
-		})
-	}
+	isOwn := func(c *wire.VolumeCopy) bool { return m.ownsCopy(f, c) }
 	synced.Copies, synced.Lost = m.volumeCopies(isOwn)
 	for _, change := range request.Changes {
 		if slices.ContainsFunc(synced.Copies, func(c *wire.VolumeCopy) bool {
@@ -210,6 +213,9 @@ func (m *Master) reportCopies(ctx actors.Context, f *framework, request *wire.Ma
 			synced.GoneAgents = append(synced.GoneAgents, id)
 		} else if a != nil && a.connected {
 			synced.ConnectedAgents = append(synced.ConnectedAgents, id)
+			if !a.active() && !a.hasPendingOperations() {
+				synced.InactiveHosts = append(synced.InactiveHosts, &wire.VolumeHost{AgentId: id, Host: a.hostname()})
+			}
 		}
 	}
 	if m.agents.Len() <= maxListedHosts || request.WithRoom {

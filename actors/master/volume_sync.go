@@ -52,6 +52,7 @@ func (m *Master) syncVolumes(ctx actors.Context, from caller, msg *wire.SyncVolu
 		ctx.Reply(refusal)
 		return
 	}
+	m.deleteVolumes(ctx, m.frameworks.Get(msg.FrameworkId), msg.GetManaged().GetDeletions())
 	if former := m.volumes.held.Get(msg.FrameworkId); former != nil { // This ends its HTTP request.
 		m.volumes.held.Delete(msg.FrameworkId)
 		ctx.Send(former.replyTo, &wire.VolumesSynced{Sequence: former.msg.Sequence, Error: replacedRequest})

@@ -761,7 +761,9 @@ type ManagedVolumes struct {
 	// Asks for VolumeHost.room and VolumesSynced.quotas, also in a large cluster.
 	WithRoom bool `protobuf:"varint,51,opt,name=with_room,json=withRoom" json:"with_room,omitempty"`
 	// Why volumes of VolumesSynced.requests are refused, or not created yet.
-	Unmet         []*UnmetVolumeRequest `protobuf:"bytes,40,rep,name=unmet" json:"unmet,omitempty"`
+	Unmet []*UnmetVolumeRequest `protobuf:"bytes,40,rep,name=unmet" json:"unmet,omitempty"`
+	// Copies to destroy, exactly as they were reported. The master destroys those on agents that aren't offered.
+	Deletions     []*VolumeCopy `protobuf:"bytes,60,rep,name=deletions" json:"deletions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -834,6 +836,13 @@ func (x *ManagedVolumes) GetWithRoom() bool {
 func (x *ManagedVolumes) GetUnmet() []*UnmetVolumeRequest {
 	if x != nil {
 		return x.Unmet
+	}
+	return nil
+}
+
+func (x *ManagedVolumes) GetDeletions() []*VolumeCopy {
+	if x != nil {
+		return x.Deletions
 	}
 	return nil
 }
@@ -1186,7 +1195,9 @@ type VolumesSynced struct {
 	// With ManagedVolumes.with_room: the top-level roles whose disk space is limited.
 	Quotas []*DiskQuota `protobuf:"bytes,50,rep,name=quotas" json:"quotas,omitempty"`
 	// For the framework that creates the volumes of others: at most one for each name.
-	Requests      []*VolumeRequest `protobuf:"bytes,40,rep,name=requests" json:"requests,omitempty"`
+	Requests []*VolumeRequest `protobuf:"bytes,40,rep,name=requests" json:"requests,omitempty"`
+	// Those of connected_agents that aren't offered, and have stored all operations. Only the ID and the host are set.
+	InactiveHosts []*VolumeHost `protobuf:"bytes,60,rep,name=inactive_hosts,json=inactiveHosts" json:"inactive_hosts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1336,6 +1347,13 @@ func (x *VolumesSynced) GetQuotas() []*DiskQuota {
 func (x *VolumesSynced) GetRequests() []*VolumeRequest {
 	if x != nil {
 		return x.Requests
+	}
+	return nil
+}
+
+func (x *VolumesSynced) GetInactiveHosts() []*VolumeHost {
+	if x != nil {
+		return x.InactiveHosts
 	}
 	return nil
 }
@@ -2210,14 +2228,15 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x125\n" +
 	"\amanaged\x18\x03 \x01(\v2\x1b.troupe.wire.ManagedVolumesR\amanaged\x120\n" +
 	"\x06claims\x18\x04 \x03(\v2\x18.troupe.wire.VolumeClaimR\x06claims\x12%\n" +
-	"\x0eknown_revision\x18\x05 \x01(\x04R\rknownRevision\"\xae\x02\n" +
+	"\x0eknown_revision\x18\x05 \x01(\x04R\rknownRevision\"\xe5\x02\n" +
 	"\x0eManagedVolumes\x121\n" +
 	"\x06wanted\x18\x01 \x03(\v2\x19.troupe.wire.WantedVolumeR\x06wanted\x123\n" +
 	"\achanges\x18\x02 \x03(\v2\x19.troupe.wire.RecordChangeR\achanges\x12%\n" +
 	"\x0emissing_agents\x18\x03 \x03(\tR\rmissingAgents\x129\n" +
 	"\ttransfers\x182 \x03(\v2\x1b.troupe.wire.VolumeTransferR\ttransfers\x12\x1b\n" +
 	"\twith_room\x183 \x01(\bR\bwithRoom\x125\n" +
-	"\x05unmet\x18( \x03(\v2\x1f.troupe.wire.UnmetVolumeRequestR\x05unmet\"\xdb\x01\n" +
+	"\x05unmet\x18( \x03(\v2\x1f.troupe.wire.UnmetVolumeRequestR\x05unmet\x125\n" +
+	"\tdeletions\x18< \x03(\v2\x17.troupe.wire.VolumeCopyR\tdeletions\"\xdb\x01\n" +
 	"\rVolumeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x124\n" +
 	"\x06create\x18\x02 \x01(\v2\x1c.troupe.references.NewVolumeR\x06create\x12!\n" +
@@ -2241,7 +2260,7 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\vVolumeClaim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04jobs\x18\x02 \x03(\tR\x04jobs\x12!\n" +
-	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"\xca\x05\n" +
+	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"\x8a\x06\n" +
 	"\rVolumesSynced\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -2262,7 +2281,8 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\x10connected_agents\x18\x0e \x03(\tR\x0fconnectedAgents\x12-\n" +
 	"\x05hosts\x18\x1e \x03(\v2\x17.troupe.wire.VolumeHostR\x05hosts\x12.\n" +
 	"\x06quotas\x182 \x03(\v2\x16.troupe.wire.DiskQuotaR\x06quotas\x126\n" +
-	"\brequests\x18( \x03(\v2\x1a.troupe.wire.VolumeRequestR\brequests\"\xc6\x01\n" +
+	"\brequests\x18( \x03(\v2\x1a.troupe.wire.VolumeRequestR\brequests\x12>\n" +
+	"\x0einactive_hosts\x18< \x03(\v2\x17.troupe.wire.VolumeHostR\rinactiveHosts\"\xc6\x01\n" +
 	"\n" +
 	"VolumeHost\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x12\n" +
@@ -2416,28 +2436,30 @@ var file_wire_volumes_proto_depIdxs = []int32{
 	7,  // 12: troupe.wire.ManagedVolumes.changes:type_name -> troupe.wire.RecordChange
 	20, // 13: troupe.wire.ManagedVolumes.transfers:type_name -> troupe.wire.VolumeTransfer
 	12, // 14: troupe.wire.ManagedVolumes.unmet:type_name -> troupe.wire.UnmetVolumeRequest
-	24, // 15: troupe.wire.VolumeRequest.create:type_name -> troupe.references.NewVolume
-	2,  // 16: troupe.wire.WantedVolume.seen:type_name -> troupe.wire.DiskRecord
-	17, // 17: troupe.wire.VolumesSynced.copies:type_name -> troupe.wire.VolumeCopy
-	17, // 18: troupe.wire.VolumesSynced.lost:type_name -> troupe.wire.VolumeCopy
-	17, // 19: troupe.wire.VolumesSynced.refused:type_name -> troupe.wire.VolumeCopy
-	14, // 20: troupe.wire.VolumesSynced.claims:type_name -> troupe.wire.VolumeClaim
-	18, // 21: troupe.wire.VolumesSynced.locations:type_name -> troupe.wire.VolumeLocation
-	16, // 22: troupe.wire.VolumesSynced.hosts:type_name -> troupe.wire.VolumeHost
-	19, // 23: troupe.wire.VolumesSynced.quotas:type_name -> troupe.wire.DiskQuota
-	11, // 24: troupe.wire.VolumesSynced.requests:type_name -> troupe.wire.VolumeRequest
-	25, // 25: troupe.wire.VolumeHost.attributes:type_name -> mesos.v1.Attribute
-	26, // 26: troupe.wire.VolumeHost.domain:type_name -> mesos.v1.DomainInfo
-	27, // 27: troupe.wire.VolumeHost.room:type_name -> mesos.v1.Resource
-	27, // 28: troupe.wire.VolumeCopy.resource:type_name -> mesos.v1.Resource
-	5,  // 29: troupe.wire.VolumeCopy.found:type_name -> troupe.wire.FoundVolume
-	20, // 30: troupe.wire.TransferVolume.transfer:type_name -> troupe.wire.VolumeTransfer
-	1,  // 31: troupe.wire.TransferFrame.kind:type_name -> troupe.wire.TransferFrame.Kind
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	17, // 15: troupe.wire.ManagedVolumes.deletions:type_name -> troupe.wire.VolumeCopy
+	24, // 16: troupe.wire.VolumeRequest.create:type_name -> troupe.references.NewVolume
+	2,  // 17: troupe.wire.WantedVolume.seen:type_name -> troupe.wire.DiskRecord
+	17, // 18: troupe.wire.VolumesSynced.copies:type_name -> troupe.wire.VolumeCopy
+	17, // 19: troupe.wire.VolumesSynced.lost:type_name -> troupe.wire.VolumeCopy
+	17, // 20: troupe.wire.VolumesSynced.refused:type_name -> troupe.wire.VolumeCopy
+	14, // 21: troupe.wire.VolumesSynced.claims:type_name -> troupe.wire.VolumeClaim
+	18, // 22: troupe.wire.VolumesSynced.locations:type_name -> troupe.wire.VolumeLocation
+	16, // 23: troupe.wire.VolumesSynced.hosts:type_name -> troupe.wire.VolumeHost
+	19, // 24: troupe.wire.VolumesSynced.quotas:type_name -> troupe.wire.DiskQuota
+	11, // 25: troupe.wire.VolumesSynced.requests:type_name -> troupe.wire.VolumeRequest
+	16, // 26: troupe.wire.VolumesSynced.inactive_hosts:type_name -> troupe.wire.VolumeHost
+	25, // 27: troupe.wire.VolumeHost.attributes:type_name -> mesos.v1.Attribute
+	26, // 28: troupe.wire.VolumeHost.domain:type_name -> mesos.v1.DomainInfo
+	27, // 29: troupe.wire.VolumeHost.room:type_name -> mesos.v1.Resource
+	27, // 30: troupe.wire.VolumeCopy.resource:type_name -> mesos.v1.Resource
+	5,  // 31: troupe.wire.VolumeCopy.found:type_name -> troupe.wire.FoundVolume
+	20, // 32: troupe.wire.TransferVolume.transfer:type_name -> troupe.wire.VolumeTransfer
+	1,  // 33: troupe.wire.TransferFrame.kind:type_name -> troupe.wire.TransferFrame.Kind
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_wire_volumes_proto_init() }
