@@ -96,6 +96,11 @@ func (m *Marathon) meetRequest(s *framework.Session, request, former *wire.Volum
 // managedVolumes returns Marathon's part of a request to the master.
 func (m *Marathon) managedVolumes() *wire.ManagedVolumes {
 	managed := m.volumes.Request()
+	for _, c := range m.volumes.Reported() {
+		if id := instanceOfCopy(c); m.isReleasedOn(id, c.AgentId, c.Host) && m.instanceOn(id, c.AgentId, c.Host) == nil {
+			managed.Deletions = append(managed.Deletions, c)
+		}
+	}
 	for name, request := range m.volumes.requests.All() {
 		problem := request.refusal
 		if g := m.volumes.Current(name); problem == "" && g != nil && g.Id == "" { // The master itself reports the problems of placed volumes.

@@ -516,6 +516,7 @@ func (m *Marathon) releaseLater(s *framework.Session, i *instance) {
 	}
 	m.journal.Keep(keyRelease+id, m.releases[id])
 	m.releaseSoon(s, id)
+	m.volumes.link.Refresh() // Its agent may not be offered.
 }
 
 func (m *Marathon) releaseSoon(s *framework.Session, instance string) {

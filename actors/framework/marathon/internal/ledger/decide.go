@@ -210,7 +210,7 @@ func (l *Ledger) Abandon(s Scheduler, g *Entry) {
 	s.Keep(g)
 }
 
-// Delete makes an entry be destroyed when its agent is offered.
+// Delete makes an entry be destroyed: with an offer, or by the master if its agent is inactive.
 func (l *Ledger) Delete(s Scheduler, g *Entry) {
 	if g.Id == "" {
 		l.forget(s, g)
@@ -272,6 +272,9 @@ func (l *Ledger) Request() *wire.ManagedVolumes {
 	for g := range l.All {
 		if next := l.wantedRecord(g); next != nil {
 			request.Changes = append(request.Changes, &wire.RecordChange{AgentId: g.AgentId, Expected: l.found(g).Record, Record: next})
+		}
+		if l.IsDestroyable(g) {
+			request.Deletions = append(request.Deletions, l.copies[g.Uuid])
 		}
 		if pass := l.transfer(g); pass != nil {
 			request.Transfers = append(request.Transfers, pass)

@@ -250,6 +250,9 @@ func (l *Ledger) IsDestroyable(g *Entry) bool {
 	return g.State == Deleting && l.IsRead(g) && !l.found(g).GetRecordPending()
 }
 
+// Reported returns all copies in the last report, including the volumes of instances.
+func (l *Ledger) Reported() []*wire.VolumeCopy { return l.report.GetCopies() }
+
 // Returning returns the hosts whose agents haven't registered with the leading master yet.
 func (l *Ledger) Returning() []string { return l.report.GetReturning() }
 

@@ -736,3 +736,21 @@ func TestUncommittedGenerationIsNotCalledReplaced(t *testing.T) {
 	w.Choose(w, w.on("h1"))
 	w.expectState("h2", "replaced")
 }
+
+func TestDeletionOnInactiveAgent(t *testing.T) {
+	w := newWorld(t)
+	g := w.Current(name)
+	w.Delete(w, g)
+	for want, isPending := range []bool{true, false} {
+		w.disks["h1"].Found.RecordPending = isPending
+		if w.sync(); len(w.Request().Deletions) != want {
+			t.Errorf("pending record %t: got the deletions %v", isPending, w.Request().Deletions)
+		}
+	}
+	for _, host := range []string{"clone", "h1"} {
+		w.Observe(w, &wire.VolumesSynced{ClusterId: "c", InactiveHosts: []*wire.VolumeHost{{AgentId: "h1", Host: host}}})
+		if (g.State == Deleted) != (host == "h1") {
+			t.Errorf("%s lacks the copy: got the state %v", host, g.State)
+		}
+	}
+}

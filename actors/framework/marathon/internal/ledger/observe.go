@@ -264,12 +264,14 @@ func continues(r *wire.DiskRecord, g *Entry) bool {
 // miss records that no connected agent has the copy of an entry.
 func (l *Ledger) miss(s Scheduler, g *Entry) {
 	isGone := slices.Contains(l.report.GoneAgents, g.AgentId)
+	// No offer will show that an inactive agent lacks the copy.
+	isInactive := slices.ContainsFunc(l.report.InactiveHosts, func(h *wire.VolumeHost) bool { return IsOn(g, h.AgentId, h.Host) })
 	switch deleted, _ := time.Parse(time.RFC3339, g.DeletedAt); {
 	case g.State == Deleted && s.Now().Sub(deleted) > deletedTimeout:
 		l.forget(s, g)
 	case isOfOtherFramework(g) && l.isLacking(g): // Its framework has returned.
 		l.forget(s, g)
-	case g.State == Deleting && isGone:
+	case g.State == Deleting && (isGone || isInactive):
 		l.Destroyed(s, g)
 	case g.State == Current && g.Id != "" && !g.Created && !g.Used && isGone: // Nothing was written, so it can be created elsewhere.
 		l.forget(s, g)
