@@ -166,6 +166,11 @@ func (c *Containerizer) Launch(order *local.LaunchContainer,
 
 // register reserves the ID, so that later requests find the container.
 func (c *Containerizer) register(order *local.LaunchContainer) (*container, error) {
+	return c.registerAt(c.directoryOf(order.GetContainerId()), order)
+}
+
+// registerAt is register with a runtime directory.
+func (c *Containerizer) registerAt(at directory, order *local.LaunchContainer) (*container, error) {
 	if err := checkID(order.GetContainerId()); err != nil {
 		return nil, err
 	}
@@ -183,6 +188,7 @@ func (c *Containerizer) register(order *local.LaunchContainer) (*container, erro
 		return nil, fmt.Errorf("the parent of container %s is being destroyed", key)
 	}
 	ct := c.newContainer(order)
+	ct.directory = at
 	if parent := c.containers[Key(order.GetContainerId().GetParent())]; parent != nil {
 		ct.ownIsolators = parent.ownIsolators
 	}

@@ -70,6 +70,7 @@ func (c *Containerizer) recoverSelected(ctx context.Context, known func(found []
 		return nil, err
 	}
 	c.reportFormerSandboxes()
+	c.removeCommandDirectories()
 	found := c.scan(nil)
 	wanted := map[string]bool{}
 	for _, id := range known(found) {

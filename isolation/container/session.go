@@ -171,8 +171,12 @@ func (c *Containerizer) Join(order *local.LaunchContainer) error {
 	if parentPID == 0 {
 		return fmt.Errorf("container %s has no process, so that no command can join it", Key(order.GetContainerId().GetParent()))
 	}
-	ct, err := c.register(order)
+	at, inMemory := c.commandDirectory(order.GetContainerId())
+	ct, err := c.registerAt(at, order)
 	if err != nil {
+		if inMemory {
+			at.remove()
+		}
 		return err
 	}
 	ct.markStartedByAPI()
