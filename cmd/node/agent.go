@@ -289,6 +289,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	stopFollowing := detector.Follow(n.runtime.Messenger(), n.transport, options.Master, self, options.Log)
 	n.atStop(func() error { stopFollowing(); return nil })
 	usage := volume.NewUsage(containerizer.volumes.Volumes, filepath.Join(config.WorkDir, "volume-usage.json"))
+	usage.Others = func() map[string][]string { return containerizer.diskUsers(options, config.WorkDir) }
 	n.background(func(ctx context.Context) { go usage.Run(ctx) }) // A disk that hangs must not keep the node from stopping.
 	finders := []finder{endingCertificates(options.TLS), options.unclearAddress, nearFileLimit, n.nearConnectionLimit, hangingDisk(config.WorkDir),
 		fillingDisks(usage.Largest, dataDirectories(options, config)...), fullTemporary(os.TempDir()), deadProxy, options.Network.Guard.Troubles, n.unreachableAddress(options.Place),

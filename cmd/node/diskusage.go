@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/troupe-project/troupe/isolation/checkpoint"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -66,9 +67,21 @@ func dataDirectories(options AgentOptions, config *local.AgentConfig) []string {
 	return directories
 }
 
-// fillingDisks reports the file systems of these directories that are almost full, will be full soon, or are read-only. largestVolumes
-// lists the largest volumes on a device. It is nil on a master.
-func fillingDisks(largestVolumes func(device uint64) string, directories ...string) finder {
+// diskUsers returns the directories of an agent apart from its volumes, by their names in messages. A master on its host usually has the
+// same work directory.
+func (c containers) diskUsers(options AgentOptions, workDir string) map[string][]string {
+	users := c.DiskUsers(checkpoint.Sandboxes{WorkDir: workDir}.All())
+	in := func(name string) string { return filepath.Join(workDir, name) }
+	users["pushed images"] = []string{in("pushed-images")}
+	users["backups of the masters' state"] = []string{in("backups")}
+	users["copies for snapshots"] = []string{c.volumes.CopiesDir, in("snapshot-cache"), in("snapshot-images")}
+	users["cached downloads"] = []string{cmp.Or(options.FetcherCacheDir, in("fetch"))}
+	return users
+}
+
+// fillingDisks reports the file systems of these directories that are almost full, will be full soon, or are read-only. largestUsers
+// lists the largest users of a device. It is nil on a master.
+func fillingDisks(largestUsers func(device uint64) string, directories ...string) finder {
 	histories := map[uint64]*diskHistory{} // by device
 	return func(context.Context) (found []*trouble.Trouble) {
 		var seen []uint64
@@ -89,11 +102,13 @@ func fillingDisks(largestVolumes func(device uint64) string, directories ...stri
 				})
 				continue
 			}
-			volumes := ""
-			if largestVolumes != nil {
-				volumes = largestVolumes(device)
+			users := func() string {
+				if largestUsers == nil {
+					return ""
+				}
+				return largestUsers(device)
 			}
-			if one := histories[device].check(time.Now(), directory, usageOf(disk), volumes); one != nil {
+			if one := histories[device].check(time.Now(), directory, usageOf(disk), users); one != nil {
 				found = append(found, one)
 			}
 		}
@@ -101,9 +116,9 @@ func fillingDisks(largestVolumes func(device uint64) string, directories ...stri
 	}
 }
 
-// check records the present usage, and returns the problem of the disk, if it has one. The problem names volumes of any group, so
+// check records the present usage, and returns the problem of the disk, if it has one. The problem names apps of any group, so
 // it must not belong to a group.
-func (h *diskHistory) check(now time.Time, directory string, usage diskUsage, largestVolumes string) *trouble.Trouble {
+func (h *diskHistory) check(now time.Time, directory string, usage diskUsage, largestUsers func() string) *trouble.Trouble {
 	h.record(now, usage.used)
 	bytes, inodes := percent(usage.used, usage.available), percent(usage.usedInodes, usage.freeInodes)
 	highest := max(bytes, inodes)
@@ -112,7 +127,7 @@ func (h *diskHistory) check(now time.Time, directory string, usage diskUsage, la
 	flag := "-h"
 	if h.isFull && inodes > bytes {
 		one.Text, flag = fmt.Sprintf("the disk of %s uses %d%% of its inodes", directory, inodes), "-i"
-		largestVolumes = "" // The largest volumes need not have the most files.
+		largestUsers = func() string { return "" } // The largest users need not have the most files.
 	}
 	one.Next = text.ShellLine("df", flag, directory) + trouble.OnThatHost
 	if highest >= criticalPercent {
@@ -123,8 +138,8 @@ func (h *diskHistory) check(now time.Time, directory string, usage diskUsage, la
 	} else if !h.isFull {
 		return nil
 	}
-	if largestVolumes != "" {
-		one.Text += "; largest volumes: " + largestVolumes
+	if users := largestUsers(); users != "" {
+		one.Text += "; largest users: " + users
 	}
 	return one
 }

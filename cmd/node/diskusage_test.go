@@ -22,7 +22,7 @@ func TestFillingDisk(t *testing.T) {
 		history, got := diskHistory{}, ""
 		for minute := range uint64(31) {
 			used := is.used(minute)
-			got = history.check(time.Unix(int64(60*minute), 0), "/data", diskUsage{used: used, available: size - used}, "").GetText()
+			got = history.check(time.Unix(int64(60*minute), 0), "/data", diskUsage{used: used, available: size - used}, func() string { return "" }).GetText()
 		}
 		if got != is.want {
 			t.Errorf("%s: got %q, want %q", name, got, is.want)
@@ -30,12 +30,12 @@ func TestFillingDisk(t *testing.T) {
 	}
 }
 
-func TestFullDiskNamesVolumes(t *testing.T) {
+func TestFullDiskNamesUsers(t *testing.T) {
 	for want, usage := range map[string]diskUsage{
-		"the disk of /data is 90% full; largest volumes: /shop/data (8GB)": {used: 90, available: 10},
-		"the disk of /data uses 90% of its inodes":                         {used: 10, available: 90, usedInodes: 90, freeInodes: 10},
+		"the disk of /data is 90% full; largest users: volume /shop/data (8GB)": {used: 90, available: 10},
+		"the disk of /data uses 90% of its inodes":                              {used: 10, available: 90, usedInodes: 90, freeInodes: 10},
 	} {
-		if got := new(diskHistory).check(time.Now(), "/data", usage, "/shop/data (8GB)"); got.GetText() != want || got.Volume != "" {
+		if got := new(diskHistory).check(time.Now(), "/data", usage, func() string { return "volume /shop/data (8GB)" }); got.GetText() != want || got.Volume != "" {
 			t.Errorf("got %v, want %q", got, want)
 		}
 	}

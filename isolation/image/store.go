@@ -166,6 +166,9 @@ const (
 	removedFolder     = "removed"
 )
 
+// LayersDirectory returns the directory with the files of all images. It is not meant for use outside Troupe.
+func (s *Store) LayersDirectory() string { return s.path(layersFolder) }
+
 func (s *Store) path(elements ...string) string {
 	return filepath.Join(append([]string{s.options.Dir}, elements...)...)
 }

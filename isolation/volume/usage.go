@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,9 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/troupe-project/troupe/isolation/internal/diskusage"
@@ -31,18 +28,22 @@ const (
 	minPause, maxPause = 10 * time.Second, time.Hour
 	// A volume is reported from oversizedPercent of its size until it fits again, so that the problem doesn't flap.
 	oversizedPercent = 110
-	// maxNamed is the number of volumes that Largest names.
-	maxNamed    = 3
-	usageFormat = 1
+	usageFormat      = 1
 )
 
 // Usage measures the persistent volumes of an agent, and reports those that exceed their size. It is not meant for use outside Troupe.
 type Usage struct {
+	// Others returns the directories of the other users of the disks, by their names in Largest. It can be set before Run.
+	Others func() map[string][]string
+
+	wake    chan struct{} // ends the pause of Run
 	volumes func() (map[string]*resources.Resource, error)
 	file    string
 
 	mu       sync.Mutex
 	measured map[string]measurement // by directory
+	users    map[uint64]diskUsers   // by device; replaced, never modified
+	isWanted bool                   // Largest was called since the last measurement
 
 	// known is the last list of volumes that could be read, and stored is the content of the file. Only Troubles uses them, so they
 	// need no lock.
@@ -54,9 +55,8 @@ type measurement struct {
 	Bytes uint64 `json:"bytes"`
 	// OversizedSince is in seconds since 1970; 0 if the volume isn't reported.
 	OversizedSince int64 `json:"oversized_since"`
-	// device is that of the file system, and name identifies the volume for users. Both are unset in a stored measurement.
-	device uint64
-	name   string
+	// name identifies the volume for users. It is unset in a stored measurement.
+	name string
 }
 
 // usageFile contains the oversized volumes. After a restart, the agent keeps reporting them until it has measured them again, which
@@ -68,7 +68,7 @@ type usageFile struct {
 
 // NewUsage returns a Usage that knows the problems in its file, until Run has measured their volumes.
 func NewUsage(volumes func() (map[string]*resources.Resource, error), file string) *Usage {
-	u := &Usage{volumes: volumes, file: file, measured: map[string]measurement{}}
+	u := &Usage{volumes: volumes, file: file, wake: make(chan struct{}, 1), measured: map[string]measurement{}}
 	var former usageFile
 	if content, err := os.ReadFile(file); err == nil && json.Unmarshal(content, &former) == nil && former.Format == usageFormat {
 		u.stored = former.Volumes
@@ -85,6 +85,7 @@ func (u *Usage) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-u.wake:
 		case <-time.After(min(max(measureShare*time.Since(began), minPause), maxPause)):
 		}
 	}
@@ -98,17 +99,17 @@ func (u *Usage) measure(ctx context.Context) {
 		if namedvolume.Reserved(r) {
 			files = filepath.Join(directory, Data)
 		}
-		var top syscall.Stat_t
-		if syscall.Stat(files, &top) != nil {
+		if _, err := os.Stat(files); err != nil {
 			continue
 		}
 		if bytes, err := diskusage.Of(ctx, []string{files}); err == nil {
 			name, _ := describe(directory, r)
 			u.mu.Lock()
-			u.measured[directory] = measurement{bytes, u.measured[directory].OversizedSince, uint64(top.Dev), name}
+			u.measured[directory] = measurement{bytes, u.measured[directory].OversizedSince, name}
 			u.mu.Unlock()
 		}
 	}
+	u.measureUsers(ctx)
 }
 
 // describe returns the name of a volume for users, and its size limit in bytes, or 0 if it has none. A generation that tasks don't use
@@ -181,20 +182,6 @@ func (u *Usage) store() {
 	if content, err := json.Marshal(usageFile{usageFormat, reported}); err == nil && text.ReplaceFile(u.file, content, 0o600) == nil {
 		u.stored = reported
 	}
-}
-
-// Largest lists the largest volumes on the file system of a device, with the space that they use; empty if none has a megabyte.
-func (u *Usage) Largest(device uint64) string {
-	u.mu.Lock()
-	all := slices.Collect(maps.Values(u.measured))
-	u.mu.Unlock()
-	all = slices.DeleteFunc(all, func(m measurement) bool { return m.name == "" || m.device != device || m.Bytes < 1<<20 })
-	slices.SortFunc(all, func(a, b measurement) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.name, b.name)) })
-	var names []string
-	for _, m := range all[:min(len(all), maxNamed)] {
-		names = append(names, m.name+" ("+roughSize(m.Bytes)+")")
-	}
-	return strings.Join(names, ", ")
 }
 
 // roughSize rounds to few digits, so that the text of a problem rarely changes.

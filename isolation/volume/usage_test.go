@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -133,10 +134,32 @@ func TestLargestVolumes(t *testing.T) {
 	if err := syscall.Stat(d.top, &top); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := d.Largest(uint64(top.Dev)), "/c (4MB), /b@1 (3MB), d (2MB)"; got != want {
+	if got, want := d.Largest(uint64(top.Dev)), "volume /c (4MB), volume /b@1 (3MB), volume d (2MB)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if got := d.Largest(uint64(top.Dev) + 1); got != "" {
 		t.Errorf("on another disk: got %q", got)
+	}
+}
+
+func TestLargestUsersOfAnyKind(t *testing.T) {
+	d := newMeasuredDisk(t)
+	d.top = hosttest.SmallDisk(t, 12<<10)
+	d.Others = func() map[string][]string {
+		return map[string][]string{"logs": {filepath.Join(d.top, "first"), filepath.Join(d.top, "second"), filepath.Join(d.top, "removed")}}
+	}
+	d.reserve("a", "/a", 100)
+	for id, megabytes := range map[string]float64{"a": 2, "first": 1, "second": 2, "unknown": 5} {
+		d.fill(id, megabytes)
+	}
+	var top syscall.Stat_t
+	if err := syscall.Stat(d.top, &top); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"", "other files of the host (5MB), logs (3MB), volume /a (2MB)"} {
+		if got := d.Largest(uint64(top.Dev)); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		d.measure(t.Context())
 	}
 }

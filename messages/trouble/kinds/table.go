@@ -37,7 +37,7 @@ var table = []Kind{
 	{"disk_read_only", critical, critical, Hosts, FullDisk, usual, "A disk with volumes, images or the masters' state is read-only."},
 	{"agent_impeded", critical, critical, Hosts, FullDisk, usual, "An agent can't write to its disk, so it starts no tasks."},
 	{"registry_full", critical, critical, Masters, FullDisk, usual, "A master's disk is too full for changes of its state."},
-	{"disk_filling", warning, critical, Hosts, FullDisk, 25 * time.Minute, "A disk with volumes, images or the masters' state is 85% full, or has grown for 20 minutes at a rate that fills it within a day. An agent names the largest volumes on it. The disks of a Docker engine aren't checked."},
+	{"disk_filling", warning, critical, Hosts, FullDisk, 25 * time.Minute, "A disk with volumes, images or the masters' state is 85% full, or has grown for 20 minutes at a rate that fills it within a day. An agent names its largest users, such as volumes, container files and images. The disks of a Docker engine aren't checked."},
 	{"tmp_full", warning, warning, Hosts, FullDisk, usual, "The directory for temporary files is full."},
 	{"disk_hangs", critical, critical, Hosts, Separate, usual, "Writes to a disk don't return."},
 	{"mount_hangs", critical, critical, Hosts, Separate, usual, "A network file system of a host or of its containers doesn't respond."},
