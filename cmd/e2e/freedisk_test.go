@@ -80,7 +80,7 @@ func TestVolumesAreDeletedOnFullDisk(t *testing.T) {
 	c.await("impeded", "agents")
 	c.await("/data +ready", "volume", "list")
 	fill()
-	c.succeeds(": deleted\n", "volume", "delete", "data")
+	c.succeeds("^/data: deleted\n(.* is being deleted on host1\n)*$", "volume", "delete", "data")
 	c.await(" active ", "agents")
 	if left := volumes("*"); len(left) > 0 {
 		t.Errorf("remaining volumes: %q", left)

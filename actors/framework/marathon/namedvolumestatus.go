@@ -54,9 +54,10 @@ func (m *Marathon) problemOf(g *pb.VolumeRecord) string {
 		}
 	}
 	switch {
+	case g.State == pb.VolumeRecord_DELETING && (g.Present || m.volumes.IsConnected(g)):
+		return fmt.Sprintf("volume %s is being deleted on %s", id, g.Host)
 	case g.State == pb.VolumeRecord_DELETING:
-		isAway := !g.Present && !m.volumes.IsConnected(g)
-		return fmt.Sprintf("volume %s is deleted when %s is offered%s", id, g.Host, ifText(isAway, ", or marked as gone with `troupe drain --mark_gone "+g.AgentId+"`"))
+		return fmt.Sprintf("volume %s is deleted when %s is offered, or marked as gone with `troupe drain --mark_gone %s`", id, g.Host, g.AgentId)
 	case g.State != pb.VolumeRecord_CURRENT && g.State != pb.VolumeRecord_RESTORING:
 		return cmp.Or(m.volumes.Absence(g), m.volumes.Note(g))
 	case g.Id == "" && m.volumes.failure != "":

@@ -279,7 +279,8 @@ func (l *Ledger) Request() *wire.ManagedVolumes {
 		if pass := l.transfer(g); pass != nil {
 			request.Transfers = append(request.Transfers, pass)
 		}
-		if g.AgentId != "" && !g.Present && g.State != Deleted && !slices.Contains(request.MissingAgents, g.AgentId) {
+		isMissing := !g.Present && g.State != Deleted || l.IsDestroyable(g) // The response may already lack a deleted copy.
+		if g.AgentId != "" && isMissing && !slices.Contains(request.MissingAgents, g.AgentId) {
 			request.MissingAgents = append(request.MissingAgents, g.AgentId)
 		}
 		if g.State == Current {
