@@ -34,9 +34,21 @@ func (e *Executor) taskOrder(t *task) *local.LaunchContainer {
 	}
 	if !e.nested() {
 		order.Resources = resources.New(e.config.GetExecutor().GetResources()...).Add(resources.New(t.info.GetResources()...)).Protos()
-		order.Limits = e.sumLimits()
+		order.Limits = e.commandLimits(t)
 	}
 	return e.complete(t.info.GetLabels(), order)
+}
+
+// commandLimits returns the limits for the container of a command task. Its requests always include those of the executor, so that a task
+// with a tiny reservation keeps a useful share of a busy host.
+func (e *Executor) commandLimits(t *task) map[string]float64 {
+	all := e.sumLimits()
+	if resources.RulesOf(t.info.GetLabels()) == resources.DockerRules {
+		for name := range all { // any order: the result is a map
+			all[name] = t.info.GetLimits()[name].GetValue()
+		}
+	}
+	return all
 }
 
 // complete adds labels and the common settings of all containers of the executor.

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/termination"
 )
 
@@ -175,6 +176,9 @@ func (e *Executor) podTerminated(ctx actors.Context, msg *local.ContainerTermina
 // reaped; default_executor.cpp, waited).
 func (e *Executor) taskTerminated(ctx actors.Context, t *task, end *local.ContainerTerminated) {
 	t.ended = end
+	if (t.kill != nil || t.overdue) && e.isSurvivable(t, end) {
+		end = &local.ContainerTerminated{WaitStatus: end.GetWaitStatus()}
+	}
 	state := mesos.TaskState_TASK_FAILED
 	o := outcome{limitation: end.GetLimitation(), termination: termination.OfWaitStatus(end.GetWaitStatus())}
 	switch status := waitStatus(end.GetWaitStatus()); {
@@ -189,6 +193,7 @@ func (e *Executor) taskTerminated(ctx actors.Context, t *task, end *local.Contai
 	if end.GetMessage() != "" {
 		o.message += ": " + end.GetMessage()
 	}
+	o.termination.Cause = cmp.Or(end.GetCause(), o.termination.Cause)
 	if len(end.GetReasons()) > 0 {
 		// A reason from an isolator takes precedence over the exit status. For a command task, Mesos reports only that
 		// reason.
@@ -199,6 +204,14 @@ func (e *Executor) taskTerminated(ctx actors.Context, t *task, end *local.Contai
 		o.termination.Cause = cmp.Or(end.GetCause(), termination.CauseOfReason(*o.reason), termination.OtherLimit)
 	}
 	e.taskEnded(ctx, t, state, o)
+}
+
+// isSurvivable reports whether a container's end names a lack of memory that the task may have survived. The kernel only counts the
+// processes that it has killed, so the victim may have been another process, long ago.
+func (e *Executor) isSurvivable(t *task, end *local.ContainerTerminated) bool {
+	hasDockerRules := !e.nested() && resources.RulesOf(t.info.GetLabels()) != resources.MesosRules
+	return end.GetCause() == termination.HostMemory ||
+		hasDockerRules && slices.Contains(end.GetReasons(), mesos.TaskStatus_REASON_CONTAINER_LIMITATION_MEMORY)
 }
 
 // termForEnd returns the same term as Mesos, which differs between its executors.

@@ -27,7 +27,7 @@ import (
 //	subscribed                the agent's answer; with `killing`, the framework supports TASK_KILLING
 //	launch, group             the body describes one task per line, as mesos.TaskInfo in text format; "t1" alone runs sleep
 //	launched task=T pid=N     the containerizer's answers: a container with its own network has ip=ADDRESS; an end is
-//	failed task=T message=M     exit=N, signal=N (with `core`) or unknown, and can have message=M, reason=R
+//	failed task=T message=M     exit=N, signal=N (with `core`) or unknown, and can have message=M, reason=R, cause=C
 //	ended task=T …
 //	kill task=T [grace=D]     requests of the agent, like shutdown
 //	ack [update=N]            the agent acknowledges the update with that number, or all
@@ -236,7 +236,7 @@ func (w *world) container(d *datadriven.TestData) actors.Message {
 	case "failed":
 		return &local.ContainerLaunchFailed{ContainerId: id, Message: arg(d, "message")}
 	}
-	end := &local.ContainerTerminated{ContainerId: id, WaitStatus: status(d), Message: arg(d, "message")}
+	end := &local.ContainerTerminated{ContainerId: id, WaitStatus: status(d), Message: arg(d, "message"), Cause: arg(d, "cause")}
 	if d.HasArg("reason") {
 		end.Reasons = []mesos.TaskStatus_Reason{mesos.TaskStatus_Reason(mesos.TaskStatus_Reason_value[arg(d, "reason")])}
 	}

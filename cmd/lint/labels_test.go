@@ -1,17 +1,20 @@
 package main
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/resources"
 )
 
 // Each label of apps is declared once, and has a row in the table from which the check for typing errors and the
 // reference are made.
 func TestLabelsAreInTheTable(t *testing.T) {
 	const table = "messages/marathon/labels.go"
+	readByAgents := map[string]string{resources.RulesLabel: "messages/resources/enforcement.go"} // Agents don't import the table.
 	ofApps := map[string]bool{}
 	for _, label := range marathon.AppLabels() {
 		ofApps[label.Name] = true
@@ -28,8 +31,8 @@ func TestLabelsAreInTheTable(t *testing.T) {
 		}
 		texts[path] = text
 		for _, match := range quoted.FindAllStringSubmatch(text, -1) {
-			if ofApps[match[1]] && path != table {
-				t.Errorf("%s spells out the label %s: use its constant in %s", path, match[1], table)
+			if home := cmp.Or(readByAgents[match[1]], table); ofApps[match[1]] && path != home {
+				t.Errorf("%s spells out the label %s: use its constant in %s", path, match[1], home)
 			}
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/internal/lowmemory"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 )
@@ -64,6 +66,8 @@ type groups struct {
 	id      *mesos.ContainerID
 	paths   []string
 	unified bool
+	// dockerRules is the result of lowmemory.HasDockerRules.
+	dockerRules bool
 }
 
 // name returns the name of a file or field, which depends on the cgroup version.
@@ -85,6 +89,8 @@ type isolator struct {
 	mu       sync.Mutex
 	watches  map[string]watch
 	ownGroup map[string]bool // keys of containers with their own group
+	// dockerRules contains the result of lowmemory.HasDockerRules for these containers.
+	dockerRules map[string]bool
 }
 
 // watch is the result of groupWatcher.watch for one container.
@@ -99,6 +105,7 @@ func newIsolator(name string, options Options, s subsystem, subsystems ...string
 	}
 	i := &isolator{
 		name: name, place: options.Hierarchy + "\t" + options.Root, subsystem: s, watches: map[string]watch{}, ownGroup: map[string]bool{},
+		dockerRules: map[string]bool{},
 	}
 	for _, subsystem := range subsystems {
 		h, err := open(options.Hierarchy, options.Root, subsystem)
@@ -150,7 +157,7 @@ func (i *isolator) Shape(_ context.Context, launch *container.Launch) error {
 		i.enter(launch, processes)
 	}
 	i.mu.Lock()
-	i.ownGroup[container.Key(id)] = true
+	i.ownGroup[container.Key(id)], i.dockerRules[container.Key(id)] = true, lowmemory.HasDockerRules(launch.Order)
 	i.mu.Unlock()
 	if err := i.applyParameters(launch.Order); err != nil {
 		return err
@@ -165,7 +172,9 @@ func (i *isolator) Shape(_ context.Context, launch *container.Launch) error {
 }
 
 func (i *isolator) groups(id *mesos.ContainerID) groups {
-	g := groups{id: id, unified: i.hierarchies[0].unified}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	g := groups{id: id, unified: i.hierarchies[0].unified, dockerRules: i.dockerRules[container.Key(id)]}
 	for _, h := range i.hierarchies {
 		g.paths = append(g.paths, h.group(id))
 	}
@@ -211,6 +220,14 @@ func (i *isolator) Recover(_ context.Context, running []container.Processes) err
 	return nil
 }
 
+// Restore implements container.Restorer.
+func (i *isolator) Restore(order *local.LaunchContainer) error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.dockerRules[container.Key(order.GetContainerId())] = lowmemory.HasDockerRules(order)
+	return nil
+}
+
 // startWatch starts watching a container's group if the subsystem supports it.
 func (i *isolator) startWatch(id *mesos.ContainerID) error {
 	watcher, ok := i.subsystem.(groupWatcher)
@@ -231,6 +248,9 @@ func (i *isolator) startWatch(id *mesos.ContainerID) error {
 func (i *isolator) Watch(id *mesos.ContainerID) <-chan *container.Limitation {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	if _, isMemory := i.subsystem.(memory); isMemory && i.dockerRules[container.Key(id)] {
+		return nil // If the kernel kills the first process, SharedLimitation reports why.
+	}
 	return i.watches[container.Key(id)].exceeded
 }
 
@@ -276,6 +296,7 @@ func (i *isolator) Cleanup(_ context.Context, id *mesos.ContainerID) error {
 	watched := i.watches[key]
 	delete(i.watches, key)
 	delete(i.ownGroup, key)
+	delete(i.dockerRules, key)
 	i.mu.Unlock()
 	if d, ok := i.subsystem.(devices); ok {
 		d.requested.Remove(id)

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/internal/lowmemory"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 )
@@ -54,7 +55,7 @@ func newMemory(options Options) memory {
 
 const (
 	megabyte = 1 << 20
-	// minMemory is the lower bound of all limits. With less, commands can't start.
+	// minMemory is the lower bound of limits with the rules of Mesos.
 	minMemory = container.MinMemory
 )
 
@@ -62,8 +63,13 @@ func (m memory) limit(g groups, requests resources.Resources, limits map[string]
 	request := max(minMemory, uint64(requests.Mem().Float()*megabyte))
 	hard := request
 	if limit, limited := limits["mem"]; limited {
-		hard = unlimited
-		if !math.IsInf(limit, 0) {
+		switch {
+		case math.IsInf(limit, 0):
+			hard = unlimited
+		case g.dockerRules: // The request includes the executor's memory, so it can exceed the limit.
+			hard = max(lowmemory.MinDockerLimit, uint64(limit*megabyte))
+			request = min(request, hard)
+		default:
 			hard = max(request, uint64(limit*megabyte))
 		}
 	}

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/internal/lowmemory"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // The containers of a pod share its memory limit. Each container has its own group without limits below the group of
@@ -50,36 +52,19 @@ func (i *isolator) join(h hierarchy, id *mesos.ContainerID) (processes string, e
 	return processGroup, nil
 }
 
-// sharedLimiter is implemented by subsystems that can identify the container that exceeded a shared limit.
-type sharedLimiter interface {
-	// sharedLimitation returns the reason to destroy the containers in a group if the container in the group home
-	// exceeded the limit, otherwise nil.
-	sharedLimitation(g groups, processGroup string) *container.Limitation
-}
-
 // SharedLimitation implements container.SharedLimiter.
 func (i *isolator) SharedLimitation(id *mesos.ContainerID) *container.Limitation {
-	s, ok := i.subsystem.(sharedLimiter)
-	if !ok {
+	h := i.hierarchies[0]
+	if _, isMemory := i.subsystem.(memory); !isMemory || countOOMKills(groups{paths: []string{i.processGroup(h, id)}, unified: h.unified}) == 0 {
 		return nil
 	}
-	processGroup := i.processGroup(i.hierarchies[0], id)
-	for ancestor := i.owner(id); ancestor != nil; ancestor = ancestor.GetParent() {
-		if !i.hasGroup(ancestor) {
-			continue
-		}
-		if why := s.sharedLimitation(i.groups(ancestor), processGroup); why != nil {
-			return why
+	// This doesn't use hasGroup, which is false for a container that has ended while no agent was running.
+	for ancestor := id; ancestor != nil; ancestor = ancestor.GetParent() {
+		if g := i.groups(ancestor); reachedLimit(g) {
+			return limitation(g)
 		}
 	}
-	return nil
-}
-
-func (memory) sharedLimitation(g groups, processGroup string) *container.Limitation {
-	if countOOMKills(groups{paths: []string{processGroup}, unified: g.unified}) == 0 || !reachedLimit(g) {
-		return nil
-	}
-	return limitation(g)
+	return &container.Limitation{Message: lowmemory.HostMessage, Cause: termination.HostMemory}
 }
 
 // reachedLimit reports whether the group reached its own limit. Otherwise the whole host was out of memory.

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // container is a single container. Some fields are guarded by the containerizer's lock.
@@ -276,7 +277,9 @@ func (ct *container) result(status int32) *local.ContainerTerminated {
 	end := &local.ContainerTerminated{ContainerId: ct.id, WaitStatus: status, Destroyed: ct.destroyed}
 	if ct.limitation != nil {
 		end.Message, end.Cause = ct.limitation.Message, ct.limitation.Cause
-		end.Reasons = []mesos.TaskStatus_Reason{ct.limitation.Reason}
+		if end.Cause != termination.HostMemory { // Mesos has no reason for it.
+			end.Reasons = []mesos.TaskStatus_Reason{ct.limitation.Reason}
+		}
 		if len(ct.limitation.Resources) > 0 {
 			end.Limitation = &mesos.TaskResourceLimitation{Resources: ct.limitation.Resources}
 		}

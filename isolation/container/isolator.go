@@ -79,7 +79,7 @@ type Marker interface {
 // SharedLimiter is implemented by isolators that can identify the container that exceeded a shared limit.
 type SharedLimiter interface {
 	// SharedLimitation returns the reason if a terminated container exceeded its own limit or a limit that it shares
-	// with others. Otherwise it returns nil.
+	// with others, such as the memory of the host. Otherwise it returns nil.
 	SharedLimitation(id *mesos.ContainerID) *Limitation
 }
 

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/lowmemory"
 	"github.com/troupe-project/troupe/isolation/process"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -81,11 +82,11 @@ func Allocate(statistics *mesos.ResourceStatistics, requests []*mesos.Resource, 
 const MinMemory = 32 * megabyte
 
 // OOMScoreAdj returns the oom_score_adj of a container's processes. If the host runs out of memory, the kernel first
-// kills tasks that may use more than they requested, and among them those with small requests. Executors and containers
-// without a higher limit have 0.
+// kills tasks that may use more than they requested, and among them those with small requests. Executors, containers
+// without a higher limit, and tasks with the rules of Docker have 0.
 func OOMScoreAdj(order *local.LaunchContainer) int {
 	total, err := host.Memory()
-	if err != nil || order.GetTaskId() == nil && order.GetContainerId().GetParent() == nil {
+	if err != nil || lowmemory.HasDockerRules(order) || order.GetTaskId() == nil && order.GetContainerId().GetParent() == nil {
 		return 0
 	}
 	return oomScoreAdj(resources.New(order.GetResources()...).Mem().Float(), order.GetLimits()["mem"], total)

@@ -2,14 +2,17 @@ package docker
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/containerd/errdefs"
 	types "github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
+	"github.com/troupe-project/troupe/isolation/internal/lowmemory"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // await blocks until the container has exited, even if the engine is unavailable in between. It returns an error only
@@ -51,6 +54,10 @@ func hasEnded(state *types.State) bool { return !state.Running && !state.Paused 
 func (ct *dockerContainer) resultOf(state *types.State) *local.ContainerTerminated {
 	end := &local.ContainerTerminated{WaitStatus: int32(state.ExitCode&0xff) << 8, Message: state.Error}
 	if state.ExitCode == 0 {
+		return end
+	}
+	if state.OOMKilled && math.IsInf(ct.order.GetLimits()["mem"], 0) {
+		end.Message, end.Cause = lowmemory.HostMessage, termination.HostMemory
 		return end
 	}
 	select {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/gpu"
+	"github.com/troupe-project/troupe/isolation/internal/lowmemory"
 	"github.com/troupe-project/troupe/isolation/internal/paths"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -30,18 +31,18 @@ const (
 )
 
 // limitsOf converts resources and limits to the engine's format.
-func (c *Containerizer) limitsOf(held []*mesos.Resource, limits map[string]float64) types.Resources {
+func (ct *dockerContainer) limitsOf(held []*mesos.Resource, limits map[string]float64) types.Resources {
 	requested := resources.New(held...)
 	cpus, limited := limits["cpus"]
 	if !limited {
-		cpus, limited = requested.CPUs().Float(), c.options.EnableCFS
+		cpus, limited = requested.CPUs().Float(), ct.containerizer.options.EnableCFS
 	}
 	var to types.Resources
 	to.CPUShares = max(int64(requested.CPUs().Float()*sharesOfCPU), minShares)
 	if limited && !math.IsInf(cpus, 0) {
 		to.CPUPeriod, to.CPUQuota = period, max(int64(cpus*period), minQuota)
 	}
-	if to.Memory = memoryLimit(held, limits); to.Memory > 0 {
+	if to.Memory = ct.memoryLimit(held, limits); to.Memory > 0 {
 		to.MemorySwap = 2 * to.Memory // The engine's default, which it doesn't update with the memory limit.
 	}
 	if request := memoryRequest(held); to.Memory > request || to.Memory == 0 {
@@ -55,13 +56,15 @@ func memoryRequest(held []*mesos.Resource) int64 {
 }
 
 // memoryLimit returns the limit in bytes, or 0 if there is none.
-func memoryLimit(held []*mesos.Resource, limits map[string]float64) int64 {
+func (ct *dockerContainer) memoryLimit(held []*mesos.Resource, limits map[string]float64) int64 {
 	limit, given := limits["mem"]
 	switch {
 	case !given:
 		return memoryRequest(held)
 	case math.IsInf(limit, 0):
 		return 0
+	case lowmemory.HasDockerRules(ct.order):
+		return max(int64(limit*megabyte), lowmemory.MinDockerLimit)
 	}
 	return max(int64(limit*megabyte), minMemory)
 }
@@ -81,7 +84,7 @@ func (c *Containerizer) BeginUpdate(update *local.UpdateContainer) (finish func(
 		ct.updateLock.Lock()
 		defer ct.updateLock.Unlock()
 		c.mu.Lock()
-		running, to := ct.running, c.limitsOf(ct.resources, ct.limits)
+		running, to := ct.running, ct.limitsOf(ct.resources, ct.limits)
 		c.mu.Unlock()
 		if !running {
 			return nil // The container starts with the limits of its order, and gets these with the next update.

@@ -54,7 +54,7 @@ func (ct *dockerContainer) newRequest() (*client.ContainerCreateOptions, error) 
 		r.config.OpenStdin, r.config.StdinOnce = true, true
 	}
 	r.host.Privileged = info.GetDocker().GetPrivileged()
-	r.host.Resources = ct.containerizer.limitsOf(ct.order.GetResources(), ct.order.GetLimits())
+	r.host.Resources = ct.limitsOf(ct.order.GetResources(), ct.order.GetLimits())
 	r.host.OomScoreAdj = container.OOMScoreAdj(ct.order)
 	for _, add := range []func(*request) error{ct.addCommand, ct.addEnvironment, ct.addNetwork, ct.addVolumes, ct.addGPUs, ct.addDNS, ct.addParameters, ct.addHostname} {
 		if err := add(r); err != nil {

@@ -1,5 +1,7 @@
 package marathon
 
+import "github.com/troupe-project/troupe/messages/resources"
+
 // The labels of apps that have an effect in Troupe. AppLabels describes them.
 const (
 	DomainLabel           = "TROUPE_DOMAIN"
@@ -52,6 +54,7 @@ func AppLabels() []AppLabel {
 		{RestartLabel, byUserOrCompose, "is always or on-failure; with on-failure, an instance that exits with 0 is not replaced"},
 		{PublishedPortsLabel, byUserOrCompose, "lists the service ports at which clients expect the app, with commas"},
 		{ComposeLabel, byUserOrCompose, "marks a service of a Compose file, and contains the version of the rules for it"},
+		{resources.RulesLabel, byUserOrCompose, "is mesos, docker or docker-padded, and selects the rules for limits of CPUs and memory"},
 		{StartAfterLabel, byCompose, "lists the dependencies that only have to be started, not ready, with commas"},
 		{RetriesLabel, byCompose, "is how often a failed release is launched again"},
 		{OptionalLabel, byCompose, "is true if a deployment continues after the release has failed"},

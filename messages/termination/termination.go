@@ -36,6 +36,8 @@ const (
 	MemoryLimit = "memory_limit"
 	DiskLimit   = "disk_limit"
 	TimeLimit   = "time_limit"
+	// HostMemory means that the kernel has killed the task because its host ran out of memory.
+	HostMemory = "host_memory"
 	// OtherLimit means that an isolator has stopped the container for another reason than those above.
 	OtherLimit = "limit"
 	// NetworkOwnerEnded means that the task has used the network namespace of another one, which has ended.
@@ -187,6 +189,8 @@ func (x *Termination) Summary(message string) (summary string) {
 		summary += ", because its health checks failed"
 	case x.GetCause() == MemoryLimit:
 		summary += ", because it exceeded its memory limit"
+	case x.GetCause() == HostMemory:
+		summary += ", because its host ran out of memory"
 	case x.LacksImage():
 		summary += ", because its image can't be pulled"
 	case x.NeverStarted():

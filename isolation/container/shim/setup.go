@@ -227,13 +227,6 @@ func (s *Spec) removeCgroups() {
 // its thread.
 func enterCgroup(file string) error { return writeFile(file, "0") }
 
-func (s *Spec) setOOMScore() error {
-	if s.OOMScoreAdj == 0 {
-		return nil
-	}
-	return writeFile("/proc/self/oom_score_adj", plain.Uint(uint64(s.OOMScoreAdj)))
-}
-
 func writeFile(file, value string) error {
 	fd, err := syscall.Open(file, syscall.O_WRONLY|syscall.O_CLOEXEC, 0)
 	if err != nil {

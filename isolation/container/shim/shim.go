@@ -214,6 +214,13 @@ func (s *Spec) start() (pid int, err error) {
 	if s.Path == "" {
 		return s.startPause()
 	}
+	score, err := dropOOMProtection()
+	if err != nil {
+		return 0, errors.New("reset the OOM score: " + err.Error())
+	}
+	if score != "" {
+		defer writeFile(oomScoreFile, score)
+	}
 	if s.needsSetup() {
 		return s.startIsolated()
 	}

@@ -31,7 +31,7 @@ type Spec struct {
 	// Limits are set in this order, so that limits of isolators override those that the container requested.
 	Limits []Limit
 	Rights Rights
-	// OOMScoreAdj is the value of /proc/PID/oom_score_adj, or 0 to inherit it.
+	// OOMScoreAdj is the value of /proc/PID/oom_score_adj, or 0 to inherit it unless it is negative.
 	OOMScoreAdj uint32
 	// Cgroups contains the directories of the container's cgroups.
 	Cgroups []string
