@@ -46,6 +46,8 @@ swap: /swap
 limit of processes: 300
 memory limit at 127.0.0.1: 83886080
 memory limit at 10.0.0.1: 83886080
+OOM scores of the daemons: -900 -900 -900
+OOM score of a task: 0
 rules: table ip troupe
 task beyond its memory: Memory limit exceeded
 restarts of the agent: 0
