@@ -200,7 +200,23 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 			add(a, m.unreadyTrouble(s, a, 0))
 		}
 	}
+	for id := range m.troubles.failing.All() {
+		a := m.apps.Get(id)
+		add(a, hostMemoryTrouble(a))
+	}
 	return found
+}
+
+// hostMemoryTrouble reports even a single failure if the host ran out of memory, because that threatens all of its tasks.
+func hostMemoryTrouble(a *app) *trouble.Trouble {
+	last := a.record.GetLastFailure()
+	if last.GetTermination().GetCause() != termination.HostMemory {
+		return nil
+	}
+	return &trouble.Trouble{
+		Kind: "app_out_of_memory", Severity: trouble.Severity_WARNING, Next: "troupe why " + a.id(), Reason: last.GetHost(),
+		Text: fmt.Sprintf("app %s was killed, because %s ran out of memory; set mem_limit for the largest services there", a.id(), last.GetHost()),
+	}
 }
 
 // trouble returns nil unless the failures are repeated. They are critical unless an instance has outlasted them.

@@ -112,6 +112,7 @@ var table = []Kind{
 	{"app_unattended", critical, critical, Work, Outage, usual, "An app has no running instance, and its Marathon is disconnected."},
 	{"app_failing", warning, critical, Work, Outage, usual, "The instances of an app fail repeatedly."},
 	{"app_flapping", warning, critical, Work, Outage, 10 * time.Minute, "Failures have cost an app ready instances three times in ten minutes, for a minute in total."},
+	{"app_out_of_memory", warning, warning, Work, Outage, usual, "An instance of an app was recently killed, because its host ran out of memory."},
 	{"app_unready", notice, critical, Work, Outage, usual, "An app has had too few ready instances for a minute."},
 	{"app_waits", notice, critical, Work, Outage, usual, "An app waits for resources, a suitable agent or a volume."},
 	{"no_offers", notice, critical, Work, Outage, usual, "An app or job waits, and its framework gets no offers."},
