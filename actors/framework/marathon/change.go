@@ -215,6 +215,7 @@ func (m *Marathon) change(asked *pb.AppChange) (change, *pb.Refused) {
 	c.after = m.define(c, asked, m.newRole(c.id, m.groups))
 	if asked.Declared && c.before != nil {
 		setInstances(c.after, c.declaredInstances())
+		keepResourceRules(c.before, c.after)
 		c.resumes = m.hasInterruptedUpdate(m.apps.Get(c.id))
 	}
 	if !asked.Declared && !asked.Whole && !slices.ContainsFunc(asked.Fields, func(field string) bool { return field != "id" && field != "instances" }) {

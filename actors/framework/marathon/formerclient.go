@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/resources"
 )
 
 // The command of 0.1.0 converts Compose files without the volumes that later versions add, such as anonymous volumes. It also shows no
@@ -58,4 +59,22 @@ func droppedLaterMount(before, after *pb.App) string {
 		}
 	}
 	return ""
+}
+
+// keepResourceRules modifies a Compose service that a command up to 0.3.0 has converted, so that it keeps the rules of Docker and their
+// default reservations. An unchanged file would otherwise restart it. Later commands always set the label of such a service.
+func keepResourceRules(before, after *pb.App) {
+	rules := before.GetLabels()[resources.RulesLabel]
+	if rules == "" || rules == resources.MesosRules || !isComposeService(after) || after.Labels[resources.RulesLabel] != "" {
+		return
+	}
+	after.Labels[resources.RulesLabel] = rules
+	const defaultCPUs, defaultMem, formerCPUs, formerMem = 0.01, 16, 0.05, 64
+	limit := limits(after.ResourceLimits)
+	if before.GetCpus() == defaultCPUs && after.GetCpus() == min(formerCPUs, limit["cpus"].GetValue()) {
+		after.Cpus = new(min(defaultCPUs, after.GetCpus()))
+	}
+	if before.GetMem() == defaultMem && after.GetMem() == min(formerMem, limit["mem"].GetValue()) {
+		after.Mem = new(min(defaultMem, after.GetMem()))
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/pattern"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/termination"
 )
 
@@ -25,7 +26,10 @@ var policyLabels = []string{
 }
 
 func validatePolicyLabels(p *problems, a *pb.App) {
-	for _, allowed := range [][]string{{pb.RestartLabel, "on-failure", "always"}, {pb.PullPolicyLabel, "always", "missing", "never"}, {pb.OptionalLabel, "true", "false"}} {
+	for _, allowed := range [][]string{
+		{pb.RestartLabel, "on-failure", "always"}, {pb.PullPolicyLabel, "always", "missing", "never"}, {pb.OptionalLabel, "true", "false"},
+		{resources.RulesLabel, resources.MesosRules, resources.DockerRules, resources.PaddedDockerRules},
+	} {
 		if value, given := a.GetLabels()[allowed[0]]; given && !slices.Contains(allowed[1:], value) {
 			p.add("/labels/"+allowed[0], "expected one of %s, not '%s'", strings.Join(allowed[1:], ", "), value)
 		}
