@@ -45,6 +45,9 @@ var ends = map[mesos.TaskStatus_Reason]end{
 	mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH: {"killed", "it was killed before it started", ""},
 }
 
+// hostMemory describes the cause termination.HostMemory, for which Mesos has no reason.
+var hostMemory = end{"host_memory", "the kernel killed it", "Find the tasks that use the most memory: troupe top"}
+
 // states contains the descriptions for tasks whose last status has no reason listed in ends.
 var states = map[mesos.TaskState]end{
 	mesos.TaskState_TASK_FAILED:      {"failed", "it failed", lookAtOutput},

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // world is a master's view, and an allocator that returns the test's response.
@@ -239,7 +240,9 @@ func TestReasonsForFailedTasks(t *testing.T) {
 	late.Task.Statuses = append(late.Task.Statuses, &mesos.TaskStatus{
 		State: mesos.TaskState_TASK_KILLED.Enum(), Reason: mesos.TaskStatus_REASON_FRAMEWORK_REMOVED.Enum(),
 	})
-	w := newWorld(t, frameworkFact("F", "marathon"), agentFact("S1"),
+	large := taskFact("F", "large", "large", failed, 0, "the host ran out of memory")
+	large.Task.Statuses[0].Labels = (&termination.Termination{Cause: termination.HostMemory}).Labels()
+	w := newWorld(t, frameworkFact("F", "marathon"), agentFact("S1"), large,
 		taskFact("F", "app.1", "app", failed, memory, "used 41 MB of 32 MB"),
 		taskFact("F", "app.2", "app", failed, mesos.TaskStatus_REASON_COMMAND_EXECUTOR_FAILED, "exited with status 3"),
 		late,
@@ -255,6 +258,7 @@ func TestReasonsForFailedTasks(t *testing.T) {
 	}
 	for key, want := range map[string]string{
 		"fine":  "",
+		"large": "host_memory: the kernel killed it: the host ran out of memory",
 		"app.2": "failed: it failed: exited with status 3",
 		"app.3": "memory_limit: 2 tasks with this name, such as app.3: it exceeded its memory limit: used 40 MB of 32 MB",
 		"app": `staging: its agent is preparing it: downloading files and images, and starting its executor

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/view"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -131,6 +132,8 @@ func (s *snapshot) obstacle(task *view.Task) *Reason {
 			return nil
 		}
 		why = ends[mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED]
+	case termination.Of(status).GetCause() == termination.HostMemory:
+		why = hostMemory
 	case !task.GetState().IsTerminal():
 		// The agent may be the reason for missing status updates.
 		for _, a := range s.agents {

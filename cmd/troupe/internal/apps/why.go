@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/outputfiles"
 	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/text"
@@ -264,6 +265,10 @@ func (a shownApp) explainFailure(e *explain.Explanation) {
 		switch back := "restore an earlier version: troupe app rollback " + a.ID; { // A container that hasn't started has no output.
 		case a.LastEnd().GetCause() == termination.NoSpaceForImage:
 			advice = "Free space on the disk of the host, or " + back
+		case a.LastEnd().GetCause() == termination.HostMemory:
+			advice = "Find the tasks that use the most memory: troupe top"
+		case a.LastEnd().GetCause() == termination.MemoryLimit && a.Labels[pb.ComposeLabel] != "":
+			advice = "Increase its mem_limit, or reduce its memory usage. " + advice
 		case a.LastEnd().LacksImage():
 			advice = "Check the name of the image, and that the host can reach the registry and has its credentials. Or " + back
 		case a.LastEnd().NeverStarted():

@@ -50,3 +50,17 @@ func TestAdviceForUnreachableHost(t *testing.T) {
 		t.Errorf("reasons: %+v", e.Reasons)
 	}
 }
+
+func TestAdviceForLackOfMemory(t *testing.T) {
+	for cause, want := range map[string]string{"host_memory": "troupe top", "memory_limit": "Increase its mem_limit"} {
+		var app shownApp
+		state := `{"id": "/db", "labels": {"TROUPE_COMPOSE": "3"}, "lastTaskFailure": {"state": "TASK_FAILED", "termination": {"cause": "` + cause + `"}}}`
+		if err := json.Unmarshal([]byte(state), &app); err != nil {
+			t.Fatal(err)
+		}
+		e := &explain.Explanation{}
+		if app.explainFailure(e); len(e.Reasons) != 1 || !strings.Contains(e.Reasons[0].Advice, want) {
+			t.Errorf("%s: reasons %+v", cause, e.Reasons)
+		}
+	}
+}
