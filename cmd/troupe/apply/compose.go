@@ -77,6 +77,20 @@ func (c *composeProject) describeSharedNames(id string) string {
 	return c.DescribeSharedNames(id)
 }
 
+// adoptDockerRules gives the current rules for resources to the services whose change in the file leaves none of their instances running.
+// It reports whether the plan is outdated. c can be nil.
+func (c *composeProject) adoptDockerRules(services []definition, planned []apps.PlannedService) (changed bool) {
+	for i, service := range planned {
+		if c == nil || service.Same || !service.Restart && document.Instances(service.After) != 0 {
+			continue
+		}
+		if slices.ContainsFunc(cli.Differences(service.Before, service.After), func(d cli.Difference) bool { return !isScaling(d.Path) }) {
+			changed = c.AdoptDockerRules(services[i].id) || changed
+		}
+	}
+	return changed
+}
+
 // composeFlags configure the conversion of a Compose file.
 type composeFlags struct {
 	group      *string

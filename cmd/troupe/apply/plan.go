@@ -273,6 +273,9 @@ func (p planner) planServices(ctx context.Context, services []definition, unlist
 	if len(wrong) > 0 {
 		return nil, errors.Join(wrong...)
 	}
+	if p.project.adoptDockerRules(services, planned) {
+		return p.planServices(ctx, services, unlisted, existing)
+	}
 	if err := checkStopped(services, planned); err != nil {
 		return nil, err
 	}

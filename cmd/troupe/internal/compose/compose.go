@@ -100,6 +100,8 @@ type Project struct {
 	hasInvalidValues bool
 
 	existing Existing
+	// withMesosRules contains the services that AdoptDockerRules can change, by the ID of the app.
+	withMesosRules map[string]*composeService
 	// pendingImages are the provisional names of the images that don't exist yet.
 	pendingImages []string
 
@@ -165,7 +167,7 @@ func Load(ctx context.Context, documents []document.Source, options Options) (p 
 
 // Translate converts the services to apps. It reports all mistakes in the files at once.
 func (p *Project) Translate(existing Existing) error {
-	p.existing = existing
+	p.existing, p.withMesosRules = existing, map[string]*composeService{}
 	for _, key := range p.unsupported {
 		p.refuseKey(key)
 	}

@@ -166,7 +166,7 @@ func (s *composeService) setJobExtension(job object) {
 
 // setJobResources uses the limits of the service as the reservation of the job, because a run can't use more memory than it has reserved.
 func (s *composeService) setJobResources(job object) {
-	for name, small := range map[string]float64{"cpus": smallCPUs, "mem": smallMem} {
+	for name, small := range mesosDefaults {
 		if limit, isLimited := field(s.app, "resourceLimits", name).(float64); job[name] == nil && isLimited {
 			job[name] = limit
 		} else if job[name] == nil && s.app[name].(float64) > small {

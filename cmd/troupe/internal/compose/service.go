@@ -30,6 +30,8 @@ type composeService struct {
 	app, container, docker, network object
 	// exclusive means that two instances can't run on one host, or shouldn't overlap.
 	exclusive bool
+	// unreserved names the resources for which the service has no reservation.
+	unreserved []string
 	// buildEnvironment contains the variables for the secrets of its build.
 	buildEnvironment []string
 	buildNames       []string
@@ -64,7 +66,8 @@ func (p *Project) convert(config types.ServiceConfig) {
 	for _, step := range []func(){
 		s.setProgram, s.setEnvironment, s.labelEntrypoint, s.setBuild, s.setPullPolicy, s.setParameters, s.setResources, s.setGPUs,
 		s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts, s.setVolumes, s.stayWithNeighbors, s.stayWithHostPaths, s.setFiles,
-		s.setInstances, s.setPlacement, s.setStrategy, s.setExtension, s.setMembers, s.setAnonymousVolumes, s.checkTraefikLabels, s.checkLabelNames,
+		s.setInstances, s.setPlacement, s.setStrategy, s.setExtension, s.setResourceRules, s.setMembers,
+		s.setAnonymousVolumes, s.checkTraefikLabels, s.checkLabelNames,
 	} {
 		step()
 	}
@@ -276,56 +279,6 @@ func (s *composeService) setParameters() {
 			s.without(key, "%s: %s has no equivalent; services can run on different hosts", key, value)
 		}
 	}
-}
-
-// The resources that a service reserves unless it has reservations. As with Docker, a limit reserves nothing.
-const smallCPUs, smallMem = 0.05, 64
-
-func (s *composeService) setResources() {
-	limit, request := types.Resource{NanoCPUs: types.NanoCPUs(s.CPUS), MemoryBytes: s.MemLimit, Pids: s.PidsLimit}, types.Resource{MemoryBytes: s.MemReservation}
-	if s.CPUQuota > 0 {
-		limit.NanoCPUs = types.NanoCPUs(s.CPUQuota) / types.NanoCPUs(cmp.Or(s.CPUPeriod, 100_000))
-	}
-	for own, deployed := range map[*types.Resource]*types.Resource{&limit: s.deploy.Resources.Limits, &request: s.deploy.Resources.Reservations} {
-		if deployed != nil {
-			own.NanoCPUs, own.MemoryBytes, own.Pids = cmp.Or(deployed.NanoCPUs, own.NanoCPUs), cmp.Or(deployed.MemoryBytes, own.MemoryBytes), cmp.Or(deployed.Pids, own.Pids)
-		}
-	}
-	if count := countCPUs(s.CPUSet); count > 0 {
-		limit.NanoCPUs = min(cmp.Or(limit.NanoCPUs, count), count)
-		s.remark("cpuset", "it is limited to %v CPUs, but not to those with the numbers %s", limit.NanoCPUs, s.CPUSet)
-	} else if s.CPUSet != "" {
-		s.invalid("cpuset", "expected numbers of CPUs, such as 0-3,6")
-	}
-	if limit.Pids > 0 {
-		s.parameter("pids-limit", fmt.Sprint(limit.Pids))
-	}
-	limits := object{}
-	set := func(name string, request, limit, small float64) {
-		if limits[name] = limit; limit <= 0 {
-			limits[name], limit = "unlimited", math.Inf(1)
-		}
-		s.app[name] = min(cmp.Or(max(request, 0), small), limit)
-	}
-	cpus := func(of types.Resource) float64 { return math.Round(float64(of.NanoCPUs)*1000) / 1000 }
-	mem := func(of types.Resource) float64 { return math.Ceil(float64(of.MemoryBytes) / (1 << 20)) }
-	set("cpus", cpus(request), cpus(limit), smallCPUs)
-	set("mem", mem(request), mem(limit), smallMem)
-	s.app["resourceLimits"] = limits
-}
-
-// countCPUs returns the number of CPUs in a list such as 0-3,6; 0 if it is invalid.
-func countCPUs(list string) (count types.NanoCPUs) {
-	for item := range strings.SplitSeq(list, ",") {
-		from, to, _ := strings.Cut(strings.TrimSpace(item), "-")
-		first, err := strconv.ParseUint(from, 10, 16)
-		last, other := strconv.ParseUint(cmp.Or(to, from), 10, 16)
-		if err != nil || other != nil || last < first {
-			return 0
-		}
-		count += types.NanoCPUs(last - first + 1)
-	}
-	return count
 }
 
 // setHealthCheck adds the check of the file or of the image. As with Docker, an unhealthy instance is never killed.
