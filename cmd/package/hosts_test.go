@@ -138,7 +138,7 @@ func (s *site) bootHost() *host {
 	h := &host{t: s.t, name: fmt.Sprint("host", number), address: fmt.Sprint("10.0.0.", number)}
 	h.Machine = s.Boot(h.name, h.address)
 	s.hosts = append(s.hosts, h)
-	h.MustRun("useradd --create-home --shell=/bin/bash eve; echo 'eve ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/eve")
+	h.MustRun("useradd --create-home --shell=/bin/bash eve; echo 'eve ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/eve; sync --file-system /")
 	return h
 }
 
@@ -154,6 +154,7 @@ func (s *site) addHost() *host {
 		h.MustRun("for node in master agent marathon chronos batch; do echo trace: " + recordings + "/$node >> /etc/troupe/$node.yaml; done")
 		s.t.Cleanup(h.replay)
 	}
+	h.MustRun("sync /etc/troupe/*.yaml")
 	return h
 }
 

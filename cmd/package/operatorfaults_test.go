@@ -139,11 +139,12 @@ func (o *operator) powerOn(h *host) {
 // bootWith cuts the power of a host, and runs a script in the work directory before its agent starts again.
 func (o *operator) bootWith(h *host, script string) {
 	o.checkFiles()
-	h.MustRun("systemctl disable troupe-agent")
+	h.MustRun("systemctl disable troupe-agent && sync /etc/systemd/system/multi-user.target.wants")
 	o.powerOff(h)
 	o.powerOn(h)
 	logf("%s boots after: %s", h.name, script)
 	h.MustRun("cd " + workDir + " && " + script)
+	h.MustRun("sync --file-system /var")
 	for at := range o.sizes { // The places stay known, because a command can name a volume that a later disk brings back.
 		if at.host == h.address {
 			o.sizes[at] = 0

@@ -41,7 +41,7 @@ func TestPostgreSQLWithPatroni(t *testing.T) {
 		t.Errorf("writes resume after %v, want at most 45 s", gap)
 	}
 	d.step("replace its members", func() { d.replace(lost) })
-	d.step("switch all hosts off and on", d.failPower)
+	d.step("cut the power of all hosts", d.failPower)
 	d.step("restore from the kit on new hosts", d.restoreFromKit)
 	d.step("return the set to a snapshot, and undo that", d.restoreSet)
 }
@@ -261,6 +261,7 @@ func (d *database) replace(lost *host) {
 	d.t.Log(h.MustRun(asUser("troupe drain " + lost.address + " --mark_gone")))
 }
 
+// failPower drops the unsynced writes of all hosts, so no replica can supply a row that wasn't on a disk.
 func (d *database) failPower() {
 	for _, h := range d.hosts {
 		h.PowerOff()

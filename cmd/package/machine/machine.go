@@ -37,7 +37,7 @@ type Machine struct {
 	ready        string   // a script that succeeds when the boot is complete
 	env          []string
 	shared       string // folders of the host, as FROM:TO with spaces in between
-	disk         disk
+	disk         *disk
 	card         *card // nil: it uses the network of the thread that starts it
 
 	init    *exec.Cmd
@@ -99,6 +99,7 @@ func (m *Machine) begin() *Machine {
 		}
 	})
 	m.PowerOn()
+	m.disk.sync()
 	return m
 }
 
@@ -116,7 +117,8 @@ func (m *Machine) IsOn() bool { return m.init.ProcessState == nil }
 // PowerOn boots a machine that is off, with the files that it had. It returns when the boot is complete.
 func (m *Machine) PowerOn() {
 	m.t.Helper()
-	line := append([]string{"--mount=" + m.disk.namespace, "unshare", "--mount", "/bin/sh", "-c", boot, "boot", m.system, m.disk.folder, m.name}, m.first...)
+	m.disk.restorePower()
+	line := append([]string{"--mount=" + m.disk.namespace, "unshare", "--mount", "/bin/sh", "-c", boot, "boot", m.system, m.disk.files(), m.name}, m.first...)
 	first := exec.Command("nsenter", line...)
 	first.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "SHARED_FOLDERS=" + m.shared}
 	first.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC, Pdeathsig: syscall.SIGKILL}
@@ -129,12 +131,13 @@ func (m *Machine) PowerOn() {
 }
 
 // PowerOff ends all processes at once. On a Network, other machines receive nothing more, not even the end of
-// connections. Unlike on a real disk, writes that were not synced are kept.
+// connections. As on a real disk, writes that were not synced are lost.
 func (m *Machine) PowerOff() {
 	m.t.Helper()
 	if err := m.card.disconnect(); err != nil {
 		m.t.Fatal(err)
 	}
+	m.disk.cutPower() // first, because the end of the last process unmounts the root, which syncs it
 	m.stop()
 }
 
@@ -151,6 +154,7 @@ func (m *Machine) ShutDown() {
 	if first.Wait(); !late.Stop() {
 		m.t.Fatalf("%s hasn't shut down within %v", m.name, patience)
 	}
+	m.disk.sync() // systemd skips this in a container.
 	m.PowerOff()
 }
 
@@ -213,11 +217,11 @@ func (m *Machine) MustRun(script string) string {
 	return output
 }
 
-// Put copies a file from the host to the machine.
+// Put copies a file from the host to the machine. The copy survives PowerOff.
 func (m *Machine) Put(from, to string) {
 	m.t.Helper()
 	target := fmt.Sprintf("/proc/%d/root%s", m.init.Process.Pid, to)
-	if output, err := exec.Command("install", "-D", from, target).CombinedOutput(); err != nil {
+	if output, err := exec.Command("sh", "-ec", `install -D "$0" "$1"; sync "$1"`, from, target).CombinedOutput(); err != nil {
 		m.t.Fatalf("copy %s into the machine: %v: %s", from, err, output)
 	}
 }

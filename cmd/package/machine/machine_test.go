@@ -24,8 +24,8 @@ func TestBoot(t *testing.T) {
 	}
 }
 
-// A machine that is powered off falls silent, and the others continue. It returns with its files, but without the state
-// of its kernel.
+// A machine that is powered off falls silent, and the others continue. It returns with its synced files, but without the
+// state of its kernel.
 func TestPowerCycle(t *testing.T) {
 	network := NewNetwork(t, "10.0.0.254")
 	first, second := network.Boot("first", "10.0.0.1"), network.Boot("second", "10.0.0.2")
@@ -37,10 +37,11 @@ func TestPowerCycle(t *testing.T) {
 	go server.Serve(listener)
 	defer server.Close()
 	const reachTest, bootID = "curl --silent 10.0.0.254", "cat /proc/sys/kernel/random/boot_id"
-	first.MustRun(reachTest + " && echo 10.0.0.2 second >> /etc/hosts && touch /run/volatile && : <> /dev/net/tun")
+	first.MustRun(reachTest + " && echo 10.0.0.2 second >> /etc/hosts && sync /etc/hosts && touch /run/volatile && : <> /dev/net/tun")
 	first.IP("link add extra type bridge")
 	before := first.MustRun(bootID)
 
+	first.MustRun("echo lost | tee /etc/unsynced /var/unsynced")
 	first.PowerOff()
 	second.MustRun(reachTest)
 	// A running machine refuses the connection.
@@ -49,6 +50,7 @@ func TestPowerCycle(t *testing.T) {
 
 	first.PowerOn()
 	first.MustRun(reachTest + " && grep second /etc/hosts && [ ! -e /run/volatile ] && [ ! -e /sys/class/net/extra ]")
+	first.MustRun("[ ! -s /etc/unsynced ] && [ ! -s /var/unsynced ]")
 	second.Await(refuses)
 	if after := first.MustRun(bootID); after == before {
 		t.Errorf("the boot ID is still %s", after)

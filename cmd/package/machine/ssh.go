@@ -28,6 +28,7 @@ func (m *Machine) StartSSH(keys string) {
 		m.t.Fatalf("install OpenSSH on %s: %v: %s", m.name, err, output)
 	}
 	m.MustRun("systemctl start ssh")
+	m.disk.sync()
 }
 
 // CompleteReboot boots the machine if it has shut itself down, as for `systemctl reboot`, and reports whether it has.
@@ -37,6 +38,7 @@ func (m *Machine) CompleteReboot() bool {
 	if !m.IsOn() || unix.Waitid(unix.P_PID, m.init.Process.Pid, &exited, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil) != nil || exited.Signo == 0 {
 		return false
 	}
+	m.disk.sync() // systemd skips this in a container.
 	m.PowerOff()
 	m.PowerOn()
 	return true
