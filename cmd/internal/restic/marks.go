@@ -84,6 +84,12 @@ func (r Repository) List(ctx context.Context) (list []*snapshots.Snapshot, incom
 	if err != nil {
 		return nil, "", err
 	}
+	list, unknown := marked(all)
+	return list, cmp.Or(unknown, incomplete), nil
+}
+
+// marked returns the snapshots that have a mark, oldest first. incomplete names a mark that can't be decoded.
+func marked(all []stored) (list []*snapshots.Snapshot, incomplete string) {
 	// `restic repair` and `restic rewrite` keep the tags of a snapshot, but remove files from it.
 	type identity struct{ key, tree string }
 	ids := map[identity]string{}
@@ -108,10 +114,11 @@ func (r Repository) List(ctx context.Context) (list []*snapshots.Snapshot, incom
 		list = append(list, snapshot)
 	}
 	slices.SortStableFunc(list, func(a, b *snapshots.Snapshot) int { return cmp.Compare(a.Time, b.Time) })
-	return list, incomplete, nil
+	return list, incomplete
 }
 
 // Mark confirms a saved snapshot. The caller must know that nothing was removed from the repository since its backup began.
+// Mark fails unless List can find the snapshot afterwards.
 func (r Repository) Mark(ctx context.Context, snapshot *snapshots.Snapshot) error {
 	text, err := protojson.Marshal(snapshot)
 	if err != nil {
@@ -125,7 +132,14 @@ func (r Repository) Mark(ctx context.Context, snapshot *snapshots.Snapshot) erro
 		return fmt.Errorf("the new snapshot %s can't be read: %s", snapshot.Id, incomplete)
 	}
 	tags := []string{tagMark, tagKey + snapshot.Key, tagTree + saved[0].Tree, tagDescription + base64.RawURLEncoding.EncodeToString(text)}
-	_, err = r.backUp(ctx, call{args: []string{"--stdin", "--stdin-filename=mark"}, input: []byte("complete\n")}, tags)
+	mark, err := r.backUp(ctx, call{args: []string{"--stdin", "--stdin-filename=mark"}, input: []byte("complete\n")}, tags)
+	if err != nil {
+		return err
+	}
+	both, incomplete, err := r.selected(ctx, "--", snapshot.Id, mark.ID)
+	if list, _ := marked(both); err == nil && len(list) == 0 {
+		err = fmt.Errorf("the new snapshot %s can't be listed: %s", snapshot.Id, cmp.Or(incomplete, "the repository lacks its mark or its tags"))
+	}
 	return err
 }
 

@@ -44,8 +44,21 @@ type failure string
 
 func (f failure) Error() string { return string(f) }
 
-// run runs restic. If a lock is in the way, it removes those of processes that have ended, and tries once more.
+// run runs restic, unless it is too old.
 func (r Repository) run(ctx context.Context, c call) (output, error) {
+	installed := r.version(ctx)
+	if installed.isBefore(oldestUsable) {
+		return output{}, installed.tooOld()
+	}
+	out, err := r.runUnlocking(ctx, c)
+	if errors.As(err, new(failure)) && installed.isBefore(oldestSupported) {
+		err = fmt.Errorf("%w; %w", err, installed.tooOld())
+	}
+	return out, err
+}
+
+// runUnlocking runs restic. If a lock is in the way, it removes those of processes that have ended, and tries once more.
+func (r Repository) runUnlocking(ctx context.Context, c call) (output, error) {
 	out, err := r.runOnce(ctx, c)
 	if err == nil || !isLocked(out.warnings) {
 		return out, err

@@ -43,7 +43,7 @@ func TestFilesRemovedDuringBackup(t *testing.T) {
 			root := t.TempDir()
 			folder := filepath.Join(root, "data")
 			warnings := strings.ReplaceAll(test.warnings, "FOLDER", folder) + "Warning: at least one source file could not be read\n"
-			script := "#!/bin/sh\ncat warnings >&2\n" + `echo '{"message_type":"summary","snapshot_id":"1a2b3c4d"}'` + "\n" + test.script + "\nexit 3\n"
+			script := "#!/bin/sh\n[ $1 != version ] || exit\ncat warnings >&2\n" + `echo '{"message_type":"summary","snapshot_id":"1a2b3c4d"}'` + "\n" + test.script + "\nexit 3\n"
 			if err := errors.Join(os.MkdirAll(filepath.Join(folder, "kept"), 0o700), os.WriteFile(filepath.Join(root, "warnings"), []byte(warnings), 0o600),
 				os.WriteFile(filepath.Join(root, "restic"), []byte(script), 0o700)); err != nil {
 				t.Fatal(err)
