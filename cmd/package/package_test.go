@@ -79,6 +79,7 @@ func TestPackages(t *testing.T) {
 			before := m.Await(task)
 			m.Await(`troupe job add once --schedule=R1//PT1M --command=true --mem=32`)
 			m.Await(`troupe job history once | grep finished`)
+			m.Await("ls /var/lib/mesos/backups/*.backup")
 			m.MustRun("echo nameserver 127.0.0.1 > /etc/resolv.conf")
 			m.Await("getent hosts web.marathon.mesos")
 			const processesOf = "systemctl show --property=MainPID " + daemons
