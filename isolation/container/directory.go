@@ -3,6 +3,7 @@ package container
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -128,6 +129,9 @@ func ReadOrder(directory string) (*local.LaunchContainer, error) {
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
+	}
+	if len(content) == 0 { // A power cut has emptied it. It would decode as the order of a pod.
+		return nil, fmt.Errorf("read %s: %w", path, io.ErrUnexpectedEOF)
 	}
 	order := &local.LaunchContainer{}
 	if err := (proto.UnmarshalOptions{AllowPartial: true}).Unmarshal(content, order); err != nil {

@@ -433,6 +433,21 @@ func TestRecoverWithDamagedFiles(t *testing.T) {
 	}
 }
 
+// A power cut empties the files of containers that were launched shortly before it.
+func TestRecoverWithEmptyFiles(t *testing.T) {
+	h := newTestHost(t)
+	at := h.directoryOf(parseID("c1"))
+	for _, name := range []string{launchFile, isolationFile, shim.StateFile, shim.OrdersFile, shim.ExitFile} {
+		if err := at.write(name, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	h.recover("c1")
+	if end := receive(t, h.wait("c1"), "the end of c1"); end.GetWaitStatus() != unknownStatus {
+		t.Errorf("end %v, want an unknown status", end)
+	}
+}
+
 // An agent can be killed between creating the directory of a container and storing its order there.
 func TestRecoverRemovesDirectoriesWithoutOrder(t *testing.T) {
 	h := newTestHost(t)

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -55,7 +56,7 @@ func ReplaceFile(path string, content []byte) error {
 	return text.ReplaceFile(path, content, 0o600)
 }
 
-// ReplaceUntilReboot is like ReplaceFile for a file that has only one writer, and may be empty after a power failure. If a
+// ReplaceUntilReboot is like ReplaceFile for a file that has only one writer, and that changes often. If a
 // rename replaces a file, ext4 writes the new one to the disk at once. It doesn't if the files are exchanged.
 func ReplaceUntilReboot(path string, content []byte) error {
 	next := path + text.Temporary
@@ -75,11 +76,14 @@ func WriteJSON(path string, value any) error {
 	return ReplaceFile(path, content)
 }
 
-// ReadJSON reads a file that WriteJSON has written.
+// ReadJSON reads a file that WriteJSON has written. A file whose content was lost in a power cut counts as missing.
 func ReadJSON(path string, value any) error {
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return err
+	}
+	if len(bytes.Trim(content, "\x00")) == 0 {
+		return fmt.Errorf("%s is empty: %w", path, fs.ErrNotExist)
 	}
 	if err := json.Unmarshal(content, value); err != nil {
 		return fmt.Errorf("read %s: %w", path, err)

@@ -54,3 +54,16 @@ func TestResolve(t *testing.T) {
 		}
 	}
 }
+
+// A power cut leaves unsynced files empty or filled with zeros. They must not keep an agent from starting.
+func TestReadJSONAfterPowerCut(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "record")
+	for content, isMissing := range map[string]bool{"": true, "\x00\x00": true, "{": false} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := ReadJSON(path, new(any)); err == nil || errors.Is(err, os.ErrNotExist) != isMissing {
+			t.Errorf("%q: got %v", content, err)
+		}
+	}
+}
