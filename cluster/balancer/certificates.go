@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/bluegreen"
-	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/durable"
 )
 
 // reloadInterval is the interval at which certificates are read.
@@ -120,10 +120,7 @@ func (b *Balancer) refreshCertificates(ctx context.Context) error {
 func (b *Balancer) replaceCertificate(ctx context.Context, source string, content []byte) error {
 	file := b.certificateFile(source)
 	isTaken := worker{b.File.admin()}.setCertificate(file, content)
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return err
-	}
-	if err := text.ReplaceFile(file, content, 0o600); err != nil {
+	if err := (durable.File{Path: file, Mode: 0o600, FolderMode: 0o700}).Write(content); err != nil {
 		return err
 	}
 	if isTaken || !slices.Contains(b.goodCertificates, source) {

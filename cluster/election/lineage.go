@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -122,7 +123,7 @@ func (k *lineage) accept(address string, founded int64, log zerolog.Logger) erro
 	}
 	if k.file != "" {
 		content := fmt.Sprintln(k.configured, k.founded, strings.Join(k.masters, ","))
-		if err := text.ReplaceFile(k.file, []byte(content), 0o644); err != nil && !errors.Is(err, fs.ErrPermission) {
+		if err := durable.WriteFile(k.file, []byte(content), 0o644); err != nil && !errors.Is(err, fs.ErrPermission) {
 			log.Warn().Err(err).Msg("failed to store the current cluster")
 		}
 	}

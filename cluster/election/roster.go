@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -131,7 +132,7 @@ func (r *roster) learn(list string, log zerolog.Logger) {
 		return
 	}
 	content := strings.Join(r.configured, ",") + "\n" + list + "\n"
-	if err := text.ReplaceFile(r.file, []byte(content), 0o644); err != nil && !errors.Is(err, fs.ErrPermission) {
+	if err := durable.WriteFile(r.file, []byte(content), 0o644); err != nil && !errors.Is(err, fs.ErrPermission) {
 		log.Warn().Err(err).Msg("failed to store the current masters")
 	}
 }

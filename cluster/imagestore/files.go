@@ -16,6 +16,8 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/singleflight"
 	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/messages/durable"
 )
 
 // files contains the layers, configurations and manifests of one master.
@@ -95,14 +97,14 @@ func hashFile(path string) (hash.Hash, error) {
 // adopt durably moves a file with this digest into the store.
 func (f *files) adopt(staged, digest string) error {
 	info, err := os.Stat(staged)
-	if err := errors.Join(err, syncPath(staged), makeDir(f.dir)); err != nil {
+	if err := errors.Join(err, syncFile(staged), durable.MkdirAll(f.dir, 0o700)); err != nil {
 		return err
 	}
-	if err := os.Rename(staged, f.path(digest)); err != nil {
+	if err := durable.Rename(staged, f.path(digest)); err != nil {
 		return err
 	}
 	f.verified.Store(digest, verification{f.now(), info.ModTime(), info.Size()})
-	return syncPath(f.dir)
+	return nil
 }
 
 func (f *files) remove(digest string) {
@@ -158,18 +160,7 @@ func fill(buffer []byte, reader io.Reader) (filled int, err error) {
 	return filled, err
 }
 
-// makeDir durably creates a directory that only the master's user can read.
-func makeDir(dir string) error {
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := makeDir(filepath.Dir(dir)); err != nil {
-		return err
-	}
-	return errors.Join(os.MkdirAll(dir, 0o700), syncPath(filepath.Dir(dir)))
-}
-
-func syncPath(path string) error {
+func syncFile(path string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err

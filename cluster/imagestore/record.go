@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/images"
 )
 
@@ -120,21 +121,11 @@ const stagedRecord = ".new"
 
 // writeRecords stores records durably. Calls must not overlap.
 func writeRecords(dir string, records ...*record) error {
-	if err := makeDir(dir); err != nil {
-		return err
-	}
 	for _, r := range records {
-		file, err := os.OpenFile(filepath.Join(dir, stagedRecord), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-		if err != nil {
-			return err
-		}
-		_, err = file.Write(r.encode())
-		if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
-			return err
-		}
-		if err := os.Rename(file.Name(), filepath.Join(dir, r.fileName())); err != nil {
+		file := durable.File{Path: filepath.Join(dir, r.fileName()), Mode: 0o600, FolderMode: 0o700, Temporary: stagedRecord}
+		if err := file.Write(r.encode()); err != nil {
 			return err
 		}
 	}
-	return syncPath(dir)
+	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -58,7 +59,7 @@ func openUploads(dir string) *uploads {
 func (all *uploads) begin(repository string) (id string, err error) {
 	u := &upload{id: rand.Text(), repository: repository}
 	u.path = filepath.Join(all.dir, strings.ReplaceAll(u.id+"/"+repository, "/", "+"))
-	if err := makeDir(all.dir); err != nil {
+	if err := durable.MkdirAll(all.dir, 0o700); err != nil {
 		return "", err
 	}
 	if err := os.WriteFile(u.path, nil, 0o600); err != nil {
@@ -146,7 +147,7 @@ func (u *upload) receive(content io.Reader, admit func(bytes int64) error) error
 
 // save stores a whole file. The caller holds it in the catalog.
 func (s *Store) save(digest string, content io.Reader) error {
-	if err := makeDir(s.uploads.dir); err != nil {
+	if err := durable.MkdirAll(s.uploads.dir, 0o700); err != nil {
 		return err
 	}
 	file, err := os.CreateTemp(s.uploads.dir, "staged-")

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -156,8 +157,8 @@ func (a *Authority) sign(template *x509.Certificate) (cert, key []byte, err erro
 
 // write replaces both files atomically, since a node may read them at any time.
 func (a *Authority) write(name string, cert, key []byte) error {
-	if err := text.ReplaceFile(filepath.Join(a.folder, name+".key"), key, 0o600); err != nil {
+	if err := durable.WriteFile(filepath.Join(a.folder, name+".key"), key, 0o600); err != nil {
 		return err
 	}
-	return text.ReplaceFile(filepath.Join(a.folder, name+".crt"), cert, 0o644)
+	return durable.WriteFile(filepath.Join(a.folder, name+".crt"), cert, 0o644)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/cluster/reload"
-	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/durable"
 )
 
 // Hosts knows the credentials of all hosts that have joined. Their secrets are derived from the authority's key, so that
@@ -162,7 +162,7 @@ func write(path string, value any) error {
 	if err != nil {
 		return err
 	}
-	return text.ReplaceFile(path, content, 0o600)
+	return durable.WriteFile(path, content, 0o600)
 }
 
 // Revoke makes the credentials and the certificate of a host invalid, and all invitations, which the host may know. It

@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/messages/durable"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/text"
 )
 
 // With the copy of its routes and certificates, a balancer can start without Marathon. It is only a cache: a damaged
@@ -110,7 +110,7 @@ func (f *Feed) keepCopy(ctx context.Context, wakeup chan struct{}) {
 }
 
 func (f *Feed) save(written map[string]*certificate) error {
-	if err := os.MkdirAll(f.CertificateDir(), 0o700); err != nil {
+	if err := durable.MkdirAll(f.CertificateDir(), 0o700); err != nil {
 		return err
 	}
 	current, wanted := f.current.Load(), map[string]bool{}
@@ -121,7 +121,7 @@ func (f *Feed) save(written map[string]*certificate) error {
 		}
 		path := filepath.Join(f.CertificateDir(), name)
 		if present, _ := os.ReadFile(path); !bytes.Equal(present, c.pem) {
-			if err := text.ReplaceFile(path, c.pem, 0o600); err != nil {
+			if err := durable.WriteFile(path, c.pem, 0o600); err != nil {
 				return err
 			}
 		}
@@ -136,7 +136,7 @@ func (f *Feed) save(written map[string]*certificate) error {
 		return err
 	}
 	content, _ := json.Marshal(routesFile{copyFormat, routes}) // It is valid JSON.
-	if err := text.ReplaceFile(f.routesPath(), content, 0o600); err != nil {
+	if err := durable.WriteFile(f.routesPath(), content, 0o600); err != nil {
 		return err
 	}
 	files, err := os.ReadDir(f.CertificateDir())

@@ -14,8 +14,8 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/internal/htpasswd"
 	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/messages/durable"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/text"
 )
 
 // users is the content of a secret with passwords.
@@ -113,10 +113,7 @@ func (f *Feed) fetchPasswords(ctx context.Context, secret string) {
 		f.Log.Warn().Str("secret", secret).Err(err).Msg("unusable passwords; denying requests")
 	}
 	f.reportNow()
-	if err = os.MkdirAll(filepath.Dir(f.passwordPath(secret)), 0o700); err == nil {
-		err = text.ReplaceFile(f.passwordPath(secret), content, 0o600)
-	}
-	if err != nil {
+	if err := (durable.File{Path: f.passwordPath(secret), Mode: 0o600, FolderMode: 0o700}).Write(content); err != nil {
 		os.Remove(f.passwordPath(secret)) // It has outdated passwords.
 		f.Log.Error().Err(err).Msg("failed to save passwords; after a restart, the balancer needs Marathon")
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/internal/replaced"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/headroom"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/logfile"
@@ -54,7 +55,7 @@ const advance = 256 << 10
 // OpenLog locks the directory of the log below workDir for this process, and creates it if necessary.
 func OpenLog(workDir string, log zerolog.Logger) (*Log, error) {
 	path := filepath.Join(workDir, folderName)
-	if err := os.MkdirAll(path, 0o755); err != nil {
+	if err := durable.MkdirAll(path, 0o755); err != nil {
 		return nil, fmt.Errorf("create directory of quorum log: %w", err)
 	}
 	folder, err := os.Open(path)

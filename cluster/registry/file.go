@@ -15,6 +15,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/headroom"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -103,7 +104,7 @@ func ChangedAfter(workDir string, then time.Time) bool {
 
 // take opens and locks the file in workDir, and creates it if necessary.
 func take(workDir string) (*os.File, error) {
-	if err := os.MkdirAll(workDir, 0o755); err != nil {
+	if err := durable.MkdirAll(workDir, 0o755); err != nil {
 		return nil, fmt.Errorf("create work_dir of master: %w", err)
 	}
 	path := filepath.Join(workDir, fileName)
@@ -132,31 +133,14 @@ func take(workDir string) (*os.File, error) {
 // create creates and opens a registry without entries. The file gets its name when it is complete, so an empty one is
 // known to be damaged.
 func create(path string) (*os.File, error) {
-	folder, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return nil, err
-	}
-	defer folder.Close()
-	temporary, err := os.CreateTemp(folder.Name(), fileName+".new-*")
-	if err != nil {
-		return nil, err
-	}
-	temporary.Close()
-	defer os.Remove(temporary.Name())
-	db, err := bbolt.Open(temporary.Name(), 0o600, nil)
-	if err != nil {
-		return nil, err
-	}
-	if err := db.Close(); err != nil {
-		return nil, err
-	}
-	// Unlike a rename, a link doesn't replace the file of a faster process. Some file systems have no links.
-	if err = os.Link(temporary.Name(), path); err != nil && !errors.Is(err, os.ErrExist) {
-		if err := os.Rename(temporary.Name(), path); err != nil {
-			return nil, err
+	err := durable.File{Path: path, Mode: 0o600, Existing: durable.Refuse}.Stream(func(empty *os.File) error {
+		db, err := bbolt.Open(empty.Name(), 0o600, nil)
+		if err != nil {
+			return err
 		}
-	}
-	if err := folder.Sync(); err != nil {
+		return db.Close()
+	})
+	if err != nil && !errors.Is(err, os.ErrExist) { // Another process can be faster.
 		return nil, err
 	}
 	return os.OpenFile(path, os.O_RDWR, 0)

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/troupe-project/troupe/cluster/internal/replaced"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -137,12 +138,5 @@ func moveOver(old *os.File, path string) error {
 	if err := copyOwner(old, path); err != nil {
 		return err
 	}
-	if err := os.Rename(path, old.Name()); err != nil {
-		return err
-	}
-	folder, err := os.Open(filepath.Dir(old.Name()))
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return durable.Rename(path, old.Name())
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/libprocess"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/node/internal/sockets"
-	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/messages/durable"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -57,10 +57,7 @@ func executorKey(path string) ([]byte, error) {
 		return key, nil
 	}
 	key := []byte(rand.Text() + rand.Text())
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { // The users of tasks must reach their sandboxes.
-		return key, err
-	}
-	return key, host.ReplaceFile(path, key)
+	return key, durable.File{Path: path, Mode: 0o600, FolderMode: 0o755}.Write(key) // The users of tasks must reach their sandboxes.
 }
 
 // isFromExecutor reports whether a request reaches only code that calls verify.

@@ -12,7 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -49,7 +49,8 @@ func rememberGrants(grants *access.Grants, workDir string, log zerolog.Logger) {
 	}
 	warnings := log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Hour})
 	grants.Remember(saved, func(enforced bool) error {
-		err := host.WriteJSON(path, grantsRecord{grantsFormat, enforced, grants.Limited()})
+		content, _ := json.Marshal(grantsRecord{grantsFormat, enforced, grants.Limited()}) // All its values can be encoded.
+		err := durable.File{Path: path, Mode: 0o600, FolderMode: 0o700}.Write(content)
 		if err != nil {
 			warnings.Warn().Err(err).Msg("failed to record who is limited by grants")
 		}

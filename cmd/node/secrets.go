@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/isolation/secret"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -53,7 +53,7 @@ func (o MasterOptions) protection() secretstore.Protection {
 			continue
 		}
 		p.File, p.Create = key, func() error {
-			if err := os.MkdirAll(folder, 0o755); err != nil {
+			if err := durable.MkdirAll(folder, 0o755); err != nil {
 				return err
 			}
 			_, err := invitation.OpenAuthority(folder)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -40,10 +41,5 @@ func Reinstate(workDir string) error {
 	if !IsRetired(workDir) {
 		return nil
 	}
-	if err := os.Remove(path); err != nil {
-		return err
-	}
-	op := &operation{}
-	syncFolder(filepath.Dir(path), []*operation{op})
-	return op.err
+	return durable.Remove(path)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/internal/diskusage"
 	"github.com/troupe-project/troupe/isolation/internal/gate"
 	"github.com/troupe-project/troupe/isolation/volume"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -59,7 +60,7 @@ func (s *Store) applyTarget() error {
 		if _, err := os.Stat(directory); err != nil && former[directory] != nil {
 			continue // Its disk may not be mounted. In a new directory, tasks would start without their data.
 		}
-		err := makeVolume(directory)
+		err := durable.MkdirAll(directory, 0o755) // As in Mesos, an existing directory is used unchanged, such as a mount point.
 		if err == nil {
 			err = s.closeGates(gate.OfVolume(directory, r)...)
 		}
@@ -82,10 +83,7 @@ func (s *Store) applyTarget() error {
 	if err := s.storeLegacyResources(target.GetResources()); err != nil {
 		return err
 	}
-	if err := os.Rename(s.meta(resourcesFolder, resourceTargetFile), s.meta(resourcesFolder, resourceStateFile)); err != nil {
-		return err
-	}
-	return syncDirectory(s.meta(resourcesFolder))
+	return durable.Rename(s.meta(resourcesFolder, resourceTargetFile), s.meta(resourcesFolder, resourceStateFile))
 }
 
 // syncDiskRecords runs outside the queue, so that the disk of a volume can't delay other requests. The agent sends one at a time.
@@ -140,17 +138,6 @@ func (s *Store) currentVolumes() (map[string]*resources.Resource, error) {
 		return nil, err
 	}
 	return volume.OfResources(s.workDir, resources.New(state.GetResources()...))
-}
-
-// makeVolume creates a directory. As in Mesos, it uses an existing directory unchanged, such as a mount point.
-func makeVolume(directory string) error {
-	if info, err := os.Stat(directory); err == nil && info.IsDir() {
-		return nil
-	}
-	if err := os.MkdirAll(directory, 0o755); err != nil {
-		return err
-	}
-	return syncDirectory(filepath.Dir(directory))
 }
 
 // removeVolume deletes the data of a volume. In the work directory, the volume is moved to the trash and deleted in the

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/internal/paths"
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/isolation/volume"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -214,17 +215,17 @@ func notMoved(source, directory, why string) string {
 		source, directory, why)
 }
 
-func supersede(directory string) error { return renameDurably(directory, directory+supersededSuffix) }
+func supersede(directory string) error { return durable.Rename(directory, directory+supersededSuffix) }
 
 // transfer makes a directory appear completely at target. A copy to another disk is built at partial.
 func transfer(source, partial, target string) error {
-	if err := renameDurably(source, target); !errors.Is(err, syscall.EXDEV) {
+	if err := durable.Rename(source, target); !errors.Is(err, syscall.EXDEV) {
 		return err
 	}
 	if err := copyTree(source, partial); err != nil {
 		return errors.Join(err, os.RemoveAll(partial)) // A full disk gets its space back.
 	}
-	return renameDurably(partial, target)
+	return durable.Rename(partial, target)
 }
 
 // copyTree copies a directory to disk with owners, links, attributes and holes.
@@ -268,13 +269,6 @@ func moveUp(directory string) error {
 		return err
 	}
 	return errors.Join(os.Remove(directory), syncDirectory(parent))
-}
-
-func renameDurably(from, to string) error {
-	if err := os.Rename(from, to); err != nil {
-		return err
-	}
-	return errors.Join(syncDirectory(filepath.Dir(to)), syncDirectory(filepath.Dir(from)))
 }
 
 // hasFiles reports whether a path is or contains anything but directories, such as mount points and lost+found. It

@@ -7,9 +7,9 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/volume"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
-	textfile "github.com/troupe-project/troupe/messages/text"
 )
 
 // WORK_DIR/volumes can be a disk of its own, and outlive the checkpoint. It therefore has a copy of the resource of each of its
@@ -31,9 +31,7 @@ func (s *Store) copyResources(volumes map[string]*resources.Resource) {
 		path := s.resourceCopy(directory)
 		content, err := appendRecord(nil, resources.Of(*r).Protos()[0])
 		if stored, _ := os.ReadFile(path); err == nil && !bytes.Equal(stored, content) {
-			if err = os.MkdirAll(filepath.Dir(path), 0o700); err == nil {
-				err = textfile.ReplaceFile(path, content, 0o600)
-			}
+			err = durable.File{Path: path, Mode: 0o600, FolderMode: 0o700}.Write(content)
 		}
 		if err != nil {
 			s.log.Warn().Err(err).Str("volume", directory).Msg("failed to store the resource of a volume next to its files")

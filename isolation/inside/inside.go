@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/internal/inroot"
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
+	"github.com/troupe-project/troupe/messages/durable"
 )
 
 // Container is a running container.
@@ -192,11 +193,16 @@ func (c Container) Write(to, name string, mode fs.FileMode, content io.Reader) e
 		return err
 	}
 	_, err = io.Copy(file, content) // not in do, where each slow client would occupy a thread
+	if err == nil {
+		if err = file.Sync(); errors.Is(err, unix.EINVAL) { // The file isn't on a disk.
+			err = nil
+		}
+	}
 	if part == name {
 		return errors.Join(err, file.Close())
 	}
 	err = errors.Join(err, file.Chmod(mode.Perm()), file.Close())
-	return account.Do(func() error {
+	err = account.Do(func() error {
 		if err == nil {
 			err = pathError("replace", to, unix.Renameat(folder, part, folder, name))
 		}
@@ -205,6 +211,10 @@ func (c Container) Write(to, name string, mode fs.FileMode, content io.Reader) e
 		}
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	return durable.SyncFolder(fmt.Sprint("/proc/self/fd/", folder))
 }
 
 // open returns the directory below which a path is resolved, and the user who accesses it.

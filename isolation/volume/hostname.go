@@ -13,11 +13,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
-	"github.com/troupe-project/troupe/messages/text"
 )
 
 // Programs such as RabbitMQ find their files by the host name. The only instance of an app with a named volume therefore
@@ -84,7 +84,7 @@ func restoreHostnames(directory string, content []byte) error {
 	if _, err := decodeHostnames(content); err != nil {
 		return fmt.Errorf("%w: %w", errArchive, err)
 	}
-	return text.ReplaceFile(name, content, 0o600)
+	return durable.WriteFile(name, content, 0o600)
 }
 
 // Hostname returns the default host name of a container with its own network; empty if its volumes don't require one.
@@ -149,5 +149,5 @@ func (m *Mounts) keepHostname(ctx context.Context, id, app, hostname string) err
 	if _, err := decodeHostnames(content); err != nil {
 		return err
 	}
-	return text.ReplaceFile(filepath.Join(directory, hostnamesFile), content, 0o600)
+	return durable.WriteFile(filepath.Join(directory, hostnamesFile), content, 0o600)
 }

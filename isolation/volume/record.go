@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -126,11 +127,7 @@ func writeRecord(directory string, r *wire.DiskRecord, isFirst bool) error {
 	if !isFirst {
 		return nil
 	}
-	parent, err := os.Open(directory)
-	if err != nil {
-		return err
-	}
-	return cmp.Or(os.Rename(name, final), parent.Sync(), parent.Close())
+	return durable.Rename(name, final)
 }
 
 // SyncRecords applies changes to the records of the named volumes among those of an agent, and returns what is on disk

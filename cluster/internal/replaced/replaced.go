@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/troupe-project/troupe/messages/durable"
 )
 
 // Keep gives a file a second name, which is on disk when Keep returns: PATH.replaced or, if that exists, PATH.replaced.2
@@ -17,12 +19,8 @@ func Keep(path string) error {
 		kept = fmt.Sprintf("%s.replaced.%d", path, n)
 		err = os.Link(path, kept)
 	}
-	var folder *os.File
 	if err == nil {
-		folder, err = os.Open(filepath.Dir(path))
-	}
-	if err == nil {
-		err = errors.Join(folder.Sync(), folder.Close())
+		err = durable.SyncFolder(filepath.Dir(path))
 	}
 	if err != nil {
 		return fmt.Errorf("keep the replaced file as %s: %w", kept, err)

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -113,15 +114,7 @@ func writeDefinition(path string, fields map[string]any) error {
 // writeNew writes a new file that only its owner can read, because any text can contain a password. It never replaces a
 // file, because users may have edited it.
 func writeNew(path string, written []byte) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(written)
-	return errors.Join(err, file.Close())
+	return durable.File{Path: path, Mode: 0o600, FolderMode: 0o755, Existing: durable.Refuse}.Write(written)
 }
 
 func definitionText(fields map[string]any) ([]byte, error) {

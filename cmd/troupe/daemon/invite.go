@@ -28,6 +28,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/isolation/checkpoint"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/messages/durable"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -179,7 +180,7 @@ func openCluster(ctx context.Context, address, listen string, isFixed bool) erro
 			return err // On a host that joined as a master, the settings below would replace its own.
 		}
 	}
-	if err := os.MkdirAll(sslDir, 0o755); err != nil {
+	if err := durable.MkdirAll(sslDir, 0o755); err != nil {
 		return err
 	}
 	authority, err := invitation.OpenAuthority(sslDir)
@@ -212,7 +213,7 @@ func openCluster(ctx context.Context, address, listen string, isFixed bool) erro
 		agent = append(agent, "master: "+masterAt(listen))
 	}
 	if err := errors.Join(
-		os.WriteFile(cli.HostReaderFile, reader, 0o644),
+		writeHostFile(cli.HostReaderFile, reader, 0o644),
 		configureNode("agent", listen, agent...),
 		configureServices(address, listen),
 		writeHostCluster(masterAt(listen)),
@@ -330,7 +331,7 @@ func configure(daemon string, lines ...string) error {
 		flag, _, _ := strings.Cut(line, ":")
 		return (flag == "hostname" || flag == "advertise_ip" || flag == "behind_nat") && slices.Contains(set, flag)
 	})
-	return os.WriteFile(filepath.Join(configDir, daemon+".yaml"), []byte(own+accessBegin+strings.Join(lines, "\n")+"\n"+accessEnd), 0o644)
+	return writeHostFile(filepath.Join(configDir, daemon+".yaml"), []byte(own+accessBegin+strings.Join(lines, "\n")+"\n"+accessEnd), 0o644)
 }
 
 // configureMaster makes a master reachable at an IP address. It doesn't advertise a name, which may only exist in the
@@ -376,7 +377,7 @@ func writeKeystore() error {
 		}
 		keystore = append(keystore, content...)
 	}
-	return os.WriteFile(hostKeystore, keystore, 0o600)
+	return writeHostFile(hostKeystore, keystore, 0o600)
 }
 
 // configureServices makes Marathon and Chronos reachable from other hosts over HTTPS. On this host, they also remain
@@ -392,7 +393,12 @@ func configureServices(address, listen string) error {
 
 // writeHostCluster selects the cluster for this host's tools and services.
 func writeHostCluster(master string) error {
-	return os.WriteFile(cli.HostClusterFile, []byte("master: "+master+"\ncredential: "+cli.HostCredentialFile+"\nssl_ca_file: "+sslDir+"/ca.crt\n"), 0o644)
+	return writeHostFile(cli.HostClusterFile, []byte("master: "+master+"\ncredential: "+cli.HostCredentialFile+"\nssl_ca_file: "+sslDir+"/ca.crt\n"), 0o644)
+}
+
+// writeHostFile stores a file of this host's configuration. An existing file keeps its owner, group and mode.
+func writeHostFile(path string, content []byte, mode os.FileMode) error {
+	return durable.File{Path: path, Mode: mode, Existing: durable.Update}.Write(content)
 }
 
 func systemctl(args ...string) error {

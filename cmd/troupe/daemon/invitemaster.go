@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +20,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/local"
-	"github.com/troupe-project/troupe/messages/text"
 )
 
 // schedulers are the daemons that run on the hosts of all masters, if the first one runs them.
@@ -116,13 +114,9 @@ func copyToLog(ctx context.Context, workDir, address string) error {
 // meanwhile stays as it is.
 func rememberMasters(list string) func(members []string) error {
 	return func(members []string) error {
-		path, err := filepath.EvalSymlinks(filepath.Join(configDir, "master.yaml"))
+		path := filepath.Join(configDir, "master.yaml")
+		content, err := os.ReadFile(path)
 		if err != nil {
-			return err
-		}
-		info, errInfo := os.Stat(path)
-		content, errContent := os.ReadFile(path)
-		if err := cmp.Or(errInfo, errContent); err != nil {
 			return err
 		}
 		own, access, _ := strings.Cut(string(content), accessBegin)
@@ -131,7 +125,7 @@ func rememberMasters(list string) func(members []string) error {
 			return nil
 		}
 		next := strings.Join(members, ",")
-		if err := text.ReplaceFile(path, []byte(own+accessBegin+before+"\nmasters: "+next+"\n"+after), info.Mode().Perm()); err != nil {
+		if err := writeHostFile(path, []byte(own+accessBegin+before+"\nmasters: "+next+"\n"+after), 0o644); err != nil {
 			return err
 		}
 		list = next

@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/isolation/checkpoint"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -146,7 +147,11 @@ func startServices(services ...string) error {
 	if err := checkpoint.Reinstate(agentWorkDir()); err != nil {
 		return err
 	}
-	return errors.Join(systemctl(append([]string{"enable"}, services...)...), systemctl(append([]string{"restart"}, services...)...))
+	return errors.Join(
+		systemctl(append([]string{"enable"}, services...)...),
+		durable.SyncFolder("/etc/systemd/system/multi-user.target.wants"), // systemctl doesn't sync its links.
+		systemctl(append([]string{"restart"}, services...)...),
+	)
 }
 
 var errNeedsRoot = errors.New("this changes the services of this host; run it with sudo")
@@ -197,18 +202,18 @@ func checkAuthorization(master string, theirs, own []string) error {
 
 // becomeMember stores the files of a member and starts its agent, and its master if it becomes one.
 func becomeMember(ctx context.Context, master, listen string, member *invitation.Membership) error {
-	if err := os.MkdirAll(sslDir, 0o755); err != nil {
+	if err := durable.MkdirAll(sslDir, 0o755); err != nil {
 		return err
 	}
 	if err := setAsideAuthority(member); err != nil {
 		return err
 	}
 	if err := errors.Join(
-		os.WriteFile(filepath.Join(sslDir, "ca.crt"), member.Authority, 0o644),
-		os.WriteFile(filepath.Join(sslDir, "host.crt"), member.Certificate, 0o644),
-		os.WriteFile(filepath.Join(sslDir, "host.key"), member.Key, 0o600),
-		os.WriteFile(cli.HostCredentialFile, member.Credential, 0o640), // The existing file keeps its group.
-		os.WriteFile(cli.HostReaderFile, member.Reader, 0o644),
+		writeHostFile(filepath.Join(sslDir, "ca.crt"), member.Authority, 0o644),
+		writeHostFile(filepath.Join(sslDir, "host.crt"), member.Certificate, 0o644),
+		writeHostFile(filepath.Join(sslDir, "host.key"), member.Key, 0o600),
+		writeHostFile(cli.HostCredentialFile, member.Credential, 0o640), // The existing file keeps its group.
+		writeHostFile(cli.HostReaderFile, member.Reader, 0o644),
 		writeHostCluster(master),
 	); err != nil {
 		return err
@@ -259,7 +264,7 @@ func setAsideAuthority(member *invitation.Membership) error {
 	if _, mismatch := tls.X509KeyPair(member.Authority, key); err != nil || mismatch == nil {
 		return err
 	}
-	return os.Rename(path, path+".replaced-"+time.Now().UTC().Format("20060102-150405"))
+	return durable.Rename(path, path+".replaced-"+time.Now().UTC().Format("20060102-150405"))
 }
 
 // awaitVote waits until a new master has received the log, and can replace another one.
@@ -282,7 +287,7 @@ func awaitVote(ctx context.Context, own string) error {
 
 // becomeMaster adds this host to the masters of the quorum, and returns their addresses.
 func becomeMaster(ctx context.Context, listen string, member *invitation.Membership) ([]string, error) {
-	if err := os.WriteFile(filepath.Join(sslDir, "ca.key"), member.AuthorityKey, 0o600); err != nil {
+	if err := writeHostFile(filepath.Join(sslDir, "ca.key"), member.AuthorityKey, 0o600); err != nil {
 		return nil, err
 	}
 	if err := invitation.Directory(sslDir).AddRevoked(member.Revoked); err != nil {

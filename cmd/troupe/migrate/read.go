@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -214,23 +215,13 @@ func fromWorkDir(folder string) (*local.Registry, error) {
 }
 
 // save writes a backup to a new file.
-func save(former *local.Registry, origin, path string) (err error) {
+func save(former *local.Registry, origin, path string) error {
 	entries := registrar.Entries(former)
 	if err := registrar.Check(entries); err != nil {
 		return err
 	}
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err = errors.Join(err, file.Close()); err != nil {
-			os.Remove(path)
-		}
-	}()
 	header := &local.BackupHeader{Build: "Mesos", Node: origin, MadeNanos: time.Now().UnixNano()}
-	if err := registry.WriteBackup(file, header, entries); err != nil {
-		return err
-	}
-	return file.Sync()
+	return durable.File{Path: path, Mode: 0o600, Existing: durable.Refuse}.Stream(func(file *os.File) error {
+		return registry.WriteBackup(file, header, entries)
+	})
 }

@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -106,27 +106,22 @@ func backUp(command *cobra.Command, leader cli.Endpoint, schedulers []scheduler,
 
 // saveBackup writes a backup to its final name only after it is completely on disk and has been verified.
 func saveBackup(command *cobra.Command, backup registry.Backup, path string) error {
-	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+	err := durable.File{Path: path, Mode: 0o600, Existing: durable.Refuse}.Stream(func(file *os.File) error {
+		if err := backup.Write(file); err != nil {
+			return err
+		}
+		if _, err := file.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
+		if _, err := registry.ReadWholeBackup(file); err != nil {
+			return fmt.Errorf("verify the file: %w", err)
+		}
+		return nil
+	})
+	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s already exists; use a new file name", path)
-	}
-	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".unfinished-*")
-	if err != nil {
+	} else if err != nil {
 		return fmt.Errorf("write backup: %w", err)
-	}
-	defer os.Remove(file.Name())
-	defer file.Close()
-	err = backup.Write(file)
-	if err = cmp.Or(err, file.Sync()); err != nil {
-		return fmt.Errorf("write backup: %w", err)
-	}
-	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return err
-	}
-	if _, err := registry.ReadWholeBackup(file); err != nil {
-		return fmt.Errorf("verify backup: %w", err)
-	}
-	if err := os.Link(file.Name(), path); err != nil {
-		return fmt.Errorf("rename backup: %w", err)
 	}
 	out := command.OutOrStdout()
 	fmt.Fprintf(out, "%s: %s", path, describeBackup(backup.Header, backup.Entries))

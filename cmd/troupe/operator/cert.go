@@ -2,7 +2,6 @@ package operator
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/durable"
 )
 
 func newCertCommand() *cobra.Command {
@@ -32,7 +32,7 @@ func newCertCommand() *cobra.Command {
 		if validity <= 0 {
 			return cli.UsageError{Err: fmt.Errorf("flag --validity=%s: expected more than 0", validity)}
 		}
-		if err := os.MkdirAll(folder, 0o755); err != nil {
+		if err := durable.MkdirAll(folder, 0o755); err != nil {
 			return err
 		}
 		authority, err := invitation.OpenAuthority(folder)

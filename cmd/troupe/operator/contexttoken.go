@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/clienttoken"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
+	"github.com/troupe-project/troupe/messages/durable"
 )
 
 // tokenFiles maps the settings that a token provides to the kinds of the files that store them.
@@ -66,7 +67,7 @@ func removeContext(contexts *cli.Contexts, name string) error {
 		if isShared {
 			continue
 		}
-		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := durable.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

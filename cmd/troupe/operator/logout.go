@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/durable"
 )
 
 func newLogoutCommand() *cobra.Command {
@@ -44,7 +45,7 @@ removed from this machine, also if the cluster is unreachable. The context keeps
 		if err := revokeLogin(command.Context(), values); err != nil {
 			fmt.Fprintf(command.ErrOrStderr(), "warning: the cluster has not revoked the login, so copies of it remain valid until it expires: %v\n", err)
 		}
-		if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := durable.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		delete(values, "credential")

@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/recovery"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -139,7 +140,7 @@ func openMemory(ctx context.Context, framework string, access cli.Access, place 
 	}
 	return &memory{kept: file, close: file.Close, clear: func() error {
 		path := file.Path()
-		return os.Rename(path, filepath.Join(filepath.Dir(path), "moved."+filepath.Base(path)))
+		return durable.Rename(path, filepath.Join(filepath.Dir(path), "moved."+filepath.Base(path)))
 	}}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"os"
@@ -29,6 +30,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/recovery"
 	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/version"
 )
@@ -357,19 +359,15 @@ func saveReplaced(store registry.Store, restored string) (string, error) {
 	if err != nil || len(entries) == 0 {
 		return "", err
 	}
-	pattern := filepath.Base(restored) + ".replaced-*"
-	file, err := os.CreateTemp(filepath.Dir(restored), pattern)
-	if err != nil {
-		if file, err = os.CreateTemp("", pattern); err != nil {
-			return "", err
+	header := &local.BackupHeader{Build: version.Number, Node: "ZooKeeper", MadeNanos: time.Now().UnixNano()}
+	name := fmt.Sprintf("%s.replaced-%d", filepath.Base(restored), rand.Uint32())
+	for _, folder := range []string{filepath.Dir(restored), os.TempDir()} {
+		file := durable.File{Path: filepath.Join(folder, name), Mode: 0o600, Existing: durable.Refuse}
+		if err = file.Stream(func(to *os.File) error { return registry.WriteBackup(to, header, entries) }); err == nil {
+			return file.Path, nil
 		}
 	}
-	header := &local.BackupHeader{Build: version.Number, Node: "ZooKeeper", MadeNanos: time.Now().UnixNano()}
-	if err := errors.Join(registry.WriteBackup(file, header, entries), file.Sync(), file.Close()); err != nil {
-		os.Remove(file.Name())
-		return "", err
-	}
-	return file.Name(), nil
+	return "", err
 }
 
 // inFile opens the registry in --work_dir. With --force, it creates a new one, since the old one may be damaged.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors/replay/text"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/durable"
 )
 
 func newExportCommand() *cobra.Command {
@@ -74,15 +74,7 @@ func writeText(out io.Writer, path string, recording *replay.Recording) error {
 	if path == "-" {
 		return text.Write(out, recording.Header, recording.Records)
 	}
-	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(file.Name())
-	err = cmp.Or(text.Write(file, recording.Header, recording.Records), file.Chmod(0o644), file.Close())
-	if err == nil {
-		err = os.Rename(file.Name(), path)
-	}
+	err := durable.File{Path: path, Mode: 0o644}.Stream(func(file *os.File) error { return text.Write(file, recording.Header, recording.Records) })
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}

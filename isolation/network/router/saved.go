@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -128,10 +128,8 @@ func loadKey(file string) (wgtypes.Key, error) {
 		return key, nil
 	}
 	rand.Read(key[:])
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil { // Tasks must be able to enter the work directory.
-		return key, err
-	}
-	return key, host.ReplaceFile(file, []byte(key.String()+"\n"))
+	// Tasks must be able to enter the work directory.
+	return key, durable.File{Path: file, Mode: 0o600, FolderMode: 0o755}.Write([]byte(key.String() + "\n"))
 }
 
 func readKey(file string) (wgtypes.Key, error) {

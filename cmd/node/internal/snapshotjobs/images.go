@@ -19,6 +19,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/internal/restic"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
@@ -157,18 +158,13 @@ func (l *imageLayout) download(ctx context.Context, repository, kind string, blo
 		return err
 	}
 	defer response.Body.Close()
-	file, err := os.Create(l.blob("partial"))
-	if err != nil {
+	return durable.File{Path: l.blob(blob.Digest.Hex), Mode: 0o666, Temporary: "partial"}.Stream(func(file *os.File) error {
+		found, _, err := v1.SHA256(io.TeeReader(response.Body, file))
+		if err == nil && found != blob.Digest {
+			err = fmt.Errorf("a master has sent a damaged copy of %s", blob.Digest)
+		}
 		return err
-	}
-	found, _, err := v1.SHA256(io.TeeReader(response.Body, file))
-	if err := cmp.Or(err, file.Sync(), file.Close()); err != nil {
-		return err
-	}
-	if found != blob.Digest {
-		return fmt.Errorf("a master has sent a damaged copy of %s", blob.Digest)
-	}
-	return os.Rename(file.Name(), l.blob(blob.Digest.Hex))
+	})
 }
 
 // checkSpace leaves tasks a tenth of the disk, but at most 2 GB, like the copies of volumes.

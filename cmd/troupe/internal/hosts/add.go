@@ -252,7 +252,7 @@ func (a *addition) start(ctx context.Context, m *machine) error {
 	}
 	a.report("%s: starting the services", m)
 	values := remote.Values{"address": a.addresses[m], "private": fmt.Sprint(private)}
-	if _, err := m.Run(ctx, createCluster, values); err != nil {
+	if _, err := m.Change(ctx, createCluster, values); err != nil {
 		return fmt.Errorf("start the services on %w", err)
 	}
 	if err := m.inspect(ctx); err != nil || a.inviter != nil {

@@ -72,6 +72,7 @@ data_dir() { troupe config show "$1" --defaults="/usr/share/troupe/$1.yaml" 2> /
 systemctl --quiet disable --now troupe-marathon troupe-chronos troupe-batch troupe-master
 data=$(data_dir master)
 [ ! -e "$data/quorum" ] || mv "$data/quorum" "$data/quorum.removed-$(date -u +%Y%m%d-%H%M%S)"
+[ ! -e "$data" ] || sync "$data"
 `
 
 	joinCluster = `
@@ -104,7 +105,7 @@ func (c *cluster) join(ctx context.Context, inviter *host, m *machine, asMaster,
 	if m.authority == "" { // On an existing host, the operator may have disabled the balancer.
 		script = stopMaster + "systemctl --quiet enable troupe-lb" + joinCluster
 	}
-	output, err := m.Run(ctx, script+"! systemctl --quiet is-enabled troupe-lb || systemctl start troupe-lb", values)
+	output, err := m.Change(ctx, script+"! systemctl --quiet is-enabled troupe-lb || systemctl start troupe-lb", values)
 	if err != nil {
 		return fmt.Errorf("join %w", err)
 	}
@@ -147,6 +148,6 @@ func (c *cluster) demote(ctx context.Context, leader, h *host) error {
 		return err
 	}
 	values["member"] = h.master.GetAddress()
-	_, err = h.machine.Run(ctx, resign, values)
+	_, err = h.machine.Change(ctx, resign, values)
 	return err
 }

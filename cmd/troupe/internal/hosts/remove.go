@@ -298,7 +298,7 @@ func (r *removal) removeAgent(ctx context.Context) error {
 	if r.leaving.machine == nil {
 		return nil
 	}
-	_, err := r.leaving.machine.Run(ctx, stopMaster+"systemctl --quiet disable --now troupe-lb troupe-dns troupe-agent", nil)
+	_, err := r.leaving.machine.Change(ctx, stopMaster+"systemctl --quiet disable --now troupe-lb troupe-dns troupe-agent", nil)
 	return err
 }
 
@@ -356,7 +356,7 @@ func (r *removal) uninstall(ctx context.Context) error {
 	if h.machine != nil {
 		r.report("%s: uninstalling Troupe", h)
 		values := remote.Values{"delete_data": fmt.Sprint(r.deleteData), "format": h.machine.Format, "cache": remote.CacheDir, "mark": sharedMark}
-		data, err := h.machine.Run(ctx, uninstall, values)
+		data, err := h.machine.Change(ctx, uninstall, values)
 		if err != nil {
 			return fmt.Errorf("uninstall the package on %w", err)
 		}

@@ -111,7 +111,7 @@ func (m *machine) configure(ctx context.Context, wanted settings) error {
 	for _, daemon := range daemons {
 		present := m.facts[daemon+".yaml"]
 		if content := wanted.applyTo(daemon, present); content != present {
-			if _, err := m.Run(ctx, writeSettings, remote.Values{"daemon": daemon, "content": content}); err != nil {
+			if _, err := m.Change(ctx, writeSettings, remote.Values{"daemon": daemon, "content": content}); err != nil {
 				return fmt.Errorf("configure the %s on %w\nCorrect --set, and repeat the command", daemon, err)
 			}
 		}

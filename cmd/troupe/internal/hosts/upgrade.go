@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -85,7 +85,7 @@ func (u *upgrade) perform(ctx context.Context, r *rolling, h *host, _ *local.Mai
 func (r *rolling) backUp(ctx context.Context) error {
 	folder, err := userfile.OfContext("backups", r.hosts[0].authority)
 	if err == nil {
-		err = os.MkdirAll(folder, 0o700)
+		err = durable.MkdirAll(folder, 0o700)
 	}
 	if err == nil {
 		err = r.troupe(ctx, "backup", filepath.Join(folder, time.Now().UTC().Format("2006-01-02T150405.000")+".backup"))

@@ -177,6 +177,6 @@ func (p *Package) Install(ctx context.Context) error {
 	if p.IsInstalled {
 		return nil
 	}
-	_, err := p.host.Run(ctx, install, p.values)
+	_, err := p.host.Change(ctx, install, p.values)
 	return err
 }

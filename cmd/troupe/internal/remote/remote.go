@@ -3,7 +3,7 @@
 //
 //	var dialer remote.Dialer
 //	host, err := dialer.Dial(ctx, "ann@203.0.113.1")
-//	output, err := host.Run(ctx, `printf %s "$token" | troupe join "$master" --token=-`, remote.Values{"master": master, "token": token})
+//	output, err := host.Change(ctx, `printf %s "$token" | troupe join "$master" --token=-`, remote.Values{"master": master, "token": token})
 //
 // The arguments of ssh are constant, except for the destination. Scripts, values and the password for sudo are sent as the input of ssh.
 // Each step runs in a unit of systemd, so it completes even if the connection breaks. The steps on a host run one at a time.
@@ -159,6 +159,12 @@ func (h *Host) Run(ctx context.Context, script string, values Values) (string, e
 		return "", err
 	}
 	return h.call(ctx, detach, Values{"step": step}, nil)
+}
+
+// Change is like Run for a script that changes the host's packages, services or configuration. It returns when the changes are on the
+// disk. It doesn't sync all file systems, because an unreachable network mount would block that.
+func (h *Host) Change(ctx context.Context, script string, values Values) (string, error) {
+	return h.Run(ctx, "(\n"+script+"\n)\nsync --file-system /etc /usr /var/lib /var/cache", values)
 }
 
 // program returns a script with the assignments of its values.

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -76,19 +77,12 @@ func MarkExported(ctx context.Context, leader cli.Endpoint, key *secretstore.Key
 
 // writeKey creates a file that only its owner can read. It never replaces one, which may be the key of other backups.
 func writeKey(path string, key *secretstore.Key) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	err := durable.File{Path: path, Mode: 0o600, Existing: durable.Refuse}.Write(key.Marshal())
 	if errors.Is(err, fs.ErrExist) {
 		if present, err := ReadKey(path); err == nil && *present == *key {
 			return nil
 		}
 		return fmt.Errorf("%s already exists; use a new file name", path)
-	}
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(key.Marshal())
-	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
-		os.Remove(path)
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -68,7 +69,7 @@ func (k *Kit) write(path string) error {
 		SSHKnownHosts: k.Target.SshKnownHosts, DataKey: string(k.DataKey.Marshal()),
 	}, "", "  ")
 	if err == nil {
-		err = text.ReplaceFile(path, append(content, '\n'), 0o600)
+		err = durable.WriteFile(path, append(content, '\n'), 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("write the kit: %w", err)

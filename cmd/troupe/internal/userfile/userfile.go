@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/durable"
 )
 
 // pinnedDir replaces the directory of the environment; empty: none.
@@ -27,10 +27,7 @@ func ConfigDir() (string, error) {
 
 // Replace atomically replaces a file that only the user can read. It creates missing directories.
 func Replace(path string, content []byte) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	return text.ReplaceFile(path, content, 0o600)
+	return durable.File{Path: path, Mode: 0o600, FolderMode: 0o700}.Write(content)
 }
 
 // OfContext returns the path of a file that belongs to a context, next to the list of contexts.

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/units"
@@ -117,24 +118,24 @@ func save(warnings io.Writer, name string, content io.Reader) (int64, error) {
 			return 0, err
 		}
 	}
-	file, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.part")
-	if err != nil {
-		return 0, err
-	}
-	defer os.Remove(file.Name())
-	size, err := io.Copy(file, content)
-	if err := cmp.Or(err, file.Sync(), file.Close()); err != nil {
-		return 0, err
-	}
-	if former, err := os.Stat(name); err == nil && snapshots.WasEmptied(former.Size(), size) {
+	var size int64
+	err := durable.File{Path: name, Mode: 0o600}.Stream(func(file *os.File) (err error) {
+		if size, err = io.Copy(file, content); err != nil {
+			return err
+		}
+		former, err := os.Stat(name)
+		if err != nil || !snapshots.WasEmptied(former.Size(), size) {
+			return nil
+		}
 		kept := name + former.ModTime().UTC().Format(".20060102-150405")
-		if err := os.Rename(name, kept); err != nil {
-			return 0, err
+		if err := durable.Rename(name, kept); err != nil {
+			return err
 		}
 		fmt.Fprintf(warnings, "warning: the archive has shrunk from %s to %s, so files may have been removed; the former one is kept as %s\n",
 			units.FormatSize(former.Size()), units.FormatSize(size), kept)
-	}
-	return size, os.Rename(file.Name(), name)
+		return nil
+	})
+	return size, err
 }
 
 // transfer reads or writes the archive of a volume on its agent. It takes as long as the size requires.
