@@ -3,6 +3,7 @@
 //	channels  only listed files of daemons call other nodes outside the actors
 //	imports   allowed dependencies between packages (docs/frameworks/architecture.md)
 //	purity    domain actors don't use clocks, random numbers, goroutines, I/O or the order of maps
+//	writes    only listed files write to the disk without package durable
 //
 // Run it as `go run ./cmd/lint ./...`. Each message contains the reason for the rule.
 package main
@@ -12,7 +13,8 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/lint/imports"
 	"github.com/troupe-project/troupe/cmd/lint/internal/channels"
+	"github.com/troupe-project/troupe/cmd/lint/internal/writes"
 	"github.com/troupe-project/troupe/cmd/lint/purity"
 )
 
-func main() { multichecker.Main(channels.Analyzer, imports.Analyzer, purity.Analyzer) }
+func main() { multichecker.Main(channels.Analyzer, imports.Analyzer, purity.Analyzer, writes.Analyzer) }
