@@ -77,8 +77,8 @@ func ReadFile(path string) (string, error) {
 // Temporary is added to the name of a file while ReplaceFile writes it, followed by a random number.
 const Temporary = ".tmp"
 
-// ReplaceFile atomically replaces a file, so that readers never see partial content, even after a crash or if several
-// processes replace it.
+// ReplaceFile atomically replaces a file, so that readers never see partial content, even if several processes replace it.
+// It doesn't sync, so a power cut can leave the file empty. Files that must not be lost need package durable.
 func ReplaceFile(path string, content []byte, mode fs.FileMode) error {
 	own := fmt.Sprintf("%s%s%x", path, Temporary, rand.Uint64())
 	err := os.WriteFile(own, content, mode)
