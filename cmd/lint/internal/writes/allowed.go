@@ -72,7 +72,6 @@ var allowed = map[string]string{
 	"cmd/troupe/internal/slurm/slurm.go":       "links to this program",
 	"cmd/troupe/program/man.go":                "manual pages",
 	"isolation/checkpoint/adapter.go":          "the link to the latest sandbox",
-	"isolation/checkpoint/diskusage.go":        "reserved space",
 	"isolation/checkpoint/remove.go":           "the trash, and markers of completed runs",
 	"isolation/fetch/cache.go":                 "cached downloads",
 	"isolation/gpu/find.go":                    "files that containers with GPUs mount",
@@ -82,6 +81,7 @@ var allowed = map[string]string{
 	"isolation/internal/imageaccess/ledger.go": "cached answers of registries",
 	"isolation/tasklinks/tasklinks.go":         "links to the output of tasks",
 	"isolation/volume/emptied.go":              "markers that the next check sets again",
+	"messages/headroom/headroom.go":            "reserved space",
 
 	// Logs and diagnostics.
 	"actors/trace/folder.go":                   "recordings",
@@ -106,6 +106,7 @@ var allowed = map[string]string{
 	"cmd/troupe/internal/images/source.go":    "an archive during a push",
 	"cmd/troupe/internal/slurm/steplayout.go": "locks and counters of running steps",
 	"isolation/cgroups/serviceslice.go":       "files of cgroups",
+	"isolation/checkpoint/diskusage.go":       "a probe",
 	"isolation/checkpoint/store.go":           "a probe",
 	"isolation/host/lock.go":                  "a lock",
 	"isolation/network/router/containers.go":  "settings of interfaces",
