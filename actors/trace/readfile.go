@@ -62,6 +62,12 @@ func (f *fileReader) peek() ([]byte, error) {
 	return encoded, err
 }
 
+// endsUnwritten reports whether the rest of a file ends with zeros. A power cut leaves them if the file's size has reached the disk
+// before its content. A single zero can also be the last byte of a block.
+func endsUnwritten(rest []byte) bool {
+	return len(rest) > 0 && bytes.HasSuffix(rest, make([]byte, min(len(rest), 4)))
+}
+
 // maxSearched is the maximum distance to search for the next block after damage.
 const maxSearched = 64 << 20
 
@@ -127,7 +133,7 @@ func (f *fileReader) nextBlock() *DamageError {
 	if err != nil {
 		f.size = f.findBlock(1) // its length may be damaged
 		f.ended = f.size < 0
-		if f.ended && errors.Is(err, io.ErrUnexpectedEOF) {
+		if f.ended && (errors.Is(err, io.ErrUnexpectedEOF) || endsUnwritten(f.ahead.Bytes())) {
 			err = errors.New("the file ends within a block; the recording process did not exit normally")
 		}
 		return f.damaged("%v", err)
