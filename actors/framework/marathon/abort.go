@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -32,15 +33,15 @@ func (m *Marathon) isUntried(definition *pb.App) bool {
 
 // isNewVersion reports whether a change starts a configuration that has to pass the app's gates. Scaling, restarts and
 // rollbacks don't. Their definitions are copies of stored ones, or equal to the running one.
-func (m *Marathon) isNewVersion(c change) bool {
-	if c.pullsNewImage() {
+func (m *Marathon) isNewVersion(c definition.Change) bool {
+	if c.PullsNewImage() {
 		return true
 	}
-	if c.unchanged() || c.after.Version != nil && !m.isUntried(c.after) {
+	if c.Unchanged() || c.After.Version != nil && !m.isUntried(c.After) {
 		return false
 	}
-	running := m.running(c.id)
-	return running == nil || !sameConfiguration(running, c.after) || m.hasUntriedImages(c)
+	running := m.running(c.ID)
+	return running == nil || !definition.SameConfiguration(running, c.After) || m.hasUntriedImages(c)
 }
 
 func (m *Marathon) hasUntried(d *deployment) bool {
@@ -49,28 +50,28 @@ func (m *Marathon) hasUntried(d *deployment) bool {
 
 // abandons reports whether a change drops a version of a deployment without a new one. The apps that are deployed together with
 // it may need that version.
-func (m *Marathon) abandons(c change) bool {
-	return m.rollsBack(c) || m.isUntried(c.before) && !c.unchanged() && (c.after == nil || !m.isNewVersion(c))
+func (m *Marathon) abandons(c definition.Change) bool {
+	return m.rollsBack(c) || m.isUntried(c.Before) && !c.Unchanged() && (c.After == nil || !m.isNewVersion(c))
 }
 
 // rollsBack reports whether a request deletes an app that is being deployed, or restores a configuration that it has run.
-func (m *Marathon) rollsBack(c change) bool {
-	return m.locks[c.id] != nil && c.before != nil && !m.isUntried(c.after) &&
-		(c.after == nil || c.asked.GetApp().GetVersion() != "" && !c.unchanged() && configurationOf(c.after) != configurationOf(c.before))
+func (m *Marathon) rollsBack(c definition.Change) bool {
+	return m.locks[c.ID] != nil && c.Before != nil && !m.isUntried(c.After) &&
+		(c.After == nil || c.Asked.GetApp().GetVersion() != "" && !c.Unchanged() && definition.ConfigurationOf(c.After) != definition.ConfigurationOf(c.Before))
 }
 
 // undoneBy returns the apps that get their running version back if these changes replace their deployment. Besides untried
 // versions, these are the services of Compose whose update still waits when another service of their project is rolled back.
-func (m *Marathon) undoneBy(d *deployment, next []change) (undone []string) {
+func (m *Marathon) undoneBy(d *deployment, next []definition.Change) (undone []string) {
 	changed, rolledBack := map[string]bool{}, map[string]bool{}
 	for _, c := range next {
-		if changed[c.id] = !c.unchanged(); m.locks[c.id] == d && m.rollsBack(c) {
-			rolledBack[appid.Parent(c.id)] = true
+		if changed[c.ID] = !c.Unchanged(); m.locks[c.ID] == d && m.rollsBack(c) {
+			rolledBack[appid.Parent(c.ID)] = true
 		}
 	}
 	for _, id := range affected(d.record) {
 		latest, running := m.apps.Get(id).definition(), m.running(id)
-		waits := isComposeService(latest) && running != nil && configurationOf(running) != configurationOf(latest)
+		waits := definition.IsComposeService(latest) && running != nil && definition.ConfigurationOf(running) != definition.ConfigurationOf(latest)
 		if !changed[id] && (m.isUntried(latest) || waits && rolledBack[appid.Parent(id)]) {
 			undone = append(undone, id)
 		}
@@ -88,24 +89,24 @@ func (m *Marathon) running(id string) *pb.App {
 
 // changeRunningVersions applies changes that only scale or restart an untried version to the running one, too. It adds a first
 // step for them to a planned deployment that has canaries. A release ends by itself, so they can wait for it.
-func (m *Marathon) changeRunningVersions(s *framework.Session, d *pb.Deployment, changes []change) {
+func (m *Marathon) changeRunningVersions(s *framework.Session, d *pb.Deployment, changes []definition.Change) {
 	if !slices.ContainsFunc(d.Steps, func(step *pb.Step) bool { return step.Actions[0].GetAction() == canaryApplication }) {
 		return
 	}
 	first := &pb.Step{}
 	for _, c := range changes {
-		running := m.running(c.id)
-		if running == nil || c.after == nil || c.unchanged() || !m.isUntried(c.before) || !sameConfiguration(c.before, c.after) || c.otherImage {
+		running := m.running(c.ID)
+		if running == nil || c.After == nil || c.Unchanged() || !m.isUntried(c.Before) || !definition.SameConfiguration(c.Before, c.After) || c.OtherImage {
 			continue
 		}
-		now := change{id: c.id, before: running, after: proto.CloneOf(running), restart: c.restart, keepsImages: true}
-		if instances := c.after.GetInstances(); instances != c.before.GetInstances() && !running.GetEveryAgent() && (instances <= 1 || !exclusive(running)) {
-			setInstances(now.after, instances)
+		now := definition.Change{ID: c.ID, Before: running, After: proto.CloneOf(running), Restart: c.Restart, KeepsImages: true}
+		if instances := c.After.GetInstances(); instances != c.Before.GetInstances() && !running.GetEveryAgent() && (instances <= 1 || !definition.Exclusive(running)) {
+			definition.SetInstances(now.After, instances)
 		}
-		if !now.unchanged() {
+		if !now.Unchanged() {
 			m.apply(s, now, m.version(s))
-			m.makeCurrent(s, m.apps.Get(c.id))
-			first.Actions = append(first.Actions, action(kindOf(now), c.id))
+			m.makeCurrent(s, m.apps.Get(c.ID))
+			first.Actions = append(first.Actions, action(kindOf(now), c.ID))
 		}
 	}
 	if len(first.Actions) > 0 {
@@ -117,15 +118,15 @@ func (m *Marathon) changeRunningVersions(s *framework.Session, d *pb.Deployment,
 // stoppingRunningVersion completes a change that only scales an app. If it stops an app whose latest version needs a promotion,
 // it applies to the running version instead. The next start would otherwise give the untried one to all instances. As after a
 // failure, no restriction is lifted.
-func (m *Marathon) stoppingRunningVersion(c change) change {
-	d, running := m.locks[c.id], m.running(c.id)
-	if d == nil || c.after.GetInstances() > 0 || !m.isUntried(c.before) || !hasAction(d.record.GetDeployment().GetSteps(), canaryApplication, c.id) ||
-		running.GetAutoscale() != nil || m.undoWouldLiftRestrictions(c.id) || m.undoWouldOpenDomains(c.id) {
+func (m *Marathon) stoppingRunningVersion(c definition.Change) definition.Change {
+	d, running := m.locks[c.ID], m.running(c.ID)
+	if d == nil || c.After.GetInstances() > 0 || !m.isUntried(c.Before) || !hasAction(d.record.GetDeployment().GetSteps(), canaryApplication, c.ID) ||
+		running.GetAutoscale() != nil || m.undoWouldLiftRestrictions(c.ID) || m.undoWouldOpenDomains(c.ID) {
 		return c
 	}
-	c.after = proto.CloneOf(running)
-	setInstances(c.after, 0)
-	adjustAnonymousVolumes(c.after)
+	c.After = proto.CloneOf(running)
+	definition.SetInstances(c.After, 0)
+	definition.AdjustAnonymousVolumes(c.After)
 	return m.restoringImages(c)
 }
 
@@ -199,12 +200,12 @@ func (m *Marathon) haltOf(d *deployment) *pb.Abort {
 }
 
 // undo makes the running version of an app its latest definition again. A new app is deleted.
-func (m *Marathon) undo(s *framework.Session, a *app, why *pb.Abort) change {
+func (m *Marathon) undo(s *framework.Session, a *app, why *pb.Abort) definition.Change {
 	previous := a.current()
-	c := m.restoringImages(change{id: a.id(), before: a.definition(), after: proto.CloneOf(previous)})
+	c := m.restoringImages(definition.Change{ID: a.id(), Before: a.definition(), After: proto.CloneOf(previous)})
 	m.apply(s, c, m.version(s))
 	if previous != nil {
-		c.after.VersionInfo = previous.VersionInfo // The file that has failed doesn't count as applied.
+		c.After.VersionInfo = previous.VersionInfo // The file that has failed doesn't count as applied.
 	}
 	a.record.Abort = why
 	return c

@@ -9,6 +9,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/storage"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/task"
 	"github.com/troupe-project/troupe/actors/internal/admission"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -41,7 +45,7 @@ func (m *Marathon) authorize(msg actors.Message) *pb.Refused {
 		if msg.Id == "" {
 			return nil
 		}
-		return m.requireFor(viewer, withoutGeneration(msg.Id))
+		return m.requireFor(viewer, storage.WithoutGeneration(msg.Id))
 	case *pb.FindRuns:
 		if msg.Id == "" {
 			return nil
@@ -102,13 +106,13 @@ func (m *Marathon) authorize(msg actors.Message) *pb.Refused {
 		return m.requireForDeployment(deployer, msg.Id)
 	case *pb.ChangeVolume:
 		for _, id := range msg.With {
-			if refused := m.requireFor(deployer, withoutGeneration(id)); refused != nil {
+			if refused := m.requireFor(deployer, storage.WithoutGeneration(id)); refused != nil {
 				return refused
 			}
 		}
-		return m.requireFor(deployer, withoutGeneration(msg.Id))
+		return m.requireFor(deployer, storage.WithoutGeneration(msg.Id))
 	case interface{ GetCaller() *local.Caller }:
-		return refuse(forbidden, "Not authorized: no permission is defined for the request %T", msg)
+		return refusal.Forbidden("Not authorized: no permission is defined for the request %T", msg)
 	}
 	return nil // Timers have no sender, and the gateway requires a level in / for requests without the field caller.
 }
@@ -150,9 +154,9 @@ func (m *Marathon) require(level rights.Level, groups ...string) *pb.Refused {
 		switch err := m.rights().Require(level, appid.Absolute(group)); {
 		case err == nil:
 		case level == rights.Viewer: // Commands read an object before they change it, so this refusal comes first.
-			return refuse(forbidden, "%v. Changes and backups require the level deployer", err)
+			return refusal.Forbidden("%v. Changes and backups require the level deployer", err)
 		default:
-			return refuse(forbidden, "%v", err)
+			return refusal.Forbidden("%v", err)
 		}
 	}
 	return nil
@@ -172,7 +176,7 @@ func (m *Marathon) requireFor(level rights.Level, ids ...string) *pb.Refused {
 func (m *Marathon) requireForRun(level rights.Level, id string) *pb.Refused {
 	r := m.runs.Get(id)
 	if r == nil || !m.sees(r.record.Run.AppId) {
-		return refuse(notFound, "Run '%s' does not exist", id)
+		return refusal.NotFound("Run '%s' does not exist", id)
 	}
 	return m.requireFor(level, r.record.Run.AppId)
 }
@@ -181,36 +185,36 @@ func (m *Marathon) requireForRun(level rights.Level, id string) *pb.Refused {
 func (m *Marathon) requireForDeployment(level rights.Level, id string) *pb.Refused {
 	d := m.deployments.Get(id)
 	if d == nil {
-		return refuse(notFound, "DeploymentPlan %s does not exist", id)
+		return refusal.NotFound("DeploymentPlan %s does not exist", id)
 	}
 	if slices.ContainsFunc(affected(d.record), func(app string) bool { return !m.sees(app) }) {
-		return refuse(forbidden, "Not authorized: the deployment %s changes apps of other groups", id)
+		return refusal.Forbidden("Not authorized: the deployment %s changes apps of other groups", id)
 	}
 	return m.requireFor(level, affected(d.record)...)
 }
 
 // admitRestored checks the earlier definitions that a request restores by ending a deployment, like those of a rollback.
 // It can confine them. An admin of / may write any definition, so that user can always cancel a deployment.
-func (m *Marathon) admitRestored(back []change) *pb.Refused {
+func (m *Marathon) admitRestored(back []definition.Change) *pb.Refused {
 	if m.rights().Level("/") >= rights.Admin {
 		return nil
 	}
-	if refused := m.check(&problems{}, back, m.groups, true); refused != nil {
+	if refused := m.check(&refusal.Problems{}, back, m.groups, true); refused != nil {
 		return refused
 	}
 	return m.authorizePrerequisites(back, m.groups)
 }
 
 // authorizeDismissal checks a request that ends deployments by force. That can restore the running versions of other apps.
-func (m *Marathon) authorizeDismissal(ended []*deployment, next []change) *pb.Refused {
-	var back []change
+func (m *Marathon) authorizeDismissal(ended []*deployment, next []definition.Change) *pb.Refused {
+	var back []definition.Change
 	for _, d := range ended {
 		for _, id := range m.undoneBy(d, next) {
 			a := m.apps.Get(id)
 			if m.levelFor(id) < rights.Deployer {
-				return refuse(forbidden, "Not authorized: ending the deployment %s would roll back apps of other groups", d.id())
+				return refusal.Forbidden("Not authorized: ending the deployment %s would roll back apps of other groups", d.id())
 			}
-			back = append(back, change{id: id, before: a.definition(), after: proto.CloneOf(a.current())})
+			back = append(back, definition.Change{ID: id, Before: a.definition(), After: proto.CloneOf(a.current())})
 		}
 	}
 	if len(back) == 0 {
@@ -220,8 +224,8 @@ func (m *Marathon) authorizeDismissal(ended []*deployment, next []change) *pb.Re
 		return refused
 	}
 	for _, c := range back {
-		if c.after.GetConfined() && !m.apps.Get(c.id).current().GetConfined() {
-			return refuse(forbidden, "Not authorized: only an admin of / can restore the version of %s that is not confined; cancel the deployment without force", c.id)
+		if c.After.GetConfined() && !m.apps.Get(c.ID).current().GetConfined() {
+			return refusal.Forbidden("Not authorized: only an admin of / can restore the version of %s that is not confined; cancel the deployment without force", c.ID)
 		}
 	}
 	return nil
@@ -238,7 +242,7 @@ func (m *Marathon) undoWouldLiftRestrictions(id string) bool {
 func liftsRestrictions(latest, earlier *pb.App) bool {
 	deployer := rights.Levels(map[string]rights.Level{appid.Parent(earlier.GetId()): rights.Deployer})
 	forbidden := func(v admission.Violation) bool { return v.Forbidden }
-	return latest.GetConfined() && (!earlier.GetConfined() || slices.ContainsFunc(violations(earlier, latest, deployer), forbidden))
+	return latest.GetConfined() && (!earlier.GetConfined() || slices.ContainsFunc(task.Violations(earlier, latest, deployer), forbidden))
 }
 
 // authorizeRegrouping checks the records of groups that a request changes. An enforced role subjects a group to its
@@ -254,8 +258,8 @@ func (m *Marathon) authorizeRegrouping(next *regrouping) *pb.Refused {
 		}
 	}
 	for _, id := range released {
-		if id != "/" && appid.Parent(id) == "/" && m.enforced(segments(id)[0], m.groups) && m.rights().Level("/") < rights.Admin {
-			return refuse(forbidden, "Not authorized: %s has enforceRole, so only an admin of / can delete the group or turn that off", id)
+		if id != "/" && appid.Parent(id) == "/" && m.enforced(definition.Segments(id)[0], m.groups) && m.rights().Level("/") < rights.Admin {
+			return refusal.Forbidden("Not authorized: %s has enforceRole, so only an admin of / can delete the group or turn that off", id)
 		}
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	_ "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -36,7 +36,7 @@ func TestUnlistedRequestsAreRefused(t *testing.T) {
 func TestVolumeIDIsResolvedBeforeItsCheck(t *testing.T) {
 	m := New(Config{})
 	m.caller = &local.Caller{Rights: rights.Levels(map[string]rights.Level{"/shop": rights.Deployer})}
-	for id, want := range map[string]int32{"shop/data": 0, "/shop/data@2": 0, "/blog/data@2": forbidden, "/shop/data@/../../blog/data": forbidden} {
+	for id, want := range map[string]int32{"shop/data": 0, "/shop/data@2": 0, "/blog/data@2": refusal.StatusForbidden, "/shop/data@/../../blog/data": refusal.StatusForbidden} {
 		read, change := m.authorize(&pb.FindVolumes{Id: id}), m.authorize(&pb.ChangeVolume{Id: id})
 		if read.GetStatus() != want || change.GetStatus() != want {
 			t.Errorf("%s: got %v and %v, want status %d", id, read, change, want)

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
@@ -42,7 +43,7 @@ func TestAdopted(t *testing.T) {
 	decode(entries[0], record)
 	decode(entries[2], whole)
 	a := &app{record: record}
-	if now := a.definition(); now.GetRole() != "dev" || now.GetRules() != presentRules || now.Networks[0].GetMode() != modeHost || now.PortDefinitions[0].GetPort() != 10005 {
+	if now := a.definition(); now.GetRole() != "dev" || now.GetRules() != definition.PresentRules || now.Networks[0].GetMode() != definition.ModeHost || now.PortDefinitions[0].GetPort() != 10005 {
 		t.Errorf("the app is %v", now)
 	}
 	i := New(Config{}).restoreInstance(a, whole)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -54,29 +55,19 @@ func (a *app) id() string { return a.record.GetId() }
 
 // definition returns the latest requested definition; nil if the app is being deleted.
 func (a *app) definition() *pb.App {
-	if a == nil || a.record.GetDeleted() {
+	if a == nil {
 		return nil
 	}
-	return a.record.Versions[len(a.record.Versions)-1]
+	return definition.Latest(a.record)
 }
 
 // at returns the definition with that version; nil if it doesn't exist or isn't stored any more.
 func (a *app) at(version string) *pb.App {
-	for _, definition := range a.record.GetVersions() {
-		if definition.GetVersion() == version && !absent(definition) {
-			return definition
-		}
-	}
-	return nil
+	return definition.At(a.record, version)
 }
 
 // current returns the definition for new tasks; nil if there must not be any.
-func (a *app) current() *pb.App {
-	if a.record.GetDeleted() {
-		return nil
-	}
-	return a.at(a.record.GetRunning())
-}
+func (a *app) current() *pb.App { return definition.Current(a.record) }
 
 // define adds a definition and removes the oldest unused ones.
 func (a *app) define(definition *pb.App) {

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/task"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -12,22 +14,22 @@ import (
 // reports each until it is corrected. A rule in package admission or validateConfined is checked here without further steps.
 
 // audit returns the current rules that a stored app or pod breaks. definition can be nil.
-func audit(definition *pb.App) []*trouble.Trouble {
-	if definition == nil {
+func audit(def *pb.App) []*trouble.Trouble {
+	if def == nil {
 		return nil
 	}
-	found := confine.Audit{Object: "app " + definition.GetId(), Next: "troupe app show " + definition.GetId()}
-	if isPod(definition) {
-		found.Object, found.Next = "pod "+definition.GetId(), confine.ExportCommand
+	found := confine.Audit{Object: "app " + def.GetId(), Next: "troupe app show " + def.GetId()}
+	if definition.IsPod(def) {
+		found.Object, found.Next = "pod "+def.GetId(), confine.ExportCommand
 	}
-	confine.Labels(asWritten(definition), nil, found.Report(confine.Ignored))
-	if definition.GetConfined() {
-		for _, violation := range violations(definition, definition, nil) {
-			found.Report(confine.Stops)(placeOfViolation(definition, violation), violation.Err)
+	confine.Labels(asWritten(def), nil, found.Report(confine.Ignored))
+	if def.GetConfined() {
+		for _, violation := range task.Violations(def, def, nil) {
+			found.Report(confine.Stops)(task.PlaceOfViolation(def, violation), violation.Err)
 		}
-		validateConfined(definition, found.Report(confine.RefusesChanges))
-		if definition.GetInstances() == 0 { // Otherwise its agents report the image, and they know their registries.
-			found.Report(confine.DependsOnAgent)("/container/docker/image", confine.Registry(imageOf(definition)))
+		validateConfined(def, found.Report(confine.RefusesChanges))
+		if def.GetInstances() == 0 { // Otherwise its agents report the image, and they know their registries.
+			found.Report(confine.DependsOnAgent)("/container/docker/image", confine.Registry(definition.ImageOf(def)))
 		}
 	}
 	return found.Troubles

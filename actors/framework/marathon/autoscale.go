@@ -5,15 +5,14 @@ import (
 	"fmt"
 	"hash/fnv"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -64,65 +63,6 @@ type recommendation struct {
 	cause     string // completes the sentence "In the last five minutes, …"
 }
 
-func minimumOf(policy *pb.Autoscale) int32 {
-	if policy.Min == nil {
-		return 1
-	}
-	return *policy.Min
-}
-
-func withinRange(policy *pb.Autoscale, instances int32) int32 {
-	return max(minimumOf(policy), min(instances, policy.GetMax()))
-}
-
-func readsUsage(policy *pb.Autoscale) bool { return policy.Cpus != nil || policy.Mem != nil }
-
-func (c Config) validateAutoscale(p *problems, a *pb.App) {
-	policy := a.GetAutoscale()
-	if policy == nil {
-		return
-	}
-	switch least := minimumOf(policy); {
-	case least < 0:
-		p.add("/autoscale/min", "expected 0 or more, not %d", least)
-	case least == 0 && policy.Url == nil:
-		p.add("/autoscale/min", "0 requires url: an app without instances has no usage that could make it grow")
-	}
-	if least := max(1, minimumOf(policy)); policy.GetMax() < least {
-		p.add("/autoscale/max", "expected the maximum number of instances, %d or more", least)
-	}
-	if !readsUsage(policy) && policy.Url == nil {
-		p.add("/autoscale", "expected a target: cpus, mem, or url with perInstance")
-	}
-	fraction := func(name string, target *float64, request float64, unbounded bool) {
-		switch {
-		case target == nil:
-		case !(*target > 0) || math.IsInf(*target, 0) || *target > 1 && !unbounded:
-			p.add("/autoscale/"+name, "expected a fraction of the app's %s, such as 0.7, not %v; more than 1 requires resourceLimits", name, *target)
-		case request == 0:
-			p.add("/autoscale/"+name, "is a fraction of the app's %s, which is 0", name)
-		}
-	}
-	fraction("cpus", policy.Cpus, a.GetCpus(), a.GetResourceLimits().GetCpus() != nil)
-	fraction("mem", policy.Mem, a.GetMem(), a.GetResourceLimits().GetMem() != nil)
-	validateLoadURL(p, a)
-	c.validateMaximum(p, a)
-}
-
-// validateMaximum reports the errors that a definition has only with its maximum number of instances.
-func (c Config) validateMaximum(p *problems, a *pb.App) {
-	present, largest, fixed := &problems{}, &problems{}, proto.CloneOf(a)
-	fixed.Autoscale = nil
-	c.validate(present, fixed)
-	setInstances(fixed, max(a.GetInstances(), a.Autoscale.GetMax()))
-	c.validate(largest, fixed)
-	for _, problem := range largest.list {
-		if !slices.ContainsFunc(present.list, func(other *pb.Problem) bool { return other.Path == problem.Path }) {
-			p.add("/autoscale/max", "%d instances are not possible: %s: %s", fixed.GetInstances(), problem.Path, strings.Join(problem.Errors, ", "))
-		}
-	}
-}
-
 func (m *Marathon) followAutoscale(s *framework.Session, a *app) {
 	switch used := a.definition().GetAutoscale() != nil && a.current().GetAutoscale() != nil; {
 	case used && a.scaler == nil:
@@ -152,7 +92,7 @@ func (m *Marathon) measureDue(s *framework.Session, msg *pb.MeasureDue) {
 	m.rounds++
 	sc.timer, sc.pending, sc.skipped = s.After(roundInterval, msg), m.rounds, ""
 	request := &pb.MeasureLoad{AppId: msg.AppId, Correlation: new(sc.pending), FrameworkId: new(s.FrameworkID().GetValue())}
-	if warm := sc.warmInstances(a); readsUsage(policy) {
+	if warm := sc.warmInstances(a); definition.ReadsUsage(policy) {
 		request.TaskIds = warm
 	}
 	sc.counted = int32(len(request.TaskIds))
@@ -160,7 +100,7 @@ func (m *Marathon) measureDue(s *framework.Session, msg *pb.MeasureDue) {
 		if address, err := m.loadAddress(a); err != nil {
 			sc.skipped = err.Error()
 		} else {
-			request.Url, request.Address = policy.Url, textOf(address)
+			request.Url, request.Address = policy.Url, values.TextOf(address)
 		}
 	}
 	s.Send(actors.PID{Name: Meter, Address: s.Self().Address}, request)
@@ -202,14 +142,14 @@ func (m *Marathon) endRound(s *framework.Session, a *app, measured *pb.LoadMeasu
 	if a.autoscaleProblem() != troubled {
 		sc.since, m.troubles.repeated = s.Now(), true
 	}
-	next := recommendation{withinRange(policy, sc.needed), "the load was higher"}
+	next := recommendation{definition.WithinRange(policy, sc.needed), "the load was higher"}
 	if cause := m.uncertainty(a); cause != "" && next.instances <= present {
 		next = recommendation{present, cause}
 	}
 	sc.version, sc.recommendations = latest.GetVersion(), append(sc.recommendations[max(0, len(sc.recommendations)-shrinkRounds):], next)
 	if instances := max(next.instances, min(present, sc.highestRecommendation().instances)); instances != present {
 		s.Log().Info().Str("app", a.id()).Int32("from", present).Int32("to", instances).Str("load", sc.load).Msg("scaling automatically")
-		m.resize(s, a, withinRange(policy, instances), sc.load)
+		m.resize(s, a, definition.WithinRange(policy, instances), sc.load)
 	}
 }
 
@@ -232,7 +172,7 @@ func (sc *scaler) evaluate(policy *pb.Autoscale, present int32, measured *pb.Loa
 	}
 	if policy.Url != nil && measured.Value != nil {
 		sc.needed = max(sc.needed, instancesFor(measured.GetValue()/policy.GetPerInstance(), present))
-		load = append(load, fmt.Sprintf("the URL reports %s (target %s per instance)", numberText(measured.GetValue()), numberText(policy.GetPerInstance())))
+		load = append(load, fmt.Sprintf("the URL reports %s (target %s per instance)", definition.NumberText(measured.GetValue()), definition.NumberText(policy.GetPerInstance())))
 	}
 	if sc.load, sc.failedRounds = strings.Join(load, ", "), sc.failedRounds+1; sc.failure == "" {
 		sc.failedRounds = 0
@@ -259,7 +199,7 @@ func (m *Marathon) uncertainty(a *app) string {
 		return "a deployment was in progress"
 	case sc.failure != "":
 		return "data was missing"
-	case readsUsage(latest.GetAutoscale()) && (sc.warming || sc.counted == 0 && latest.GetInstances() > 0):
+	case definition.ReadsUsage(latest.GetAutoscale()) && (sc.warming || sc.counted == 0 && latest.GetInstances() > 0):
 		return "instances had not been ready for a minute"
 	}
 	return ""
@@ -319,7 +259,7 @@ func (a *app) autoscaleNotes() []*pb.ScalingNote {
 		return nil
 	}
 	policy, present := latest.GetAutoscale(), latest.GetInstances()
-	text := fmt.Sprintf("it scales automatically from %d to %d instances", minimumOf(policy), policy.GetMax())
+	text := fmt.Sprintf("it scales automatically from %d to %d instances", definition.MinimumOf(policy), policy.GetMax())
 	if sc.load != "" {
 		text += "; " + sc.load
 	}
@@ -331,9 +271,9 @@ func (a *app) autoscaleNotes() []*pb.ScalingNote {
 		notes = append(notes, scalingNote(autoscaleAtMaximum, "the load needs "+strconv.Itoa(int(sc.needed))+" instances", "Raise autoscale.max, or the resources of each instance."))
 	case sc.load == "":
 		notes = append(notes, scalingNote("autoscale_waits", "its load is not known yet; usage counts after an instance has been ready for a minute", ""))
-	case withinRange(policy, sc.needed) < present:
+	case definition.WithinRange(policy, sc.needed) < present:
 		notes = append(notes, scalingNote("autoscale_holds",
-			fmt.Sprintf("it doesn't shrink to %d yet: in the last five minutes, %s", withinRange(policy, sc.needed), sc.highestRecommendation().cause), ""))
+			fmt.Sprintf("it doesn't shrink to %d yet: in the last five minutes, %s", definition.WithinRange(policy, sc.needed), sc.highestRecommendation().cause), ""))
 	}
 	return notes
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -72,10 +73,10 @@ func (m *Marathon) balanceInstances(s *framework.Session, a *app, regular []*ins
 // active returns the instances that count: all except those that have been replaced and those that wait for their next
 // task.
 func active(instances []*instance) []*instance {
-	return slices.DeleteFunc(slices.Clone(instances), func(i *instance) bool {
-		return i.record.GetInactive() || i.awaitsVolumes()
-	})
+	return slices.DeleteFunc(slices.Clone(instances), (*instance).isInactive)
 }
+
+func (i *instance) isInactive() bool { return i.record.GetInactive() || i.awaitsVolumes() }
 
 // compare returns how many instances to launch now, and which ones to kill, to reach the target state of an app. While a
 // deployment replaces instances with an outdated configuration, it keeps the minimum healthy capacity and the maximum
@@ -83,14 +84,14 @@ func active(instances []*instance) []*instance {
 // deployment was canceled. Leaving instances are always replaced, within the same limits.
 func compare(current *pb.App, instances []*instance, replace bool) (launch int, kill []*instance) {
 	wanted, strategy := int(current.GetInstances()), current.GetUpgradeStrategy()
-	if exclusive(current) {
+	if definition.Exclusive(current) {
 		strategy = &pb.UpgradeStrategy{MinimumHealthCapacity: strategy.MinimumHealthCapacity, MaximumOverCapacity: new(0.0)}
 	}
 	minimum := int(math.Ceil(float64(wanted) * strategy.GetMinimumHealthCapacity()))
 	maximum := int(math.Floor(float64(wanted) * (1 + strategy.GetMaximumOverCapacity())))
 	switch { // Otherwise no instance could ever be replaced.
 	case maximum > minimum:
-	case resident(current), exclusive(current):
+	case definition.Resident(current), definition.Exclusive(current):
 		minimum = maximum - 1 // The next task needs the volumes of the previous one.
 	default:
 		maximum = minimum + 1
@@ -167,7 +168,7 @@ func sortByKillOrder(instances []*instance, of *pb.App) {
 	}
 	slices.SortStableFunc(instances, func(a, b *instance) int {
 		age := cmp.Compare(a.born(), b.born())
-		if of.GetKillSelection() != oldestFirst {
+		if of.GetKillSelection() != definition.OldestFirst {
 			age = -age
 		}
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), age)
@@ -180,18 +181,18 @@ func nextToKill(instances []*instance, of *pb.App) int {
 	if !instances[0].ready() {
 		return 0
 	}
-	for _, c := range constraintsOf(of) {
-		if c.operator != "GROUP_BY" {
+	for _, c := range definition.ConstraintsOf(of) {
+		if c.Operator != "GROUP_BY" {
 			continue
 		}
 		counts, most := map[string]int{}, 0
 		for _, i := range instances {
-			value, _ := i.agent.get(c.field)
+			value, _ := i.agent.Get(c.Field)
 			counts[value]++
 			most = max(most, counts[value])
 		}
 		return slices.IndexFunc(instances, func(i *instance) bool {
-			value, _ := i.agent.get(c.field)
+			value, _ := i.agent.Get(c.Field)
 			return counts[value] == most
 		})
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -54,18 +55,18 @@ func (m *Marathon) haproxyApps() (ids []string) {
 
 // portsOfHAProxy calls each for the ports of an app that a connected HAProxy serves, with a function that returns their
 // labels. With anyGroup, it assumes that a balancer whose groups are unknown serves all.
-func (m *Marathon) portsOfHAProxy(definition *pb.App, anyGroup bool, each func(service int32, label func(string) string)) {
+func (m *Marathon) portsOfHAProxy(def *pb.App, anyGroup bool, each func(service int32, label func(string) string)) {
 	var open []string
 	for _, l := range m.listeners.All() {
 		open = append(open, l.groups...)
 	}
-	labels := definition.GetLabels()
-	for n, p := range portsOf(definition) {
+	labels := def.GetLabels()
+	for n, p := range definition.PortsOf(def) {
 		label := func(name string) string { return strings.TrimSpace(labels[fmt.Sprintf("HAPROXY_%d_%s", n, name)]) }
 		groups := strings.Split(cmp.Or(label("GROUP"), labels["HAPROXY_GROUP"]), ",")
 		isOpen := func(group string) bool { return slices.Contains(open, strings.TrimSpace(group)) }
 		if !strings.EqualFold(label("ENABLED"), "false") && (anyGroup && open == nil || isOpen("*") || slices.ContainsFunc(groups, isOpen)) {
-			each(p.service, label)
+			each(p.Service, label)
 		}
 	}
 }

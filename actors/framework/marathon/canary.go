@@ -6,34 +6,16 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // The canary step of a deployment starts additional instances of an app's new version, while the old version remains the
 // current one. All canaries of a step are promoted together, which ends the step. They are regular instances afterward.
-
-func validateCanary(p *problems, a *pb.App) {
-	const at = "/upgradeStrategy/canary"
-	canary := a.GetUpgradeStrategy().GetCanary()
-	switch {
-	case canary == nil:
-		return
-	case isPod(a):
-		p.add("/scheduling/upgrade/canary", "pods can't have canaries")
-	case isPinned(a):
-		p.add(at, "an app with a persistent or exclusive volume can't have canaries, because they couldn't use its data")
-	case a.Labels[single] == "true":
-		p.add(at, "an app with the label %s can't have additional instances", single)
-	}
-	if canary.Instances != nil && canary.GetInstances() < 1 {
-		p.add(at+"/instances", "expected 1 or more, not %d", canary.GetInstances())
-	}
-	if !(canary.GetPromoteAfterSeconds() >= 0) {
-		p.add(at+"/promoteAfterSeconds", "expected 0 or more, not %v", canary.GetPromoteAfterSeconds())
-	}
-}
 
 // canariesOf returns the number of canaries for a definition. The update keeps all of them.
 func canariesOf(a *pb.App) int32 {
@@ -44,11 +26,11 @@ func canariesOf(a *pb.App) int32 {
 }
 
 // needsCanaries reports whether a change replaces instances with a version that canaries try first.
-func (m *Marathon) needsCanaries(c change) bool {
-	if canariesOf(c.after) == 0 {
+func (m *Marathon) needsCanaries(c definition.Change) bool {
+	if canariesOf(c.After) == 0 {
 		return false
 	}
-	running := m.running(c.id)
+	running := m.running(c.ID)
 	return running.GetInstances() > 0 && !running.GetEveryAgent() && m.isNewVersion(c)
 }
 
@@ -113,12 +95,12 @@ func (i *instance) hasFailedCheck() bool {
 	return false
 }
 
-func (m *Marathon) launchCanary(s *framework.Session, d *demand, offer *mesos.Offer, found share) *mesos.TaskInfo {
-	i := m.newInstance(s, d, offer, found.ports, taskSuffix)
+func (m *Marathon) launchCanary(s *framework.Session, d *demand, offer *mesos.Offer, found placement.Share) *mesos.TaskInfo {
+	i := m.newInstance(s, d, offer, found.Ports, taskSuffix)
 	m.add(d.app, i)
 	m.keepInstance(i)
 	m.markDirty(d.app.id())
-	return m.taskOf(d, i, offer, found.taken, found.ports)
+	return m.taskOf(d, i, offer, found.Taken, found.Ports)
 }
 
 // canaryEnded handles a canary whose task has ended by itself. One that was never launched or was lost is replaced, and
@@ -127,18 +109,6 @@ func (m *Marathon) canaryEnded(i *instance, status *mesos.TaskStatus) {
 	if d := m.canaryDeployment(i.app.id()); d != nil && i.isCanaryOf(i.app.definition()) && !i.wasNotLaunched(status) && !m.wasLost(i, status) {
 		d.failCanary(i, "ended: "+cmp.Or(status.GetMessage(), status.GetState().String()))
 	}
-}
-
-// wasLost reports whether a running task has ended without any sign that its version is the cause, as in a reboot of its host.
-func (m *Marathon) wasLost(i *instance, status *mesos.TaskStatus) bool {
-	switch status.GetState() {
-	case mesos.TaskState_TASK_LOST, mesos.TaskState_TASK_GONE, mesos.TaskState_TASK_GONE_BY_OPERATOR:
-		return i.started != 0
-	case mesos.TaskState_TASK_FAILED: // A reconciliation omits the cause, and a custom executor is a part of the version.
-		return i.started != 0 && (status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION || termination.Of(status).GetCause() == termination.StatusLost ||
-			status.GetReason() == mesos.TaskStatus_REASON_EXECUTOR_TERMINATED && m.config.ownExecutor(i.app.definition()) == "")
-	}
-	return false
 }
 
 // failCanary makes the deployment abort before the turn ends.
@@ -182,7 +152,7 @@ func (m *Marathon) promotionDelay(d *deployment) (delay time.Duration, automatic
 		if canary.PromoteAfterSeconds == nil {
 			return 0, false
 		}
-		delay = max(delay, seconds(canary.GetPromoteAfterSeconds()))
+		delay = max(delay, values.Seconds(canary.GetPromoteAfterSeconds()))
 	}
 	return delay, true
 }
@@ -236,9 +206,9 @@ func (m *Marathon) promoteOnRequest(s *framework.Session, msg *pb.PromoteDeploym
 	d := m.deployments.Get(msg.Id)
 	switch {
 	case !d.isInCanaryStep():
-		return nil, refuse(conflict, "The deployment %s has no canaries that wait for promotion", msg.Id)
+		return nil, refusal.Conflict("The deployment %s has no canaries that wait for promotion", msg.Id)
 	case d.record.CanariesReadyAt == nil && !msg.Force:
-		return nil, refuse(conflict, "The canaries of the deployment %s aren't ready yet; wait, or promote them with force", msg.Id)
+		return nil, refusal.Conflict("The canaries of the deployment %s aren't ready yet; wait, or promote them with force", msg.Id)
 	}
 	m.promote(s, d)
 	return &pb.AppsChanged{DeploymentId: d.id(), Version: d.record.GetDeployment().GetVersion()}, nil

@@ -9,43 +9,14 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/storage"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/version"
 )
-
-// change contains the definitions of an app before and after a change; nil if it doesn't exist.
-type change struct {
-	id            string
-	before, after *pb.App
-	restart       bool
-	asked         *pb.AppChange // nil if the definition doesn't come from a client
-	at            string        // path of the app in the request
-	// images are those of the app in the request, as NAME@DIGEST. otherImage means that the app gets another image, from
-	// them or by a rollback, even if its definition stays the same. See image.go.
-	images                  []string
-	otherImage, keepsImages bool
-	// isPlanned marks a dry run. removed contains the apps that the client of the dry run will remove.
-	isPlanned bool
-	removed   []string
-	// resumes means that instances of an earlier configuration are replaced, even if the definition stays the same.
-	resumes bool
-}
-
-// unchanged reports whether the requested definition equals the existing one. It then gets no new version and no
-// deployment.
-func (c change) unchanged() bool {
-	return c.before != nil && c.after != nil && !c.restart && !c.resumes && !c.otherImage && c.before.GetInstances() == c.after.GetInstances() && sameDefinition(c.before, c.after)
-}
-
-// predecessors returns the apps that the client of a dry run may remove first. Commands up to 0.2.0 name them as accepted writers.
-func (c change) predecessors() []string {
-	if !c.isPlanned {
-		return nil
-	}
-	return slices.Concat(c.asked.AcceptedWriters, c.removed)
-}
 
 // changeApps handles all client requests that change one or several apps. Each request starts one deployment.
 func (m *Marathon) changeApps(s *framework.Session, msg *pb.ChangeApps) {
@@ -53,9 +24,9 @@ func (m *Marathon) changeApps(s *framework.Session, msg *pb.ChangeApps) {
 	switch {
 	case refused != nil:
 	case msg.DryRun:
-		refused = m.check(formerClientProblems(changes), changes, m.groups, false)
+		refused = m.check(storage.FormerClientProblems(changes), changes, m.groups, false)
 	default:
-		refused = m.admit(&problems{}, changes, m.groups, msg.Force)
+		refused = m.admit(&refusal.Problems{}, changes, m.groups, msg.Force)
 	}
 	switch {
 	case refused != nil && msg.DryRun:
@@ -71,29 +42,29 @@ func (m *Marathon) changeApps(s *framework.Session, msg *pb.ChangeApps) {
 }
 
 // changesOf determines the new definitions of all apps in a request.
-func (m *Marathon) changesOf(msg *pb.ChangeApps) ([]change, *pb.Refused) {
+func (m *Marathon) changesOf(msg *pb.ChangeApps) ([]definition.Change, *pb.Refused) {
 	if refused := m.checkImages(msg); refused != nil {
 		return nil, refused
 	}
-	var changes []change
+	var changes []definition.Change
 	seen := map[string]bool{}
 	for i, asked := range msg.Changes {
 		c, refused := m.change(asked)
 		switch {
 		case refused != nil:
 			return nil, refused
-		case seen[c.id]:
-			return nil, refuse(invalid, "The app %s is listed more than once in the request", c.id)
-		case asked.Declared && !msg.DryRun && c.outdated():
-			return nil, refuse(outdated, "%s was changed by somebody else since it was compared with the file; run `troupe plan` again", c.id)
+		case seen[c.ID]:
+			return nil, refusal.Invalid("The app %s is listed more than once in the request", c.ID)
+		case asked.Declared && !msg.DryRun && c.Outdated():
+			return nil, refusal.Outdated("%s was changed by somebody else since it was compared with the file; run `troupe plan` again", c.ID)
 		}
 		if len(msg.Changes) > 1 {
-			c.at = fmt.Sprintf("(%d)", i)
+			c.At = fmt.Sprintf("(%d)", i)
 		}
 		if msg.DryRun {
-			c.removed, c.isPlanned = msg.Remove, true
+			c.Removed, c.IsPlanned = msg.Remove, true
 		}
-		seen[c.id] = true
+		seen[c.ID] = true
 		changes = append(changes, m.withImages(c, msg))
 	}
 	return changes, nil
@@ -118,9 +89,9 @@ func (m *Marathon) refuseChange(s *framework.Session, group string, refused *pb.
 }
 
 // admit returns an error if the changes are invalid or currently not possible.
-func (m *Marathon) admit(p *problems, changes []change, groups map[string]*pb.GroupRecord, force bool) *pb.Refused {
+func (m *Marathon) admit(p *refusal.Problems, changes []definition.Change, groups map[string]*pb.GroupRecord, force bool) *pb.Refused {
 	for _, c := range changes {
-		if refused := m.requireFor(rights.Deployer, c.id); refused != nil {
+		if refused := m.requireFor(rights.Deployer, c.ID); refused != nil {
 			return refused
 		}
 	}
@@ -140,16 +111,16 @@ func (m *Marathon) admit(p *problems, changes []change, groups map[string]*pb.Gr
 }
 
 // sendChangeEvents sends events about requested changes.
-func (m *Marathon) sendChangeEvents(s *framework.Session, changes []change, clientIP, uri string) {
+func (m *Marathon) sendChangeEvents(s *framework.Session, changes []definition.Change, clientIP, uri string) {
 	for _, c := range changes {
 		switch {
-		case !isPod(c.after) && !isPod(c.before):
-			if c.after != nil {
-				m.sendEvent(s, "api_post_event", &pb.Event{ClientIp: &clientIP, Uri: &uri, AppDefinition: c.after})
+		case !definition.IsPod(c.After) && !definition.IsPod(c.Before):
+			if c.After != nil {
+				m.sendEvent(s, "api_post_event", &pb.Event{ClientIp: &clientIP, Uri: &uri, AppDefinition: c.After})
 			}
-		case c.before == nil:
+		case c.Before == nil:
 			m.sendEvent(s, "pod_created_event", &pb.Event{ClientIp: &clientIP, Uri: &uri})
-		case c.after == nil:
+		case c.After == nil:
 			m.sendEvent(s, "pod_deleted_event", &pb.Event{ClientIp: &clientIP, Uri: &uri})
 		default:
 			m.sendEvent(s, "pod_updated_event", &pb.Event{ClientIp: &clientIP, Uri: &uri})
@@ -158,65 +129,65 @@ func (m *Marathon) sendChangeEvents(s *framework.Session, changes []change, clie
 }
 
 // deployAndReply deploys the changes of a group and answers when they are durable.
-func (m *Marathon) deployAndReply(s *framework.Session, changes []change, group string, minRunning *durationpb.Duration) {
+func (m *Marathon) deployAndReply(s *framework.Session, changes []definition.Change, group string, minRunning *durationpb.Duration) {
 	deployment := m.deploy(s, changes, group, minRunning)
 	answer := &pb.AppsChanged{
-		DeploymentId: deployment.GetId(), Version: deployment.GetVersion(), Created: len(changes) > 0 && changes[0].before == nil,
+		DeploymentId: deployment.GetId(), Version: deployment.GetVersion(), Created: len(changes) > 0 && changes[0].Before == nil,
 	}
 	for _, c := range changes {
-		if c.after != nil {
-			answer.Apps = append(answer.Apps, m.status(m.apps.Get(c.id), true))
+		if c.After != nil {
+			answer.Apps = append(answer.Apps, m.status(m.apps.Get(c.ID), true))
 		}
 	}
 	m.journal.Answer(s, answer)
 }
 
 // change determines the new definition of an app.
-func (m *Marathon) change(asked *pb.AppChange) (change, *pb.Refused) {
-	c := change{id: appid.Absolute(asked.GetApp().GetId()), asked: asked}
-	if refused := m.checkName(c.id); refused != nil {
+func (m *Marathon) change(asked *pb.AppChange) (definition.Change, *pb.Refused) {
+	c := definition.Change{ID: appid.Absolute(asked.GetApp().GetId()), Asked: asked}
+	if refused := m.checkName(c.ID); refused != nil {
 		return c, refused
 	}
-	c.before = m.apps.Get(c.id).definition()
-	pod := isPod(asked.App)
-	switch kind := map[bool]string{true: "A pod", false: "An app"}[isPod(c.before)]; {
-	case c.before != nil && (asked.Kind == pb.AppChange_CREATE || asked.Kind == pb.AppChange_PUT && isPod(c.before) != pod):
-		return c, refuse(conflict, "%s with id [%s] already exists.", kind, c.id)
+	c.Before = m.apps.Get(c.ID).definition()
+	pod := definition.IsPod(asked.App)
+	switch kind := map[bool]string{true: "A pod", false: "An app"}[definition.IsPod(c.Before)]; {
+	case c.Before != nil && (asked.Kind == pb.AppChange_CREATE || asked.Kind == pb.AppChange_PUT && definition.IsPod(c.Before) != pod):
+		return c, refusal.Conflict("%s with id [%s] already exists.", kind, c.ID)
 	case asked.Kind == pb.AppChange_CREATE || asked.Kind == pb.AppChange_PUT || asked.Kind == pb.AppChange_RESTORE:
-	case c.before == nil || isPod(c.before) != pod:
-		return c, noSuch(c.id, pod)
+	case c.Before == nil || definition.IsPod(c.Before) != pod:
+		return c, refusal.NoSuchApp(c.ID, pod)
 	}
 	switch asked.Kind {
 	case pb.AppChange_DELETE:
 		return c, nil
 	case pb.AppChange_RESTORE:
-		c.after = proto.CloneOf(asked.App)
+		c.After = proto.CloneOf(asked.App)
 		return c, nil
 	case pb.AppChange_RESTART:
-		c.after, c.restart = proto.CloneOf(c.before), true
+		c.After, c.Restart = proto.CloneOf(c.Before), true
 		return c, nil
 	}
 	if version := asked.GetApp().GetVersion(); version != "" && asked.Kind != pb.AppChange_CREATE {
 		if slices.ContainsFunc(asked.Fields, func(field string) bool { return field != "id" && field != "version" }) {
-			p := &problems{}
-			p.add("/version", "The 'version' field may only be combined with the 'id' field: it restores that older version of the app")
-			return c, p.refusal()
+			p := &refusal.Problems{}
+			p.Add("/version", "The 'version' field may only be combined with the 'id' field: it restores that older version of the app")
+			return c, p.Refusal()
 		}
-		if c.before == nil {
-			return c, noSuch(c.id, pod)
+		if c.Before == nil {
+			return c, refusal.NoSuchApp(c.ID, pod)
 		}
-		old := m.apps.Get(c.id).at(version)
+		old := m.apps.Get(c.ID).at(version)
 		if old == nil {
-			return c, refuse(notFound, "App '%s' does not exist in version %s", c.id, version)
+			return c, refusal.NotFound("App '%s' does not exist in version %s", c.ID, version)
 		}
-		c.after = proto.CloneOf(old)
+		c.After = proto.CloneOf(old)
 		return c, nil
 	}
-	c.after = m.define(c, asked, m.newRole(c.id, m.groups))
-	if asked.Declared && c.before != nil {
-		setInstances(c.after, c.declaredInstances())
-		keepResourceRules(c.before, c.after)
-		c.resumes = m.hasInterruptedUpdate(m.apps.Get(c.id))
+	c.After = m.settings.Complete(c, asked, m.newRole(c.ID, m.groups))
+	if asked.Declared && c.Before != nil {
+		definition.SetInstances(c.After, c.DeclaredInstances())
+		definition.KeepResourceRules(c.Before, c.After)
+		c.Resumes = m.hasInterruptedUpdate(m.apps.Get(c.ID))
 	}
 	if !asked.Declared && !asked.Whole && !slices.ContainsFunc(asked.Fields, func(field string) bool { return field != "id" && field != "instances" }) {
 		c = m.stoppingRunningVersion(c)
@@ -224,70 +195,11 @@ func (m *Marathon) change(asked *pb.AppChange) (change, *pb.Refused) {
 	return c, nil
 }
 
-// define completes a client's definition. The given role is the default.
-func (m *Marathon) define(c change, asked *pb.AppChange, role string) *pb.App {
-	if c.before != nil && c.before.GetRules() != presentRules {
-		if same := m.config.define(c, asked, role, c.before.GetRules()); equalDefinitions(c.before, same) {
-			return same
-		}
-	}
-	return m.config.define(c, asked, role, presentRules)
-}
-
-// define completes a definition by a version of the rules; see App.rules.
-func (c Config) define(of change, asked *pb.AppChange, role string, rules int32) *pb.App {
-	if isPod(asked.App) {
-		pod := proto.CloneOf(asked.App.Pod)
-		if slices.ContainsFunc(pod.Volumes, func(v *pb.PodVolume) bool { return v.Persistent != nil && v.Persistent.Name == nil }) {
-			role = volumeRole(role)
-		}
-		orDefault(&pod.Role, role)
-		return c.podAsApp(of.id, pod, of.before, rules)
-	}
-	var after *pb.App
-	if rules == 0 {
-		after = c.defineLegacy(of.before, asked)
-	} else {
-		after = c.normalize(of.before, asked, rules)
-	}
-	// A pointer to the requested ID would keep the entire request in memory.
-	after.Id, after.Version, after.VersionInfo = new(of.id), nil, nil
-	// Marathon's web UI sends an empty role if the field is not filled in.
-	if after.GetRole() == "" {
-		if resident(after) {
-			role = volumeRole(role)
-		}
-		after.Role = &role
-	}
-	for i, dependency := range after.Dependencies {
-		after.Dependencies[i] = appid.Under(appid.Parent(of.id), dependency)
-	}
-	return after
-}
-
-// equalDefinitions reports whether the requested definition equals the existing one. Service ports that are not
-// specified keep their values.
-func equalDefinitions(before, after *pb.App) bool {
-	return sameConfiguration(before, withServicePorts(after, before))
-}
-
-// withServicePorts returns a copy of a definition in which unspecified service ports have their earlier values.
-func withServicePorts(after, before *pb.App) *pb.App {
-	after = proto.CloneOf(after)
-	had := servicePortsOf(before)
-	for i, port := range servicePortsOf(after) {
-		if *port == 0 && i < len(had) {
-			*port = *had[i]
-		}
-	}
-	return after
-}
-
 // check returns an error if definitions are invalid or conflict with other apps.
-func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.GroupRecord, force bool) *pb.Refused {
+func (m *Marathon) check(p *refusal.Problems, changes []definition.Change, groups map[string]*pb.GroupRecord, force bool) *pb.Refused {
 	for _, c := range changes {
-		adjustMembers(c)
-		adjustAnonymousVolumes(c.after)
+		definition.AdjustMembers(c)
+		definition.AdjustAnonymousVolumes(c.After)
 	}
 	if refused := m.checkLimits(changes, groups); refused != nil {
 		return refused
@@ -296,69 +208,69 @@ func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.Gr
 	had := len(m.apps)
 	count := had
 	for _, c := range changes {
-		if created[c.id] = c.before == nil && c.after != nil; created[c.id] {
+		if created[c.ID] = c.Before == nil && c.After != nil; created[c.ID] {
 			count++
 		}
 	}
 	if most := m.config.MaxApps; most > 0 && count > most && count > had {
-		return refuse(forbidden, "This would create %d apps, but --max_apps allows %d", count, most)
+		return refusal.Forbidden("This would create %d apps, but --max_apps allows %d", count, most)
 	}
 	for _, c := range changes {
-		if c.after == nil {
+		if c.After == nil {
 			continue
 		}
-		p.at = c.at
-		checkRequestedInstances(p, c)
-		keepComputedNumbers(c)
-		validateRequest(p, c.asked)
-		m.config.validate(p, c.after)
+		p.At = c.At
+		definition.CheckRequestedInstances(p, c)
+		definition.KeepComputedNumbers(c)
+		definition.ValidateRequest(p, c.Asked)
+		m.settings.Validate(p, c.After)
 		m.checkRole(p, c, groups, force)
-		checkVolumes(p, c)
-		for _, after := range taskDefinitions(c.after) {
-			m.checkNamedVolumes(p, c, after)
+		definition.CheckVolumes(p, c)
+		for _, after := range definition.ForTasks(c.After) {
+			m.volumeView().CheckNamedVolumes(p, c, after)
 		}
 		m.checkMembers(p, c)
-		if c.before == nil {
+		if c.Before == nil {
 			m.checkPlace(p, c, created)
 		}
 		if !m.assignPorts(c, ports) {
-			return refuse(invalid, "All service ports from %d to %d are in use; --local_port_max can extend the range", m.config.FirstPort, m.config.LastPort)
+			return refusal.Invalid("All service ports from %d to %d are in use; --local_port_max can extend the range", m.config.FirstPort, m.config.LastPort)
 		}
 		m.confine(p, c)
-		version.App.Check(m.versions, c.before, c.after, func(place string, err error) { p.add(place, "%v", err) })
-		m.checkService(p, c)
+		version.App.Check(m.versions, c.Before, c.After, func(place string, err error) { p.Add(place, "%v", err) })
+		definition.CheckService(p, c)
 		if refused := m.admitTasks(p, c); refused != nil {
 			return refused
 		}
 	}
 	m.checkClaims(p, changes)
 	m.checkExclusive(p, changes)
-	m.checkWriters(p, changes)
-	m.checkSingleWriters(p, changes)
+	m.volumeView().CheckWriters(p, changes)
+	m.volumeView().CheckSingleWriters(p, changes)
 	m.checkMemberNames(p, changes)
 	m.checkDomains(p, changes)
-	p.at = ""
+	p.At = ""
 	checkSuccessors(p, changes)
 	m.checkDependencies(p, changes, groups)
-	return p.refusal()
+	return p.Refusal()
 }
 
 // checkPlace rejects an app whose ID is a group, and an app below another app.
-func (m *Marathon) checkPlace(p *problems, c change, created map[string]bool) {
+func (m *Marathon) checkPlace(p *refusal.Problems, c definition.Change, created map[string]bool) {
 	complain := func(other string) {
-		p.add("/id", "The app %s conflicts with the app %s: one of them would have to be a group", c.id, other)
+		p.Add("/id", "The app %s conflicts with the app %s: one of them would have to be a group", c.ID, other)
 	}
-	for group := appid.Parent(c.id); group != "/"; group = appid.Parent(group) {
+	for group := appid.Parent(c.ID); group != "/"; group = appid.Parent(group) {
 		if m.apps.Get(group).definition() != nil || created[group] {
 			complain(group)
 		}
 	}
-	for below := range m.apps.Below(c.id) {
+	for below := range m.apps.Below(c.ID) {
 		if below.definition() == nil {
 			continue
 		}
 		complain(below.id())
 		break // This is one error, regardless of the number of apps.
 	}
-	checkLength(p, c.id, c.after)
+	definition.CheckLength(p, c.ID, c.After)
 }

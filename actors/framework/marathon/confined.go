@@ -9,6 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/internal/admission"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -17,56 +20,41 @@ import (
 // This file contains the rules for confined apps that don't concern their tasks; see admission.go for those.
 
 // confine decides whether the new definition is confined, and checks it if so. Its service ports must be assigned.
-func (m *Marathon) confine(p *problems, c change) {
-	requested, limited := c.after.Confined, m.rights().Confines(appid.Parent(c.id))
-	confined := c.after.GetConfined() || requested == nil && c.before.GetConfined()
-	c.after.Confined = nil
-	if !confined && limited && (c.before.GetConfined() || !onlyScales(c.before, c.after)) {
+func (m *Marathon) confine(p *refusal.Problems, c definition.Change) {
+	requested, limited := c.After.Confined, m.rights().Confines(appid.Parent(c.ID))
+	confined := c.After.GetConfined() || requested == nil && c.Before.GetConfined()
+	c.After.Confined = nil
+	if !confined && limited && (c.Before.GetConfined() || !definition.OnlyScales(c.Before, c.After)) {
 		if confined = true; requested != nil {
-			p.add("/confined", "only an admin of / can apply a definition that is not confined")
+			p.Add("/confined", "only an admin of / can apply a definition that is not confined")
 		}
 	}
 	if confined {
 		if requested == nil { // A restored configuration that wasn't confined becomes a new one, which replaces its tasks.
-			c.after.VersionInfo = nil
+			c.After.VersionInfo = nil
 		}
-		c.after.Confined = new(true)
-		validateConfined(c.after, p.report)
+		c.After.Confined = new(true)
+		validateConfined(c.After, p.Report)
 		m.checkServicePorts(p, c)
-		if (c.after.GetCpus() == 0 || c.after.GetMem() < 1) && !isPod(c.after) && !onlyScales(c.before, c.after) {
-			p.add("/", "a confined app must request cpus and at least 1 MB of mem, because quotas count only what tasks request")
+		if (c.After.GetCpus() == 0 || c.After.GetMem() < 1) && !definition.IsPod(c.After) && !definition.OnlyScales(c.Before, c.After) {
+			p.Add("/", "a confined app must request cpus and at least 1 MB of mem, because quotas count only what tasks request")
 		}
 	}
-	confine.Labels(asWritten(c.after), asWritten(c.before), p.report)
+	confine.Labels(asWritten(c.After), asWritten(c.Before), p.Report)
 }
 
 // asWritten returns an app or pod in the form that clients send.
-func asWritten(definition *pb.App) proto.Message {
-	if isPod(definition) {
-		return definition.Pod
+func asWritten(def *pb.App) proto.Message {
+	if definition.IsPod(def) {
+		return def.Pod
 	}
-	return definition
-}
-
-// onlyScales reports whether two definitions differ in nothing but the number of instances. Unlike sameConfiguration, it
-// also compares the fields that don't affect running tasks, such as the release command.
-func onlyScales(before, after *pb.App) bool {
-	if before == nil {
-		return false
-	}
-	before, after = proto.CloneOf(before), proto.CloneOf(after)
-	for _, a := range []*pb.App{before, after} {
-		pb.Canonicalize(a)
-		setInstances(a, 0)
-		a.Version, a.VersionInfo, a.Members = nil, nil, nil
-	}
-	return proto.Equal(before, after)
+	return def
 }
 
 // validateConfined checks the rules that depend only on the definition. They also apply to stored ones; see audit.go.
 func validateConfined(a *pb.App, report func(path string, err error)) {
 	add := func(path, format string, args ...any) { report(path, fmt.Errorf(format, args...)) }
-	if isPod(a) {
+	if definition.IsPod(a) {
 		add("/", "a pod can't be confined, so only an admin of / can apply it; use one app for each container")
 		return
 	}
@@ -74,10 +62,10 @@ func validateConfined(a *pb.App, report func(path string, err error)) {
 	if a.GetPriority() > 0 {
 		add("/priority", "expected at most 0: a confined app can't displace apps with the default priority")
 	}
-	if policy := a.GetAutoscale(); policy != nil && policy.Url != nil && shortNameIn(policy.GetUrl()) == "" {
+	if policy := a.GetAutoscale(); policy != nil && policy.Url != nil && definition.ShortNameIn(policy.GetUrl()) == "" {
 		add("/autoscale/url", "a confined app can read only the URL of an app with its short name, such as http://web:8000/queue")
 	}
-	for _, name := range sortedKeys(a.Labels) {
+	for _, name := range values.SortedKeys(a.Labels) {
 		if setting, isForPort := balancerSetting(name); isForPort && !slices.Contains(balancerSettings, setting) {
 			add("/labels/"+name, "a confined app can't contain templates for HAProxy; %s", admission.Remedy)
 		}
@@ -86,14 +74,16 @@ func validateConfined(a *pb.App, report func(path string, err error)) {
 
 // balancerSettings are the labels for ports whose values the balancer validates. The others are templates.
 var balancerSettings = strings.Fields(`GROUP ENABLED VHOST PATH BACKEND_WEIGHT PORT BIND_ADDR SSL_CERT BIND_OPTIONS MODE BALANCE STICKY
+
 	REDIRECT_TO_HTTPS USE_HSTS AUTH BACKEND_NETWORK_ALLOWED_ACL BACKEND_HEALTHCHECK_PORT_INDEX HTTP_BACKEND_PROXYPASS_PATH
+
 	HTTP_BACKEND_REVPROXY_PATH HTTP_BACKEND_REDIR`)
 
 // balancerSetting returns VHOST for the label HAPROXY_0_VHOST.
 func balancerSetting(label string) (setting string, isForPort bool) {
 	rest, isForBalancer := strings.CutPrefix(label, "HAPROXY_")
 	index, setting, _ := strings.Cut(rest, "_")
-	return setting, isForBalancer && index != "" && consistsOf(index, digits)
+	return setting, isForBalancer && index != "" && definition.ConsistsOf(index, definition.Digits)
 }
 
 // labelValues splits a label with a list, such as host names, and converts the values to lower case.
@@ -108,10 +98,10 @@ type claim struct {
 }
 
 func claimsOf(a *pb.App) (claims []claim) {
-	for i, port := range servicePortsOf(a) {
+	for i, port := range definition.ServicePortsOf(a) {
 		claims = append(claims, claim{fmt.Sprint("service port ", *port), fmt.Sprintf("/container/portMappings(%d)/servicePort", i), int(*port)})
 	}
-	for _, name := range sortedKeys(a.GetLabels()) {
+	for _, name := range values.SortedKeys(a.GetLabels()) {
 		setting, isForPort := balancerSetting(name)
 		for _, value := range labelValues(a.Labels[name]) {
 			switch port, _ := strconv.Atoi(value); {
@@ -131,41 +121,41 @@ func claimsOf(a *pb.App) (claims []claim) {
 
 // checkServicePorts limits a confined app to the ports that Marathon assigns. HAProxy listens on a service port, and any other
 // one, such as 22, can belong to a service of its host. An app keeps the ports that an earlier version has accepted.
-func (m *Marathon) checkServicePorts(p *problems, c change) {
-	had := claimsOf(c.before)
-	for _, one := range claimsOf(c.after) {
+func (m *Marathon) checkServicePorts(p *refusal.Problems, c definition.Change) {
+	had := claimsOf(c.Before)
+	for _, one := range claimsOf(c.After) {
 		isForeign := one.port != 0 && (one.port < int(m.config.FirstPort) || one.port > int(m.config.LastPort))
-		if isForeign && !(c.before.GetConfined() && slices.Contains(had, one)) {
-			p.add(one.path, "a confined app can't have the %s; expected one from %d to %d", one.what, m.config.FirstPort, m.config.LastPort)
+		if isForeign && !(c.Before.GetConfined() && slices.Contains(had, one)) {
+			p.Add(one.path, "a confined app can't have the %s; expected one from %d to %d", one.what, m.config.FirstPort, m.config.LastPort)
 		}
 	}
 }
 
 // checkClaims rejects confined apps that would receive the requests of an app in another group. The message doesn't name
 // that app, which the sender may not be allowed to see.
-func (m *Marathon) checkClaims(p *problems, changes []change) {
+func (m *Marathon) checkClaims(p *refusal.Problems, changes []definition.Change) {
 	var groups map[string][]string // of the apps with each claim
 	for _, c := range changes {
-		if !c.after.GetConfined() {
+		if !c.After.GetConfined() {
 			continue
 		}
-		had := claimsOf(c.before)
-		for _, one := range claimsOf(c.after) {
-			if c.before.GetConfined() && slices.Contains(had, one) {
+		had := claimsOf(c.Before)
+		for _, one := range claimsOf(c.After) {
+			if c.Before.GetConfined() && slices.Contains(had, one) {
 				continue
 			}
 			if groups == nil {
 				groups = m.groupsByClaim(changes)
 			}
-			if slices.ContainsFunc(groups[one.what], func(group string) bool { return group != appid.Parent(c.id) }) {
-				p.at = c.at
-				p.add(one.path, "the %s belongs to an app of another group; choose a different one", one.what)
+			if slices.ContainsFunc(groups[one.what], func(group string) bool { return group != appid.Parent(c.ID) }) {
+				p.At = c.At
+				p.Add(one.path, "the %s belongs to an app of another group; choose a different one", one.what)
 			}
 		}
 	}
 }
 
-func (m *Marathon) groupsByClaim(changes []change) map[string][]string {
+func (m *Marathon) groupsByClaim(changes []definition.Change) map[string][]string {
 	groups, changed := map[string][]string{}, map[string]bool{}
 	note := func(a *pb.App) {
 		for _, one := range claimsOf(a) {
@@ -173,8 +163,8 @@ func (m *Marathon) groupsByClaim(changes []change) map[string][]string {
 		}
 	}
 	for _, c := range changes {
-		changed[c.id] = true
-		note(c.after)
+		changed[c.ID] = true
+		note(c.After)
 	}
 	for _, a := range m.apps {
 		if !changed[a.id()] {

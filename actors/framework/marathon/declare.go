@@ -5,16 +5,13 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/effects"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // Definitions can come from files that describe whole apps (see `troupe apply`). Only the number of instances has two
 // owners then: the file, and whoever scales the app. The latest change of either counts.
-
-// outdated reports whether an app is no longer the one with which its file was compared.
-func (c change) outdated() bool {
-	return configurationOf(c.asked.GetApp()) != configurationOf(c.before)
-}
 
 // hasInterruptedUpdate reports whether an app runs instances of an earlier configuration that no deployment will replace, because
 // theirs was ended by force. Updates of an app with everyAgent skip deactivated agents, so it must also have been marked as failed.
@@ -26,66 +23,16 @@ func (m *Marathon) hasInterruptedUpdate(a *app) bool {
 	return slices.ContainsFunc(active(a.instances), func(i *instance) bool { return i.stale(latest) && !i.record.GetKilling() })
 }
 
-// declaredInstances returns the number of instances of an existing app after its file was applied.
-func (c change) declaredInstances() int32 {
-	current, last, asked := c.before.GetInstances(), c.before.GetVersionInfo(), c.instancesInFile()
-	switch {
-	case asked == nil:
-		return current
-	case c.asked.ForceInstances || *asked < 0: // A negative number is rejected later.
-		return *asked
-	case last == nil || last.AppliedInstances == nil: // The app was created in another way, or its file had no number.
-		if current == 1 { // This is the default, so nobody has scaled it up.
-			return *asked
-		}
-		return max(current, *asked)
-	case *last.AppliedInstances == *asked:
-		return current // It was scaled since.
-	}
-	return *asked
-}
-
-// instancesInFile returns nil if the change doesn't come from a file, or the file has no number of instances or members.
-func (c change) instancesInFile() *int32 {
-	switch {
-	case !c.asked.GetDeclared():
-		return nil
-	case isPod(c.asked.App) && c.asked.App.Pod.Scaling != nil:
-		return c.asked.App.Pod.Scaling.Instances
-	case slices.Contains(c.asked.Fields, "instances"):
-		return c.asked.App.Instances
-	}
-	return c.asked.App.Members
-}
-
-// appliedInstances returns the number of instances in the file that was applied last; nil if there was none.
-func (c change) appliedInstances() *int32 {
-	if asked := c.instancesInFile(); asked != nil {
-		return asked
-	}
-	if last := c.before.GetVersionInfo(); last != nil {
-		return last.AppliedInstances
-	}
-	return nil
-}
-
-func setInstances(a *pb.App, instances int32) {
-	a.Instances = &instances
-	if isPod(a) {
-		a.Pod.Scaling.Instances = &instances
-	}
-}
-
 // inheritedChanges returns the incomplete changes of replaced deployments that changes from files continue. The fix of an
 // app then also completes the apps that were waiting for it, whose files already equal their definitions. Other
 // changes continue a deployment that has untried versions, unless they abandon it.
-func (m *Marathon) inheritedChanges(replaced []*deployment, changes []change) (inherited []change) {
+func (m *Marathon) inheritedChanges(replaced []*deployment, changes []definition.Change) (inherited []definition.Change) {
 	if len(replaced) == 0 {
 		return nil
 	}
 	changed, declared := map[string]bool{}, true
 	for _, c := range changes {
-		changed[c.id], declared = !c.unchanged(), declared && c.asked.GetDeclared()
+		changed[c.ID], declared = !c.Unchanged(), declared && c.Asked.GetDeclared()
 	}
 	for _, d := range replaced {
 		if !declared && (!m.hasUntried(d) || slices.ContainsFunc(changes, m.abandons)) {
@@ -105,9 +52,9 @@ func (m *Marathon) inheritedChanges(replaced []*deployment, changes []change) (i
 			if pending[id] == "" || changed[id] {
 				continue
 			}
-			c := change{id: id, after: m.apps.Get(id).definition(), restart: pending[id] == restartApplication}
+			c := definition.Change{ID: id, After: m.apps.Get(id).definition(), Restart: pending[id] == restartApplication}
 			if before.Version != nil {
-				c.before = before
+				c.Before = before
 			}
 			inherited = append(inherited, m.restoringImages(c))
 		}
@@ -116,19 +63,19 @@ func (m *Marathon) inheritedChanges(replaced []*deployment, changes []change) (i
 }
 
 // replyWithPlan answers a dry run of valid changes.
-func (m *Marathon) replyWithPlan(s *framework.Session, changes []change, msg *pb.ChangeApps) {
+func (m *Marathon) replyWithPlan(s *framework.Session, changes []definition.Change, msg *pb.ChangeApps) {
 	var visible []*pb.App
 	for _, a := range m.apps {
 		if a.definition() != nil && m.sees(a.id()) {
 			visible = append(visible, a.definition())
 		}
 	}
-	planned, p := m.planned(s, changes), &problems{}
-	for _, refusal := range effects.Add(planned, visible, msg.Remove, msg.Unlisted) {
-		p.at = changes[refusal.Index].at
-		p.add(refusal.Path, "%s", refusal.Text)
+	planned, p := m.planned(s, changes), &refusal.Problems{}
+	for _, problem := range effects.Add(planned, visible, msg.Remove, msg.Unlisted) {
+		p.At = changes[problem.Index].At
+		p.Add(problem.Path, "%s", problem.Text)
 	}
-	if refused := p.refusal(); refused != nil {
+	if refused := p.Refusal(); refused != nil {
 		s.Reply(refused)
 		return
 	}
@@ -136,28 +83,29 @@ func (m *Marathon) replyWithPlan(s *framework.Session, changes []change, msg *pb
 }
 
 // planned returns the effect of changes.
-func (m *Marathon) planned(s *framework.Session, changes []change) *pb.AppsPlanned {
+func (m *Marathon) planned(s *framework.Session, changes []definition.Change) *pb.AppsPlanned {
 	planned := &pb.AppsPlanned{}
 	for _, c := range changes {
 		planned.Changes = append(planned.Changes, &pb.PlannedChange{
-			Before: c.before, After: c.after, Same: c.unchanged(), Restart: c.before != nil && kindOf(c) == restartApplication, Replaced: m.replaced(c),
-			Unfinished:    c.before != nil && (m.locks[c.id] != nil || m.app(c.id).fails() || m.app(c.id).queue.failedRecently(s)),
-			BalancerPorts: m.balancerPorts(s, c.after),
+			Before: c.Before, After: c.After, Same: c.Unchanged(), Restart: c.Before != nil && kindOf(c) == restartApplication, Replaced: m.replaced(c),
+			Unfinished:    c.Before != nil && (m.locks[c.ID] != nil || m.app(c.ID).fails() || m.app(c.ID).queue.failedRecently(s)),
+			BalancerPorts: m.balancerPorts(s, c.After),
 		})
 	}
 	for n, c := range changes {
-		if c.pullsNewImage() {
-			planned.Changes[n].NewImages = c.images
+		if c.PullsNewImage() {
+			planned.Changes[n].NewImages = c.Images
 		}
+		planned.Changes[n].Volumes = slices.Concat(m.unusedVolumeEffects(c), m.scalingEffects(c))
 	}
 	m.addPlannedGates(planned.Changes, changes)
-	m.addVolumeEffects(planned.Changes, changes)
+	m.volumeView().AddWarnings(planned.Changes, changes)
 	return planned
 }
 
 // replaced returns the number of existing instances that a change replaces.
-func (m *Marathon) replaced(c change) int32 {
-	a, next := m.apps.Get(c.id), m.versionInfo(c).GetLastConfigChangeAt()
+func (m *Marathon) replaced(c definition.Change) int32 {
+	a, next := m.apps.Get(c.ID), m.versionInfo(c).GetLastConfigChangeAt()
 	if a == nil {
 		return 0
 	}
@@ -171,5 +119,5 @@ func (m *Marathon) replaced(c change) int32 {
 			stale++
 		}
 	}
-	return max(0, min(stale, c.after.GetInstances()-fresh))
+	return max(0, min(stale, c.After.GetInstances()-fresh))
 }

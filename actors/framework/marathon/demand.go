@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -26,7 +27,7 @@ type demand struct {
 
 	missing  int // number of tasks to launch
 	since    time.Time
-	offers   offerTally
+	offers   placement.Tally
 	attempts attempts // to preempt other instances
 	backoff           // only for instances
 }
@@ -106,7 +107,7 @@ func (d *demand) ready() bool { return d.missing > 0 && !d.paused }
 func (d *demand) want(s *framework.Session, missing int) {
 	// Information about offers is only needed while tasks wait, and takes much memory.
 	if d.missing == 0 || missing == 0 {
-		d.since, d.offers, d.held = s.Now(), offerTally{}, false
+		d.since, d.offers, d.held = s.Now(), placement.Tally{}, false
 	}
 	d.missing = missing
 }
@@ -130,7 +131,7 @@ func (m *Marathon) withdraw(d **demand) {
 }
 
 // placeExtras uses the offers to a role for its extras.
-func (m *Marathon) placeExtras(s *framework.Session, to *role, offers []*openOffer) {
+func (m *Marathon) placeExtras(s *framework.Session, to *role, offers []*placement.Offer) {
 	for d := range to.extras.Values() {
 		switch d.purpose {
 		case forMove:
@@ -144,26 +145,26 @@ func (m *Marathon) placeExtras(s *framework.Session, to *role, offers []*openOff
 }
 
 // placeExtra launches canaries or a run.
-func (m *Marathon) placeExtra(s *framework.Session, d *demand, offers []*openOffer) {
-	around, left := m.spreadOf(d), newOpenOffers(offers)
+func (m *Marathon) placeExtra(s *framework.Session, d *demand, offers []*placement.Offer) {
+	around, left := m.spreadOf(s, d), placement.NewOffers(offers)
 	for d.missing > 0 {
-		on, found := m.choose(s, around, left)
+		on, found := m.choose(s, d, around, left)
 		if on == nil {
 			return
 		}
-		d.offers.count(s, on.offer, suits)
+		d.offers.Count(s.Now(), on.Offer, placement.Suits)
 		d.missing--
-		m.useClaim(on.offer.GetAgentId().GetValue(), d)
-		on.room, on.all = on.room.Subtract(found.taken), on.all.Subtract(found.taken)
+		m.useClaim(on.Offer.GetAgentId().GetValue(), d)
+		on.Room, on.All = on.Room.Subtract(found.Taken), on.All.Subtract(found.Taken)
 		var task *mesos.TaskInfo
 		if d.purpose == forRun {
-			task = m.launchRun(s, d.run, on.offer, found)
+			task = m.launchRun(s, d.run, on.Offer, found)
 		} else {
-			task = m.launchCanary(s, d, on.offer, found)
+			task = m.launchCanary(s, d, on.Offer, found)
 		}
-		on.tasks = append(on.tasks, task)
-		around.add(on.offer.GetAgentId().GetValue(), placeOf(on.offer))
-		left.used(on, false)
+		on.Tasks = append(on.Tasks, task)
+		around.Add(on.Offer.GetAgentId().GetValue(), placement.LocationOf(on.Offer))
+		left.Used(on, false)
 	}
 }
 

@@ -4,6 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -16,7 +19,7 @@ type graph struct {
 }
 
 func newGraph(apps map[string]*pb.App, groups map[string]*pb.GroupRecord) *graph {
-	return &graph{apps: apps, groups: groups, ids: sortedKeys(apps)}
+	return &graph{apps: apps, groups: groups, ids: values.SortedKeys(apps)}
 }
 
 // direct returns the apps and groups that an app or its groups depend on. A group can depend on one of its own apps.
@@ -102,8 +105,8 @@ func (g *graph) walk() (depths map[string]int, cycle []string) {
 }
 
 // checkDependencies rejects apps with circular dependencies.
-func (m *Marathon) checkDependencies(p *problems, changes []change, groups map[string]*pb.GroupRecord) {
-	depends := slices.ContainsFunc(changes, func(c change) bool { return len(c.after.GetDependencies()) > 0 })
+func (m *Marathon) checkDependencies(p *refusal.Problems, changes []definition.Change, groups map[string]*pb.GroupRecord) {
+	depends := slices.ContainsFunc(changes, func(c definition.Change) bool { return len(c.After.GetDependencies()) > 0 })
 	for _, group := range groups { // any order: this checks whether one exists
 		depends = depends || len(group.GetDependencies()) > 0
 	}
@@ -111,18 +114,18 @@ func (m *Marathon) checkDependencies(p *problems, changes []change, groups map[s
 		return
 	}
 	if _, cycle := newGraph(m.reachableApps(changes, groups), groups).walk(); cycle != nil {
-		p.add("/dependencies", "Dependency graph has cyclic dependencies. Each of these depends on the next one: %s", strings.Join(cycle, ", "))
+		p.Add("/dependencies", "Dependency graph has cyclic dependencies. Each of these depends on the next one: %s", strings.Join(cycle, ", "))
 	}
 }
 
 // reachableApps returns the definitions after a change that can be part of a new cycle: the changed apps, those in
 // changed groups, and everything that they depend on.
-func (m *Marathon) reachableApps(changes []change, groups map[string]*pb.GroupRecord) map[string]*pb.App {
+func (m *Marathon) reachableApps(changes []definition.Change, groups map[string]*pb.GroupRecord) map[string]*pb.App {
 	g, seen := &graph{apps: map[string]*pb.App{}, groups: groups}, map[string]bool{}
 	var open []string
-	add := func(id string, definition *pb.App) {
-		if !seen[id] && definition != nil {
-			g.apps[id], open = definition, append(open, id)
+	add := func(id string, def *pb.App) {
+		if !seen[id] && def != nil {
+			g.apps[id], open = def, append(open, id)
 		}
 		seen[id] = true
 	}
@@ -138,7 +141,7 @@ func (m *Marathon) reachableApps(changes []change, groups map[string]*pb.GroupRe
 		}
 	}
 	for _, c := range changes {
-		add(c.id, c.after)
+		add(c.ID, c.After)
 	}
 	for id, group := range groups { // any order: the result is a set
 		if group != m.groups[id] {

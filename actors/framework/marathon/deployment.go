@@ -9,6 +9,9 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -81,14 +84,14 @@ func (m *Marathon) noteProgress(id string) {
 
 // locked returns an error if running deployments contain any of the changed apps. A deployment doesn't block a change that corrects its
 // failing members.
-func (m *Marathon) locked(changes []change) *pb.Refused {
+func (m *Marathon) locked(changes []definition.Change) *pb.Refused {
 	inTheWay := slices.DeleteFunc(m.deploymentsOf(changes), func(d *deployment) bool {
-		return slices.ContainsFunc(changes, func(c change) bool { return m.locks[c.id] == d && m.correctsMembers(c) })
+		return slices.ContainsFunc(changes, func(c definition.Change) bool { return m.locks[c.ID] == d && m.correctsMembers(c) })
 	})
 	if len(inTheWay) == 0 {
 		return nil
 	}
-	refused := refuse(conflict, "App is locked by one or more deployments. Override with the option '?force=true'. "+
+	refused := refusal.Conflict("App is locked by one or more deployments. Override with the option '?force=true'. " +
 		"View details at '/v2/deployments/<DEPLOYMENT_ID>'.")
 	for _, d := range inTheWay {
 		refused.Deployments = append(refused.Deployments, d.id())
@@ -98,19 +101,19 @@ func (m *Marathon) locked(changes []change) *pb.Refused {
 
 // deploy applies the changes of a group and starts a deployment for them. Other deployments of the changed apps are
 // canceled.
-func (m *Marathon) deploy(s *framework.Session, changes []change, group string, minRunning *durationpb.Duration) *pb.Deployment {
-	keepComputedNumbers(changes...)
+func (m *Marathon) deploy(s *framework.Session, changes []definition.Change, group string, minRunning *durationpb.Duration) *pb.Deployment {
+	definition.KeepComputedNumbers(changes...)
 	minimums := map[string]*durationpb.Duration{}
 	for _, c := range changes {
-		if minimum := m.minRunningTime(c, minRunning); minimum > 0 && !c.unchanged() {
-			minimums[c.id] = durationpb.New(minimum)
+		if minimum := m.minRunningTime(c, minRunning); minimum > 0 && !c.Unchanged() {
+			minimums[c.ID] = durationpb.New(minimum)
 		}
 	}
 	replaced := m.deploymentsOf(changes)
 	inherited := m.inheritedChanges(replaced, changes)
 	for _, c := range inherited {
-		if minimum := m.locks[c.id].record.GetMinRunningTimes()[c.id]; minimum != nil {
-			minimums[c.id] = minimum
+		if minimum := m.locks[c.ID].record.GetMinRunningTimes()[c.ID]; minimum != nil {
+			minimums[c.ID] = minimum
 		}
 	}
 	all := slices.Concat(changes, inherited)
@@ -121,36 +124,36 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 	returning := m.inheritReplacements(replacements)
 	m.giveUp(s, replaced, all)
 	for _, c := range inherited { // Their versions aren't given up.
-		a := m.apps.Get(c.id)
+		a := m.apps.Get(c.ID)
 		if m.isUntried(a.definition()) { // It gets another try after a halt.
 			a.record.Abort = nil
 		}
-		a.record.Failed = slices.DeleteFunc(a.record.Failed, func(version string) bool { return version == c.after.GetVersion() })
+		a.record.Failed = slices.DeleteFunc(a.record.Failed, func(version string) bool { return version == c.After.GetVersion() })
 		m.keep(a)
-		m.markDirty(c.id) // It may get back a port; see portTaker.
+		m.markDirty(c.ID) // It may get back a port; see portTaker.
 	}
 	record := &pb.DeploymentRecord{Deployment: d, MinRunningTimes: minimums, Replacements: replacements}
 	m.changeRunningVersions(s, d, changes)
 	d.Version = new(m.version(s))
 	for n, c := range all {
-		if c.unchanged() {
+		if c.Unchanged() {
 			continue
 		}
-		before := c.before
+		before := c.Before
 		if before != nil && m.isUntried(before) { // Canceling must not return to it.
-			before = m.running(c.id)
+			before = m.running(c.ID)
 		}
 		if before == nil {
-			before = &pb.App{Id: new(c.id)}
+			before = &pb.App{Id: new(c.ID)}
 		}
-		if c.asked.GetTogether() && hasMembers(c.after) {
-			record.Together = append(record.Together, c.id)
+		if c.Asked.GetTogether() && definition.HasMembers(c.After) {
+			record.Together = append(record.Together, c.ID)
 		}
-		record.Before = append(record.Before, cmp.Or(returning[c.id], before))
+		record.Before = append(record.Before, cmp.Or(returning[c.ID], before))
 		if n < len(changes) { // The definitions of the others are already stored.
 			m.apply(s, c, d.GetVersion())
 			m.startInDrill(c)
-			m.requireVolumes(s, c.after)
+			m.volumeTurn(s).Require(c.After)
 		}
 	}
 	for _, c := range changes {
@@ -166,11 +169,11 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 }
 
 // apply stores the new definition of an app. The deployment determines when tasks use it.
-func (m *Marathon) apply(s *framework.Session, c change, version string) {
+func (m *Marathon) apply(s *framework.Session, c definition.Change, version string) {
 	m.createImplicitGroup(c)
-	m.rolesChanged = m.rolesChanged || c.before.GetRole() != c.after.GetRole()
-	a := m.app(c.id)
-	defer m.markDirty(c.id)
+	m.rolesChanged = m.rolesChanged || c.Before.GetRole() != c.After.GetRole()
+	a := m.app(c.ID)
+	defer m.markDirty(c.ID)
 	defer m.keep(a)
 	defer m.noteAuthor(a, version)
 	a.record.Abort = nil
@@ -179,9 +182,9 @@ func (m *Marathon) apply(s *framework.Session, c change, version string) {
 		m.noteFailed(a)
 	}
 	a.queue.crashed = false
-	if c.after == nil {
-		if c.before != nil {
-			a.define(&pb.App{Id: new(c.id), Version: &version})
+	if c.After == nil {
+		if c.Before != nil {
+			a.define(&pb.App{Id: new(c.ID), Version: &version})
 		}
 		a.record.Deleted = new(true)
 		return
@@ -190,42 +193,42 @@ func (m *Marathon) apply(s *framework.Session, c change, version string) {
 	if info == nil {
 		info = &pb.VersionInfo{LastConfigChangeAt: &version}
 	}
-	if !c.restart {
+	if !c.Restart {
 		info.LastScalingAt = &version
 	} else {
-		info.LastScalingAt = c.before.GetVersionInfo().LastScalingAt
+		info.LastScalingAt = c.Before.GetVersionInfo().LastScalingAt
 	}
-	info.AppliedInstances = c.appliedInstances()
-	c.after.Version, c.after.VersionInfo = &version, info
-	if c.before == nil {
+	info.AppliedInstances = c.AppliedInstances()
+	c.After.Version, c.After.VersionInfo = &version, info
+	if c.Before == nil {
 		a.record.Running = nil
 	}
 	a.record.Deleted = nil
-	a.define(c.after)
+	a.define(c.After)
 	m.recordImages(a, c)
 }
 
 // versionInfo returns the version information of a changed app's configuration; nil if it is new. A restored
 // configuration keeps its information, so instances that still run with it stay, whether a client requests the earlier
 // version by its name or sends its definition. A definition doesn't undo a pull, however.
-func (m *Marathon) versionInfo(c change) *pb.VersionInfo {
+func (m *Marathon) versionInfo(c definition.Change) *pb.VersionInfo {
 	switch {
-	case c.restart || c.after == nil || c.pullsNewImage():
+	case c.Restart || c.After == nil || c.PullsNewImage():
 		return nil
-	case c.otherImage:
-		return c.after.GetVersionInfo()
-	case c.before != nil && sameConfiguration(c.before, c.after):
-		return c.before.GetVersionInfo()
-	case c.before == nil || c.after.VersionInfo != nil:
-		return c.after.GetVersionInfo()
-	case len(c.images) > 0: // An earlier configuration may have other images.
+	case c.OtherImage:
+		return c.After.GetVersionInfo()
+	case c.Before != nil && definition.SameConfiguration(c.Before, c.After):
+		return c.Before.GetVersionInfo()
+	case c.Before == nil || c.After.VersionInfo != nil:
+		return c.After.GetVersionInfo()
+	case len(c.Images) > 0: // An earlier configuration may have other images.
 		return nil
 	}
-	a := m.apps.Get(c.id)
+	a := m.apps.Get(c.ID)
 	for _, earlier := range slices.Backward(a.record.GetVersions()) {
 		runs := func(i *instance) bool { return !i.stale(earlier) }
 		finished := a.record.GetFinished() > 0 && earlier.GetVersion() == a.record.GetRunning()
-		if (finished || slices.ContainsFunc(a.instances, runs)) && sameConfiguration(earlier, c.after) && !m.undoesPull(earlier, c) {
+		if (finished || slices.ContainsFunc(a.instances, runs)) && definition.SameConfiguration(earlier, c.After) && !m.undoesPull(earlier, c) {
 			return earlier.GetVersionInfo()
 		}
 	}
@@ -233,10 +236,10 @@ func (m *Marathon) versionInfo(c change) *pb.VersionInfo {
 }
 
 // deploymentsOf returns the running deployments that contain any of the changed apps.
-func (m *Marathon) deploymentsOf(changes []change) []*deployment {
+func (m *Marathon) deploymentsOf(changes []definition.Change) []*deployment {
 	var found []*deployment
 	for _, c := range changes {
-		if d := m.locks[c.id]; d != nil && !slices.Contains(found, d) && !c.unchanged() {
+		if d := m.locks[c.ID]; d != nil && !slices.Contains(found, d) && !c.Unchanged() {
 			found = append(found, d)
 		}
 	}
@@ -276,14 +279,14 @@ func (m *Marathon) makeCurrent(s *framework.Session, a *app) {
 		return
 	}
 	before, next := a.current(), a.definition()
-	if configurationOf(before) != configurationOf(next) { // It has changed, or a restart was requested.
+	if definition.ConfigurationOf(before) != definition.ConfigurationOf(next) { // It has changed, or a restart was requested.
 		a.vacant, a.record.Failures = nil, nil
 		m.resumeQueue(a)
 		if a.coverage != nil && m.versions != nil { // The report of a recent deactivation can take some seconds.
 			m.restartInventory(s)
 		}
 	}
-	if before == nil || !sameConfiguration(before, next) {
+	if before == nil || !definition.SameConfiguration(before, next) {
 		m.sendHealthCheckEvents(s, before, next)
 	}
 	if a.record.GetRunning() != next.GetVersion() && !staysFinished(before, next) {
@@ -414,14 +417,14 @@ func (m *Marathon) stopGates(s *framework.Session, d *deployment) {
 			m.markDirty(id)
 		}
 	}
-	for _, id := range sortedKeys(d.releases) {
+	for _, id := range values.SortedKeys(d.releases) {
 		m.stopRun(s, d.releases[id], "its deployment was canceled or aborted")
 	}
 }
 
 // giveUp cancels deployments. Apps that the next deployment changes keep their current definition until their step
 // there, because the canceled one is obsolete.
-func (m *Marathon) giveUp(s *framework.Session, canceled []*deployment, next []change) {
+func (m *Marathon) giveUp(s *framework.Session, canceled []*deployment, next []definition.Change) {
 	for _, of := range canceled {
 		m.count("deployments.dismissed.counter")
 		m.dismiss(s, of, &pb.Abort{Reason: new("it was replaced by another deployment, or canceled with force")}, next)
@@ -430,10 +433,10 @@ func (m *Marathon) giveUp(s *framework.Session, canceled []*deployment, next []c
 
 // dismiss ends a deployment early; running tasks stay. New tasks of its apps use the latest requested definition, unless
 // that is undone or the next changes include the app.
-func (m *Marathon) dismiss(s *framework.Session, of *deployment, why *pb.Abort, next []change) {
+func (m *Marathon) dismiss(s *framework.Session, of *deployment, why *pb.Abort, next []definition.Change) {
 	changed, undone := map[string]bool{}, map[string]bool{}
 	for _, c := range next {
-		changed[c.id] = !c.unchanged()
+		changed[c.ID] = !c.Unchanged()
 	}
 	for _, id := range m.undoneBy(of, next) {
 		undone[id] = true
@@ -448,7 +451,7 @@ func (m *Marathon) dismiss(s *framework.Session, of *deployment, why *pb.Abort, 
 		m.noteFinished(s, of.record, "was canceled or replaced")
 	}
 	m.sendEvent(s, "deployment_failed", &pb.Event{Id: d.Id, Plan: m.planOf(d), Reason: why.Reason})
-	var restored []change
+	var restored []definition.Change
 	for _, id := range affected(of.record) {
 		if changed[id] {
 			continue
@@ -499,11 +502,11 @@ func (m *Marathon) cancelDeployment(s *framework.Session, msg *pb.CancelDeployme
 		m.journal.Answer(s, &pb.AppsChanged{})
 		return
 	}
-	var back []change
+	var back []definition.Change
 	for _, before := range canceled.record.GetBefore() {
-		c := change{id: before.GetId(), before: m.apps.Get(before.GetId()).definition()}
+		c := definition.Change{ID: before.GetId(), Before: m.apps.Get(before.GetId()).definition()}
 		if before.Version != nil {
-			c.after = proto.CloneOf(before)
+			c.After = proto.CloneOf(before)
 		}
 		back = append(back, m.restoringImages(c))
 	}

@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -150,13 +152,13 @@ func (m *Marathon) leaveRoutes(s *framework.Session, i *instance) {
 }
 
 // portOfDomain returns the port of a domain in a definition: its index or, on a container network, an undeclared number.
-func portOfDomain(d ingress.Domain, definition *pb.App) (index, number *int32, found bool) {
-	ports, own := portsOf(definition), definition.Networks[0].GetMode() == modeContainer
+func portOfDomain(d ingress.Domain, def *pb.App) (index, number *int32, found bool) {
+	ports, own := definition.PortsOf(def), def.Networks[0].GetMode() == definition.ModeContainer
 	wanted, err := strconv.ParseUint(d.Port, 10, 16)
 	isNumber := err == nil && wanted > 0
 	for n, p := range ports {
-		matches := d.Port == "" || p.name == d.Port || isNumber && p.declared == int32(wanted)
-		if matches && strings.Contains(cmp.Or(p.protocol, "tcp"), "tcp") && (p.published || own) {
+		matches := d.Port == "" || p.Name == d.Port || isNumber && p.Declared == int32(wanted)
+		if matches && strings.Contains(cmp.Or(p.Protocol, "tcp"), "tcp") && (p.Published || own) {
 			return new(int32(n)), nil, true
 		}
 	}
@@ -165,17 +167,17 @@ func portOfDomain(d ingress.Domain, definition *pb.App) (index, number *int32, f
 
 // backend returns the address at which the instance serves a domain; empty if its version doesn't.
 func (i *instance) backend(domain ingress.Domain) string {
-	definition := i.routedAs()
-	domain, found := ingress.Serves(definition, domain)
+	def := i.routedAs()
+	domain, found := ingress.Serves(def, domain)
 	if !found {
 		return ""
 	}
-	definition = withPorts(definition, i.taskID)
-	index, number, found := portOfDomain(domain, definition)
-	if !found || len(i.addresses) == 0 && (index == nil || i.hostPorts(definition)[*index] == 0) {
+	def = definition.WithPorts(def, i.taskID)
+	index, number, found := portOfDomain(domain, def)
+	if !found || len(i.addresses) == 0 && (index == nil || i.hostPorts(def)[*index] == 0) {
 		return ""
 	}
-	return i.address(definition, number, index, "")
+	return i.address(def, number, index, "")
 }
 
 // domainClaims contains the apps that have domains.
@@ -207,11 +209,11 @@ func (c domainClaims) rival(id string, spec ingress.Domain) string {
 }
 
 // checkDomains rejects invalid domains, and those of other apps.
-func (m *Marathon) checkDomains(p *problems, changes []change) {
+func (m *Marathon) checkDomains(p *refusal.Problems, changes []definition.Change) {
 	changed, hasDomains := map[string]bool{}, false
 	for _, c := range changes {
-		changed[c.id], hasDomains = true, hasDomains || c.after.GetLabels()[pb.DomainLabel] != ""
-		for _, id := range c.predecessors() {
+		changed[c.ID], hasDomains = true, hasDomains || c.After.GetLabels()[pb.DomainLabel] != ""
+		for _, id := range c.Predecessors() {
 			changed[id] = changed[id] || m.rights().Level(id) >= rights.Deployer
 		}
 	}
@@ -224,12 +226,12 @@ func (m *Marathon) checkDomains(p *problems, changes []change) {
 		})
 	}
 	for _, c := range changes {
-		p.at = c.at
-		specs := ingress.DomainsOf(c.after)
-		checkRoutingLabels(p, c.after, specs)
+		p.At = c.At
+		specs := ingress.DomainsOf(c.After)
+		checkRoutingLabels(p, c.After, specs)
 		m.checkRoutingVersions(p, c)
 		if len(specs) > maxDomainsPerApp {
-			p.add("/labels/"+pb.DomainLabel, "%d domains are over the limit of %d per app", len(specs), maxDomainsPerApp)
+			p.Add("/labels/"+pb.DomainLabel, "%d domains are over the limit of %d per app", len(specs), maxDomainsPerApp)
 			continue
 		}
 		for _, spec := range specs {
@@ -237,23 +239,23 @@ func (m *Marathon) checkDomains(p *problems, changes []change) {
 			if spec.Redirect {
 				at = "/labels/" + pb.RedirectLabel
 			}
-			switch owner, rival := claims.paths[spec.Key()], claims.rival(c.id, spec); {
+			switch owner, rival := claims.paths[spec.Key()], claims.rival(c.ID, spec); {
 			case spec.Invalid() != "":
-				p.add(at, "%s", spec.Invalid())
-			case owner == c.id:
-				p.add(at, "%s is listed more than once", spec.Key())
+				p.Add(at, "%s", spec.Invalid())
+			case owner == c.ID:
+				p.Add(at, "%s is listed more than once", spec.Key())
 			case owner != "":
-				p.add(at, "%s already belongs to %s; choose another domain, or remove it there first", spec.Key(), m.describeOwner(owner))
+				p.Add(at, "%s already belongs to %s; choose another domain, or remove it there first", spec.Key(), m.describeOwner(owner))
 			case rival != "":
-				p.add(at, "%s overlaps with a domain of %s; only apps of one group can share a domain", spec.Key(), m.describeOwner(rival))
-			case spec.IsWildcard() && c.after.Labels[pb.CertificateLabel] == "" && !strings.HasSuffix(spec.Name, ".localhost"):
-				p.add(at, "'%s': a wildcard needs your own certificate; set it with --certificate", spec.Name)
+				p.Add(at, "%s overlaps with a domain of %s; only apps of one group can share a domain", spec.Key(), m.describeOwner(rival))
+			case spec.IsWildcard() && c.After.Labels[pb.CertificateLabel] == "" && !strings.HasSuffix(spec.Name, ".localhost"):
+				p.Add(at, "'%s': a wildcard needs your own certificate; set it with --certificate", spec.Name)
 			case !spec.Redirect:
-				checkDomainPort(p, c.after, spec)
+				checkDomainPort(p, c.After, spec)
 			case ingress.RedirectTarget(specs) == "" || strings.HasPrefix(ingress.RedirectTarget(specs)+"/", spec.Name+"/"):
-				p.add(at, "%s needs another domain without a wildcard as its target", spec.Name)
+				p.Add(at, "%s needs another domain without a wildcard as its target", spec.Name)
 			}
-			claims.add(c.id, spec)
+			claims.add(c.ID, spec)
 		}
 	}
 }
@@ -261,12 +263,12 @@ func (m *Marathon) checkDomains(p *problems, changes []change) {
 func (m *Marathon) renewCertificates(s *framework.Session, msg *pb.RenewCertificates) {
 	id := appid.Absolute(msg.AppId)
 	if m.apps.Get(id).definition() == nil {
-		s.Reply(refuse(notFound, "App '%s' does not exist", id))
+		s.Reply(refusal.NotFound("App '%s' does not exist", id))
 		return
 	}
 	names, err := m.ingress.Renew(s.Now(), id, strings.ToLower(msg.Domain))
 	if err != nil {
-		s.Reply(refuse(conflict, "%v", err))
+		s.Reply(refusal.Conflict("%v", err))
 		return
 	}
 	isOther := func(status *pb.DomainStatus) bool { return !slices.Contains(names, status.Name) }
@@ -274,15 +276,15 @@ func (m *Marathon) renewCertificates(s *framework.Session, msg *pb.RenewCertific
 }
 
 // checkRoutingVersions refuses the first use of labels that a server or balancer would ignore.
-func (m *Marathon) checkRoutingVersions(p *problems, c change) {
-	label := ingress.ExtendedLabel(c.after)
-	if label == "" || ingress.ExtendedLabel(c.before) != "" {
+func (m *Marathon) checkRoutingVersions(p *refusal.Problems, c definition.Change) {
+	label := ingress.ExtendedLabel(c.After)
+	if label == "" || ingress.ExtendedLabel(c.Before) != "" {
 		return
 	}
 	if hosts := m.ingress.OutdatedBalancers(); len(hosts) > 0 {
-		p.add("/labels/"+label, "can't be used until all load balancers are upgraded; upgrade troupe-lb on %s", strings.Join(hosts, ", "))
+		p.Add("/labels/"+label, "can't be used until all load balancers are upgraded; upgrade troupe-lb on %s", strings.Join(hosts, ", "))
 	} else if err := version.Routing.Check(m.versions); err != nil && m.versions != nil {
-		p.add("/labels/"+label, "%v", err)
+		p.Add("/labels/"+label, "%v", err)
 	}
 }
 
@@ -294,7 +296,7 @@ func (m *Marathon) describeOwner(id string) string {
 	return "the app " + id
 }
 
-func checkDomainPort(p *problems, definition *pb.App, spec ingress.Domain) {
+func checkDomainPort(p *refusal.Problems, definition *pb.App, spec ingress.Domain) {
 	if len(definition.Networks) == 0 {
 		return // validateNetworks reports this.
 	}
@@ -302,29 +304,29 @@ func checkDomainPort(p *problems, definition *pb.App, spec ingress.Domain) {
 	switch _, _, found := portOfDomain(spec, definition); {
 	case found:
 	case spec.Port == "":
-		p.add(at, "%s needs a TCP port, but the app has none that a load balancer can reach; add one, for example with --port or, in a Compose file, expose", spec.Name)
+		p.Add(at, "%s needs a TCP port, but the app has none that a load balancer can reach; add one, for example with --port or, in a Compose file, expose", spec.Name)
 	default:
-		p.add(at, "%s: the app has no TCP port '%s' that a load balancer can reach; expected the number or name of one of its ports", spec.Name, spec.Port)
+		p.Add(at, "%s: the app has no TCP port '%s' that a load balancer can reach; expected the number or name of one of its ports", spec.Name, spec.Port)
 	}
 }
 
-func checkRoutingLabels(p *problems, definition *pb.App, specs []ingress.Domain) {
+func checkRoutingLabels(p *refusal.Problems, definition *pb.App, specs []ingress.Domain) {
 	for _, label := range []string{pb.CertificateLabel, pb.PasswordLabel, pb.AllowLabel, pb.StripPathLabel, pb.RedirectLabel} {
 		at, value := "/labels/"+label, definition.GetLabels()[label]
 		var err error
 		switch {
 		case value == "":
 		case len(specs) == 0:
-			p.add(at, "requires the label %s", pb.DomainLabel)
+			p.Add(at, "requires the label %s", pb.DomainLabel)
 		case label == pb.CertificateLabel, label == pb.PasswordLabel:
 			err = secrets.CheckScope(value, appid.Parent(definition.GetId()), definition.GetConfined())
 		case label == pb.AllowLabel:
 			_, err = pb.ParseNetworks(value)
 		case label == pb.StripPathLabel && value != "true" && value != "false":
-			p.add(at, "expected true or false")
+			p.Add(at, "expected true or false")
 		}
 		if err != nil {
-			p.add(at, "%v", err)
+			p.Add(at, "%v", err)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package marathon
 import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -12,15 +13,15 @@ import (
 // waits until somebody restarts it. The stored state marks a drill; no request starts or ends one.
 
 // isHeld reports whether a drill keeps the tasks of a definition from starting.
-func (m *Marathon) isHeld(definition *pb.App) bool {
-	return m.drill != "" && (!m.startedInDrill.Has(definition.GetId()) || configurationOf(definition) <= m.drill)
+func (m *Marathon) isHeld(def *pb.App) bool {
+	return m.drill != "" && (!m.startedInDrill.Has(def.GetId()) || definition.ConfigurationOf(def) <= m.drill)
 }
 
 // startInDrill ends the hold of an app at its restart. A restart that keeps the images is a side effect, such as that of a changed secret.
-func (m *Marathon) startInDrill(c change) {
-	if m.drill != "" && c.asked.GetKind() == pb.AppChange_RESTART && !c.keepsImages {
-		m.startedInDrill.Set(c.id, true)
-		m.journal.Keep(snapshots.DrillKey+c.id, wrapperspb.Bool(true))
+func (m *Marathon) startInDrill(c definition.Change) {
+	if m.drill != "" && c.Asked.GetKind() == pb.AppChange_RESTART && !c.KeepsImages {
+		m.startedInDrill.Set(c.ID, true)
+		m.journal.Keep(snapshots.DrillKey+c.ID, wrapperspb.Bool(true))
 	}
 }
 

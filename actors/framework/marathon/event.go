@@ -167,7 +167,7 @@ func (m *Marathon) sendStepEvent(s *framework.Session, kind string, d *pb.Deploy
 // Disconnected informs clients that tasks can't be launched or killed at the moment.
 func (m *Marathon) Disconnected(s *framework.Session, _ string) {
 	m.connected, m.inventory.complete = false, false
-	m.resumeVolumeCalls(s, "Marathon has lost its connection to the master")
+	m.volumeTurn(s).RefuseDeferred("Marathon has lost its connection to the master")
 	m.sendEvent(s, "scheduler_disconnected_event", &pb.Event{})
 	m.settle(s)
 }

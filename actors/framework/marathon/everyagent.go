@@ -6,6 +6,9 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -24,32 +27,6 @@ type coverage struct {
 
 // idleWhenFull is the value of coverage.idle from which the uncovered agents count as full.
 const idleWhenFull = 2
-
-func validateEveryAgent(p *problems, a *pb.App) {
-	if !a.GetEveryAgent() {
-		return
-	}
-	refuseIf := func(conflict bool, what string) {
-		if conflict {
-			p.add("/everyAgent", "can't be combined with %s", what)
-		}
-	}
-	refuseIf(a.Autoscale != nil, "autoscale: the agents determine the number of instances")
-	refuseIf(stateful(a), "persistent volumes; use a hostPath")
-	refuseIf(exclusive(a) && !stateful(a), "a volume that only one instance can use")
-	refuseIf(a.GetUpgradeStrategy().GetCanary() != nil, "canaries: an agent has only one instance")
-	refuseIf(a.Labels[single] == "true", "the label "+single)
-	for n, texts := range a.GetConstraints() {
-		if c, problem := parseConstraint(textsOf(texts)); problem == "" && !c.selectsAgents() {
-			p.add(fmt.Sprintf("/constraints(%d)", n), "with everyAgent, expected IS, LIKE, UNLIKE, or CLUSTER with a value, which select agents; %s distributes instances", c.operator)
-		}
-	}
-}
-
-// selectsAgents reports whether the constraint depends only on the agent, and not on other instances.
-func (c constraint) selectsAgents() bool {
-	return c.operator == "IS" || c.pattern != nil || c.operator == "CLUSTER" && c.value != ""
-}
 
 func (m *Marathon) followEveryAgent(s *framework.Session, a *app) {
 	switch used := a.current().GetEveryAgent(); {
@@ -99,13 +76,13 @@ func (m *Marathon) coverAgents(s *framework.Session, a *app) (launch int, kill [
 // findUncovered lists the selected agents that are not occupied by an instance.
 func (m *Marathon) findUncovered(a *app, occupied map[string]bool) {
 	current, before := a.current(), a.coverage.uncovered
-	constraints := constraintsOf(current)
+	constraints := definition.ConstraintsOf(current)
 	a.coverage.uncovered = ordered.Map[string, string]{}
 	for id, agent := range m.inventory.agents.All() {
-		if occupied[id] || agent.absent || !allowedBy(constraints, agent.location, nil, 0) || !m.selectsRegion(constraints, agent.location) {
+		if occupied[id] || agent.absent || !placement.AllowedBy(constraints, agent.Location, nil, 0) || !m.placer.SelectsRegion(constraints, agent.Location) {
 			continue
 		}
-		a.coverage.uncovered.Set(id, agent.host)
+		a.coverage.uncovered.Set(id, agent.Host)
 		if !before.Has(id) {
 			a.coverage.idle = 0
 		}
@@ -131,7 +108,7 @@ func (m *Marathon) updateNextAgent(a *app, outdated []*instance) []*instance {
 		next = outdated[0].agent.id.GetValue()
 	}
 	if next != a.record.GetUpdatingAgent() {
-		a.record.UpdatingAgent = textOf(next)
+		a.record.UpdatingAgent = values.TextOf(next)
 		m.keep(a)
 	}
 	return slices.DeleteFunc(outdated, func(i *instance) bool { return i.agent.id.GetValue() != next })
@@ -150,18 +127,18 @@ func (m *Marathon) covers(a *app) bool {
 }
 
 // placeOnEveryAgent launches instances on the offers of uncovered agents.
-func (m *Marathon) placeOnEveryAgent(s *framework.Session, a *app, left *openOffers) {
-	for _, one := range slices.Clone(left.list) {
-		agent := one.offer.GetAgentId().GetValue()
+func (m *Marathon) placeOnEveryAgent(s *framework.Session, a *app, left *placement.Offers) {
+	for _, one := range slices.Clone(left.List) {
+		agent := one.Offer.GetAgentId().GetValue()
 		if !a.coverage.uncovered.Has(agent) {
 			continue
 		}
-		found, why := m.fit(s, a.queue, one.offer, one.room, one.all)
-		a.queue.offers.count(s, one.offer, why)
-		if why == suits {
+		found, why := m.fit(s, a.queue, one)
+		a.queue.offers.Count(s.Now(), one.Offer, why)
+		if why == placement.Suits {
 			m.launchOn(s, a, one, found)
 			a.coverage.uncovered.Delete(agent)
-			left.used(one, one.launched == m.config.LaunchesPerOffer)
+			left.Used(one, one.Launched == m.config.LaunchesPerOffer)
 		}
 	}
 }
@@ -174,13 +151,10 @@ func (a *app) uncoveredText() string {
 			return fmt.Sprintf("%s and %d more agents", strings.Join(list, ", "), a.coverage.uncovered.Len()-len(list))
 		}
 		why := "full or deactivated"
-		for _, unused := range a.queue.offers.last {
-			if unused.offer.GetAgentId().GetValue() != id {
-				continue
-			}
-			if why = descriptions[unused.why].text; descriptions[unused.why].lacks != "" {
-				why = "not enough free " + descriptions[unused.why].lacks
-			}
+		if last := a.queue.offers.LastReason(id); last.Lacks() != "" {
+			why = "not enough free " + last.Lacks()
+		} else if last != placement.Suits {
+			why = last.Text()
 		}
 		list = append(list, host+" ("+why+")")
 	}
@@ -201,7 +175,7 @@ func (m *Marathon) coverageNotes(a *app) []*pb.ScalingNote {
 	notes := []*pb.ScalingNote{scalingNote("every_agent", "it runs on every agent that its constraints allow", "")}
 	for _, i := range a.instances {
 		if m.isDeploying(a.id()) && i.stale(a.current()) && m.isDeactivated(i.agent.id.GetValue()) {
-			notes = append(notes, scalingNote("agent_deactivated", "its update waits for "+i.agent.host+", which is deactivated and keeps the old instance",
+			notes = append(notes, scalingNote("agent_deactivated", "its update waits for "+i.agent.Host+", which is deactivated and keeps the old instance",
 				"Reactivate or drain that agent."))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/version"
@@ -22,7 +23,7 @@ func (m *Marathon) noteFinished(s *framework.Session, d *pb.DeploymentRecord, re
 	for _, id := range affected(d) {
 		byGroup[path.Dir(id)] = append(byGroup[path.Dir(id)], id)
 	}
-	for _, group := range sortedKeys(byGroup) {
+	for _, group := range values.SortedKeys(byGroup) {
 		ids := byGroup[group]
 		event := &trouble.Trouble{
 			Kind: trouble.KindDeploymentFinished, Severity: trouble.Severity_NOTICE, Since: inSeconds(s.Now()), Group: group, AffectedCount: uint32(len(ids)),

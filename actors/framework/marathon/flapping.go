@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -31,7 +33,7 @@ type outages struct {
 
 // noteOutage begins, continues or ends the outage of a changed app.
 func (t *troubles) noteOutage(s *framework.Session, a *app, isShort bool) {
-	id, now, configuration := a.id(), momentOf(s.Now()), configurationOf(a.definition())
+	id, now, configuration := a.id(), momentOf(s.Now()), definition.ConfigurationOf(a.definition())
 	o := t.outages.Get(id)
 	if f := t.failing.Get(id); f != nil && f.count > 1 || o != nil && o.configuration != configuration {
 		t.outages.Delete(id) // Crashes have their own report, and an update may be the remedy.
@@ -107,7 +109,7 @@ func (o *outages) trouble(now time.Time, a *app) *trouble.Trouble {
 func lastCheckFailure(a *app) (why string) {
 	var latest moment
 	for _, i := range a.instances {
-		for _, n := range sortedKeys(i.record.GetHealth()) {
+		for _, n := range values.SortedKeys(i.record.GetHealth()) {
 			if result := i.record.GetHealth()[n]; result.GetLastFailure() != "" && parseMoment(result.GetLastFailure()) > latest {
 				latest, why = parseMoment(result.GetLastFailure()), result.GetLastFailureCause()
 			}

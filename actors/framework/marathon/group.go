@@ -9,6 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -19,8 +22,8 @@ import (
 
 // regrouping collects the effects of a group change.
 type regrouping struct {
-	problems problems
-	changes  []change
+	problems refusal.Problems
+	changes  []definition.Change
 	listed   map[string]bool // IDs of all apps and groups in the request
 	groups   []*pb.GroupRecord
 	gone     []string // groups to remove
@@ -34,16 +37,16 @@ func (m *Marathon) changeGroup(s *framework.Session, msg *pb.ChangeGroup) {
 		s.Reply(refused)
 		return
 	case exists && msg.Kind == pb.AppChange_CREATE:
-		m.refuseChange(s, id, refuse(conflict, "Group %s is already created. Use PUT to change this group.", id))
+		m.refuseChange(s, id, refusal.Conflict("Group %s is already created. Use PUT to change this group.", id))
 		return
 	case msg.Kind == pb.AppChange_CREATE && m.apps.Get(id).definition() != nil:
-		m.refuseChange(s, id, refuse(conflict, "An app with the path %s already exists.", id))
+		m.refuseChange(s, id, refusal.Conflict("An app with the path %s already exists.", id))
 		return
 	case !exists && (msg.Kind == pb.AppChange_DELETE || msg.Kind == pb.AppChange_UPDATE || msg.Group.GetScaleBy() != 0 || msg.Group.GetVersion() != "" && len(m.histories(id)) == 0):
-		m.refuseChange(s, id, refuse(notFound, "Group '%s' does not exist", id))
+		m.refuseChange(s, id, refusal.NotFound("Group '%s' does not exist", id))
 		return
 	case msg.Group.GetVersion() != "" && !m.knowsGroupAt(id, msg.Group.GetVersion()):
-		m.refuseChange(s, id, refuse(notFound, "Group '%s' does not exist in version %s", id, msg.Group.GetVersion()))
+		m.refuseChange(s, id, refusal.NotFound("Group '%s' does not exist in version %s", id, msg.Group.GetVersion()))
 		return
 	}
 	if msg.Kind == pb.AppChange_UPDATE {
@@ -53,7 +56,7 @@ func (m *Marathon) changeGroup(s *framework.Session, msg *pb.ChangeGroup) {
 	next := &regrouping{listed: map[string]bool{}, services: changesServices(msg.Group)}
 	scale := msg.Group.GetScaleBy() != 0 || slices.Contains(msg.Group.GetFields(), "scaleBy")
 	if scale && slices.ContainsFunc(msg.Group.GetFields(), func(field string) bool { return field != "id" && field != "scaleBy" }) {
-		next.problems.add("/scaleBy", "may only be combined with the 'id' field: it scales all existing apps")
+		next.problems.Add("/scaleBy", "may only be combined with the 'id' field: it scales all existing apps")
 	}
 	switch {
 	case msg.Kind == pb.AppChange_DELETE:
@@ -62,7 +65,7 @@ func (m *Marathon) changeGroup(s *framework.Session, msg *pb.ChangeGroup) {
 	case msg.Group.GetVersion() != "":
 		m.rollBack(next, id, msg.Group.GetVersion())
 	case msg.Group.GetScaleBy() < 0:
-		next.problems.add("/scaleBy", "expected 0 or more, not %v", msg.Group.GetScaleBy())
+		next.problems.Add("/scaleBy", "expected 0 or more, not %v", msg.Group.GetScaleBy())
 	case scale:
 		m.scaleGroup(next, id, msg.Group.GetScaleBy())
 	default:
@@ -101,7 +104,7 @@ func (m *Marathon) changeGroup(s *framework.Session, msg *pb.ChangeGroup) {
 // list records an app or a group in the request, and rejects duplicates.
 func (r *regrouping) list(kind, id string) {
 	if r.listed[id] {
-		r.problems.add("/id", "The %s %s is listed more than once in the request", kind, id)
+		r.problems.Add("/id", "The %s %s is listed more than once in the request", kind, id)
 	}
 	r.listed[id] = true
 }
@@ -115,30 +118,30 @@ func changesServices(group *pb.GroupChange) bool {
 // unfold converts a tree of groups to changes of apps.
 func (m *Marathon) unfold(s *framework.Session, next *regrouping, group *pb.GroupChange, above, at string) {
 	id := appid.Under(above, group.GetId())
-	next.problems.at = at
+	next.problems.At = at
 	next.list("group", id)
 	m.checkGroup(&next.problems, id, above)
-	checkLength(&next.problems, id, nil)
+	definition.CheckLength(&next.problems, id, nil)
 	record := &pb.GroupRecord{Id: id, EnforceRole: m.enforcesRole(next, id, group)}
 	for _, dependency := range group.GetDependencies() {
 		record.Dependencies = append(record.Dependencies, appid.ResolveDependency(id, dependency))
 	}
 	next.groups = append(next.groups, record)
 	role := m.config.Role
-	if id != "/" && m.mustUseGroupRole(next, segments(id)[0]) {
-		role = segments(id)[0]
+	if id != "/" && m.mustUseGroupRole(next, definition.Segments(id)[0]) {
+		role = definition.Segments(id)[0]
 	}
 	apps, groups := map[string]bool{}, []string(nil)
 	for i, asked := range group.GetApps() {
-		c := change{id: appid.Under(id, asked.GetApp().GetId()), at: pathInRequest(at, group.GetApps(), i), asked: asked}
-		if next.problems.at = c.at; !appid.Inside(c.id, id) {
-			next.problems.add("/id", "%s is not in the group %s", c.id, id)
+		c := definition.Change{ID: appid.Under(id, asked.GetApp().GetId()), At: pathInRequest(at, group.GetApps(), i), Asked: asked}
+		if next.problems.At = c.At; !appid.Inside(c.ID, id) {
+			next.problems.Add("/id", "%s is not in the group %s", c.ID, id)
 		}
-		next.list("app", c.id)
-		c.before = m.apps.Get(c.id).definition()
-		c.after = m.define(c, asked, role)
+		next.list("app", c.ID)
+		c.Before = m.apps.Get(c.ID).definition()
+		c.After = m.settings.Complete(c, asked, role)
 		next.changes = append(next.changes, c)
-		apps[c.id] = true
+		apps[c.ID] = true
 	}
 	for i, below := range group.GetGroups() {
 		m.unfold(s, next, below, id, fmt.Sprintf("%s/groups(%d)", at, i))
@@ -152,7 +155,7 @@ func (m *Marathon) unfold(s *framework.Session, next *regrouping, group *pb.Grou
 			continue
 		}
 		list := "apps"
-		if isPod(a.definition()) {
+		if definition.IsPod(a.definition()) {
 			list = "pods"
 		}
 		left := slices.Contains(group.Fields, list) && appid.Parent(a.id()) == id && !apps[a.id()]
@@ -160,7 +163,7 @@ func (m *Marathon) unfold(s *framework.Session, next *regrouping, group *pb.Grou
 			left = !slices.ContainsFunc(groups, func(group string) bool { return appid.Inside(a.id(), group) })
 		}
 		if left {
-			next.changes = append(next.changes, change{id: a.id(), before: a.definition()})
+			next.changes = append(next.changes, definition.Change{ID: a.id(), Before: a.definition()})
 		}
 	}
 }
@@ -168,9 +171,9 @@ func (m *Marathon) unfold(s *framework.Session, next *regrouping, group *pb.Grou
 // pathInRequest returns the path of the nth app in a group request, which lists pods separately.
 func pathInRequest(group string, apps []*pb.AppChange, n int) string {
 	list := "apps"
-	if isPod(apps[n].App) {
+	if definition.IsPod(apps[n].App) {
 		list = "pods"
-		n -= slices.IndexFunc(apps, func(asked *pb.AppChange) bool { return isPod(asked.App) })
+		n -= slices.IndexFunc(apps, func(asked *pb.AppChange) bool { return definition.IsPod(asked.App) })
 	}
 	return fmt.Sprintf("%s/%s(%d)", group, list, n)
 }
@@ -180,14 +183,14 @@ func (m *Marathon) enforcesRole(next *regrouping, id string, group *pb.GroupChan
 	top, p := id != "/" && appid.Parent(id) == "/", &next.problems
 	if slices.Contains(group.GetFields(), "enforceRole") {
 		if group.EnforceRole && !top {
-			p.add("/enforceRole", "only applies to top-level groups, such as /dev")
+			p.Add("/enforceRole", "only applies to top-level groups, such as /dev")
 		}
-		if top && next.services && m.hasGroup(id) && group.EnforceRole != m.enforced(segments(id)[0], m.groups) {
-			p.add("/enforceRole", "enforceRole cannot be modified in a request that adds, removes or modifies services; please make these changes in separate requests.")
+		if top && next.services && m.hasGroup(id) && group.EnforceRole != m.enforced(definition.Segments(id)[0], m.groups) {
+			p.Add("/enforceRole", "enforceRole cannot be modified in a request that adds, removes or modifies services; please make these changes in separate requests.")
 		}
 		return group.EnforceRole
 	}
-	return top && m.enforced(segments(id)[0], m.groups)
+	return top && m.enforced(definition.Segments(id)[0], m.groups)
 }
 
 // mustUseGroupRole reports whether new apps in a top-level group must have its role after the request.
@@ -218,20 +221,20 @@ func (m *Marathon) keepGroup(record *pb.GroupRecord) {
 
 // createImplicitGroup stores a record for a top-level group that is implicitly created by a new app, if new groups
 // enforce their role.
-func (m *Marathon) createImplicitGroup(c change) {
-	if group := groupRole(c.id); m.config.EnforceNewGroups && c.after != nil && group != "" && m.groups["/"+group] == nil && !m.hasGroup("/"+group) {
+func (m *Marathon) createImplicitGroup(c definition.Change) {
+	if group := definition.GroupRole(c.ID); m.config.EnforceNewGroups && c.After != nil && group != "" && m.groups["/"+group] == nil && !m.hasGroup("/"+group) {
 		m.keepGroup(&pb.GroupRecord{Id: "/" + group, EnforceRole: true})
 	}
 }
 
 // checkGroup rejects a group with an invalid position.
-func (m *Marathon) checkGroup(p *problems, id, above string) {
-	validatePath(p, id)
+func (m *Marathon) checkGroup(p *refusal.Problems, id, above string) {
+	definition.ValidatePath(p, id)
 	if m.apps.Get(id).definition() != nil {
-		p.add("/id", "An app with the path %s already exists.", id)
+		p.Add("/id", "An app with the path %s already exists.", id)
 	}
 	if above != "/" && !appid.Inside(id, above) {
-		p.add("/id", "%s is not in the group %s", id, above)
+		p.Add("/id", "%s is not in the group %s", id, above)
 	}
 }
 
@@ -249,7 +252,7 @@ func (m *Marathon) regrouped(next *regrouping) map[string]*pb.GroupRecord {
 
 // groupsIn returns a group and its subgroups, except for those in or below the groups in without.
 func (m *Marathon) groupsIn(id string, without []string) []string {
-	return slices.DeleteFunc(sortedKeys(m.groups), func(group string) bool {
+	return slices.DeleteFunc(values.SortedKeys(m.groups), func(group string) bool {
 		return group != id && !appid.Inside(group, id) ||
 			slices.ContainsFunc(without, func(other string) bool { return group == other || appid.Inside(group, other) })
 	})
@@ -259,7 +262,7 @@ func (m *Marathon) groupsIn(id string, without []string) []string {
 func (m *Marathon) deleteGroupApps(next *regrouping, id string) {
 	for a := range m.apps.Below(id) {
 		if a.definition() != nil {
-			next.changes = append(next.changes, change{id: a.id(), before: a.definition()})
+			next.changes = append(next.changes, definition.Change{ID: a.id(), Before: a.definition()})
 		}
 	}
 }
@@ -268,10 +271,10 @@ func (m *Marathon) deleteGroupApps(next *regrouping, id string) {
 func (m *Marathon) rollBack(next *regrouping, id, version string) {
 	for _, record := range m.histories(id) {
 		if since := record.GetCompleteSince(); version < since { // The app would be deleted, or get a wrong definition.
-			next.problems.add("/version", "versions of %s before %s were removed; roll back to a later version, or each app by itself", record.GetId(), since)
+			next.problems.Add("/version", "versions of %s before %s were removed; roll back to a later version, or each app by itself", record.GetId(), since)
 		}
-		c := change{id: record.GetId(), before: m.apps.Get(record.GetId()).definition(), after: proto.CloneOf(definitionAt(record, version))}
-		if c.before != nil || c.after != nil {
+		c := definition.Change{ID: record.GetId(), Before: m.apps.Get(record.GetId()).definition(), After: proto.CloneOf(definition.AsOf(record, version))}
+		if c.Before != nil || c.After != nil {
 			next.changes = append(next.changes, m.restoringImages(c))
 		}
 	}
@@ -281,8 +284,8 @@ func (m *Marathon) scaleGroup(next *regrouping, id string, by float64) {
 	m.deleteGroupApps(next, id)
 	for i := range next.changes {
 		c := &next.changes[i]
-		c.after = proto.CloneOf(c.before)
-		setInstances(c.after, int32(min(math.Ceil(float64(c.before.GetInstances())*by), math.MaxInt32)))
+		c.After = proto.CloneOf(c.Before)
+		definition.SetInstances(c.After, int32(min(math.Ceil(float64(c.Before.GetInstances())*by), math.MaxInt32)))
 		*c = m.stoppingRunningVersion(*c)
 	}
 }
@@ -301,15 +304,15 @@ func (m *Marathon) hasGroup(id string) bool {
 }
 
 func (m *Marathon) findGroups(s *framework.Session, msg *pb.FindGroups) {
-	found := &pb.GroupsFound{Version: m.latest.Format(timeFormat)}
-	for _, id := range sortedKeys(m.groups) {
+	found := &pb.GroupsFound{Version: m.latest.Format(values.TimeFormat)}
+	for _, id := range values.SortedKeys(m.groups) {
 		if m.rights().Level(id) >= rights.Viewer {
 			found.Groups = append(found.Groups, m.groups[id])
 		}
 	}
 	if group := appid.Absolute(msg.VersionsOf); msg.VersionsOf != "" {
 		if !m.hasGroup(group) {
-			s.Reply(refuse(notFound, "Group '%s' does not exist", group))
+			s.Reply(refusal.NotFound("Group '%s' does not exist", group))
 			return
 		}
 		versions := map[string]bool{}
@@ -318,7 +321,7 @@ func (m *Marathon) findGroups(s *framework.Session, msg *pb.FindGroups) {
 				versions[definition.GetVersion()] = true
 			}
 		}
-		found.Versions = sortedKeys(versions)
+		found.Versions = values.SortedKeys(versions)
 		slices.Reverse(found.Versions)
 	}
 	s.Reply(found)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
@@ -44,8 +45,8 @@ func (m *Marathon) domainsOf(s *framework.Session, a *app, describe func(id stri
 }
 
 // differenceInHAProxy returns why HAProxy doesn't serve a domain as the app defines it; empty if it does.
-func (m *Marathon) differenceInHAProxy(definition *pb.App, status *pb.DomainStatus) string {
-	if isProtected(definition) {
+func (m *Marathon) differenceInHAProxy(def *pb.App, status *pb.DomainStatus) string {
+	if definition.IsProtected(def) {
 		return "which serves no app with " + pb.PasswordLabel + " or " + pb.AllowLabel
 	}
 	if strings.HasPrefix(status.Name, "*.") {
@@ -57,7 +58,7 @@ func (m *Marathon) differenceInHAProxy(definition *pb.App, status *pb.DomainStat
 	}
 	isPath := func(path string) bool { return strings.TrimSuffix(path, "/") == route.Path }
 	difference := "and the app's labels don't ask it to serve this name"
-	m.portsOfHAProxy(definition, true, func(_ int32, label func(string) string) {
+	m.portsOfHAProxy(def, true, func(_ int32, label func(string) string) {
 		switch {
 		case difference == "", !slices.Contains(labelValues(label("VHOST")), status.Name):
 		case route.Path != "" && !slices.ContainsFunc(strings.Fields(label("PATH")), isPath):
@@ -73,13 +74,13 @@ func (m *Marathon) differenceInHAProxy(definition *pb.App, status *pb.DomainStat
 
 // adviceForHAProxy returns the sentences with the labels that are equivalent to the domains of a definition. It is empty
 // unless they have the same port and path, because HAProxy applies a path to all names of a port.
-func adviceForHAProxy(definition *pb.App) string {
-	specs := ingress.DomainsOf(definition)
-	if len(specs) == 0 || isProtected(definition) {
+func adviceForHAProxy(def *pb.App) string {
+	specs := ingress.DomainsOf(def)
+	if len(specs) == 0 || definition.IsProtected(def) {
 		return ""
 	}
 	first := specs[0]
-	index, _, _ := portOfDomain(first, definition)
+	index, _, _ := portOfDomain(first, def)
 	var names []string
 	for _, spec := range specs {
 		if index == nil || spec.IsWildcard() || spec.Path != first.Path || spec.Port != first.Port && !spec.Redirect {
@@ -91,14 +92,14 @@ func adviceForHAProxy(definition *pb.App) string {
 	advice := " To keep HAProxy, set the label HAPROXY_GROUP to its group, and add" + prefix + "VHOST=" + strings.Join(names, ",")
 	if first.Path != "" {
 		advice += prefix + "PATH=" + first.Path
-		if definition.Labels[pb.StripPathLabel] == "true" {
+		if def.Labels[pb.StripPathLabel] == "true" {
 			advice += prefix + "HTTP_BACKEND_PROXYPASS_PATH=" + first.Path
 		}
 	}
 	if !strings.HasSuffix(first.Name, ".localhost") {
 		advice += prefix + "REDIRECT_TO_HTTPS=true"
 	}
-	if definition.Labels[pb.RedirectLabel] != "" {
+	if def.Labels[pb.RedirectLabel] != "" {
 		advice += ". It then serves the names in " + pb.RedirectLabel + " without a redirect"
 	}
 	return advice + "."

@@ -1,7 +1,6 @@
 package marathon
 
 import (
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,84 +10,12 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
-
-	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/termination"
 )
-
-// mesosHealthCheck returns the health check that the task's executor performs; nil if there is none.
-func mesosHealthCheck(definition *pb.App, ports []int32) *mesos.HealthCheck {
-	for _, check := range definition.GetHealthChecks() {
-		if isPerformedByExecutor(check) {
-			return executorsCheck(definition, check, ports)
-		}
-	}
-	return nil
-}
-
-// effectiveChecks returns the number of health checks that are performed: an executor performs only one per task.
-func effectiveChecks(definition *pb.App) int32 {
-	n, byExecutor := int32(0), false
-	for _, check := range definition.GetHealthChecks() {
-		if isPod(definition) || !isPerformedByExecutor(check) || !byExecutor {
-			n++
-		}
-		byExecutor = byExecutor || isPerformedByExecutor(check)
-	}
-	return n
-}
-
-// executorsCheck converts a health check for the executor.
-func executorsCheck(definition *pb.App, check *pb.HealthCheck, ports []int32) *mesos.HealthCheck {
-	info := &mesos.HealthCheck{
-		DelaySeconds: check.DelaySeconds, IntervalSeconds: check.IntervalSeconds, TimeoutSeconds: check.TimeoutSeconds,
-		ConsecutiveFailures: new(uint32(check.GetMaxConsecutiveFailures())), GracePeriodSeconds: check.GracePeriodSeconds,
-	}
-	if check.GetMaxConsecutiveFailures() == 0 {
-		info.ConsecutiveFailures = new(uint32(math.MaxUint32)) // Failures never kill the task.
-	}
-	if isOfImage(check) { // The agent spaces and limits the attempts, because only it knows the image.
-		info.Type, info.Command = mesos.HealthCheck_COMMAND.Enum(), imageCheck(check)
-		info.IntervalSeconds, info.TimeoutSeconds = new(min(check.GetIntervalSeconds(), 1)), new(0.0)
-		return info
-	}
-	if check.GetProtocol() == "COMMAND" {
-		info.Type, info.Command = mesos.HealthCheck_COMMAND.Enum(), shellOrArguments(&pb.ShellOrArguments{Shell: check.Command.Value, Argv: check.Command.Argv})
-		return info
-	}
-	// The executor runs inside the container, so it uses the container port.
-	port := new(uint32(portInside(definition, ports, check.Port, check.PortIndex, check.GetPortName())))
-	if overHTTP(check) {
-		scheme := strings.ToLower(strings.TrimPrefix(check.GetProtocol(), "MESOS_"))
-		info.Type = mesos.HealthCheck_HTTP.Enum()
-		info.Http = &mesos.HealthCheck_HTTPCheckInfo{Scheme: &scheme, Port: port, Path: check.Path, Protocol: ipProtocol(check)}
-	} else {
-		info.Type, info.Tcp = mesos.HealthCheck_TCP.Enum(), &mesos.HealthCheck_TCPCheckInfo{Port: port, Protocol: ipProtocol(check)}
-	}
-	return info
-}
-
-// imageCheck returns the command for the check of an image. Times other than the defaults replace those of the image.
-func imageCheck(check *pb.HealthCheck) *mesos.CommandInfo {
-	command := &mesos.CommandInfo{Shell: new(false), Value: new(local.ImageCheck)}
-	if interval := check.GetIntervalSeconds(); interval != defaultCheckInterval {
-		command.Arguments = append(command.Arguments, "interval="+seconds(interval).String())
-	}
-	if timeout := check.GetTimeoutSeconds(); timeout != defaultCheckTimeout {
-		command.Arguments = append(command.Arguments, "timeout="+seconds(timeout).String())
-	}
-	return command
-}
-
-// ipProtocol returns nil for the default protocol.
-func ipProtocol(check *pb.HealthCheck) *mesos.NetworkInfo_Protocol {
-	if check.GetIpProtocol() == "IPv6" {
-		return mesos.NetworkInfo_IPv6.Enum()
-	}
-	return nil
-}
 
 // Prober is the name of the adapter that performs health checks on this node; see messages/marathon/health.proto.
 // Without it, the health of tasks is unknown unless their executors check it.
@@ -125,12 +52,12 @@ func (i *instance) shown() *pb.Task {
 		task.Leaving = new(true)
 	}
 	if number, isMember := i.member(); isMember {
-		task.Member, task.MemberName = &number, new(memberName(i.app.id(), number))
+		task.Member, task.MemberName = &number, new(definition.MemberName(i.app.id(), number))
 	}
-	if at := i.agent.domain.GetFaultDomain(); at != nil {
+	if at := i.agent.Domain.GetFaultDomain(); at != nil {
 		task.Region, task.Zone = new(at.GetRegion().GetName()), new(at.GetZone().GetName())
 	}
-	for _, check := range sortedKeys(i.record.GetHealth()) {
+	for _, check := range values.SortedKeys(i.record.GetHealth()) {
 		task.HealthCheckResults = append(task.HealthCheckResults, proto.CloneOf(i.record.GetHealth()[check]))
 	}
 	return task
@@ -138,18 +65,18 @@ func (i *instance) shown() *pb.Task {
 
 // checksOf returns the health checks in the instance's definition.
 func (m *Marathon) checksOf(i *instance) (*pb.App, []*pb.HealthCheck) {
-	definition := withPorts(i.app.at(i.made.version), i.taskID)
-	return definition, definition.GetHealthChecks()
+	def := definition.WithPorts(i.app.at(i.made.version), i.taskID)
+	return def, def.GetHealthChecks()
 }
 
 // watchHealth starts the health checks that this node performs.
 func (m *Marathon) watchHealth(s *framework.Session, i *instance) {
 	_, checks := m.checksOf(i)
 	for n, check := range checks {
-		if isPerformedByExecutor(check) {
+		if definition.IsPerformedByExecutor(check) {
 			continue
 		}
-		m.probeAfter(s, i, check, &pb.ProbeDue{TaskId: i.taskID, Check: int32(n)}, 0, min(firstProbe, seconds(check.GetIntervalSeconds())))
+		m.probeAfter(s, i, check, &pb.ProbeDue{TaskId: i.taskID, Check: int32(n)}, 0, min(firstProbe, values.Seconds(check.GetIntervalSeconds())))
 	}
 }
 
@@ -164,7 +91,7 @@ func (m *Marathon) probeAfter(s *framework.Session, i *instance, check *pb.Healt
 
 // starts reports whether failures of a check are still ignored because the task is starting.
 func (m *Marathon) starts(s *framework.Session, i *instance, n int32, check *pb.HealthCheck) bool {
-	return i.record.GetHealth()[n].GetFirstSuccess() == "" && s.Now().Sub(i.started.time()) < seconds(check.GetGracePeriodSeconds())
+	return i.record.GetHealth()[n].GetFirstSuccess() == "" && s.Now().Sub(i.started.time()) < values.Seconds(check.GetGracePeriodSeconds())
 }
 
 func (m *Marathon) probeDue(s *framework.Session, msg *pb.ProbeDue) {
@@ -174,7 +101,7 @@ func (m *Marathon) probeDue(s *framework.Session, msg *pb.ProbeDue) {
 	}
 	definition, checks := m.checksOf(i)
 	check := checks[msg.Check]
-	m.probeAfter(s, i, check, msg, s.Now().Sub(i.started.time()), seconds(check.GetIntervalSeconds()))
+	m.probeAfter(s, i, check, msg, s.Now().Sub(i.started.time()), values.Seconds(check.GetIntervalSeconds()))
 	if !i.runs() {
 		return
 	}
@@ -190,7 +117,7 @@ func (m *Marathon) probeDue(s *framework.Session, msg *pb.ProbeDue) {
 func (i *instance) probe(s *framework.Session, definition *pb.App, probe *pb.Probe) {
 	end := strings.LastIndexByte(probe.Address, ':')
 	port, _ := strconv.Atoi(probe.Address[end+1:])
-	if definition.GetConfined() && strings.Trim(probe.Address[:end], "[]") == i.agent.host && !slices.Contains(i.ports, int32(port)) {
+	if definition.GetConfined() && strings.Trim(probe.Address[:end], "[]") == i.agent.Host && !slices.Contains(i.ports, int32(port)) {
 		s.Send(s.Self(), &pb.Probed{TaskId: probe.TaskId, Check: probe.Check, Readiness: len(probe.ReadyStatuses) > 0, Failure: "the container has no address of its own"})
 		return
 	}
@@ -199,14 +126,14 @@ func (i *instance) probe(s *framework.Session, definition *pb.App, probe *pb.Pro
 
 // address returns the address for checks from this node: on the agent, or in the task's own network if no host port is
 // mapped.
-func (i *instance) address(definition *pb.App, number, index *int32, name string) string {
-	host, port, within := i.agent.host, int32(0), false
+func (i *instance) address(def *pb.App, number, index *int32, name string) string {
+	host, port, within := i.agent.Host, int32(0), false
 	if number != nil {
-		port, within = *number, definition.Networks[0].GetMode() == modeContainer
+		port, within = *number, def.Networks[0].GetMode() == definition.ModeContainer
 	} else {
-		at := checkedPlace(definition, index, name)
-		if port = i.hostPorts(definition)[at]; port == 0 {
-			port, within = portsOf(definition)[at].container, true
+		at := definition.CheckedPlace(def, index, name)
+		if port = i.hostPorts(def)[at]; port == 0 {
+			port, within = definition.PortsOf(def)[at].Container, true
 		}
 	}
 	if within && len(i.addresses) > 0 {
@@ -219,10 +146,10 @@ func (i *instance) address(definition *pb.App, number, index *int32, name string
 }
 
 // hostPorts returns the host ports in the order of the definition; 0 for unpublished ports.
-func (i *instance) hostPorts(definition *pb.App) []int32 {
+func (i *instance) hostPorts(def *pb.App) []int32 {
 	left, ports := i.ports, []int32(nil)
-	for _, p := range portsOf(definition) {
-		if !p.published || len(left) == 0 {
+	for _, p := range definition.PortsOf(def) {
+		if !p.Published || len(left) == 0 {
 			ports = append(ports, 0)
 			continue
 		}
@@ -251,7 +178,7 @@ func (m *Marathon) probed(s *framework.Session, msg *pb.Probed) {
 // processExecutorCheck processes a result from the task's executor, which also kills the task after too many failures.
 func (m *Marathon) processExecutorCheck(s *framework.Session, i *instance, status *mesos.TaskStatus) {
 	_, checks := m.checksOf(i)
-	n := slices.IndexFunc(checks, isPerformedByExecutor)
+	n := slices.IndexFunc(checks, definition.IsPerformedByExecutor)
 	switch {
 	case n < 0:
 	case status.Healthy == nil:
@@ -277,7 +204,7 @@ func (m *Marathon) noteSlowStart(s *framework.Session, i *instance, n int32, fai
 
 // whyNotHealthy returns the reason why an instance is unhealthy; empty if it is healthy or the reason is unknown.
 func (i *instance) whyNotHealthy() string {
-	for _, n := range sortedKeys(i.record.GetHealth()) {
+	for _, n := range values.SortedKeys(i.record.GetHealth()) {
 		if result := i.record.GetHealth()[n]; !result.GetAlive() {
 			return result.GetLastFailureCause()
 		}
@@ -308,7 +235,7 @@ func (i *instance) setHealth(n int32, result *pb.HealthCheckResult) {
 func (m *Marathon) processCheck(s *framework.Session, i *instance, n int32, failure string) {
 	_, checks := m.checksOf(i)
 	check, result := checks[n], i.record.GetHealth()[n]
-	if failure != "" && !isPerformedByExecutor(check) && m.starts(s, i, n, check) {
+	if failure != "" && !definition.IsPerformedByExecutor(check) && m.starts(s, i, n, check) {
 		m.noteSlowStart(s, i, n, failure)
 		return
 	}
@@ -319,7 +246,7 @@ func (m *Marathon) processCheck(s *framework.Session, i *instance, n int32, fail
 	}
 	if result.Alive = new(failure == ""); failure == "" {
 		result.ConsecutiveFailures, result.LastSuccess = new(int32(0)), new(timestamp(s))
-		orDefault(&result.FirstSuccess, timestamp(s))
+		values.OrDefault(&result.FirstSuccess, timestamp(s))
 	} else {
 		result.ConsecutiveFailures = new(result.GetConsecutiveFailures() + 1)
 		result.LastFailure, result.LastFailureCause = new(timestamp(s)), &failure
@@ -336,11 +263,11 @@ func (m *Marathon) processCheck(s *framework.Session, i *instance, n int32, fail
 		m.keepInstance(i)
 		m.markDirty(i.app.id())
 	}
-	if limit := check.GetMaxConsecutiveFailures(); limit > 0 && result.GetConsecutiveFailures() >= limit && !isPerformedByExecutor(check) {
+	if limit := check.GetMaxConsecutiveFailures(); limit > 0 && result.GetConsecutiveFailures() >= limit && !definition.IsPerformedByExecutor(check) {
 		s.Log().Warn().Str("task", i.taskID).Str("reason", failure).Msg("killing an unhealthy task")
 		m.sendEvent(s, "unhealthy_instance_kill_event", &pb.Event{
 			AppId: new(i.app.id()), TaskId: new(i.taskID), InstanceId: new(i.id()), Version: new(i.made.version),
-			Reason: &failure, Host: new(i.agent.host), SlaveId: i.agent.id.Value,
+			Reason: &failure, Host: new(i.agent.Host), SlaveId: i.agent.id.Value,
 		})
 		m.noteFailure(s, i, mesos.TaskState_TASK_KILLED, "Task was killed since health check failed. Reason: "+failure,
 			&termination.Termination{Cause: termination.Unhealthy})
@@ -348,4 +275,17 @@ func (m *Marathon) processCheck(s *framework.Session, i *instance, n int32, fail
 		m.kill(s, i)
 		m.markDirty(i.app.id())
 	}
+}
+
+// checkResult converts the result of an executor's check to the API format.
+func checkResult(of *mesos.CheckStatusInfo) *pb.CheckResult {
+	switch {
+	case of.Http != nil && of.Http.StatusCode != nil:
+		return &pb.CheckResult{Http: &pb.CheckStatus{StatusCode: new(int32(of.Http.GetStatusCode()))}}
+	case of.Tcp != nil && of.Tcp.Succeeded != nil:
+		return &pb.CheckResult{Tcp: &pb.CheckStatus{Succeeded: of.Tcp.Succeeded}}
+	case of.Command != nil && of.Command.ExitCode != nil:
+		return &pb.CheckResult{Command: &pb.CheckStatus{ExitCode: of.Command.ExitCode}}
+	}
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -19,20 +20,20 @@ const (
 )
 
 // trimHistories removes old versions after the changes of a limited user.
-func (m *Marathon) trimHistories(changes []change) {
+func (m *Marathon) trimHistories(changes []definition.Change) {
 	if !m.isLimited() {
 		return
 	}
 	var changed []*pb.AppRecord
 	var shares []rights.Share
 	for _, c := range changes {
-		a := m.apps.Get(c.id)
-		if a == nil || c.unchanged() {
+		a := m.apps.Get(c.ID)
+		if a == nil || c.Unchanged() {
 			continue
 		}
 		changed = append(changed, a.record)
 		m.trim(maxAppHistory, a.record)
-		for _, share := range m.rights().Shares(rights.Deployer, appid.Parent(c.id)) {
+		for _, share := range m.rights().Shares(rights.Deployer, appid.Parent(c.ID)) {
 			if !slices.Contains(shares, share) {
 				shares = append(shares, share)
 			}

@@ -18,7 +18,7 @@ func TestRollbackBeforeRememberedVersions(t *testing.T) {
 	for n, isRefused := range []bool{true, false} {
 		next := &regrouping{}
 		m.rollBack(next, "/shop", version(n))
-		if refusal := next.problems.refusal(); (refusal != nil) != isRefused {
+		if refusal := next.problems.Refusal(); (refusal != nil) != isRefused {
 			t.Errorf("the rollback to version %d has the refusal %v", n, refusal)
 		}
 	}

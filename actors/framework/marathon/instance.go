@@ -11,6 +11,8 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -71,11 +73,8 @@ func (i *instance) ready() bool {
 // stale reports whether the instance has an outdated configuration. Definitions that differ only in the number of
 // instances have the same configuration.
 func (i *instance) stale(current *pb.App) bool {
-	return i.made.configuration != configurationOf(current)
+	return i.made.configuration != definition.ConfigurationOf(current)
 }
-
-// configurationOf returns the version in which the configuration of an app was changed last.
-func configurationOf(a *pb.App) string { return a.GetVersionInfo().GetLastConfigChangeAt() }
 
 func (m *Marathon) add(a *app, i *instance) {
 	a.instances, a.recount = append(a.instances, i), true
@@ -218,7 +217,7 @@ func (m *Marathon) follow(s *framework.Session, i *instance, status *mesos.TaskS
 		i.changeTask().CheckResult = checkResult(status.CheckStatus)
 	}
 	m.sendUpdateEvents(s, i, status)
-	m.followVolumes(i)
+	m.followVolumes(s, i)
 	if status.GetState().IsTerminal() {
 		// If the offer was rescinded before the launch arrived, this is not a failure of the app.
 		isRequested := i.record.GetKilling() || i.record.GetStopRequested() && status.GetState() == mesos.TaskState_TASK_KILLED
@@ -272,8 +271,8 @@ func addressesOf(status *mesos.TaskStatus) []*pb.IpAddress {
 
 // killTasks kills tasks on request. They are replaced unless the request also scales the app down.
 func (m *Marathon) killTasks(s *framework.Session, msg *pb.KillTasks) {
-	if id := appid.Absolute(msg.AppId); msg.AppId != "" && (m.apps.Get(id).definition() == nil || isPod(m.apps.Get(id).definition()) != msg.Pod) {
-		s.Reply(noSuch(id, msg.Pod))
+	if id := appid.Absolute(msg.AppId); msg.AppId != "" && (m.apps.Get(id).definition() == nil || definition.IsPod(m.apps.Get(id).definition()) != msg.Pod) {
+		s.Reply(refusal.NoSuchApp(id, msg.Pod))
 		return
 	}
 	chosen := m.chosen(msg)
@@ -314,7 +313,7 @@ func (m *Marathon) chosen(msg *pb.KillTasks) []*instance {
 			continue
 		}
 		for _, i := range a.instances {
-			if (all || asked[i.taskID]) && (msg.Host == "" || i.agent.host == msg.Host) {
+			if (all || asked[i.taskID]) && (msg.Host == "" || i.agent.Host == msg.Host) {
 				chosen = append(chosen, i)
 			}
 		}
@@ -324,20 +323,20 @@ func (m *Marathon) chosen(msg *pb.KillTasks) []*instance {
 
 // scaleDown kills these tasks and reduces the number of instances of their apps accordingly.
 func (m *Marathon) scaleDown(s *framework.Session, chosen []*instance, force bool) {
-	var changes []change
+	var changes []definition.Change
 	for _, i := range chosen { // Instances of the same app are adjacent.
-		if len(changes) == 0 || changes[len(changes)-1].id != i.app.id() {
+		if len(changes) == 0 || changes[len(changes)-1].ID != i.app.id() {
 			before := i.app.definition()
-			changes = append(changes, change{id: before.GetId(), before: before, after: proto.CloneOf(before)})
+			changes = append(changes, definition.Change{ID: before.GetId(), Before: before, After: proto.CloneOf(before)})
 		}
-		after := changes[len(changes)-1].after
-		setInstances(after, max(0, after.GetInstances()-1))
-		adjustAnonymousVolumes(after)
+		after := changes[len(changes)-1].After
+		definition.SetInstances(after, max(0, after.GetInstances()-1))
+		definition.AdjustAnonymousVolumes(after)
 	}
 	for n, c := range changes {
 		changes[n] = m.stoppingRunningVersion(c)
 	}
-	if refused := cmp.Or(checkScaling(changes), m.checkLimits(changes, m.groups)); refused != nil {
+	if refused := cmp.Or(definition.CheckScaling(changes), m.checkLimits(changes, m.groups)); refused != nil {
 		s.Reply(refused)
 		return
 	}
@@ -353,4 +352,11 @@ func (m *Marathon) scaleDown(s *framework.Session, chosen []*instance, force boo
 		m.decommission(s, i)
 	}
 	m.deployAndReply(s, changes, "/", nil)
+}
+
+// followVolumes records that the named volumes of a running instance may contain data.
+func (m *Marathon) followVolumes(s *framework.Session, i *instance) {
+	if m.volumes.Catalog().Len() > 0 && i.runs() && !i.record.GetWiped() {
+		m.volumeTurn(s).NoteUsed(i.definition(), i.agent.id.GetValue())
+	}
 }

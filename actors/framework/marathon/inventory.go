@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -23,7 +24,7 @@ type inventory struct {
 
 // knownAgent is an agent of the inventory.
 type knownAgent struct {
-	location
+	placement.Location
 	left   time.Duration // until it is forgotten; only time with a connection to the master counts
 	absent bool          // It was lost or drained, and has not been offered since.
 }
@@ -62,10 +63,10 @@ func (m *Marathon) restartInventory(s *framework.Session) {
 }
 
 // addAgent remembers an agent for at least the given time.
-func (c *inventory) addAgent(id string, at location, retention time.Duration) *knownAgent {
+func (c *inventory) addAgent(id string, at placement.Location, retention time.Duration) *knownAgent {
 	agent := c.agents.Get(id)
 	if agent == nil {
-		agent = &knownAgent{location: at}
+		agent = &knownAgent{Location: at}
 		c.agents.Set(id, agent)
 	}
 	agent.left = max(agent.left, retention)
@@ -79,11 +80,11 @@ func (m *Marathon) addOfferedAgents(s *framework.Session, offers []*mesos.Offer)
 	}
 	changed := false
 	for _, offer := range offers {
-		id, at := offer.GetAgentId().GetValue(), placeOf(offer)
+		id, at := offer.GetAgentId().GetValue(), placement.LocationOf(offer)
 		known := m.inventory.agents.Has(id)
 		agent := m.inventory.addAgent(id, at, 3*max(refuseForInventory, m.config.Refuse))
-		changed = changed || !known || agent.absent || !agent.equal(at)
-		agent.location, agent.absent = at, false
+		changed = changed || !known || agent.absent || !agent.Equal(at)
+		agent.Location, agent.absent = at, false
 	}
 	if !changed {
 		return
@@ -106,7 +107,7 @@ func (m *Marathon) inventoryDue(s *framework.Session) {
 	for _, a := range m.apps {
 		for _, i := range a.instances {
 			if i.runs() && !i.record.GetSuspended() {
-				m.inventory.addAgent(i.agent.id.GetValue(), i.agent.location, occupiedAgentRetention)
+				m.inventory.addAgent(i.agent.id.GetValue(), i.agent.Location, occupiedAgentRetention)
 			}
 		}
 	}
@@ -129,7 +130,7 @@ func (m *Marathon) noteDeparture(i *instance, status *mesos.TaskStatus) {
 	case m.inventory.apps.Len() == 0:
 	case state == mesos.TaskState_TASK_UNREACHABLE, state == mesos.TaskState_TASK_GONE_BY_OPERATOR,
 		status.GetReason() == mesos.TaskStatus_REASON_AGENT_DRAINING, status.GetReason() == mesos.TaskStatus_REASON_AGENT_REMOVED_BY_OPERATOR:
-		m.markAbsent(m.inventory.addAgent(i.agent.id.GetValue(), i.agent.location, occupiedAgentRetention))
+		m.markAbsent(m.inventory.addAgent(i.agent.id.GetValue(), i.agent.Location, occupiedAgentRetention))
 	}
 }
 

@@ -2,51 +2,22 @@ package marathon
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/pattern"
-	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/termination"
 )
 
 // This file contains the labels with which an app starts and ends like a service of Compose. They are labels, because
 // earlier versions then run the app as they did before.
-
-// policyLabels are read only by the scheduler and its clients. Changing them replaces no tasks.
-var policyLabels = []string{
-	pb.RestartLabel, pb.StartAfterLabel, pb.RetriesLabel, pb.OptionalLabel, pb.PullPolicyLabel, pb.PublishedPortsLabel, pb.ProfilesLabel, pb.EntrypointArgsLabel,
-}
-
-func validatePolicyLabels(p *problems, a *pb.App) {
-	for _, allowed := range [][]string{
-		{pb.RestartLabel, "on-failure", "always"}, {pb.PullPolicyLabel, "always", "missing", "never"}, {pb.OptionalLabel, "true", "false"},
-		{resources.RulesLabel, resources.MesosRules, resources.DockerRules, resources.PaddedDockerRules},
-	} {
-		if value, given := a.GetLabels()[allowed[0]]; given && !slices.Contains(allowed[1:], value) {
-			p.add("/labels/"+allowed[0], "expected one of %s, not '%s'", strings.Join(allowed[1:], ", "), value)
-		}
-	}
-	if value, given := a.GetLabels()[pb.StartAfterLabel]; given && !nameList().MatchString(value) {
-		p.add("/labels/"+pb.StartAfterLabel, "expected names of apps in the same group, separated by commas, not '%s'", value)
-	}
-	for _, label := range []string{pb.RetriesLabel, pb.EntrypointArgsLabel} {
-		if value, given := a.GetLabels()[label]; given {
-			if _, err := strconv.ParseUint(value, 10, 8); err != nil {
-				p.add("/labels/"+label, "expected a number from 0 to 255, not '%s'", value)
-			}
-		}
-	}
-}
-
-var nameList = pattern.Of(`^[a-z0-9.-]+(,[a-z0-9.-]+)*$`)
 
 // completes records that an instance has done its work, if its app doesn't replace such instances.
 func (m *Marathon) completes(s *framework.Session, i *instance, status *mesos.TaskStatus) bool {
@@ -72,14 +43,14 @@ func canFinish(definition *pb.App) bool {
 // staysFinished reports whether the finished instances of one version also count for the next one. It may only restore that
 // version after an aborted deployment, or change a policy.
 func staysFinished(before, next *pb.App) bool {
-	return canFinish(next) && configurationOf(before) == configurationOf(next) && before.GetInstances() == next.GetInstances()
+	return canFinish(next) && definition.ConfigurationOf(before) == definition.ConfigurationOf(next) && before.GetInstances() == next.GetInstances()
 }
 
 // exitedBeforeHealthy reports whether an instance of a service has never been healthy, although another service waits for
 // that. Its exit is then a failure, whatever the status.
 func (m *Marathon) exitedBeforeHealthy(i *instance) bool {
 	id, current := i.app.id(), i.app.current()
-	if !i.wasNeverHealthy() || !isComposeService(current) && !canFinish(current) {
+	if !i.wasNeverHealthy() || !definition.IsComposeService(current) && !canFinish(current) {
 		return false
 	}
 	for other := range m.apps.Below(appid.Parent(id)) {
@@ -112,7 +83,7 @@ func (a *app) target() *pb.App {
 	current := a.current()
 	if current != nil && a.record.GetFinished() > 0 {
 		current = proto.CloneOf(current)
-		setInstances(current, max(0, current.GetInstances()-a.record.GetFinished()))
+		definition.SetInstances(current, max(0, current.GetInstances()-a.record.GetFinished()))
 	}
 	return current
 }
@@ -121,7 +92,7 @@ func (a *app) target() *pb.App {
 // the start of an app that the next step continues. Gates still wait for all earlier updates.
 func carryOver(layers []layer, g *graph) {
 	if !slices.ContainsFunc(g.ids, func(id string) bool {
-		return isComposeService(g.apps[id]) || g.apps[id].GetLabels()[pb.StartAfterLabel] != ""
+		return definition.IsComposeService(g.apps[id]) || g.apps[id].GetLabels()[pb.StartAfterLabel] != ""
 	}) {
 		return
 	}
@@ -174,15 +145,15 @@ const homeTimeout = time.Second
 func (a *app) noteHome(ended *instance) {
 	current := a.current()
 	a.queue.home = ""
-	if len(composePorts(current)) > 0 && current.GetInstances() <= 1 && ended.started != 0 && ended.record.GetLeaving() == nil {
+	if len(definition.ComposePorts(current)) > 0 && current.GetInstances() <= 1 && ended.started != 0 && ended.record.GetLeaving() == nil {
 		a.queue.home = ended.agent.id.GetValue()
 	}
 }
 
 // awaitHome pauses an app once if the best offer is not from its home. The ports there may not have been offered yet.
-func (a *app) awaitHome(s *framework.Session, best *openOffer) bool {
+func (a *app) awaitHome(s *framework.Session, best *placement.Offer) bool {
 	q := a.queue
-	if a.queue.home == "" || a.queue.home == best.offer.GetAgentId().GetValue() || q.held {
+	if a.queue.home == "" || a.queue.home == best.Offer.GetAgentId().GetValue() || q.held {
 		a.queue.home = ""
 		return false
 	}

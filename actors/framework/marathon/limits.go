@@ -6,6 +6,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -23,7 +26,7 @@ func (m *Marathon) isLimited() bool { return m.rights().Level("/") < rights.Admi
 // checkName refuses an ID that is too long to work with.
 func (m *Marathon) checkName(id string) *pb.Refused {
 	if len(id) > confine.MaxName && m.isLimited() {
-		return refuse(invalid, "The ID %.40s… has %d characters; expected at most %d", id, len(id), longestID)
+		return refusal.Invalid("The ID %.40s… has %d characters; expected at most %d", id, len(id), definition.LongestID)
 	}
 	return nil
 }
@@ -36,7 +39,7 @@ func (m *Marathon) checkTree(root *pb.GroupChange) *pb.Refused {
 	listed := 0
 	for open := []*pb.GroupChange{root}; len(open) > 0; open = append(open[1:], open[0].GetGroups()...) {
 		if listed += 1 + len(open[0].GetDependencies()); listed > maxListedGroups {
-			return refuse(invalid, "The request lists more than %d groups and dependencies of groups; change fewer groups at once", maxListedGroups)
+			return refusal.Invalid("The request lists more than %d groups and dependencies of groups; change fewer groups at once", maxListedGroups)
 		}
 		if refused := m.checkName(open[0].GetId()); refused != nil {
 			return refused
@@ -52,15 +55,15 @@ func (m *Marathon) checkTree(root *pb.GroupChange) *pb.Refused {
 
 // checkLimits refuses changes that exceed a limit. groups are the records after the change. It precedes the validation,
 // whose effort grows with the size of the definitions.
-func (m *Marathon) checkLimits(changes []change, groups map[string]*pb.GroupRecord) *pb.Refused {
+func (m *Marathon) checkLimits(changes []definition.Change, groups map[string]*pb.GroupRecord) *pb.Refused {
 	for _, c := range changes {
-		if c.after == nil || !m.willConfine(c) {
+		if c.After == nil || !m.willConfine(c) {
 			continue
 		}
-		if err := confine.CheckSize(confine.Size(c.after)); err != nil && !c.onlyScales() {
-			p := &problems{at: c.at}
-			p.add("/", "%v", err)
-			return p.refusal()
+		if err := confine.CheckSize(confine.Size(c.After)); err != nil && !c.OnlyScales() {
+			p := &refusal.Problems{At: c.At}
+			p.Add("/", "%v", err)
+			return p.Refusal()
 		}
 	}
 	if !m.isLimited() {
@@ -69,36 +72,36 @@ func (m *Marathon) checkLimits(changes []change, groups map[string]*pb.GroupReco
 	var grown growth
 	written, newVolumes := 0, map[string]bool{}
 	for _, c := range changes {
-		if c.unchanged() {
+		if c.Unchanged() {
 			continue
 		}
-		size, kept := 0, m.neededSize(m.apps.Get(c.id))
+		size, kept := 0, m.neededSize(m.apps.Get(c.ID))
 		switch {
-		case c.after == nil:
-		case c.onlyScales():
-			size = confine.Size(c.before)
+		case c.After == nil:
+		case c.OnlyScales():
+			size = confine.Size(c.Before)
 		default:
-			if size = confine.Size(c.after); kept+size > maxAppHistory && kept > confine.Size(c.before) {
-				return refuse(conflict, "The running versions of %s would have more than %d MB; wait for its deployment, or scale it to 0",
-					c.id, maxAppHistory>>20)
+			if size = confine.Size(c.After); kept+size > maxAppHistory && kept > confine.Size(c.Before) {
+				return refusal.Conflict("The running versions of %s would have more than %d MB; wait for its deployment, or scale it to 0",
+					c.ID, maxAppHistory>>20)
 			}
 		}
 		written += kept + size
-		usage := usageOfApp(c.after, size)
-		usage.Add(usageOfApp(c.before, confine.Size(c.before)), -1)
-		for _, name := range volumeNames(c.after) {
-			if m.volumes.Current(name) == nil && !newVolumes[name] {
+		usage := usageOfApp(c.After, size)
+		usage.Add(usageOfApp(c.Before, confine.Size(c.Before)), -1)
+		for _, name := range definition.VolumeNames(c.After) {
+			if m.volumes.Catalog().Current(name) == nil && !newVolumes[name] {
 				newVolumes[name] = true
 				usage[confine.Volumes]++
 			}
 		}
-		grown.add(m.rights(), appid.Parent(c.id), usage)
+		grown.add(m.rights(), appid.Parent(c.ID), usage)
 	}
 	if written > maxWrite && len(changes) > 1 {
-		return refuse(invalid, "The old and new definitions of the changed apps have %d MB, over the limit of %d MB for one request; change fewer apps at once",
+		return refusal.Invalid("The old and new definitions of the changed apps have %d MB, over the limit of %d MB for one request; change fewer apps at once",
 			written>>20+1, maxWrite>>20)
 	}
-	for _, id := range sortedKeys(groups) {
+	for _, id := range values.SortedKeys(groups) {
 		if before := m.groups[id]; before != groups[id] {
 			usage := usageOfGroup(groups[id])
 			usage.Add(usageOfGroup(before), -1)
@@ -109,20 +112,8 @@ func (m *Marathon) checkLimits(changes []change, groups map[string]*pb.GroupReco
 }
 
 // willConfine reports whether the new definition of a change is confined, unless the change only scales the app.
-func (m *Marathon) willConfine(c change) bool {
-	return c.after.GetConfined() || c.after.Confined == nil && c.before.GetConfined() || m.rights().Confines(appid.Parent(c.id))
-}
-
-// onlyScales is like the function onlyScales, for a definition whose service ports and confinement are still open.
-func (c change) onlyScales() bool {
-	if c.before == nil {
-		return false
-	}
-	after := withServicePorts(c.after, c.before)
-	if after.Confined == nil {
-		after.Confined = c.before.Confined
-	}
-	return onlyScales(c.before, after)
+func (m *Marathon) willConfine(c definition.Change) bool {
+	return c.After.GetConfined() || c.After.Confined == nil && c.Before.GetConfined() || m.rights().Confines(appid.Parent(c.ID))
 }
 
 // checkAddition refuses something new in a group if it exceeds a limit.
@@ -153,7 +144,7 @@ func (g *growth) add(who rights.Set, group string, usage confine.Usage) {
 func (m *Marathon) checkGrowth(grown growth) *pb.Refused {
 	for _, one := range grown {
 		if err := m.usageOfShare(one.share).Check(one.share, one.usage); err != nil {
-			return refuse(invalid, "%v", err)
+			return refusal.Invalid("%v", err)
 		}
 	}
 	return nil
@@ -170,7 +161,7 @@ func usageOfApp(a *pb.App, size int) confine.Usage {
 		instances = 1
 	}
 	return confine.Usage{
-		confine.Apps: 1, confine.DefinitionBytes: int64(size), confine.ServicePorts: int64(len(servicePortsOf(a))),
+		confine.Apps: 1, confine.DefinitionBytes: int64(size), confine.ServicePorts: int64(len(definition.ServicePortsOf(a))),
 		confine.Instances: instances, confine.TaskBytes: instances * int64(size),
 	}
 }
@@ -219,7 +210,7 @@ func (m *Marathon) usageOfShare(share rights.Share) (usage confine.Usage) {
 			usage.Add(r.usage, 1)
 		}
 	}
-	for g := range m.volumes.All {
+	for g := range m.volumes.Catalog().All {
 		if share.Contains(g.Name) {
 			usage.Add(confine.Usage{confine.Volumes: 1, confine.DefinitionBytes: int64(confine.Size(g.Disk))}, 1)
 		}

@@ -1,17 +1,3 @@
-// Package marathon contains the scheduler for Marathon's API, which keeps apps running. An app is a command with a
-// number of instances, each of which is a task. Package cluster/api/marathon converts HTTP requests to the messages of
-// messages/marathon/call.proto. It is not meant for use outside Troupe.
-//
-// The scheduler doesn't maintain a list of pending actions. Every turn ends with the same step (Marathon.settle): for
-// each changed app, balance compares the existing instances with the target, and launches or kills instances
-// accordingly. Deployments check whether their step is finished. The result is therefore the same whether a task
-// failed, an app was scaled, or the process restarted.
-//
-// An app has several versions of its definition. The last one is the target that clients requested. Deployments
-// determine the version of new tasks, and update the apps in steps.
-//
-// Effects of a change wait until the change is durable (journal). Clients are never notified of an app, and no task is
-// launched, that would be unknown after a restart.
 package marathon
 
 import (
@@ -20,12 +6,17 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/types/known/structpb"
-
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/journal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/storage"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/task"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
@@ -42,6 +33,13 @@ import (
 type Marathon struct {
 	config Config
 
+	// The parts; see the documentation of the package.
+	settings definition.Settings
+	tasks    task.Builder
+	placer   *placement.Placer
+	volumes  *storage.Volumes
+	ingress  ingress.Ingress
+
 	restored bool
 	// Invariant: apps is sorted by ID, and no ID is in both apps and past. A deleted app stays until its last instance is
 	// gone.
@@ -50,12 +48,11 @@ type Marathon struct {
 	//
 	// Invariant: it contains exactly the instances of all apps. Each is stored before its task is launched.
 	instances   map[string]*instance
-	agents      map[string]*agent                 // agents with instances, by ID
-	localAgents ordered.Map[string, bool]         // IDs of agents that may have another name by now; see renamed.go
-	releases    map[string]*pb.ReleaseRecord      // by the labels of the reservations
-	releasing   ordered.Map[string, actors.Timer] // timers that end the wait for them
-	unconfirmed ordered.Map[string, bool]         // reservations of instances whose volumes may not exist
-	volumes     namedVolumes
+	agents      map[string]*agent                  // agents with instances, by ID
+	localAgents ordered.Map[string, bool]          // IDs of agents that may have another name by now; see renamed.go
+	releases    map[string]*pb.ReleaseRecord       // by the labels of the reservations
+	releasing   ordered.Map[string, actors.Timer]  // timers that end the wait for them
+	unconfirmed ordered.Map[string, bool]          // reservations of instances whose volumes may not exist
 	past        ordered.Map[string, *pb.AppRecord] // deleted apps, oldest deletion first
 	deployments ordered.Map[string, *deployment]   // by ID
 	operations  operations
@@ -92,20 +89,14 @@ type Marathon struct {
 	// startedInDrill contains the IDs of the apps that were restarted in a drill.
 	startedInDrill ordered.Map[string, bool]
 
-	region    string // of the master; empty if it has none
-	masterURL string // URL of the leading master; empty before the first subscription
-	dice      *actors.Dice
-	offered   ordered.Map[string, offeredAgent] // recently offered agents by ID, oldest first
-	listeners ordered.Map[string, listener]     // by PID
-	counts    map[string]int64                  // for /metrics, since this instance became the leader
-	common    common                            // of the last task
-	needs     cachedNeeds                       `image:"-"`
-	levels    agentLevels                       `image:"-"`
-	sizes     map[string][]int                  `image:"-"` // of the versions, by app ID; see versionSizes
+	masterURL string                        // URL of the leading master; empty before the first subscription
+	listeners ordered.Map[string, listener] // by PID
+	counts    map[string]int64              // for /metrics, since this instance became the leader
+	levels    agentLevels                   `image:"-"`
+	sizes     map[string][]int              `image:"-"` // of the versions, by app ID; see versionSizes
 	ports     portIndex
 	troubles  troubles
 	services  services
-	ingress   ingress.Ingress
 	lostCalls framework.LostCalls
 	// versions are those of the cluster's nodes. They are nil in simulations and offline plans, which allow all features.
 	versions *local.ClusterVersions
@@ -169,9 +160,6 @@ type Config struct {
 	PublishReferences bool `json:",omitempty"`
 	// ACMEDirectory is the URL at which the Certifier orders certificates for domains; empty means that it doesn't.
 	ACMEDirectory string `json:",omitempty"`
-
-	// replacedAtOnce is the default unreachableStrategy of apps. New creates it once for all apps.
-	replacedAtOnce *structpb.Value
 }
 
 // New returns a scheduler without apps.
@@ -183,8 +171,13 @@ func New(config Config) *Marathon {
 	config.LaunchesPerOffer = cmp.Or(config.LaunchesPerOffer, 5)
 	config.Refuse = cmp.Or(config.Refuse, 5*time.Second)
 	config.Bridge = cmp.Or(config.Bridge, "mesos-bridge")
-	config.replacedAtOnce = atOnce()
 	m := &Marathon{config: config, instances: map[string]*instance{}, agents: map[string]*agent{}, releases: map[string]*pb.ReleaseRecord{}, groups: map[string]*pb.GroupRecord{}, locks: map[string]*deployment{}, counts: map[string]int64{}}
+	m.settings = definition.NewSettings(config.Executor, config.Bridge, config.DefaultNetwork)
+	m.tasks = task.Builder{Settings: m.settings, VariablePrefix: config.VariablePrefix, KillGracePeriod: config.KillGracePeriod}
+	m.placer = placement.New(placement.Config{
+		Settings: m.settings, DefaultRoles: config.DefaultRoles, GPUs: config.GPUs, Draining: config.Draining, Pack: config.Placement == PlacementPack,
+	})
+	m.volumes = storage.New(storage.Config{Framework: cmp.Or(config.Name, volumes.DefaultManager), Principal: config.Principal, Refuse: config.Refuse})
 	m.ports = portIndex{map[int32]int{}, config.FirstPort}
 	m.ingress.ACMEDirectory = config.ACMEDirectory
 	m.role(config.Role)
@@ -199,14 +192,14 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 	}
 	m.connected, m.preemption.since = true, s.Now()
 	m.restartInventory(s)
-	m.region = event.GetMasterInfo().GetDomain().GetFaultDomain().GetRegion().GetName()
+	m.placer.SetRegion(event.GetMasterInfo().GetDomain().GetFaultDomain().GetRegion().GetName())
 	if leader := event.GetMasterInfo(); leader != nil {
 		m.masterURL = fmt.Sprintf("http://%s:%d/", cmp.Or(leader.GetHostname(), leader.GetAddress().GetHostname()), leader.GetPort())
 	}
 	m.sendEvent(s, "scheduler_registered_event", &pb.Event{FrameworkId: event.GetFrameworkId().Value, Master: new(event.GetMasterInfo().GetHostname())})
 	m.troubles.Begin(s)
 	m.services.link.Subscribed(s)
-	m.volumes.link.Subscribed()
+	m.volumes.Subscribed()
 	m.ingress.AwaitBalancers(s)
 	m.noteLocalAgents(event.GetMasterInfo())
 	m.adoptRuns(s)
@@ -233,7 +226,7 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 	if listen, ok := msg.(*pb.Listen); ok {
 		m.addListener(s, listen) // Clients can also connect before the state is loaded, so they don't miss any events.
 	} else if !m.restored {
-		s.Reply(&pb.Refused{Status: unavailable, Message: "Marathon is still loading its state; try again in a moment"})
+		s.Reply(&pb.Refused{Status: refusal.StatusUnavailable, Message: "Marathon is still loading its state; try again in a moment"})
 		return
 	}
 	m.caller = rights.CallerOf(msg)
@@ -299,13 +292,13 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 	case *images.ForgetVersions:
 		m.forgetVersions(s, msg)
 	case *pb.FindVolumes:
-		m.findVolumes(s, msg)
+		s.Reply(m.volumeView().Find(s.Now(), msg))
 	case *pb.ChangeVolume:
 		m.changeVolume(s, msg)
 	case *wire.VolumesSynced, *local.SyncVolumesDue:
-		m.volumesSynced(s, msg)
+		m.receiveVolumes(s, msg)
 	case *pb.SwitchDue:
-		m.endSwitch(s, msg.Name)
+		m.volumeTurn(s).EndSwitch(msg.Name)
 	case *pb.ResetDelay:
 		m.resetDelay(s, msg)
 	case *local.ActorTerminated:
@@ -388,11 +381,7 @@ func (m *Marathon) settle(s *framework.Session) {
 	m.updateReferences()
 	m.journal.Write(s)
 	m.sendServices(s)
-	m.volumes.link.Send(s, func() *wire.SyncVolumes {
-		managed := m.managedVolumes()
-		managed.WithRoom = m.needsRoom()
-		return &wire.SyncVolumes{Managed: managed}
-	})
+	m.volumeView().Sync(s)
 	m.wantOffers(s)
 	m.watchPriorities(s)
 	m.watchDemands(s)
@@ -401,23 +390,23 @@ func (m *Marathon) settle(s *framework.Session) {
 
 // Offers launches waiting instances.
 func (m *Marathon) Offers(s *framework.Session, offers []*mesos.Offer) {
-	list := make([]*openOffer, len(offers))
+	list := make([]*placement.Offer, len(offers))
 	for n, offer := range offers {
 		m.count("mesos.offers.incoming.counter")
 		list[n] = m.take(s, offer)
 	}
-	m.recordAgents(s, offers)
-	m.applyVolumeOperations(s, list)
+	m.placer.RecordAgents(s.Now(), offers)
+	m.volumeTurn(s).UseOffers(list)
 	m.addOfferedAgents(s, offers)
-	for _, to := range m.roles.All() {
-		own := slices.DeleteFunc(slices.Clone(list), func(one *openOffer) bool { return one.to != to })
+	for name, to := range m.roles.All() {
+		own := slices.DeleteFunc(slices.Clone(list), func(one *placement.Offer) bool { return one.Role != name })
 		m.placeExtras(s, to, own)
 		if m.config.Placement != PlacementPack {
 			m.place(s, to, own)
 			continue
 		}
 		for _, one := range own {
-			m.place(s, to, []*openOffer{one})
+			m.place(s, to, []*placement.Offer{one})
 		}
 	}
 	for _, one := range list {
@@ -433,13 +422,10 @@ func (m *Marathon) version(s *framework.Session) string {
 		now = m.latest.Add(time.Millisecond)
 	}
 	m.latest = now
-	return now.Format(timeFormat)
+	return now.Format(values.TimeFormat)
 }
 
-// timeFormat is the format of all times. Formatted times sort chronologically.
-const timeFormat = "2006-01-02T15:04:05.000Z"
-
-func timestamp(s *framework.Session) string { return s.Now().UTC().Format(timeFormat) }
+func timestamp(s *framework.Session) string { return s.Now().UTC().Format(values.TimeFormat) }
 
 // Kind is the kind of these schedulers in recordings.
 const Kind actors.Kind = "marathon"

@@ -8,6 +8,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -66,7 +69,7 @@ func (m *Marathon) resumeMembers(a *app, selects func(*demand) bool) {
 
 // followMembers gives an app a queue for each member of its current definition.
 func (a *app) followMembers() {
-	count := memberCount(a.current())
+	count := definition.MemberCount(a.current())
 	if a.set == nil && count == 0 {
 		return
 	}
@@ -93,17 +96,16 @@ func (m *Marathon) balanceMembers(s *framework.Session, a *app) (launch int) {
 			m.decommission(s, i)
 		}
 	}
-	m.noteHealthyMembers(a)
-	m.noteLaggingMembers(a)
+	m.volumeTurn(s).FollowMembers(a.forStorage())
 	m.updateMembers(s, a, members)
 
 	awaitsOthers := m.restartsTogether(a) && slices.ContainsFunc(a.instances, func(i *instance) bool { return i.stale(current) && !i.isUnreachable() })
 	for n, q := range a.set.queues {
 		if next := m.nextVersion(a, q.number); next.GetVersion() != q.version.GetVersion() {
-			q.version = memberDefinition(next, q.number)
+			q.version = definition.ForMember(next, q.number)
 		}
 		wasMissing := q.missing > 0
-		q.want(s, countTrue(n < len(members) && members[n] == nil && !awaitsOthers))
+		q.want(s, values.CountTrue(n < len(members) && members[n] == nil && !awaitsOthers))
 		if launch += q.missing; q.missing > 0 && !wasMissing { // The offer of its host may have been declined earlier.
 			m.role(current.GetRole()).more = true
 		}
@@ -117,7 +119,7 @@ func (m *Marathon) balanceMembers(s *framework.Session, a *app) (launch int) {
 // version could otherwise reach a majority.
 func (m *Marathon) nextVersion(a *app, number int32) *pb.App {
 	current, former := a.current(), a.at(a.unreachedVersion(number))
-	if former == nil || !m.isDeploying(a.id()) || a.record.MemberUpdate.GetConfiguration() != configurationOf(current) || ready(a) >= int(current.GetMembers())-1 ||
+	if former == nil || !m.isDeploying(a.id()) || a.record.MemberUpdate.GetConfiguration() != definition.ConfigurationOf(current) || ready(a) >= int(current.GetMembers())-1 ||
 		former.GetRole() != current.GetRole() || former.GetConfined() != current.GetConfined() {
 		return current
 	}
@@ -143,8 +145,8 @@ func (a *app) setUnreachedVersion(number int32, version string) {
 // resumeMemberUpdate continues an update that version 0.3.0 has begun without storing its progress. No member counts as broken, because
 // the update may be the cause of its failure.
 func (m *Marathon) resumeMemberUpdate(a *app) {
-	if a.record.MemberUpdate == nil && hasMembers(a.current()) && m.isDeploying(a.id()) {
-		a.record.MemberUpdate = &pb.MemberUpdate{Configuration: new(configurationOf(a.current()))}
+	if a.record.MemberUpdate == nil && definition.HasMembers(a.current()) && m.isDeploying(a.id()) {
+		a.record.MemberUpdate = &pb.MemberUpdate{Configuration: new(definition.ConfigurationOf(a.current()))}
 	}
 }
 
@@ -155,9 +157,9 @@ func (a *app) awaitsStaleMember() bool {
 
 // correctsMembers reports whether a change replaces the current configuration while a member isn't ready with it, or waits to be launched
 // with it.
-func (m *Marathon) correctsMembers(c change) bool {
-	a := m.apps.Get(c.id)
-	if !hasMembers(c.after) || a == nil || a.set == nil || c.after.GetMembers() != c.before.GetMembers() || sameConfiguration(c.before, c.after) {
+func (m *Marathon) correctsMembers(c definition.Change) bool {
+	a := m.apps.Get(c.ID)
+	if !definition.HasMembers(c.After) || a == nil || a.set == nil || c.After.GetMembers() != c.Before.GetMembers() || definition.SameConfiguration(c.Before, c.After) {
 		return false
 	}
 	return slices.ContainsFunc(a.instances, func(i *instance) bool { return !i.stale(a.current()) && !i.ready() }) ||
@@ -166,7 +168,7 @@ func (m *Marathon) correctsMembers(c change) bool {
 
 // isStale reports whether a member's demand would launch an outdated configuration.
 func (d *demand) isStale() bool {
-	return configurationOf(d.version) != configurationOf(d.app.current())
+	return definition.ConfigurationOf(d.version) != definition.ConfigurationOf(d.app.current())
 }
 
 // restartsTogether reports whether the deployment of an app stops all its members before it starts any.
@@ -218,8 +220,8 @@ func (m *Marathon) updateMembers(s *framework.Session, a *app, members []*instan
 func (a *app) nextToUpdate(members []*instance) (next []*instance) {
 	current, update := a.current(), a.record.MemberUpdate
 	isOutdated := func(i *instance) bool { return i != nil && i.stale(current) && !i.record.GetKilling() }
-	if update == nil || update.GetConfiguration() != configurationOf(current) {
-		update = &pb.MemberUpdate{Configuration: new(configurationOf(current))}
+	if update == nil || update.GetConfiguration() != definition.ConfigurationOf(current) {
+		update = &pb.MemberUpdate{Configuration: new(definition.ConfigurationOf(current))}
 		a.record.MemberUpdate = update
 		for _, i := range members {
 			if isOutdated(i) && !i.ready() {
@@ -262,23 +264,23 @@ func (m *Marathon) StopChanged(s *framework.Session, taskID string, status frame
 }
 
 // placeMembers launches the waiting members on the offers of their hosts.
-func (m *Marathon) placeMembers(s *framework.Session, a *app, left *openOffers) {
+func (m *Marathon) placeMembers(s *framework.Session, a *app, left *placement.Offers) {
 	for _, d := range a.demands() {
-		for _, on := range left.list {
-			found, why := m.fit(s, d, on.offer, on.room, on.all)
-			d.offers.count(s, on.offer, why)
-			a.queue.offers.count(s, on.offer, why)
-			if why != suits {
+		for _, on := range left.List {
+			found, why := m.fit(s, d, on)
+			d.offers.Count(s.Now(), on.Offer, why)
+			a.queue.offers.Count(s.Now(), on.Offer, why)
+			if why != placement.Suits {
 				continue
 			}
 			d.missing--
 			a.queue.missing--
-			on.launched++
-			on.room, on.all = on.room.Subtract(found.taken), on.all.Subtract(found.taken)
-			on.tasks = append(on.tasks, m.launchMember(s, d, on.offer, found))
-			m.useClaim(on.offer.GetAgentId().GetValue(), d)
+			on.Launched++
+			on.Take(found)
+			on.Tasks = append(on.Tasks, m.launchMember(s, d, on.Offer, found))
+			m.useClaim(on.Offer.GetAgentId().GetValue(), d)
 			m.markDirty(a.id())
-			left.used(on, on.launched == m.config.LaunchesPerOffer)
+			left.Used(on, on.Launched == m.config.LaunchesPerOffer)
 			break
 		}
 	}
@@ -301,12 +303,12 @@ func (m *Marathon) memberNotes(s *framework.Session, a *app) []*pb.ScalingNote {
 			return note("the master: "+status.Error, "")
 		}
 	}
-	for n, name := range memberNames(current) {
+	for n, name := range definition.MemberNames(current) {
 		switch i := ordered.First(a.instances, func(i *instance) bool { return i.record.GetMember() == int32(n) }); {
 		case i == nil:
 			return note("the member "+name+", which has no task", "")
 		case i.isUnreachable():
-			return note("the member "+name+", whose host "+i.agent.host+" is unreachable", "")
+			return note("the member "+name+", whose host "+i.agent.Host+" is unreachable", "")
 		case i.record.GetKilling():
 			return note("the member "+name+", which is being stopped", "")
 		case !i.ready() && !i.stale(current):
@@ -314,4 +316,9 @@ func (m *Marathon) memberNotes(s *framework.Session, a *app) []*pb.ScalingNote {
 		}
 	}
 	return nil
+}
+
+// isHeldByMove reports whether a move waits for the end of an instance.
+func (m *Marathon) isHeldByMove(i *instance) bool {
+	return m.volumes.HasMoves() && slices.ContainsFunc(definition.VolumeNames(i.definition()), m.volumes.Catalog().IsHeld)
 }

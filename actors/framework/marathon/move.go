@@ -8,6 +8,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/version"
 )
@@ -15,13 +17,12 @@ import (
 // An instance moves by getting the mark "leaving". compare then replaces it like an outdated instance, within the limits
 // of the app's upgradeStrategy. The replacement prefers other agents; only deactivating an agent excludes it.
 
-// isPinned reports whether the instances of an app have volumes that a replacement couldn't use while they run.
-func isPinned(a *pb.App) bool { return stateful(a) || exclusive(a) }
-
 // canMove reports whether the instances of an app can be replaced on other agents. An instance with an unshared file
 // system stops before its replacement starts.
 func (a *app) canMove() bool {
-	stays := func(v *pb.Volume) bool { return v.Persistent != nil || isExclusive(v) && !isFileSystem(v) }
+	stays := func(v *pb.Volume) bool {
+		return v.Persistent != nil || definition.IsExclusive(v) && !definition.IsFileSystem(v)
+	}
 	return a.current() != nil && !slices.ContainsFunc(a.current().GetContainer().GetVolumes(), stays) && !a.current().GetEveryAgent()
 }
 
@@ -39,7 +40,7 @@ func (m *Marathon) move(s *framework.Session, i *instance, mark *pb.Leaving) {
 	m.keepInstance(i)
 	m.markDirty(i.app.id())
 	m.count("instances.moved.counter")
-	m.sendEvent(s, "instance_leaving_event", &pb.Event{AppId: new(i.app.id()), TaskId: new(i.taskID), InstanceId: new(i.id()), Host: new(i.agent.host)})
+	m.sendEvent(s, "instance_leaving_event", &pb.Event{AppId: new(i.app.id()), TaskId: new(i.taskID), InstanceId: new(i.id()), Host: new(i.agent.Host)})
 }
 
 // updateLeaving notices when the last leaving instance of an app has ended.
@@ -59,7 +60,7 @@ func (m *Marathon) moveInstances(s *framework.Session, msg *pb.MoveInstances) {
 		if i.app.canMove() && i.record.GetLeaving() == nil && !i.record.GetKilling() {
 			m.move(s, i, m.mark(i.app, msg.MinRunningTime))
 		}
-		if i.record.GetLeaving() != nil && !isPod(i.app.current()) {
+		if i.record.GetLeaving() != nil && !definition.IsPod(i.app.current()) {
 			answer.Tasks = append(answer.Tasks, i.shown())
 		}
 		answer.Moves = append(answer.Moves, i.shownMove(s))
@@ -133,20 +134,20 @@ func (m *Marathon) findMoves(s *framework.Session, msg *pb.FindMoves) {
 
 // lacksOtherHost reports whether it is certain that the constraints of an instance exclude all other agents.
 func (m *Marathon) lacksOtherHost(i *instance) bool {
-	definition, agent := i.app.current(), i.agent.id.GetValue()
-	var others []location
+	def, agent := i.app.current(), i.agent.id.GetValue()
+	var others []placement.Location
 	for _, peer := range active(i.app.instances) {
 		if peer.agent.id.GetValue() != agent {
-			others = append(others, peer.agent.location)
+			others = append(others, peer.agent.Location)
 		}
 	}
-	constraints := constraintsOf(definition)
-	for _, host := range m.volumes.Hosts() {
-		if host.AgentId != agent && allowedBy(constraints, locationOfHost(host), others, int(definition.GetInstances())) {
+	constraints := definition.ConstraintsOf(def)
+	for _, host := range m.volumes.Catalog().Hosts() {
+		if host.AgentId != agent && placement.AllowedBy(constraints, placement.LocationOfHost(host), others, int(def.GetInstances())) {
 			return false
 		}
 	}
-	return len(constraints) > 0 && len(m.volumes.Hosts()) > 0 && len(m.volumes.Returning()) == 0
+	return len(constraints) > 0 && len(m.volumes.Catalog().Hosts()) > 0 && len(m.volumes.Catalog().Returning()) == 0
 }
 
 const (
@@ -160,7 +161,7 @@ const (
 // shownMove describes whether and how an instance leaves its agent.
 func (i *instance) shownMove(s *framework.Session) *pb.Move {
 	a := i.app
-	move := &pb.Move{TaskId: i.taskID, AppId: a.id(), AgentId: i.agent.id.GetValue(), Host: i.agent.host, State: "moving"}
+	move := &pb.Move{TaskId: i.taskID, AppId: a.id(), AgentId: i.agent.id.GetValue(), Host: i.agent.Host, State: "moving"}
 	patience := blockedAfter
 	if a.current().GetPriority() > 0 {
 		patience = blockedAfterPreemption
@@ -172,7 +173,7 @@ func (i *instance) shownMove(s *framework.Session) *pb.Move {
 		move.State, move.Reason = "last", "it runs on every agent"
 	case !a.canMove():
 		move.State, move.Reason = "pinned", "it has a persistent or exclusive volume"
-		if names := volumeNames(i.definition()); len(names) > 0 {
+		if names := definition.VolumeNames(i.definition()); len(names) > 0 {
 			move.Reason += "; `troupe volume move " + names[0] + "` takes it to another host"
 		}
 	case i.record.GetLeaving() == nil:

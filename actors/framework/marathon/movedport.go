@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -14,20 +15,10 @@ import (
 // freedPort is the last place of a port that its service no longer publishes.
 type freedPort struct{ project, agentID string }
 
-// composePorts returns the fixed host ports of a service of Compose.
-func composePorts(definition *pb.App) (ports []int32) {
-	for _, mapping := range definition.GetContainer().GetPortMappings() {
-		if mapping.GetHostPort() != 0 && isComposeService(definition) {
-			ports = append(ports, mapping.GetHostPort())
-		}
-	}
-	return ports
-}
-
-// portsOnlyIn returns the composePorts of a definition that another one lacks.
-func portsOnlyIn(definition, other *pb.App) []int32 {
-	kept := composePorts(other)
-	return slices.DeleteFunc(composePorts(definition), func(port int32) bool { return slices.Contains(kept, port) })
+// portsOnlyIn returns the definition.ComposePorts of a definition that another one lacks.
+func portsOnlyIn(def, other *pb.App) []int32 {
+	kept := definition.ComposePorts(other)
+	return slices.DeleteFunc(definition.ComposePorts(def), func(port int32) bool { return slices.Contains(kept, port) })
 }
 
 // portTaker returns the service that needs a port of an earlier definition of an app, because their deployment moves the port and
@@ -50,7 +41,7 @@ func (m *Marathon) portTaker(a *app, earlier *pb.App) string {
 
 // takePorts prepares the launch of a service that may get ports of others. It reports whether the service waits for them to stop.
 func (m *Marathon) takePorts(s *framework.Session, a *app) (waits bool) {
-	ports, project := composePorts(a.current()), appid.Parent(a.id())
+	ports, project := definition.ComposePorts(a.current()), appid.Parent(a.id())
 	if len(ports) == 0 {
 		return false
 	}

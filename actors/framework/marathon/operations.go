@@ -10,6 +10,8 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -76,7 +78,7 @@ func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) (*
 		}
 		changes, refused := m.changesOf(trial)
 		if refused == nil {
-			refused = cmp.Or(m.check(&problems{}, changes, m.groups, msg.Settings.GetForce()), m.requireMaster(changes))
+			refused = cmp.Or(m.check(&refusal.Problems{}, changes, m.groups, msg.Settings.GetForce()), m.requireMaster(changes))
 		}
 		if refused != nil {
 			return nil, refused
@@ -100,7 +102,7 @@ func onlyRefusal(op *pb.Operation) *pb.Refused {
 func (m *Marathon) makeRoomFor(op *pb.Operation) *pb.Refused {
 	ids := operation.Apps(op)
 	if len(ids) == 0 {
-		return refuse(invalid, "The operation has no apps")
+		return refusal.Invalid("The operation has no apps")
 	}
 	for _, share := range m.rights().Shares(rights.Deployer, appid.Parent(ids[0])) {
 		count, size := 1, proto.Size(op)
@@ -113,7 +115,7 @@ func (m *Marathon) makeRoomFor(op *pb.Operation) *pb.Refused {
 		}
 		for other := range m.operations.open.Values() {
 			if !fits(other) {
-				return refuse(conflict, "The operations in progress in %s exceed the limit of %d operations or %d MB; wait for them, or cancel their deployments",
+				return refusal.Conflict("The operations in progress in %s exceed the limit of %d operations or %d MB; wait for them, or cancel their deployments",
 					share.Group, share.Limit(maxOperations), share.Limit(maxOperationBytes)>>20)
 			}
 		}
@@ -167,7 +169,7 @@ func (m *Marathon) deployStep(s *framework.Session, step operation.Step) (*pb.Ap
 		refused = m.checkRestrictionsStay(changes)
 	}
 	if refused == nil {
-		refused = m.admit(&problems{}, changes, m.groups, msg.Force)
+		refused = m.admit(&refusal.Problems{}, changes, m.groups, msg.Force)
 	}
 	if refused != nil {
 		return nil, refused
@@ -179,13 +181,13 @@ func (m *Marathon) deployStep(s *framework.Session, step operation.Step) (*pb.Ap
 
 // checkRestrictionsStay refuses an automatic rollback that would lift a restriction; halt explains why. An app that is recreated after a
 // rename is compared with the apps that the rollback deletes.
-func (m *Marathon) checkRestrictionsStay(changes []change) *pb.Refused {
+func (m *Marathon) checkRestrictionsStay(changes []definition.Change) *pb.Refused {
 	for _, restored := range changes {
 		for _, c := range changes {
-			isReplaced := c.id == restored.id || restored.before == nil && c.after == nil
-			if restored.after != nil && c.before != nil && isReplaced && (liftsRestrictions(c.before, restored.after) || opensDomains(c.before, restored.after)) {
-				return refuse(conflict, "the previous definition of %s is less restricted. Apply a corrected definition. "+
-					"To give up the new restrictions instead, such as a password: troupe app cancel %s", restored.id, c.id)
+			isReplaced := c.ID == restored.ID || restored.Before == nil && c.After == nil
+			if restored.After != nil && c.Before != nil && isReplaced && (liftsRestrictions(c.Before, restored.After) || opensDomains(c.Before, restored.After)) {
+				return refusal.Conflict("the previous definition of %s is less restricted. Apply a corrected definition. "+
+					"To give up the new restrictions instead, such as a password: troupe app cancel %s", restored.ID, c.ID)
 			}
 		}
 	}
@@ -262,7 +264,7 @@ func (m *Marathon) operationsDue(s *framework.Session) {
 // operation that doesn't exist.
 func (m *Marathon) requireForOperation(id string) *pb.Refused {
 	if op := m.operations.get(id); op == nil || m.requireFor(rights.Deployer, operation.Apps(op)...) != nil {
-		return refuse(notFound, "Operation '%s' does not exist", id)
+		return refusal.NotFound("Operation '%s' does not exist", id)
 	}
 	return nil
 }
@@ -315,7 +317,7 @@ func (m *Marathon) cancelOperationsOf(deploymentID string) {
 func (m *Marathon) resumeOperation(s *framework.Session, msg *pb.ResumeOperation) {
 	op := m.operations.get(msg.Id)
 	if msg.Part < 0 || int(msg.Part) >= len(op.Parts) {
-		s.Reply(refuse(notFound, "The operation has no part %d", msg.Part))
+		s.Reply(refusal.NotFound("The operation has no part %d", msg.Part))
 		return
 	}
 	if part := op.Parts[msg.Part]; part.State == pb.Part_FAILING {
@@ -346,7 +348,7 @@ func (v appsView) App(id string) *pb.AppStatus {
 	if a == nil {
 		return nil
 	}
-	status := v.m.status(a, !isPod(a.definition()))
+	status := v.m.status(a, !definition.IsPod(a.definition()))
 	status.Rollout = v.m.rollout(v.s, a)
 	for n, task := range status.Tasks { // An agent that is down never reports TASK_KILLING.
 		if a.instances[n].record.GetKilling() && task.GetState() == "TASK_RUNNING" {
@@ -358,7 +360,7 @@ func (v appsView) App(id string) *pb.AppStatus {
 
 func (v appsView) Apps(group string) (ids []string) {
 	for a := range v.m.visibleApps(group) {
-		if a.definition() != nil && !isPod(a.definition()) {
+		if a.definition() != nil && !definition.IsPod(a.definition()) {
 			ids = append(ids, a.id())
 		}
 	}

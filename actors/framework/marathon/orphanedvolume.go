@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ledger"
-	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -22,7 +25,7 @@ import (
 // instanceOfCopy returns the instance in the label of a volume's reservation.
 func instanceOfCopy(c *wire.VolumeCopy) (instance string) {
 	for r := range resources.New(c.GetResource()).All() {
-		_, instance = ownerOf(r)
+		_, instance = placement.OwnerOf(r)
 	}
 	return instance
 }
@@ -33,14 +36,9 @@ func orphanName(persistenceID string) string {
 	return appID + "." + uuid[max(0, len(uuid)-8):]
 }
 
-func (e volumeEffects) Orphan(c *wire.VolumeCopy) (name string, isOrphan bool) {
-	instance := instanceOfCopy(c)
-	return orphanName(volumes.ID(c)), e.m.instanceOn(instance, c.AgentId, c.Host) == nil && !e.m.isReleasedOn(instance, c.AgentId, c.Host)
-}
-
 // ownerOfOrphan returns the ID of the app that had an orphaned volume; empty for other volumes, and for one that was just given back.
 func (m *Marathon) ownerOfOrphan(g *pb.VolumeRecord) string {
-	if g.State != pb.VolumeRecord_ORPHANED || m.instanceOn(instanceOfCopy(m.volumes.Copy(g)), g.AgentId, g.Host) != nil {
+	if g.State != pb.VolumeRecord_ORPHANED || m.instanceOn(instanceOfCopy(m.volumes.Catalog().Copy(g)), g.AgentId, g.Host) != nil {
 		return ""
 	}
 	appID, _, _ := ledger.SplitID(g.Id)
@@ -49,7 +47,7 @@ func (m *Marathon) ownerOfOrphan(g *pb.VolumeRecord) string {
 
 // orphansOf returns the orphaned volumes of an app's former instances.
 func (m *Marathon) orphansOf(id string) (orphans []*pb.VolumeRecord) {
-	for g := range m.volumes.All {
+	for g := range m.volumes.Catalog().All {
 		if m.ownerOfOrphan(g) == id {
 			orphans = append(orphans, g)
 		}
@@ -61,18 +59,18 @@ func (m *Marathon) orphansOf(id string) (orphans []*pb.VolumeRecord) {
 // It takes the place of an instance whose volumes are missing or are other copies of these, or of the only one if that is stopped.
 func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 	appID, _, _ := ledger.SplitID(g.Id)
-	a, id := m.apps.Get(appID), instanceOfCopy(m.volumes.Copy(g))
+	a, id := m.apps.Get(appID), instanceOfCopy(m.volumes.Catalog().Copy(g))
 	if refused := m.require(rights.Deployer, appID); refused != nil {
 		return refused
 	}
 	elsewhere := m.instances[id]
 	switch {
-	case !resident(a.definition()) || isPod(a.definition()):
-		return refuse(conflict, "Volume %s needs the app %s with a persistent volume; create it with 0 instances first. Pods are not supported", g.Name, appID)
+	case !definition.Resident(a.definition()) || definition.IsPod(a.definition()):
+		return refusal.Conflict("Volume %s needs the app %s with a persistent volume; create it with 0 instances first. Pods are not supported", g.Name, appID)
 	case m.instanceOn(id, g.AgentId, g.Host) != nil:
 		return m.reclaimAgain(m.instances[id])
 	case elsewhere != nil && !elsewhere.awaitsVolumes():
-		return refuse(conflict, "App %s runs on another copy of %s on %s; stop it first with `troupe app scale %[1]s 0`", appID, g.Name, elsewhere.agent.host)
+		return refusal.Conflict("App %s runs on another copy of %s on %s; stop it first with `troupe app scale %[1]s 0`", appID, g.Name, elsewhere.agent.Host)
 	}
 	replaced := ordered.First(a.instances, m.lacksVolumes)
 	if len(a.instances) == 1 && a.instances[0].record.GetSuspended() && !a.instances[0].isReclaimed() {
@@ -82,33 +80,33 @@ func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 	if elsewhere != nil { // Its last task may still run, so the next one needs a higher number.
 		replaced, taskID, reservation = elsewhere, elsewhere.taskID, elsewhere.record.GetReservation()
 	} else if others := a.awaiting(); others > 0 && (replaced == nil || others > max(1, a.queue.missing)) {
-		return refuse(conflict, "App %s has other volumes without a task, which it might use instead of %s. Scale it up until it uses those that exist, "+
+		return refusal.Conflict("App %s has other volumes without a task, which it might use instead of %s. Scale it up until it uses those that exist, "+
 			"and repeat this command; if the host of one is lost, first run `troupe drain --mark_gone`", appID, g.Name)
 	}
-	if refused := m.refuseUsed(g); refused != nil {
+	if refused := m.volumeView().RefuseUsed(g); refused != nil {
 		return refused
 	}
-	definition := a.definition()
+	def := a.definition()
 	task := &pb.Task{
-		Id: &taskID, AppId: &appID, SlaveId: new(g.AgentId), Host: new(g.Host), Role: new(g.Role), Version: definition.Version,
+		Id: &taskID, AppId: &appID, SlaveId: new(g.AgentId), Host: new(g.Host), Role: new(g.Role), Version: def.Version,
 		State: new(mesos.TaskState_TASK_KILLED.String()),
 	}
-	all := slices.Collect(m.volumes.All)
-	for n, volume := range persistentVolumes(definition) {
+	all := slices.Collect(m.volumes.Catalog().All)
+	for n, volume := range definition.PersistentVolumes(def) {
 		at := slices.IndexFunc(all, func(other *pb.VolumeRecord) bool {
 			_, inSandbox, _ := ledger.SplitID(other.Id)
-			return other.State == pb.VolumeRecord_ORPHANED && other.AgentId == g.AgentId && instanceOfCopy(m.volumes.Copy(other)) == id &&
+			return other.State == pb.VolumeRecord_ORPHANED && other.AgentId == g.AgentId && instanceOfCopy(m.volumes.Catalog().Copy(other)) == id &&
 				inSandbox == sandboxPath(volume.GetContainerPath(), n)
 		})
 		if at < 0 {
-			return refuse(conflict, "App %s has a volume at %s, but the instance of %s had none there", appID, volume.GetContainerPath(), g.Name)
+			return refusal.Conflict("App %s has a volume at %s, but the instance of %s had none there", appID, volume.GetContainerPath(), g.Name)
 		}
 		_, _, uuid := ledger.SplitID(all[at].Id)
 		task.LocalVolumes = append(task.LocalVolumes, &pb.LocalVolume{ContainerPath: volume.ContainerPath, PersistenceId: new(all[at].Id), RunSpecId: &appID, Uuid: &uuid})
 	}
 	i := m.restoreInstance(a, &pb.InstanceRecord{
-		Task: task, Suspended: new(true), Reservation: textOf(reservation),
-		Configuration: definition.GetVersionInfo().LastConfigChangeAt, HealthChecks: new(effectiveChecks(definition)),
+		Task: task, Suspended: new(true), Reservation: values.TextOf(reservation),
+		Configuration: def.GetVersionInfo().LastConfigChangeAt, HealthChecks: new(definition.EffectiveChecks(def)),
 	})
 	if replaced != nil { // Its volumes are orphaned, if they exist.
 		m.forgetInstance(a, replaced)
@@ -127,7 +125,7 @@ func (m *Marathon) reclaimAgain(i *instance) *pb.Refused {
 	}
 	if other := i.rival(); other != nil && other.record.GetSuspended() {
 		m.forgetInstance(i.app, other)
-		m.volumes.link.Refresh()
+		m.volumes.Refresh()
 		m.markDirty(i.app.id())
 	}
 	return nil
@@ -143,13 +141,15 @@ func (i *instance) rival() *instance {
 
 // lacksVolumes reports whether an instance has no task, and no connected agent has any of its volumes.
 func (m *Marathon) lacksVolumes(i *instance) bool {
-	return i.record.GetSuspended() && !slices.ContainsFunc(i.volumes(), func(own *pb.LocalVolume) bool { return m.volumes.IsReported(own.GetPersistenceId()) })
+	return i.record.GetSuspended() && !slices.ContainsFunc(i.volumes(), func(own *pb.LocalVolume) bool { return m.volumes.Catalog().IsReported(own.GetPersistenceId()) })
 }
 
 // mayNeedOrphans reports whether an app waits, or is stopped and has none of its own volumes on a connected host.
 func (m *Marathon) mayNeedOrphans(a *app) bool {
 	hasOwn := func(i *instance) bool {
-		return slices.ContainsFunc(i.volumes(), func(own *pb.LocalVolume) bool { return m.volumes.IsReportedBy(own.GetPersistenceId(), i.agent.host) })
+		return slices.ContainsFunc(i.volumes(), func(own *pb.LocalVolume) bool {
+			return m.volumes.Catalog().IsReportedBy(own.GetPersistenceId(), i.agent.Host)
+		})
 	}
 	return len(active(a.instances)) == 0 && a.definition().GetInstances() > 0 || !slices.ContainsFunc(a.instances, hasOwn)
 }
@@ -160,24 +160,24 @@ func (i *instance) isReclaimed() bool { return i.record.GetSuspended() && i.stag
 // reclaimedVolumes describes the volumes that were given back to their apps, until a task starts on them.
 func (m *Marathon) reclaimedVolumes() (found []*pb.VolumeStatus) {
 	for _, a := range m.apps {
-		if !resident(a.definition()) || !m.sees(a.id()) {
+		if !definition.Resident(a.definition()) || !m.sees(a.id()) {
 			continue
 		}
 		for _, i := range a.instances {
 			for _, own := range i.volumes() {
 				name := orphanName(own.GetPersistenceId())
-				if !i.isReclaimed() || m.volumes.Find(name) != nil { // The ledger lists it until the next report.
+				if !i.isReclaimed() || m.volumes.Catalog().Find(name) != nil { // The ledger lists it until the next report.
 					continue
 				}
 				status := &pb.VolumeStatus{
-					Id: name, Name: name, Generation: 1, State: "reclaimed", Host: i.agent.host, AgentId: i.agent.id.GetValue(),
+					Id: name, Name: name, Generation: 1, State: "reclaimed", Host: i.agent.Host, AgentId: i.agent.id.GetValue(),
 					PersistenceId: own.GetPersistenceId(), Apps: []string{a.id()},
 					Problem: fmt.Sprintf("volume %s belongs to the app %s again, and is used by the next instance that is added", name, a.id()),
 				}
 				if i.rival() != nil {
 					status.Problem = fmt.Sprintf("volume %s belongs to the app %s again, which still prefers its other volume; see `troupe why %[2]s`", name, a.id())
 				}
-				for _, volume := range persistentVolumes(a.definition()) {
+				for _, volume := range definition.PersistentVolumes(a.definition()) {
 					if volume.GetContainerPath() == own.GetContainerPath() {
 						status.Size = volume.Persistent.GetSize()
 					}
@@ -192,7 +192,7 @@ func (m *Marathon) reclaimedVolumes() (found []*pb.VolumeStatus) {
 // reclaimedTroubles reports the volumes that were given back to an app that needs no further instance.
 func (m *Marathon) reclaimedTroubles() (found []*trouble.Trouble) {
 	for _, a := range m.apps {
-		if !resident(a.definition()) || a.queue.missing > 0 {
+		if !definition.Resident(a.definition()) || a.queue.missing > 0 {
 			continue
 		}
 		for _, i := range a.instances {
@@ -211,11 +211,11 @@ func (m *Marathon) reclaimedTroubles() (found []*trouble.Trouble) {
 // reclaimedText returns the predicate of a sentence about the app of a reclaimed instance, and the next command.
 func reclaimedText(i *instance) (text, next string) {
 	a := i.app
-	text = fmt.Sprintf("doesn't use the volume on %s that was given back to it", i.agent.host)
+	text = fmt.Sprintf("doesn't use the volume on %s that was given back to it", i.agent.Host)
 	if i.rival() == nil {
 		return text + "; scale it up to start an instance there", fmt.Sprintf("troupe app scale %s %d", a.id(), a.definition().GetInstances()+1)
 	}
-	use := fmt.Sprintf("`troupe volume use %s --host=%s`", orphanName(i.volumes()[0].GetPersistenceId()), i.agent.host)
+	use := fmt.Sprintf("`troupe volume use %s --host=%s`", orphanName(i.volumes()[0].GetPersistenceId()), i.agent.Host)
 	return fmt.Sprintf("%s. To exchange its volume for that one, %s. With 2 instances, it uses both", text, exchangeAdvice(a.id(), use)), "troupe why " + a.id()
 }
 

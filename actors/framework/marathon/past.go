@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -14,11 +16,6 @@ import (
 
 // rememberedApps is the maximum number of deleted apps to remember.
 const rememberedApps = 1000
-
-// absent reports whether a definition marks the deletion of an app.
-func absent(definition *pb.App) bool {
-	return definition.GetInstances() == 0 && definition.Instances == nil
-}
 
 // retire records a deleted app, and removes the oldest one if there are too many.
 func (m *Marathon) retire(a *app) {
@@ -56,20 +53,6 @@ func (m *Marathon) restorePast() {
 	}
 }
 
-// definitionAt returns the definition of an app at that time; nil if it is unknown or the app didn't exist.
-func definitionAt(of *pb.AppRecord, version string) *pb.App {
-	var found *pb.App
-	for _, definition := range of.GetVersions() {
-		if definition.GetVersion() <= version {
-			found = definition
-		}
-	}
-	if found == nil || absent(found) {
-		return nil
-	}
-	return found
-}
-
 // histories returns the records of all current and former apps in a group.
 func (m *Marathon) histories(group string) []*pb.AppRecord {
 	var all []*pb.AppRecord
@@ -89,8 +72,8 @@ func (m *Marathon) histories(group string) []*pb.AppRecord {
 func (m *Marathon) statusesAt(msg *pb.FindApps) []*pb.AppStatus {
 	var found []*pb.AppStatus
 	for _, record := range m.histories(appid.Absolute(msg.Group)) {
-		then := definitionAt(record, msg.AsOf)
-		if then == nil || isPod(then) != msg.Pods || !m.sees(record.GetId()) {
+		then := definition.AsOf(record, msg.AsOf)
+		if then == nil || definition.IsPod(then) != msg.Pods || !m.sees(record.GetId()) {
 			continue
 		}
 		status := &pb.AppStatus{}
@@ -105,7 +88,7 @@ func (m *Marathon) statusesAt(msg *pb.FindApps) []*pb.AppStatus {
 
 // knowsGroupAt reports whether the state of a group at that time is known. The group didn't exist before its first app.
 func (m *Marathon) knowsGroupAt(group, version string) bool {
-	at, err := time.Parse(timeFormat, version)
+	at, err := time.Parse(values.TimeFormat, version)
 	if err != nil || at.After(m.latest) {
 		return false
 	}

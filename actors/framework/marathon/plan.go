@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -32,11 +34,11 @@ type layer struct{ releases, canaries, updates, ownSteps []*pb.Action }
 
 // plan orders the changes: deleted apps are stopped first, then new apps are created, and finally all apps are scaled
 // or updated, each after its dependencies, its release and its canaries.
-func (m *Marathon) plan(changes []change, groups map[string]*pb.GroupRecord) *pb.Deployment {
+func (m *Marathon) plan(changes []definition.Change, groups map[string]*pb.GroupRecord) *pb.Deployment {
 	d := &pb.Deployment{}
 	g := graphOf(changes, groups)
 	prerequisites := m.prerequisites(changes, g)
-	if slices.ContainsFunc(changes, func(c change) bool { return isComposeService(c.after) }) {
+	if slices.ContainsFunc(changes, func(c definition.Change) bool { return definition.IsComposeService(c.After) }) {
 		g = newGraph(m.reachableApps(changes, groups), groups) // Services also wait for the dependencies of unchanged ones.
 	} else if len(prerequisites) > 0 {
 		g = newGraph(g.apps, groups)
@@ -50,38 +52,38 @@ func (m *Marathon) plan(changes []change, groups map[string]*pb.GroupRecord) *pb
 		}
 		return &layers[depths[id]]
 	}
-	for _, id := range sortedKeys(prerequisites) {
+	for _, id := range values.SortedKeys(prerequisites) {
 		l := layerOf(id)
 		l.releases = append(l.releases, action(releaseApplication, id))
 	}
 	for _, c := range changes {
-		if c.unchanged() {
+		if c.Unchanged() {
 			continue
 		}
-		if isPod(c.before) || isPod(c.after) {
-			d.AffectedPods = append(d.AffectedPods, c.id)
+		if definition.IsPod(c.Before) || definition.IsPod(c.After) {
+			d.AffectedPods = append(d.AffectedPods, c.ID)
 		} else {
-			d.AffectedApps = append(d.AffectedApps, c.id)
+			d.AffectedApps = append(d.AffectedApps, c.ID)
 		}
 		switch {
-		case c.after == nil && c.before == nil: // The app existed neither before nor after the change.
-		case c.after == nil:
-			stop = append(stop, action(stopApplication, c.id))
+		case c.After == nil && c.Before == nil: // The app existed neither before nor after the change.
+		case c.After == nil:
+			stop = append(stop, action(stopApplication, c.ID))
 		default:
-			if c.before == nil {
-				start = append(start, action(startApplication, c.id))
+			if c.Before == nil {
+				start = append(start, action(startApplication, c.ID))
 			}
-			l := layerOf(c.id)
-			if prerequisites[c.id] == "" && m.needsRelease(c) {
-				l.releases = append(l.releases, action(releaseApplication, c.id))
+			l := layerOf(c.ID)
+			if prerequisites[c.ID] == "" && m.needsRelease(c) {
+				l.releases = append(l.releases, action(releaseApplication, c.ID))
 			}
 			if m.needsCanaries(c) {
-				l.canaries = append(l.canaries, action(canaryApplication, c.id))
+				l.canaries = append(l.canaries, action(canaryApplication, c.ID))
 			}
-			if c.asked.GetOwnStep() {
-				l.ownSteps = append(l.ownSteps, action(kindOf(c), c.id))
+			if c.Asked.GetOwnStep() {
+				l.ownSteps = append(l.ownSteps, action(kindOf(c), c.ID))
 			} else {
-				l.updates = append(l.updates, action(kindOf(c), c.id))
+				l.updates = append(l.updates, action(kindOf(c), c.ID))
 			}
 		}
 	}
@@ -101,11 +103,11 @@ func (m *Marathon) plan(changes []change, groups map[string]*pb.GroupRecord) *pb
 }
 
 // graphOf returns the dependencies between the new definitions.
-func graphOf(changes []change, groups map[string]*pb.GroupRecord) *graph {
+func graphOf(changes []definition.Change, groups map[string]*pb.GroupRecord) *graph {
 	apps := map[string]*pb.App{}
 	for _, c := range changes {
-		if c.after != nil {
-			apps[c.id] = c.after
+		if c.After != nil {
+			apps[c.ID] = c.After
 		}
 	}
 	return newGraph(apps, groups)
@@ -134,8 +136,8 @@ func named(actions []*pb.Action, pods []string) {
 
 func action(kind, id string) *pb.Action { return &pb.Action{Action: &kind, App: &id} }
 
-func kindOf(c change) string {
-	if c.before == nil || c.after.GetInstances() == 0 || !c.restart && !c.resumes && !c.otherImage && sameConfiguration(c.before, c.after) {
+func kindOf(c definition.Change) string {
+	if c.Before == nil || c.After.GetInstances() == 0 || !c.Restart && !c.Resumes && !c.OtherImage && definition.SameConfiguration(c.Before, c.After) {
 		return scaleApplication
 	}
 	return restartApplication

@@ -1,11 +1,15 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -13,25 +17,8 @@ import (
 )
 
 // Offers go to apps with higher priorities first (role.go). If an instance still finds no room, Marathon claims an agent
-// for it, and stops instances with lower priorities there (victim.go). The master knows nothing of this, and may offer
+// for it, and stops instances with lower priorities there (placement.Preemption). The master knows nothing of this, and may offer
 // the room to another framework. Claims are not stored: after a failover, the order of the queue has the same effect.
-
-const (
-	maxPriority = 100
-	// preemptAfter is how long an instance must have waited.
-	preemptAfter = 30 * time.Second
-	// claimTime is how long a claim lasts after its victims have stopped.
-	claimTime = 30 * time.Second
-	// pauseAfterFailure is how long an app doesn't preempt after victims were stopped in vain.
-	pauseAfterFailure = 10 * time.Minute
-	// maxClaims limits the unused claims of an app, and thus the work of a turn.
-	maxClaims = 100
-	// Waiting apps are checked at preemptionInterval. Each turn searches victims for only one app, because a search
-	// reads all instances; the next one follows after searchInterval.
-	preemptionInterval, searchInterval = 2 * time.Second, 100 * time.Millisecond
-	// preemptionShown is how long clients see a preemption after its victim has been replaced.
-	preemptionShown = time.Hour
-)
 
 // preemption is the state for priorities. It is empty while all apps have the default.
 type preemption struct {
@@ -52,7 +39,7 @@ type spareRoom struct {
 
 // roomClaim keeps an agent free for an instance.
 type roomClaim struct {
-	location
+	placement.Location
 	demand  *demand
 	victims []string  // IDs of their tasks
 	freed   time.Time // when the victims had stopped; zero before
@@ -77,12 +64,6 @@ func (d *demand) recentAttempts() attempts {
 	return d.attempts
 }
 
-func validatePriority(p *problems, a *pb.App) {
-	if priority := a.GetPriority(); priority < -maxPriority || priority > maxPriority {
-		p.add("/priority", "expected a number from %d to %d, not %d", -maxPriority, maxPriority, priority)
-	}
-}
-
 // priority returns the priority of all instances of an app. A change applies at once.
 func (a *app) priority() int32 { return a.definition().GetPriority() }
 
@@ -98,15 +79,15 @@ func (m *Marathon) followPriority(a *app) {
 func (m *Marathon) watchPriorities(s *framework.Session) {
 	if p := &m.preemption; !p.watching && p.apps.Len() > 0 && m.hasClaimants() {
 		p.watching, p.since = true, s.Now()
-		s.After(preemptionInterval, &pb.PreemptionDue{})
+		s.After(definition.PreemptionInterval, &pb.PreemptionDue{})
 	}
 }
 
 func (m *Marathon) hasClaimants() bool { return m.hasWaitingApps() || m.waitingExtras() != nil }
 
-func (p *preemption) recordSpare(s *framework.Session, one *openOffer) {
+func (p *preemption) recordSpare(s *framework.Session, one *placement.Offer) {
 	if p.watching {
-		p.spare.Set(one.offer.GetAgentId().GetValue(), spareRoom{one.offer, one.room, s.Now()})
+		p.spare.Set(one.Offer.GetAgentId().GetValue(), spareRoom{one.Offer, one.Room, s.Now()})
 	}
 }
 
@@ -129,7 +110,7 @@ func (m *Marathon) useClaim(agent string, d *demand) {
 }
 
 func (m *Marathon) preemptionDue(s *framework.Session) {
-	p, delay := &m.preemption, preemptionInterval
+	p, delay := &m.preemption, definition.PreemptionInterval
 	if !m.connected { // The lack of offers means nothing, and victims can't be stopped.
 		p.since, p.claims = s.Now(), ordered.Map[string, *roomClaim]{}
 	}
@@ -139,14 +120,14 @@ func (m *Marathon) preemptionDue(s *framework.Session) {
 		return
 	}
 	for id, spare := range p.spare.All() {
-		if s.Now().Sub(spare.at) > preemptAfter+m.config.Refuse { // It would have been offered again.
+		if s.Now().Sub(spare.at) > definition.PreemptAfter+m.config.Refuse { // It would have been offered again.
 			p.spare.Delete(id)
 		}
 	}
 	if d, others := m.nextClaimant(s); d != nil {
 		m.preemptFor(s, d)
 		if others {
-			delay = searchInterval
+			delay = definition.SearchInterval
 		}
 	}
 	s.After(delay, &pb.PreemptionDue{})
@@ -167,7 +148,7 @@ func (m *Marathon) reviewClaims(s *framework.Session) {
 		if len(c.victims) == 0 && c.freed.IsZero() {
 			c.freed = s.Now()
 		}
-		if c.freed.IsZero() || s.Now().Sub(c.freed).Abs() < claimTime {
+		if c.freed.IsZero() || s.Now().Sub(c.freed).Abs() < definition.ClaimTime {
 			continue
 		}
 		m.preemption.claims.Delete(agent)
@@ -175,9 +156,9 @@ func (m *Marathon) reviewClaims(s *framework.Session) {
 			r.more = r.more || r.waiting.Len()+r.extras.Len() > 0 // The agent was declined for the waiting apps.
 		}
 		if !c.used && d.ready() {
-			d.attempts = attempts{next: s.Now().Add(pauseAfterFailure), failedOn: c.host}
+			d.attempts = attempts{next: s.Now().Add(definition.PauseAfterFailure), failedOn: c.Host}
 			m.count("preemptions.failed.counter")
-			s.Log().Warn().Str("app", d.appID()).Str("host", c.host).Msg("the resources of preempted instances were not offered")
+			s.Log().Warn().Str("app", d.appID()).Str("host", c.Host).Msg("the resources of preempted instances were not offered")
 		}
 	}
 }
@@ -186,7 +167,7 @@ func (m *Marathon) reviewClaims(s *framework.Session) {
 // none. Among equals, it is the one whose last search is oldest.
 func (m *Marathon) nextClaimant(s *framework.Session) (next *demand, others bool) {
 	now, lowest := s.Now(), int32(0)
-	if now.Sub(m.preemption.since) < preemptAfter {
+	if now.Sub(m.preemption.since) < definition.PreemptAfter {
 		return nil, false
 	}
 	for id := range m.preemption.apps.All() {
@@ -200,8 +181,8 @@ func (m *Marathon) nextClaimant(s *framework.Session) (next *demand, others bool
 	}
 	for _, d := range waiting {
 		// An app that has just launched an instance may find room for more.
-		if d.priority() <= lowest || now.Before(d.attempts.next) || now.Sub(d.offers.lastUsed) < preemptionInterval ||
-			now.Sub(d.since) < preemptAfter || now.Sub(d.until) < preemptAfter || d.purpose == forInstances && d.app.preemptedInVain(now) {
+		if d.priority() <= lowest || now.Before(d.attempts.next) || now.Sub(d.offers.LastUsed) < definition.PreemptionInterval ||
+			now.Sub(d.since) < definition.PreemptAfter || now.Sub(d.until) < definition.PreemptAfter || d.purpose == forInstances && d.app.preemptedInVain(now) {
 			continue
 		}
 		others = next != nil
@@ -216,36 +197,36 @@ func (m *Marathon) nextClaimant(s *framework.Session) (next *demand, others bool
 func (a *app) preemptedInVain(now time.Time) bool {
 	last := a.record.GetLastPreemption()
 	at := parseMoment(last.GetTimestamp())
-	return last != nil && last.GetAppId() == a.id() && now.Sub(at.time()).Abs() < pauseAfterFailure &&
+	return last != nil && last.GetAppId() == a.id() && now.Sub(at.time()).Abs() < definition.PauseAfterFailure &&
 		a.record.LastFailure.GetVersion() == a.current().GetVersion() && parseMoment(a.record.LastFailure.GetTimestamp()) >= at
 }
 
 // preemptFor claims agents for the waiting tasks of a demand.
 func (m *Marathon) preemptFor(s *framework.Session, d *demand) {
-	var claimed []location
+	var claimed []placement.Location
 	for _, c := range m.preemption.claims.All() {
 		if c.demand == d && !c.used {
-			claimed = append(claimed, c.location)
+			claimed = append(claimed, c.Location)
 		}
 	}
-	d.attempts = attempts{next: s.Now().Add(preemptionInterval), successes: d.recentAttempts().successes}
-	wanted := min(d.missing-d.awaiting(), 1+d.attempts.successes, maxClaims) - len(claimed)
+	d.attempts = attempts{next: s.Now().Add(definition.PreemptionInterval), successes: d.recentAttempts().successes}
+	wanted := min(d.missing-d.awaiting(), 1+d.attempts.successes, definition.MaxClaims) - len(claimed)
 	if wanted <= 0 {
 		return
 	}
 	chosen := m.chooseVictims(s, d, claimed, wanted)
 	if len(chosen) == 0 && len(claimed) == 0 {
-		d.attempts.next, d.attempts.noVictims = s.Now().Add(preemptAfter), true
+		d.attempts.next, d.attempts.noVictims = s.Now().Add(definition.PreemptAfter), true
 	}
 	for _, on := range chosen {
-		if len(on.victims) == 0 {
+		victims := on.Victims()
+		if len(victims) == 0 {
 			continue // Instances that are already stopping make enough room.
 		}
-		c := &roomClaim{location: on.agent.location, demand: d}
-		m.preemption.claims.Set(on.agent.id.GetValue(), c)
-		for _, victim := range on.victims {
-			c.victims = append(c.victims, victim.taskID)
-			m.preempt(s, victim.instance, m.apps.Get(d.appID()))
+		c := &roomClaim{Location: on.At, demand: d, victims: victims}
+		m.preemption.claims.Set(on.AgentID, c)
+		for _, victim := range victims {
+			m.preempt(s, m.instances[victim], m.apps.Get(d.appID()))
 		}
 	}
 }
@@ -254,7 +235,7 @@ func (m *Marathon) preemptFor(s *framework.Session, d *demand) {
 func (m *Marathon) preempt(s *framework.Session, victim *instance, by *app) {
 	record := &pb.Preemption{
 		AppId: new(by.id()), Priority: new(by.priority()), VictimAppId: new(victim.app.id()), VictimPriority: new(victim.app.priority()),
-		Host: new(victim.agent.host), Timestamp: new(timestamp(s)),
+		Host: new(victim.agent.Host), Timestamp: new(timestamp(s)),
 	}
 	for _, a := range []*app{victim.app, by} {
 		a.record.LastPreemption = record
@@ -292,21 +273,67 @@ func (m *Marathon) priorityNotes(s *framework.Session, a *app) (notes []*pb.Scal
 		switch {
 		case waits && last.GetVictimAppId() == a.id() && at >= momentOf(a.queue.since):
 			notes = append(notes, scalingNote("preempted", text, "Add an agent, or raise the priority of "+a.id()+"."))
-		case s.Now().Sub(at.time()) < preemptionShown:
+		case s.Now().Sub(at.time()) < definition.PreemptionShown:
 			notes = append(notes, scalingNote("preemption", text, ""))
 		}
 	}
 	switch {
 	case waits && a.queue.recentAttempts().failedOn != "":
 		notes = append(notes, scalingNote("preemption_failed",
-			fmt.Sprintf("the room that was made on %s was not offered; the next attempt is at %s", a.queue.attempts.failedOn, timeText(a.queue.attempts.next)),
+			fmt.Sprintf("the room that was made on %s was not offered; the next attempt is at %s", a.queue.attempts.failedOn, values.TimeText(a.queue.attempts.next)),
 			"Another framework took the room, the role's quota is used up, or the agent is deactivated: troupe roles, troupe agents"))
 	case waits && a.preemptedInVain(s.Now()):
-		next := parseMoment(a.record.LastPreemption.GetTimestamp()).time().Add(pauseAfterFailure)
-		notes = append(notes, scalingNote("preemption_paused", "an instance has failed since its last preemption; the next one is possible at "+timeText(next),
+		next := parseMoment(a.record.LastPreemption.GetTimestamp()).time().Add(definition.PauseAfterFailure)
+		notes = append(notes, scalingNote("preemption_paused", "an instance has failed since its last preemption; the next one is possible at "+values.TimeText(next),
 			"A change of the app ends the pause."))
 	case waits && a.queue.recentAttempts().noVictims && a.priority() > 0:
 		notes = append(notes, scalingNote("no_victims", "stopping instances with lower priorities would not make room on any suitable agent", ""))
 	}
 	return notes
+}
+
+// chooseVictims returns the best evictions for a number of instances, each on another agent. Other instances of the app
+// have already claimed some locations.
+func (m *Marathon) chooseVictims(s *framework.Session, d *demand, claimed []placement.Location, instances int) (chosen []*placement.Eviction) {
+	def := d.definition()
+	possible := m.findEvictions(d)
+	constraints, others := definition.ConstraintsOf(def), append(claimed, d.locations()...)
+	for _, e := range possible {
+		at := e.At
+		offer := cmp.Or(m.preemption.spare.Get(e.AgentID).offer, &mesos.Offer{AgentId: &mesos.AgentID{Value: new(e.AgentID)}})
+		if !m.fitsVolumes(def, offer) || !m.placer.SelectsRegion(constraints, at) || m.isOutdated(s, d, offer) || m.lacksNetwork(d, offer) ||
+			m.placer.InMaintenance(offer, s.Now()) || !placement.AllowedBy(constraints, at, others, int(def.GetInstances())) {
+			continue
+		}
+		if chosen, others = append(chosen, e), append(others, at); len(chosen) == instances {
+			break
+		}
+	}
+	return chosen
+}
+
+// findEvictions returns the ways to make room for one task of a demand, best first.
+func (m *Marathon) findEvictions(d *demand) []*placement.Eviction {
+	search := m.placer.NewPreemption(d.definition(), d.priority())
+	for _, a := range m.apps {
+		var made *origin
+		var own *pb.App
+		for _, i := range a.instances {
+			if i.state == mesos.TaskState_TASK_UNREACHABLE {
+				continue
+			}
+			if i.made != made {
+				made, own = i.made, a.at(i.made.version)
+			}
+			search.Add(placement.Occupant{
+				TaskID: i.taskID, AgentID: i.agent.id.GetValue(), At: i.agent.Location, Definition: own, Role: made.role, Priority: a.priority(),
+				Ports: i.ports, Ready: i.ready(), Stopping: i.record.GetKilling(), Leaving: i.record.GetLeaving() != nil,
+			})
+		}
+	}
+	return search.Rank(func(id string) placement.Vacancy {
+		c, spare := m.preemption.claims.Get(id), m.preemption.spare.Get(id)
+		isClaimed := c != nil && (!c.used || c.freed.IsZero()) || m.isClaimed(id, d)
+		return placement.Vacancy{Excluded: isClaimed || d.coverage() != nil && !d.coverage().uncovered.Has(id), Offer: spare.offer, Room: spare.room}
+	}, m.usesPorts)
 }

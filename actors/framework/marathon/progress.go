@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -20,7 +23,7 @@ func (m *Marathon) rollout(s *framework.Session, a *app) *pb.Rollout {
 	if d == nil {
 		return rollout
 	}
-	for _, id := range sortedKeys(d.releases) {
+	for _, id := range values.SortedKeys(d.releases) {
 		if r := d.releases[id]; !r.hasResult() && m.sees(id) {
 			rollout.Releases = append(rollout.Releases, m.shownRun(r))
 		}
@@ -34,31 +37,31 @@ func (m *Marathon) rollout(s *framework.Session, a *app) *pb.Rollout {
 			}
 		}
 		if delay, automatic := m.promotionDelay(d); automatic && d.record.CanariesReadyAt != nil {
-			rollout.PromotionAt = timeText(parseMoment(d.record.GetCanariesReadyAt()).time().Add(delay))
+			rollout.PromotionAt = values.TimeText(parseMoment(d.record.GetCanariesReadyAt()).time().Add(delay))
 		}
 	}
 	return rollout
 }
 
 // addPlannedGates adds the releases and canaries to the planned changes.
-func (m *Marathon) addPlannedGates(planned []*pb.PlannedChange, changes []change) {
+func (m *Marathon) addPlannedGates(planned []*pb.PlannedChange, changes []definition.Change) {
 	prerequisites, releases := m.prerequisites(changes, graphOf(changes, m.groups)), map[string][]string{}
-	for _, id := range sortedKeys(prerequisites) {
+	for _, id := range values.SortedKeys(prerequisites) {
 		releases[prerequisites[id]] = append(releases[prerequisites[id]], id)
 	}
 	for n, c := range changes {
-		if planned[n].Releases = releases[c.id]; prerequisites[c.id] == "" && m.needsRelease(c) {
-			planned[n].Releases = append(planned[n].Releases, c.id)
+		if planned[n].Releases = releases[c.ID]; prerequisites[c.ID] == "" && m.needsRelease(c) {
+			planned[n].Releases = append(planned[n].Releases, c.ID)
 		}
 		if m.needsCanaries(c) {
-			planned[n].Canaries = canariesOf(c.after)
+			planned[n].Canaries = canariesOf(c.After)
 		}
 	}
 }
 
-// noSuchApp is like noSuch, but explains why a new app has disappeared.
+// noSuchApp is like refusal.NoSuchApp, but explains why a new app has disappeared.
 func (m *Marathon) noSuchApp(id string, pod bool) *pb.Refused {
-	refused, record := noSuch(id, pod), m.past.Get(id)
+	refused, record := refusal.NoSuchApp(id, pod), m.past.Get(id)
 	if abort := record.GetAbort(); abort != nil && m.sees(id) {
 		refused.Message += "; it was not created, because " + abort.GetReason()
 		refused.Code = calls.CodeNotCreated
@@ -91,7 +94,7 @@ func (m *Marathon) gateTrouble(s *framework.Session, d *deployment, a *app) *tro
 		waits.Severity, waits.Text = trouble.Severity_WARNING, what+" of "+waits.Text
 		return waits
 	}
-	since, _ := time.Parse(timeFormat, d.record.GetCanariesReadyAt())
+	since, _ := time.Parse(values.TimeFormat, d.record.GetCanariesReadyAt())
 	if since.IsZero() || d.promotion != 0 {
 		return nil
 	}

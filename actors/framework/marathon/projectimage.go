@@ -8,14 +8,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // The services of a Compose project that name the same image run the same digest, as they do on one Docker host. A project is
 // a group. Clients that pull send the new digest for all of these services; a version without a digest gets that of its project.
-
-func isComposeService(definition *pb.App) bool { return definition.GetLabels()[pb.ComposeLabel] != "" }
 
 // Ranks of the versions from which a Compose service can get a digest.
 const (
@@ -27,13 +27,13 @@ const (
 
 // projectImage returns the image with this name that the project of a Compose service has deployed; nil if there is none. Former
 // versions count unless the service always pulls: as with Compose, deleting and creating a project needs no registry and upgrades nothing.
-func (m *Marathon) projectImage(definition *pb.App, name string) *pb.ImageRecord {
-	tags := tagsOf(definition)
-	at := slices.IndexFunc(tags, func(t tag) bool { return t.name == name })
-	if at < 0 || !isComposeService(definition) || tags[at].forcePull && definition.GetLabels()[pb.PullPolicyLabel] == "" {
+func (m *Marathon) projectImage(def *pb.App, name string) *pb.ImageRecord {
+	tags := definition.TagsOf(def)
+	at := slices.IndexFunc(tags, func(t definition.Tag) bool { return t.Name == name })
+	if at < 0 || !definition.IsComposeService(def) || tags[at].ForcePull && def.GetLabels()[pb.PullPolicyLabel] == "" {
 		return nil
 	}
-	return m.deployedImage(appid.Parent(definition.GetId()), tags[at], definition.GetId())
+	return m.deployedImage(appid.Parent(def.GetId()), tags[at], def.GetId())
 }
 
 // projectImages returns the images that new services of a project get, as NAME@DIGEST; nil if images aren't pinned.
@@ -48,8 +48,8 @@ func (m *Marathon) projectImages(project string) *pb.Images {
 		}
 	}
 	images := &pb.Images{}
-	for _, name := range sortedKeys(names) {
-		if image := m.deployedImage(project, tag{name: name}, ""); image != nil {
+	for _, name := range values.SortedKeys(names) {
+		if image := m.deployedImage(project, definition.Tag{Name: name}, ""); image != nil {
 			images.Names = append(images.Names, name+"@"+image.GetDigest())
 		}
 	}
@@ -61,21 +61,21 @@ func (m *Marathon) builtImages(project string) map[string]string {
 	built := map[string]string{}
 	for _, v := range slices.Backward(m.serviceVersions(project)) {
 		label := v.definition.GetLabels()[pb.BuiltImageLabel]
-		name := strings.TrimSuffix(cmp.Or(label, imageOf(v.definition)), ":latest")
+		name := strings.TrimSuffix(cmp.Or(label, definition.ImageOf(v.definition)), ":latest")
 		if delete(built, name); label != "" && builtDigest(v.definition) != "" {
-			built[name] = imageOf(v.definition)
+			built[name] = definition.ImageOf(v.definition)
 		}
 	}
 	return built
 }
 
 // deployedImage implements projectImage for the service with this ID.
-func (m *Marathon) deployedImage(project string, t tag, id string) *pb.ImageRecord {
+func (m *Marathon) deployedImage(project string, t definition.Tag, id string) *pb.ImageRecord {
 	for _, v := range m.serviceVersions(project) {
-		if t.forcePull && (v.record.GetId() == id || v.rank == rankFormer) {
+		if t.ForcePull && (v.record.GetId() == id || v.rank == rankFormer) {
 			continue
 		}
-		if image := pinned(v.record, v.definition, t.name); image != nil {
+		if image := pinned(v.record, v.definition, t.Name); image != nil {
 			return image
 		}
 	}
@@ -92,9 +92,9 @@ type serviceVersion struct {
 // serviceVersions returns the versions of a project's services by descending rank, and within a rank, the latest first.
 func (m *Marathon) serviceVersions(project string) (versions []serviceVersion) {
 	for _, record := range m.histories(project) {
-		for _, definition := range record.GetVersions() {
-			if rank := rankOf(record, definition); rank != rankNone && appid.Parent(record.GetId()) == project && isComposeService(definition) {
-				versions = append(versions, serviceVersion{record, definition, rank})
+		for _, def := range record.GetVersions() {
+			if rank := rankOf(record, def); rank != rankNone && appid.Parent(record.GetId()) == project && definition.IsComposeService(def) {
+				versions = append(versions, serviceVersion{record, def, rank})
 			}
 		}
 	}
@@ -118,27 +118,27 @@ func rankOf(record *pb.AppRecord, definition *pb.App) int {
 
 // withdrawImage gives the release steps of a project the image to which a change has returned one of its services. They would
 // otherwise run the withdrawn one before later changes. It skips the steps that are being deployed, or are about to be.
-func (m *Marathon) withdrawImage(s *framework.Session, c change, next []change) {
-	if !isComposeService(c.after) || runsItself(c.after) {
+func (m *Marathon) withdrawImage(s *framework.Session, c definition.Change, next []definition.Change) {
+	if !definition.IsComposeService(c.After) || definition.RunsItself(c.After) {
 		return
 	}
 	// The name of another image is part of the file, which `troupe plan` compares. That of a build is not.
-	withdrawn, restored := m.contentOf(c.before), m.contentOf(c.after)
-	restoresTag := c.otherImage && !c.pullsNewImage() && restored != nil && imageOf(c.before) == imageOf(c.after)
-	restoresBuild := builtDigest(c.before) != "" && builtDigest(c.after) != "" && !slices.Equal(withdrawn, restored) &&
-		configurationOf(c.after) != c.after.GetVersion()
+	withdrawn, restored := m.contentOf(c.Before), m.contentOf(c.After)
+	restoresTag := c.OtherImage && !c.PullsNewImage() && restored != nil && definition.ImageOf(c.Before) == definition.ImageOf(c.After)
+	restoresBuild := builtDigest(c.Before) != "" && builtDigest(c.After) != "" && !slices.Equal(withdrawn, restored) &&
+		definition.ConfigurationOf(c.After) != c.After.GetVersion()
 	if !restoresTag && !restoresBuild {
 		return
 	}
-	for a := range m.apps.Below(appid.Parent(c.id)) {
+	for a := range m.apps.Below(appid.Parent(c.ID)) {
 		step := a.definition()
-		if appid.Parent(a.id()) == appid.Parent(c.id) && isComposeService(step) && runsItself(step) && slices.Equal(m.contentOf(step), withdrawn) &&
-			!m.runsFor(a.id(), withdrawn) && m.locks[a.id()] == nil && !slices.ContainsFunc(next, func(other change) bool { return other.id == a.id() && !other.unchanged() }) {
+		if appid.Parent(a.id()) == appid.Parent(c.ID) && definition.IsComposeService(step) && definition.RunsItself(step) && slices.Equal(m.contentOf(step), withdrawn) &&
+			!m.runsFor(a.id(), withdrawn) && m.locks[a.id()] == nil && !slices.ContainsFunc(next, func(other definition.Change) bool { return other.ID == a.id() && !other.Unchanged() }) {
 			after := proto.CloneOf(step)
 			if restoresBuild {
-				after.Container.Docker.Image = new(a.nameOfBuild(c.after))
+				after.Container.Docker.Image = new(a.nameOfBuild(c.After))
 			}
-			m.apply(s, change{id: a.id(), before: step, after: after, images: restored, otherImage: true}, m.version(s))
+			m.apply(s, definition.Change{ID: a.id(), Before: step, After: after, Images: restored, OtherImage: true}, m.version(s))
 			m.makeCurrent(s, a)
 		}
 	}
@@ -156,16 +156,16 @@ func (m *Marathon) contentOf(definition *pb.App) []string {
 func (a *app) nameOfBuild(service *pb.App) string {
 	for _, version := range slices.Backward(a.record.Versions) {
 		if builtDigest(version) == builtDigest(service) {
-			return imageOf(version)
+			return definition.ImageOf(version)
 		}
 	}
-	return imageOf(service)
+	return definition.ImageOf(service)
 }
 
 // runsFor reports whether a service with these images depends on a release step.
 func (m *Marathon) runsFor(step string, images []string) bool {
 	for a := range m.apps.Below(appid.Parent(step)) {
-		if service := a.definition(); !runsItself(service) && slices.Contains(service.GetDependencies(), step) && slices.Equal(m.contentOf(service), images) {
+		if service := a.definition(); !definition.RunsItself(service) && slices.Contains(service.GetDependencies(), step) && slices.Equal(m.contentOf(service), images) {
 			return true
 		}
 	}

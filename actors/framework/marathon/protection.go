@@ -5,7 +5,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -16,6 +18,7 @@ import (
 // unprotective contains the settings of a port without which nobody gets more access to a host name. The last three apply
 // only to the service port, which the built-in balancer doesn't open. All others count as protective, also unknown ones.
 var unprotective = strings.Fields(`GROUP VHOST BACKEND_WEIGHT PORT MODE BALANCE STICKY BACKEND_HEALTHCHECK_PORT_INDEX
+
 	HTTP_BACKEND_PROXYPASS_PATH HTTP_BACKEND_REVPROXY_PATH HTTP_BACKEND_REDIR BIND_ADDR BIND_OPTIONS SSL_CERT`)
 
 // protection is what the labels for HAProxy require of a domain.
@@ -27,7 +30,7 @@ type protection struct {
 
 // protectionOf reads the labels of a definition that apply to one of its domains, which is served with or without TLS.
 func protectionOf(definition *pb.App, domain ingress.Domain, secure bool) (found protection) {
-	for _, label := range sortedKeys(definition.GetLabels()) {
+	for _, label := range values.SortedKeys(definition.GetLabels()) {
 		value := strings.ToLower(strings.TrimSpace(definition.Labels[label]))
 		setting, isForPort := balancerSetting(label)
 		isOn, isOff := slices.Contains([]string{"true", "t", "yes", "y"}, value), slices.Contains([]string{"false", "f", "no", "n"}, value)
@@ -46,11 +49,6 @@ func protectionOf(definition *pb.App, domain ingress.Domain, secure bool) (found
 	return found
 }
 
-// isProtected reports whether the domains of a definition require a password or an allowed address.
-func isProtected(definition *pb.App) bool {
-	return definition.GetLabels()[pb.PasswordLabel]+definition.GetLabels()[pb.AllowLabel] != ""
-}
-
 // undoWouldOpenDomains reports whether an untried version has added a protection, which already applies to the running one.
 func (m *Marathon) undoWouldOpenDomains(id string) bool {
 	latest := m.apps.Get(id).definition()
@@ -66,15 +64,15 @@ func opensDomains(latest, running *pb.App) bool {
 }
 
 // isForOtherPort reports whether it is certain that a label such as HAPROXY_1_AUTH doesn't apply to a domain.
-func isForOtherPort(definition *pb.App, label string, domain ingress.Domain) bool {
+func isForOtherPort(def *pb.App, label string, domain ingress.Domain) bool {
 	text := strings.Split(label, "_")[1]
 	index, err := strconv.Atoi(text)
-	ports := portsOf(definition)
-	served, _, _ := portOfDomain(domain, definition)
+	ports := definition.PortsOf(def)
+	served, _, _ := portOfDomain(domain, def)
 	if err != nil || index >= len(ports) || served == nil || int(*served) == index {
 		return false
 	}
-	hosts := labelValues(definition.Labels["HAPROXY_"+text+"_VHOST"])
-	sameServer := ports[index].container != 0 && ports[index].container == ports[*served].container
+	hosts := labelValues(def.Labels["HAPROXY_"+text+"_VHOST"])
+	sameServer := ports[index].Container != 0 && ports[index].Container == ports[*served].Container
 	return !sameServer && !slices.Contains(hosts, domain.Name)
 }

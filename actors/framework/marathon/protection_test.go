@@ -4,24 +4,25 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 func TestProtectiveLabels(t *testing.T) {
 	denies := func(labels string, secure bool) bool {
-		definition := &pb.App{
-			Labels: map[string]string{}, Networks: []*pb.Network{{Mode: new(modeBridge)}},
+		def := &pb.App{
+			Labels: map[string]string{}, Networks: []*pb.Network{{Mode: new(definition.ModeBridge)}},
 			Container: &pb.Container{},
 		}
 		for _, port := range []int32{80, 81, 80} {
-			definition.Container.PortMappings = append(definition.Container.PortMappings, &pb.PortMapping{ContainerPort: &port, HostPort: new(int32(0))})
+			def.Container.PortMappings = append(def.Container.PortMappings, &pb.PortMapping{ContainerPort: &port, HostPort: new(int32(0))})
 		}
 		for label := range strings.SplitSeq(labels, "+") {
 			name, value, _ := strings.Cut(label, "=")
-			definition.Labels["HAPROXY_"+name] = value
+			def.Labels["HAPROXY_"+name] = value
 		}
-		return protectionOf(definition, ingress.Domain{Name: "shop.example"}, secure).unmet != ""
+		return protectionOf(def, ingress.Domain{Name: "shop.example"}, secure).unmet != ""
 	}
 	for want, all := range map[bool]string{
 		true: `0_AUTH=x 00_AUTH=x 0_BACKEND_NETWORK_ALLOWED_ACL=10.0.0.0/8 0_PATH=/public 0_ENABLED=false 0_BACKEND_HTTP_OPTIONS=deny 0_UNKNOWN=x

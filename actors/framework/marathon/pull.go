@@ -7,6 +7,9 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -57,17 +60,17 @@ const (
 // pullOfferTimeout is how long a pull waits for an offer. A full or deactivated agent must not prevent an update.
 const pullOfferTimeout = 10 * time.Second
 
-func pullKey(definition *pb.App, on *agent) string {
+func pullKey(def *pb.App, on *agent) string {
 	if on == nil {
-		return imageOf(definition)
+		return definition.ImageOf(def)
 	}
-	return imageOf(definition) + " " + on.id.GetValue()
+	return definition.ImageOf(def) + " " + on.id.GetValue()
 }
 
 // awaitPulls returns those of the instances in kill that may stop now.
 func (m *Marathon) awaitPulls(s *framework.Session, a *app, kill []*instance) []*instance {
 	current, updating := a.current(), m.pullsForUpdate(a)
-	if a.pulls != nil && (updating == a.pulls.forMove || a.pulls.configuration != configurationOf(current)) {
+	if a.pulls != nil && (updating == a.pulls.forMove || a.pulls.configuration != definition.ConfigurationOf(current)) {
 		m.stopPulls(s, a)
 		a.pulls = nil
 	}
@@ -76,7 +79,7 @@ func (m *Marathon) awaitPulls(s *framework.Session, a *app, kill []*instance) []
 		return kill
 	}
 	if a.pulls == nil {
-		a.pulls = &pulls{configuration: configurationOf(current), images: a.newImages(), agents: map[string]bool{}, full: map[string]bool{}}
+		a.pulls = &pulls{configuration: definition.ConfigurationOf(current), images: a.newImages(), agents: map[string]bool{}, full: map[string]bool{}}
 	}
 	complete := true
 	for _, image := range a.pulls.images {
@@ -105,14 +108,14 @@ func (a *app) newImages() []*pb.App {
 	var versions []string
 	for _, i := range a.instances {
 		if version := i.made.version; i.isOld(current) && !slices.Contains(versions, version) {
-			versions, used[version] = append(versions, version), pullDefinitions(a.at(version))
+			versions, used[version] = append(versions, version), definition.ForPulls(a.at(version))
 		}
 	}
-	return slices.DeleteFunc(pullDefinitions(current), func(image *pb.App) bool {
-		own := pinned(a.record, current, imageOf(image))
+	return slices.DeleteFunc(definition.ForPulls(current), func(image *pb.App) bool {
+		own := pinned(a.record, current, definition.ImageOf(image))
 		lacks := func(version string) bool {
-			return !slices.ContainsFunc(used[version], func(old *pb.App) bool { return imageOf(old) == imageOf(image) }) ||
-				own != nil && own.GetDigest() != pinned(a.record, a.at(version), imageOf(image)).GetDigest()
+			return !slices.ContainsFunc(used[version], func(old *pb.App) bool { return definition.ImageOf(old) == definition.ImageOf(image) }) ||
+				own != nil && own.GetDigest() != pinned(a.record, a.at(version), definition.ImageOf(image)).GetDigest()
 		}
 		return !image.Container.Docker.GetForcePullImage() && !slices.ContainsFunc(versions, lacks)
 	})
@@ -133,13 +136,13 @@ func (m *Marathon) distribute(s *framework.Session, a *app, image *pb.App) (comp
 		state := m.ensurePull(s, a, image, on).state
 		complete, tried = complete && state >= pullDone, tried || state != pullSkipped
 	}
-	constraints := constraintsOf(current)
+	constraints := definition.ConstraintsOf(current)
 	for _, i := range a.instances {
 		switch hasStarted, hasNew := started[i.agent.id.GetValue()]; {
 		case hasNew:
 			p := a.pulls.all.Get(pullKey(image, i.agent))
 			complete = complete && (hasStarted || p != nil && p.state == pullDone)
-		case placed < current.GetInstances() && i.isOld(current) && allowedBy(constraints, i.agent.location, nil, 1):
+		case placed < current.GetInstances() && i.isOld(current) && placement.AllowedBy(constraints, i.agent.Location, nil, 1):
 			await(i.agent)
 		}
 	}
@@ -197,10 +200,10 @@ func (m *Marathon) pullDue(s *framework.Session, msg *pb.PullDue) {
 }
 
 // placePulls launches the waiting pulls of an app.
-func (m *Marathon) placePulls(s *framework.Session, a *app, offers []*openOffer) {
+func (m *Marathon) placePulls(s *framework.Session, a *app, offers []*placement.Offer) {
 	for _, image := range a.pulls.images {
 		for _, on := range offers {
-			for _, wanted := range []*agent{{id: on.offer.GetAgentId()}, nil} {
+			for _, wanted := range []*agent{{id: on.Offer.GetAgentId()}, nil} {
 				if p := a.pulls.all.Get(pullKey(image, wanted)); p != nil && p.state == pullWaiting {
 					m.launchPull(s, p, on)
 				}
@@ -243,8 +246,8 @@ func (m *Marathon) followPull(s *framework.Session, status *mesos.TaskStatus) (h
 		p.failure = cmp.Or(status.GetMessage(), state.String())
 		return true
 	case p.agent != nil && isImageError(p.definition, end) && (p.tooSmall || end.GetCause() == termination.NoSpaceForImage) &&
-		!stateful(p.app.current()) && p.app.coverage == nil:
-		s.Log().Warn().Str("app", p.app.id()).Str("host", p.agent.host).Msg("failed to pull an image on an agent without room for the new version; continuing on other agents")
+		!definition.Stateful(p.app.current()) && p.app.coverage == nil:
+		s.Log().Warn().Str("app", p.app.id()).Str("host", p.agent.Host).Msg("failed to pull an image on an agent without room for the new version; continuing on other agents")
 		p.enter(s, pullSkipped, 0)
 		p.app.pulls.full[task.agent.id.GetValue()] = true
 		return true
@@ -298,8 +301,8 @@ func (a *app) notePullFailure(i *instance, status *mesos.TaskStatus) {
 	if i.started != 0 || current.GetContainer().GetDocker() == nil || !isImageError(current, termination.Of(status)) {
 		return
 	}
-	if a.pullFailures.configuration != configurationOf(current) || a.pullFailures.agents == nil {
-		a.pullFailures = pullFailures{configurationOf(current), map[string]int{}}
+	if a.pullFailures.configuration != definition.ConfigurationOf(current) || a.pullFailures.agents == nil {
+		a.pullFailures = pullFailures{definition.ConfigurationOf(current), map[string]int{}}
 	}
 	a.pullFailures.agents[i.agent.id.GetValue()]++
 }
@@ -309,10 +312,10 @@ func (d *demand) coldCost(agent string) (cost int) {
 	if d.purpose != forInstances {
 		return 0
 	}
-	if failures := d.app.pullFailures; failures.configuration == configurationOf(d.definition()) {
+	if failures := d.app.pullFailures; failures.configuration == definition.ConfigurationOf(d.definition()) {
 		cost = failures.agents[agent]
 	}
-	return cost + countTrue(d.app.pulls != nil && len(d.app.pulls.agents) > 0 && !d.app.pulls.agents[agent])
+	return cost + values.CountTrue(d.app.pulls != nil && len(d.app.pulls.agents) > 0 && !d.app.pulls.agents[agent])
 }
 
 // avoids reports whether an agent has no room for the version to which an app is being updated.
@@ -321,11 +324,11 @@ func (d *demand) avoids(agent string) bool {
 }
 
 // hasRoom reports whether an offer has the CPUs and memory for a new instance after the app's old ones there have stopped.
-func (m *Marathon) hasRoom(a *app, on *openOffer) bool {
-	need, cpus, mem := m.needsOf(a.current()), on.room.CPUs(), on.room.Mem()
+func (m *Marathon) hasRoom(a *app, on *placement.Offer) bool {
+	need, cpus, mem := m.placer.NeedsOf(a.current()), on.Room.CPUs(), on.Room.Mem()
 	for _, i := range a.instances {
-		if old := a.at(i.made.version); old != nil && i.stale(a.current()) && i.agent.id.GetValue() == on.offer.GetAgentId().GetValue() {
-			used := m.needsOf(old)
+		if old := a.at(i.made.version); old != nil && i.stale(a.current()) && i.agent.id.GetValue() == on.Offer.GetAgentId().GetValue() {
+			used := m.placer.NeedsOf(old)
 			cpus, mem = cpus+used.CPUs(), mem+used.Mem()
 		}
 	}
@@ -341,11 +344,11 @@ func (a *app) unfinishedPulls() (list []*pb.Pull) {
 		if p.state >= pullDone {
 			continue
 		}
-		shown := &pb.Pull{Image: imageOf(p.definition)}
+		shown := &pb.Pull{Image: definition.ImageOf(p.definition)}
 		if p.task != nil {
-			shown.Host, shown.TaskId = p.task.agent.host, p.task.taskID
+			shown.Host, shown.TaskId = p.task.agent.Host, p.task.taskID
 		} else if p.agent != nil {
-			shown.Host = p.agent.host
+			shown.Host = p.agent.Host
 		}
 		list = append(list, shown)
 	}

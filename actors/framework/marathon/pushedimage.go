@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/messages/images"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
@@ -12,17 +13,17 @@ import (
 // The masters keep a pushed image as long as a stored definition names it. To prune one, they first have its versions removed.
 
 // pushedImages returns those of an app or a pod.
-func pushedImages(definition *pb.App) []string {
-	names := []string{imageOf(definition)}
-	for _, container := range definition.GetPod().GetContainers() {
+func pushedImages(def *pb.App) []string {
+	names := []string{definition.ImageOf(def)}
+	for _, container := range def.GetPod().GetContainers() {
 		names = append(names, container.GetImage().GetId())
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return !images.IsPushed(name) })
 }
 
 // builtDigest returns the digest by which an app names a pushed image, as it does after a build; empty for other images.
-func builtDigest(definition *pb.App) string {
-	if name, digest, _ := strings.Cut(imageOf(definition), "@"); images.IsPushed(name) {
+func builtDigest(def *pb.App) string {
+	if name, digest, _ := strings.Cut(definition.ImageOf(def), "@"); images.IsPushed(name) {
 		return digest
 	}
 	return ""

@@ -3,10 +3,12 @@ package marathon
 import (
 	"cmp"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/task"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/termination"
@@ -98,8 +100,18 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 
 // lostItsHost reports whether a task has ended because its host was stopped, lost or removed. That is not a failure of the app.
 func (m *Marathon) lostItsHost(i *instance, status *mesos.TaskStatus) bool {
-	isUnexplained := status.GetState() == mesos.TaskState_TASK_FAILED && status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION
-	return status.GetState() == mesos.TaskState_TASK_GONE_BY_OPERATOR || m.wasLost(i, status) && !isUnexplained
+	return status.GetState() == mesos.TaskState_TASK_GONE_BY_OPERATOR || m.wasLost(i, status) && !isUnexplained(status)
+}
+
+// wasLost reports whether a running task has ended without any sign that its version is the cause, as in a reboot of its host.
+func (m *Marathon) wasLost(i *instance, status *mesos.TaskStatus) bool {
+	executorDied := status.GetReason() == mesos.TaskStatus_REASON_EXECUTOR_TERMINATED && m.settings.OwnExecutor(i.app.definition()) == ""
+	return i.started != 0 && (isUnexplained(status) || task.LostWithHost(status.GetState(), termination.Of(status), executorDied))
+}
+
+// isUnexplained reports whether a failure is known only from a reconciliation, which omits the cause.
+func isUnexplained(status *mesos.TaskStatus) bool {
+	return status.GetState() == mesos.TaskState_TASK_FAILED && status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION
 }
 
 // wasNotLaunched reports whether a task doesn't exist because its launch was lost, for example in a failover of the
@@ -126,18 +138,11 @@ func (m *Marathon) pauseQueue(s *framework.Session, q *demand, delay time.Durati
 }
 
 func nextDelay(of *pb.App, last time.Duration) time.Duration {
-	next := seconds(of.GetBackoffSeconds())
+	next := values.Seconds(of.GetBackoffSeconds())
 	if last > 0 {
 		next = time.Duration(math.Min(float64(last)*of.GetBackoffFactor(), float64(math.MaxInt64/2)))
 	}
-	return min(next, seconds(of.GetMaxLaunchDelaySeconds()))
-}
-
-// seconds converts a number of seconds from a client. More than a century means forever, since it would exceed the
-// range.
-func seconds(n float64) time.Duration {
-	const century = 100 * 365 * 24 * time.Hour
-	return time.Duration(min(n*float64(time.Second), float64(century)))
+	return min(next, values.Seconds(of.GetMaxLaunchDelaySeconds()))
 }
 
 func (m *Marathon) launchDue(msg *pb.LaunchDue) {
@@ -155,7 +160,7 @@ func (m *Marathon) launchDue(msg *pb.LaunchDue) {
 func (m *Marathon) resetDelay(s *framework.Session, msg *pb.ResetDelay) {
 	a := m.apps.Get(msg.AppId)
 	if a == nil || a.queue.missing == 0 {
-		s.Reply(refuse(notFound, "Application %s not found in tasks queue.", msg.AppId))
+		s.Reply(refusal.NotFound("Application %s not found in tasks queue.", msg.AppId))
 		return
 	}
 	m.resumeQueue(a)
@@ -176,15 +181,15 @@ func (m *Marathon) findQueue(s *framework.Session, msg *pb.FindQueue) {
 			continue
 		}
 		item := &pb.QueueItem{
-			App: m.apps.Get(q.appID()).definition(), Count: int32(q.missing), Since: q.since.UTC().Format(timeFormat),
-			ProcessedOffers: q.offers.processed, UnusedOffers: q.offers.unused, Rejections: q.offers.rejections(),
-			LastUnusedOfferAt: timeText(q.offers.lastUnused), LastUsedOfferAt: timeText(q.offers.lastUsed),
+			App: m.apps.Get(q.appID()).definition(), Count: int32(q.missing), Since: q.since.UTC().Format(values.TimeFormat),
+			ProcessedOffers: q.offers.Processed, UnusedOffers: q.offers.Unused, Rejections: q.offers.Rejections(),
+			LastUnusedOfferAt: values.TimeText(q.offers.LastUnused), LastUsedOfferAt: values.TimeText(q.offers.LastUsed),
 		}
 		if !q.paused {
 			item.VolumeProblem, _ = m.volumeProblem(q)
 		}
 		if msg.Offers {
-			item.LastUnused = m.visibleOffers(q.offers.unusedOffers())
+			item.LastUnused = m.visibleOffers(q.offers.UnusedOffers())
 		}
 		if q.paused {
 			item.SecondsLeft = max(0, q.until.Sub(s.Now()).Seconds())
@@ -192,76 +197,4 @@ func (m *Marathon) findQueue(s *framework.Session, msg *pb.FindQueue) {
 		found.Items = append(found.Items, item)
 	}
 	s.Reply(found)
-}
-
-// offerTally counts the results of offers that an app received while waiting.
-type offerTally struct {
-	processed, unused    int32
-	lastUnused, lastUsed time.Time
-	declined             [reasons]int32
-	last                 []unusedOffer     // the last one of each agent, oldest first
-	unsuitable           map[string]reason // by agent ID; see noteSuitability
-	// reclaims means that unsuitable may grow to maxAvoided. incomplete means that it lacks an agent.
-	reclaims, incomplete bool
-}
-
-type unusedOffer struct {
-	offer *mesos.Offer
-	why   reason
-	at    time.Time
-}
-
-// remembered is the maximum number of unsuitable offers to keep for each app, since thousands of apps may wait on a
-// cluster with thousands of agents.
-const remembered = 10
-
-func (t *offerTally) count(s *framework.Session, offer *mesos.Offer, why reason) {
-	t.processed++
-	t.noteSuitability(offer.GetAgentId().GetValue(), why)
-	if why == suits {
-		t.lastUsed = s.Now()
-		return
-	}
-	t.unused++
-	t.lastUnused = s.Now()
-	t.declined[why]++
-	at := slices.IndexFunc(t.last, func(u unusedOffer) bool { return u.offer.GetAgentId().GetValue() == offer.GetAgentId().GetValue() })
-	if at < 0 && len(t.last) == remembered {
-		at = 0
-	}
-	if at >= 0 {
-		t.last = slices.Delete(t.last, at, at+1)
-	}
-	t.last = append(t.last, unusedOffer{offer, why, s.Now()})
-}
-
-func (t *offerTally) unusedOffers() []*pb.UnusedOffer {
-	var list []*pb.UnusedOffer
-	for _, u := range t.last {
-		list = append(list, &pb.UnusedOffer{Offer: u.offer, Reason: descriptions[u.why].name, Timestamp: timeText(u.at)})
-	}
-	return list
-}
-
-// timeText formats a time for clients; empty for the zero time.
-func timeText(t time.Time) string {
-	if t.IsZero() {
-		return ""
-	}
-	return t.UTC().Format(timeFormat)
-}
-
-// rejections returns the reasons in the order in which they are checked: an offer rejected for one reason has passed
-// the checks before it.
-func (t *offerTally) rejections() []*pb.Rejection {
-	var list []*pb.Rejection
-	processed := t.processed
-	for why := suits + 1; why < reasons; why++ {
-		if (why == outdatedAgent || why == noRouter || why == claimedAgent) && t.declined[why] == 0 {
-			continue // Clients expect Marathon's list.
-		}
-		list = append(list, &pb.Rejection{Reason: descriptions[why].name, Declined: t.declined[why], Processed: processed})
-		processed -= t.declined[why]
-	}
-	return list
 }

@@ -7,6 +7,9 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -42,9 +45,9 @@ func (m *Marathon) rebalance(s *framework.Session, msg *pb.Rebalance) {
 	refused := m.checkUpgraded(version.Moves)
 	switch {
 	case len(apps) == 0 && !m.hasGroup(id):
-		refused = refuse(notFound, "No app, pod or group '%s' exists", id)
+		refused = refusal.NotFound("No app, pod or group '%s' exists", id)
 	case m.config.Placement == PlacementPack:
-		refused = refuse(conflict, "Instances aren't spread over agents, because Marathon's placement is '%s'", PlacementPack)
+		refused = refusal.Conflict("Instances aren't spread over agents, because Marathon's placement is '%s'", PlacementPack)
 	}
 	if refused != nil {
 		s.Reply(refused)
@@ -98,7 +101,7 @@ func (a *app) instancesByAgent() map[string][]*instance {
 // crowdedAgents returns the instances of the agents that have more than one, beginning with the fullest.
 func (a *app) crowdedAgents() (crowded [][]*instance) {
 	byAgent := a.instancesByAgent()
-	for _, id := range sortedKeys(byAgent) {
+	for _, id := range values.SortedKeys(byAgent) {
 		if len(byAgent[id]) > 1 {
 			crowded = append(crowded, byAgent[id])
 		}
@@ -129,17 +132,17 @@ func (r *rebalancer) endAfter(s *framework.Session, a *app, wait time.Duration) 
 
 // moveToEmptierAgent starts a move if one of the offers is suitable for it. The offer is still unused when the app's queue
 // gets its turn.
-func (m *Marathon) moveToEmptierAgent(s *framework.Session, a *app, offers []*openOffer) {
+func (m *Marathon) moveToEmptierAgent(s *framework.Session, a *app, offers []*placement.Offer) {
 	search, byAgent := a.rebalancer.search, a.instancesByAgent()
 	defer func() { search.moving = nil }()
 	for _, crowd := range a.crowdedAgents() {
 		youngest := crowd[len(crowd)-1]
 		search.moving = youngest
 		for _, one := range offers {
-			if len(byAgent[one.offer.GetAgentId().GetValue()]) > len(crowd)-2 {
+			if len(byAgent[one.Offer.GetAgentId().GetValue()]) > len(crowd)-2 {
 				continue
 			}
-			if _, why := m.fit(s, search, one.offer, one.room, one.all); why == suits {
+			if _, why := m.fit(s, search, one); why == placement.Suits {
 				a.record.Rebalancing.Moves = new(a.record.Rebalancing.GetMoves() - 1)
 				a.rebalancer.moved++
 				m.keep(a)

@@ -2,41 +2,17 @@ package marathon
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
 // With Config.Reclaim, Marathon names its waiting tasks to the master, which stops batch tasks for them. The master also keeps
 // batch tasks out of the room that Marathon's own preemption makes.
-
-// maxAvoided is the number of unsuitable agents that a demand remembers. A demand with more of them reclaims nothing.
-const maxAvoided = 1000
-
-// noteSuitability remembers whether an agent could suit with more free resources.
-func (t *offerTally) noteSuitability(agent string, why reason) {
-	switch why {
-	case suits, insufficientCpus, insufficientMemory, insufficientGpus:
-		// These are checked first, so they don't disprove a later reason.
-		if why == suits || t.unsuitable[agent] < insufficientCpus {
-			delete(t.unsuitable, agent)
-		}
-	default:
-		if t.unsuitable == nil {
-			t.unsuitable = map[string]reason{}
-		}
-		// Thousands of apps may wait, so only the few that reclaim remember many agents.
-		if len(t.unsuitable) < remembered || t.reclaims && len(t.unsuitable) < maxAvoided {
-			t.unsuitable[agent] = why
-		} else if t.unsuitable[agent] == suits {
-			t.incomplete = true
-		}
-	}
-}
 
 // reclaimers iterates over the demands for which batch tasks may be stopped.
 func (m *Marathon) reclaimers(yield func(*demand) bool) {
@@ -81,18 +57,18 @@ func (m *Marathon) reportDemands(s *framework.Session) {
 			break
 		}
 		definition, tasks := d.definition(), d.missing-d.awaiting()
-		accepted := m.accepted(definition)
-		if !d.ready() || tasks <= 0 || len(d.offers.unsuitable) == maxAvoided || len(accepted) > 0 && !slices.Contains(accepted, resources.AnyRole) {
+		accepted := m.placer.Accepted(definition)
+		if !d.ready() || tasks <= 0 || d.offers.AvoidsTooMany() || len(accepted) > 0 && !slices.Contains(accepted, resources.AnyRole) {
 			continue
 		}
 		if s.Now().Sub(d.since).Abs() < reclaimAfter {
 			continue
 		}
-		if d.offers.reclaims = true; d.offers.incomplete { // New offers complete the list until the next report.
-			d.offers.incomplete, m.role(definition.GetRole()).more = false, true
+		avoid, complete := d.offers.Unsuitable()
+		if !complete { // New offers complete the list until the next report.
+			m.role(definition.GetRole()).more = true
 			continue
 		}
-		avoid := slices.Sorted(maps.Keys(d.offers.unsuitable))
 		if d.coverage() != nil {
 			for _, i := range d.peers() {
 				avoid = append(avoid, i.agent.id.GetValue())
@@ -102,7 +78,7 @@ func (m *Marathon) reportDemands(s *framework.Session) {
 			tasks = 1
 		}
 		list = append(list, framework.Demand{
-			Name: cmp.Or(d.key, d.appID()), Role: cmp.Or(definition.GetRole(), m.config.Role), Resources: m.needsOf(definition),
+			Name: cmp.Or(d.key, d.appID()), Role: cmp.Or(definition.GetRole(), m.config.Role), Resources: m.placer.NeedsOf(definition),
 			Tasks: tasks, Spread: d.coverage() != nil, Avoid: avoid, Patient: d.isAdditional(),
 		})
 	}
@@ -113,7 +89,7 @@ func (m *Marathon) reportDemands(s *framework.Session) {
 func (d *demand) isAdditional() bool {
 	running := 0
 	for _, i := range d.peers() {
-		running += countTrue(i.state == mesos.TaskState_TASK_RUNNING)
+		running += values.CountTrue(i.state == mesos.TaskState_TASK_RUNNING)
 	}
 	return !d.isOneOff() && !d.isMember() && running > 0 && running >= int(d.definition().GetInstances())
 }

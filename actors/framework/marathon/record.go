@@ -6,6 +6,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -15,7 +17,7 @@ import (
 
 // agent is an agent on which instances run.
 type agent struct {
-	location
+	placement.Location
 	id        *mesos.AgentID
 	addresses []*pb.IpAddress // addresses of the last updated instance; most instances share those of the host
 	instances int
@@ -42,24 +44,12 @@ func (a *app) share(made *origin) *origin {
 }
 
 // agentAt returns the agent with its current location. It creates the entry if necessary.
-func (m *Marathon) agentAt(id string, there location) *agent {
+func (m *Marathon) agentAt(id string, there placement.Location) *agent {
 	known := m.agents[id]
-	if known != nil && known.equal(there) {
+	if known != nil && known.Equal(there) {
 		return known
 	}
-	return &agent{location: there, id: &mesos.AgentID{Value: &id}}
-}
-
-func (p location) equal(other location) bool {
-	return p.host == other.host && sameMessage(p.domain, other.domain) && slices.EqualFunc(p.attributes, other.attributes, sameMessage)
-}
-
-// sameMessage is proto.Equal with a shortcut for shared and missing messages.
-func sameMessage[M interface {
-	comparable
-	proto.Message
-}](a, b M) bool {
-	return a == b || proto.Equal(a, b)
+	return &agent{Location: there, id: &mesos.AgentID{Value: &id}}
 }
 
 // addInstance and removeInstance count the instances of an agent. An agent without instances is removed.
@@ -77,7 +67,7 @@ func (m *Marathon) removeInstance(at *agent) {
 
 // setAddresses stores the addresses of the instance.
 func (i *instance) setAddresses(addresses []*pb.IpAddress) {
-	if !slices.EqualFunc(i.agent.addresses, addresses, sameMessage) {
+	if !slices.EqualFunc(i.agent.addresses, addresses, values.SameMessage) {
 		i.agent.addresses = addresses
 	}
 	i.addresses = i.agent.addresses
@@ -104,9 +94,9 @@ func (i *instance) volumes() []*pb.LocalVolume { return i.record.GetTask().GetLo
 // task returns the task as it is stored.
 func (i *instance) task() *pb.Task {
 	return &pb.Task{
-		Id: new(i.taskID), AppId: new(i.app.id()), SlaveId: i.agent.id.Value, Host: textOf(i.agent.host), State: new(i.state.String()),
+		Id: new(i.taskID), AppId: new(i.app.id()), SlaveId: i.agent.id.Value, Host: values.TextOf(i.agent.Host), State: new(i.state.String()),
 		Ports: i.ports, ServicePorts: i.made.servicePorts, IpAddresses: i.addresses, StagedAt: i.staged.text(), StartedAt: i.started.text(),
-		Version: textOf(i.made.version), Role: textOf(i.made.role), LocalVolumes: i.volumes(), CheckResult: i.record.GetTask().GetCheckResult(),
+		Version: values.TextOf(i.made.version), Role: values.TextOf(i.made.role), LocalVolumes: i.volumes(), CheckResult: i.record.GetTask().GetCheckResult(),
 	}
 }
 
@@ -114,8 +104,8 @@ func (i *instance) task() *pb.Task {
 func (i *instance) whole() *pb.InstanceRecord {
 	whole := &pb.InstanceRecord{}
 	proto.Merge(whole, i.record)
-	whole.Task, whole.Attributes, whole.Domain = i.task(), i.agent.attributes, i.agent.domain
-	whole.HealthChecks, whole.Configuration = new(i.made.healthChecks), textOf(i.made.configuration)
+	whole.Task, whole.Attributes, whole.Domain = i.task(), i.agent.Attributes, i.agent.Domain
+	whole.HealthChecks, whole.Configuration = new(i.made.healthChecks), values.TextOf(i.made.configuration)
 	return whole
 }
 
@@ -125,7 +115,7 @@ func (m *Marathon) restoreInstance(a *app, whole *pb.InstanceRecord) *instance {
 	i := &instance{
 		taskID: task.GetId(), app: a, state: mesos.TaskState(mesos.TaskState_value[task.GetState()]), ports: task.Ports,
 		staged: parseMoment(task.GetStagedAt()), started: parseMoment(task.GetStartedAt()),
-		agent: m.agentAt(task.GetSlaveId(), location{task.GetHost(), whole.Attributes, whole.Domain}),
+		agent: m.agentAt(task.GetSlaveId(), placement.Location{Host: task.GetHost(), Attributes: whole.Attributes, Domain: whole.Domain}),
 		made: a.share(&origin{
 			version: task.GetVersion(), configuration: whole.GetConfiguration(), role: task.GetRole(),
 			healthChecks: whole.GetHealthChecks(), servicePorts: task.ServicePorts,
@@ -151,7 +141,7 @@ func parseMoment(text string) moment {
 	if text == "" {
 		return 0
 	}
-	t, err := time.Parse(timeFormat, text)
+	t, err := time.Parse(values.TimeFormat, text)
 	if err != nil {
 		return 0
 	}
@@ -164,13 +154,5 @@ func (t moment) text() *string {
 	if t == 0 {
 		return nil
 	}
-	return new(t.time().UTC().Format(timeFormat))
-}
-
-// textOf returns nil for an empty string.
-func textOf(text string) *string {
-	if text == "" {
-		return nil
-	}
-	return &text
+	return new(t.time().UTC().Format(values.TimeFormat))
 }

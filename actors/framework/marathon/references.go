@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/messages/exposure"
 	"github.com/troupe-project/troupe/messages/images"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -91,26 +93,26 @@ func (m *Marathon) referToWaitingImages(op *pb.Operation) {
 }
 
 // referencesOf returns nil for a deleted app.
-func referencesOf(definition *pb.App) *references.Definition {
+func referencesOf(def *pb.App) *references.Definition {
 	switch {
-	case definition == nil:
+	case def == nil:
 		return nil
-	case isPod(definition):
-		return exposure.ReferencesOfPod(definition.Pod)
+	case definition.IsPod(def):
+		return exposure.ReferencesOfPod(def.Pod)
 	}
-	found := exposure.ReferencesOfApp(definition)
-	if hasMembers(definition) {
-		found.Set = &references.Set{Size: uint32(definition.GetMembers()), MaxUnavailable: 1}
+	found := exposure.ReferencesOfApp(def)
+	if definition.HasMembers(def) {
+		found.Set = &references.Set{Size: uint32(def.GetMembers()), MaxUnavailable: 1}
 	}
 	return found
 }
 
 // requireMaster refuses changes whose references the master must confirm while Marathon is disconnected. Such a change couldn't be stored
 // until the next subscription, and all later requests would wait behind it.
-func (m *Marathon) requireMaster(changes []change) *pb.Refused {
+func (m *Marathon) requireMaster(changes []definition.Change) *pb.Refused {
 	for _, c := range changes {
-		if m.config.PublishReferences && !m.connected && references.NeedConfirmation(m.journal.References(c.id), []*references.Definition{referencesOf(c.after)}) {
-			return refuse(unavailable, "The master must confirm the images, secrets and volumes of %s, but Marathon is not connected to it; see `troupe trouble`", c.id)
+		if m.config.PublishReferences && !m.connected && references.NeedConfirmation(m.journal.References(c.ID), []*references.Definition{referencesOf(c.After)}) {
+			return refusal.Unavailable("The master must confirm the images, secrets and volumes of %s, but Marathon is not connected to it; see `troupe trouble`", c.ID)
 		}
 	}
 	return nil

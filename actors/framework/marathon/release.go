@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -21,44 +22,14 @@ const (
 	maxRetryDelay = 10 * time.Second
 )
 
-func validateRelease(p *problems, a *pb.App) {
-	release := a.GetRelease()
-	if release == nil {
-		return
-	}
-	validateRunCommand(p, "/release", release.Cmd, release.Args)
-	if runsItself(a) && (a.GetInstances() > 0 || a.GetEveryAgent() || a.Autoscale != nil) {
-		p.add("/release", "expected cmd or args; only an app with 0 instances runs its own command as the release")
-	}
-	if release.TimeoutSeconds != nil && !(release.GetTimeoutSeconds() > 0) {
-		p.add("/release/timeoutSeconds", "expected more than 0, not %v", release.GetTimeoutSeconds())
-	}
-}
-
-func validateRunCommand(p *problems, at string, cmd *string, args []string) {
-	switch {
-	case cmd == nil:
-	case len(args) > 0:
-		p.add(at+"/args", "cmd and args can't be used together")
-	case strings.TrimSpace(*cmd) == "":
-		p.add(at+"/cmd", "must not be empty")
-	}
-}
-
-// runsItself reports whether an app consists only of its release. It is then a prerequisite of the apps that depend on
-// it, and runs before each of their new versions.
-func runsItself(a *pb.App) bool {
-	return a.GetRelease() != nil && a.Release.Cmd == nil && len(a.Release.Args) == 0
-}
-
 // prerequisites returns the apps that run because an app that depends on them gets a new version, each with the ID of the
 // first such app. It adds their definitions to the graph. The deployment doesn't lock them, so several deployments may run
 // one of them, one after the other.
-func (m *Marathon) prerequisites(changes []change, g *graph) map[string]string {
+func (m *Marathon) prerequisites(changes []definition.Change, g *graph) map[string]string {
 	found, deleted := map[string]string{}, map[string]bool{}
 	for _, c := range changes {
-		if c.after == nil {
-			deleted[c.id] = true
+		if c.After == nil {
+			deleted[c.ID] = true
 		}
 	}
 	candidates := map[string][]*pb.App{} // by app or group, on which thousands of apps may depend
@@ -72,60 +43,60 @@ func (m *Marathon) prerequisites(changes []change, g *graph) map[string]string {
 			members = append(members, a.id())
 		}
 		for _, member := range members {
-			if definition := cmp.Or(g.apps[member], m.apps.Get(member).definition()); runsItself(definition) && !deleted[member] {
-				list = append(list, definition)
+			if def := cmp.Or(g.apps[member], m.apps.Get(member).definition()); definition.RunsItself(def) && !deleted[member] {
+				list = append(list, def)
 			}
 		}
 		candidates[dependency] = list
 		return list
 	}
-	var visit func(id string, c change)
-	visit = func(id string, c change) {
+	var visit func(id string, c definition.Change)
+	visit = func(id string, c definition.Change) {
 		for _, dependency := range g.direct(id) {
-			for _, definition := range candidatesIn(dependency) {
-				if member := definition.GetId(); found[member] == "" && m.isNewVersion(c) {
-					found[member], g.apps[member] = c.id, definition
+			for _, def := range candidatesIn(dependency) {
+				if member := def.GetId(); found[member] == "" && m.isNewVersion(c) {
+					found[member], g.apps[member] = c.ID, def
 					visit(member, c)
 				}
 			}
 		}
 	}
 	for _, c := range changes {
-		if c.after != nil {
-			visit(c.id, c)
+		if c.After != nil {
+			visit(c.ID, c)
 		}
 	}
 	return found
 }
 
 // needsRelease reports whether a change runs the app's own release.
-func (m *Marathon) needsRelease(c change) bool {
-	return c.after.GetRelease() != nil && m.isNewVersion(c)
+func (m *Marathon) needsRelease(c definition.Change) bool {
+	return c.After.GetRelease() != nil && m.isNewVersion(c)
 }
 
 // authorizePrerequisites refuses changes that would run an app which the sender may not deploy.
-func (m *Marathon) authorizePrerequisites(changes []change, groups map[string]*pb.GroupRecord) *pb.Refused {
+func (m *Marathon) authorizePrerequisites(changes []definition.Change, groups map[string]*pb.GroupRecord) *pb.Refused {
 	if m.rights().Level("/") >= rights.Deployer {
 		return nil
 	}
-	return m.requireFor(rights.Deployer, sortedKeys(m.prerequisites(changes, graphOf(changes, groups)))...)
+	return m.requireFor(rights.Deployer, values.SortedKeys(m.prerequisites(changes, graphOf(changes, groups)))...)
 }
 
 // startRelease starts the release of an app for the current step.
 func (m *Marathon) startRelease(s *framework.Session, d *deployment, id string) {
-	definition := m.apps.Get(id).definition()
-	release := definition.GetRelease()
-	if definition == nil { // A prerequisite may have been changed since the deployment was planned.
+	def := m.apps.Get(id).definition()
+	release := def.GetRelease()
+	if def == nil { // A prerequisite may have been changed since the deployment was planned.
 		d.failure = &pb.Abort{AppId: &id, Reason: new(id + " was deleted before its release")}
 	}
 	if release == nil || d.releases[id] != nil {
 		return
 	}
 	timeout := release.GetTimeoutSeconds()
-	if timeout == 0 && !isComposeService(definition) { // Compose never interrupts a migration.
+	if timeout == 0 && !definition.IsComposeService(def) { // Compose never interrupts a migration.
 		timeout = defaultReleaseTimeout
 	}
-	d.releases[id] = m.addRun(s, runDefinition(definition, release.GetCmd(), release.Args), &pb.Run{DeploymentId: d.id(), TimeoutSeconds: timeout})
+	d.releases[id] = m.addRun(s, definition.ForRun(def, release.GetCmd(), release.Args), &pb.Run{DeploymentId: d.id(), TimeoutSeconds: timeout})
 }
 
 // hasRetries reports whether a run whose task has failed is launched again.
@@ -154,7 +125,7 @@ func (m *Marathon) failedRelease(d *deployment) *pb.Abort {
 	for _, action := range d.record.GetDeployment().GetCurrentActions() {
 		if r := d.releases[action.GetApp()]; r != nil && action.GetAction() == releaseApplication && r.record.Run.State == runFailed && !m.isTolerated(r) {
 			of := r.record.Run
-			return &pb.Abort{AppId: new(of.AppId), TaskId: textOf(of.TaskId), Reason: new("the release of " + of.AppId + " failed: " + of.Message)}
+			return &pb.Abort{AppId: new(of.AppId), TaskId: values.TextOf(of.TaskId), Reason: new("the release of " + of.AppId + " failed: " + of.Message)}
 		}
 	}
 	return nil
@@ -162,29 +133,29 @@ func (m *Marathon) failedRelease(d *deployment) *pb.Abort {
 
 // handOverReleases gives the releases of replaced deployments to the next one if it would only repeat them. Scaling an
 // app, or fixing another one, then doesn't interrupt a migration.
-func (m *Marathon) handOverReleases(replaced []*deployment, next *pb.Deployment, changes []change) map[string]*run {
+func (m *Marathon) handOverReleases(replaced []*deployment, next *pb.Deployment, changes []definition.Change) map[string]*run {
 	taken := map[string]*run{}
-	hasNewer := len(replaced) > 0 && slices.ContainsFunc(changes, func(c change) bool {
-		latest := m.apps.Get(c.id).definition()
-		return c.after != nil && c.after != latest && (latest == nil || c.otherImage || !sameConfiguration(latest, c.after))
+	hasNewer := len(replaced) > 0 && slices.ContainsFunc(changes, func(c definition.Change) bool {
+		latest := m.apps.Get(c.ID).definition()
+		return c.After != nil && c.After != latest && (latest == nil || c.OtherImage || !definition.SameConfiguration(latest, c.After))
 	})
 	for _, d := range replaced {
-		for _, id := range sortedKeys(d.releases) {
+		for _, id := range values.SortedKeys(d.releases) {
 			r, a := d.releases[id], m.apps.Get(id)
 			if r.record.Run.State == runFailed || a.definition() == nil || !hasAction(next.Steps, releaseApplication, id) || taken[id] != nil {
 				continue
 			}
 			after := a.definition()
-			if at := slices.IndexFunc(changes, func(c change) bool { return c.id == id }); at >= 0 {
-				if changes[at].otherImage && changes[at].after != after { // An inherited change has the stored definition.
+			if at := slices.IndexFunc(changes, func(c definition.Change) bool { return c.ID == id }); at >= 0 {
+				if changes[at].OtherImage && changes[at].After != after { // An inherited change has the stored definition.
 					continue
 				}
-				after = changes[at].after
+				after = changes[at].After
 			}
 			// A finished prerequisite runs again for the next version of the apps that depend on it. In Compose, scaling or restarting
 			// the version for which it has run doesn't count.
-			repeats := runsItself(after) && r.hasResult() && (hasNewer || !isComposeService(after))
-			if ran := a.at(r.record.Run.Version); ran != nil && sameDefinition(ran, after) && !repeats {
+			repeats := definition.RunsItself(after) && r.hasResult() && (hasNewer || !definition.IsComposeService(after))
+			if ran := a.at(r.record.Run.Version); ran != nil && definition.SameExceptInstances(ran, after) && !repeats {
 				delete(d.releases, id)
 				taken[id], r.record.Run.DeploymentId = r, next.GetId()
 				m.journal.Keep(keyRun+r.id(), r.record)

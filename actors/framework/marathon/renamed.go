@@ -21,7 +21,7 @@ func (m *Marathon) noteLocalAgents(master *mesos.MasterInfo) {
 	}
 	for _, a := range m.apps {
 		for _, i := range a.instances {
-			if isLocalName(i.agent.host) {
+			if isLocalName(i.agent.Host) {
 				m.localAgents.Set(i.agent.id.GetValue(), true)
 			}
 		}
@@ -38,7 +38,7 @@ func (m *Marathon) renameAgent(offer *mesos.Offer) {
 	for _, a := range m.apps {
 		for _, i := range a.instances {
 			if i.agent.id.GetValue() == id {
-				i.agent.host = offer.GetHostname()
+				i.agent.Host = offer.GetHostname()
 				m.keepInstance(i)
 				m.markDirty(a.id())
 			}

@@ -6,6 +6,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -19,10 +21,10 @@ import (
 //   - If a successor is renamed again before it has worked, the first app is the one that returns.
 
 // replacementsOf returns the replacements that a request asks for.
-func replacementsOf(changes []change) (all []*pb.Replacement) {
+func replacementsOf(changes []definition.Change) (all []*pb.Replacement) {
 	for _, c := range changes {
-		if c.after == nil && len(c.asked.GetSuccessors()) > 0 {
-			all = append(all, &pb.Replacement{Former: new(c.id), Successors: slices.Clone(c.asked.Successors)})
+		if c.After == nil && len(c.Asked.GetSuccessors()) > 0 {
+			all = append(all, &pb.Replacement{Former: new(c.ID), Successors: slices.Clone(c.Asked.Successors)})
 		}
 	}
 	return all
@@ -55,11 +57,11 @@ func (m *Marathon) inheritReplacements(all []*pb.Replacement) map[string]*pb.App
 }
 
 // checkSuccessors rejects a replacement by an app that the request doesn't define.
-func checkSuccessors(p *problems, changes []change) {
+func checkSuccessors(p *refusal.Problems, changes []definition.Change) {
 	for _, r := range replacementsOf(changes) {
 		for _, id := range r.Successors {
-			if !slices.ContainsFunc(changes, func(c change) bool { return c.id == id && c.after != nil }) {
-				p.add("/id", "%s can't replace %s, because the request doesn't define it", id, r.GetFormer())
+			if !slices.ContainsFunc(changes, func(c definition.Change) bool { return c.ID == id && c.After != nil }) {
+				p.Add("/id", "%s can't replace %s, because the request doesn't define it", id, r.GetFormer())
 			}
 		}
 	}
@@ -85,8 +87,8 @@ func (m *Marathon) returningApps(d *deployment) (former []*pb.App, liftsRestrict
 
 // recreate makes a deleted app run again with its last definition.
 func (m *Marathon) recreate(s *framework.Session, former *pb.App) {
-	c := m.restoringImages(change{id: former.GetId(), after: proto.CloneOf(former)})
+	c := m.restoringImages(definition.Change{ID: former.GetId(), After: proto.CloneOf(former)})
 	m.apply(s, c, m.version(s))
-	m.requireVolumes(s, c.after)
-	m.makeCurrent(s, m.apps.Get(c.id))
+	m.volumeTurn(s).Require(c.After)
+	m.makeCurrent(s, m.apps.Get(c.ID))
 }

@@ -9,9 +9,11 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/storage"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -21,7 +23,7 @@ import (
 
 // Restored loads the stored state. The entries are sorted by key, so apps precede their instances.
 func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error {
-	m.dice = actors.NewDice(s.NewID())
+	m.placer.Seed(s.NewID())
 	for _, entry := range entries {
 		if err := m.restore(s, entry); err != nil {
 			return fmt.Errorf("%s: %w", entry.Key, err)
@@ -57,7 +59,7 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 		}
 	}
 	m.resumeRuns(s)
-	for _, instance := range sortedKeys(m.releases) {
+	for _, instance := range values.SortedKeys(m.releases) {
 		m.releaseSoon(s, instance)
 	}
 	m.settle(s)
@@ -81,7 +83,7 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 		m.apps.Add(a)
 		m.markDirty(a.id())
 		for _, version := range a.record.GetVersions() {
-			at, err := time.Parse(timeFormat, version.GetVersion())
+			at, err := time.Parse(values.TimeFormat, version.GetVersion())
 			if err != nil {
 				return err
 			}
@@ -115,11 +117,9 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 		if level := (&wrapperspb.Int32Value{}); decodes(level) {
 			return m.restoreLevel(strings.TrimPrefix(entry.Key, keyLevel), int(level.Value))
 		}
-	case strings.HasPrefix(entry.Key, keyVolume):
+	case strings.HasPrefix(entry.Key, storage.KeyPrefix):
 		if volume := (&pb.VolumeRecord{}); decodes(volume) {
-			m.volumes.Add(volume)
-			m.indexVolume(volume)
-			m.followMove(s, volume)
+			m.volumeTurn(s).Load(volume)
 		}
 	case entry.Key == snapshots.DrillKey:
 		m.drill, m.ingress.ReadOnly = string(entry.Value), true
@@ -152,7 +152,6 @@ const (
 	keyInstance   = "marathon/instance/"
 	keyDeployment = "marathon/deployment/"
 	keyRelease    = "marathon/release/"
-	keyVolume     = "marathon/volume/"
 	keyRun        = "marathon/run/"
 	keyLevel      = "marathon/level"
 	// Earlier versions delete the entries with this prefix. After a downgrade and a later upgrade, no outdated operation continues.
@@ -185,7 +184,7 @@ func (m *Marathon) Removed(s *framework.Session) {
 // Adopt converts apps and instances from another program to entries that a scheduler can restore. Each definition must
 // be complete and contain its version. The other fields of instances follow from their definitions.
 func Adopt(config Config, apps []*pb.AppRecord, groups []*pb.GroupRecord, instances []*pb.InstanceRecord) []*local.Entry {
-	config = New(config).config
+	m := New(config)
 	var entries []*local.Entry
 	keep := func(key string, message proto.Message) {
 		value, err := proto.MarshalOptions{Deterministic: true}.Marshal(message)
@@ -198,7 +197,7 @@ func Adopt(config Config, apps []*pb.AppRecord, groups []*pb.GroupRecord, instan
 	byID := map[string]*app{}
 	for _, record := range apps {
 		for i, given := range record.Versions {
-			record.Versions[i] = config.adopt(record.GetId(), given)
+			record.Versions[i] = m.settings.Adopt(record.GetId(), given, m.config.Role)
 		}
 		byID[record.GetId()] = newApp(record)
 		keep(keyApp+record.GetId(), record)
@@ -213,23 +212,15 @@ func Adopt(config Config, apps []*pb.AppRecord, groups []*pb.GroupRecord, instan
 			made = a.definition()
 		}
 		instance.Configuration = made.GetVersionInfo().LastConfigChangeAt
-		instance.HealthChecks = new(effectiveChecks(made))
+		instance.HealthChecks = new(definition.EffectiveChecks(made))
 		instance.Task.Version = made.Version
 		if instance.Task.Role == nil {
 			instance.Task.Role = made.Role
 		}
-		for _, port := range servicePortsOf(made) {
+		for _, port := range definition.ServicePortsOf(made) {
 			instance.Task.ServicePorts = append(instance.Task.ServicePorts, *port)
 		}
 		keep(keyInstance+instance.GetTask().GetId(), instance)
 	}
 	return entries
-}
-
-// adopt normalizes a definition. Its port lists are complete, even if they are empty.
-func (c Config) adopt(id string, given *pb.App) *pb.App {
-	asked := &pb.AppChange{App: given, Whole: true, Fields: []string{"portDefinitions", "container.portMappings"}}
-	after := c.define(change{id: id}, asked, c.Role, presentRules)
-	after.Version, after.VersionInfo = given.Version, given.VersionInfo
-	return after
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -38,14 +40,14 @@ func (a *app) resumable() []*instance {
 	waiting := slices.DeleteFunc(slices.Clone(a.instances), func(i *instance) bool { return !i.awaitsVolumes() })
 	slices.SortFunc(waiting, func(x, y *instance) int {
 		age := cmp.Compare(x.born(), y.born())
-		if a.current().GetKillSelection() == oldestFirst {
+		if a.current().GetKillSelection() == definition.OldestFirst {
 			age = -age
 		}
 		return cmp.Or(
 			cmp.Compare(y.record.GetStopOrder(), x.record.GetStopOrder()),
-			countTrue(x.isReclaimed())-countTrue(y.isReclaimed()),
+			values.CountTrue(x.isReclaimed())-values.CountTrue(y.isReclaimed()),
 			// Earlier versions stored no order. The best guess is the instance that scaling down would have kept.
-			countTrue(x.record.GetSuspended())-countTrue(y.record.GetSuspended()),
+			values.CountTrue(x.record.GetSuspended())-values.CountTrue(y.record.GetSuspended()),
 			cmp.Compare(y.made.configuration, x.made.configuration), age, cmp.Compare(x.taskID, y.taskID),
 		)
 	})
@@ -59,15 +61,15 @@ func (a *app) dueInstances() []*instance {
 }
 
 // scalingEffects warns if an app is scaled down, and continues with the data of only some instances.
-func (m *Marathon) scalingEffects(c change) []*pb.VolumeEffect {
-	a, wanted := m.apps.Get(c.id), int(c.after.GetInstances())
-	if a == nil || !resident(c.after) || wanted == 0 || wanted >= int(c.before.GetInstances()) {
+func (m *Marathon) scalingEffects(c definition.Change) []*pb.VolumeEffect {
+	a, wanted := m.apps.Get(c.ID), int(c.After.GetInstances())
+	if a == nil || !definition.Resident(c.After) || wanted == 0 || wanted >= int(c.Before.GetInstances()) {
 		return nil
 	}
 	kept := slices.DeleteFunc(slices.Clone(a.instances), func(i *instance) bool {
 		return len(i.volumes()) == 0 || i.awaitsVolumes() || i.record.GetKilling() && !i.record.GetRestarts()
 	})
-	left, kept := splitSurplus(kept, wanted, c.after)
+	left, kept := splitSurplus(kept, wanted, c.After)
 	due := a.dueInstances()
 	resumed := min(len(due), wanted-len(kept))
 	if kept, left = append(kept, due[:resumed]...), append(left, due[resumed:]...); len(left) == 0 {
@@ -76,7 +78,7 @@ func (m *Marathon) scalingEffects(c change) []*pb.VolumeEffect {
 	list := func(instances []*instance) string {
 		var names []string
 		for _, i := range instances {
-			names = append(names, orphanName(i.volumes()[0].GetPersistenceId())+" on "+i.agent.host)
+			names = append(names, orphanName(i.volumes()[0].GetPersistenceId())+" on "+i.agent.Host)
 		}
 		return strings.Join(names, ", ")
 	}
@@ -87,26 +89,26 @@ func (m *Marathon) scalingEffects(c change) []*pb.VolumeEffect {
 // resumptionProblem explains why an app waits if the volumes of an instance are missing, or although it has further stopped
 // instances; empty otherwise.
 func (m *Marathon) resumptionProblem(a *app) string {
-	isKnown := m.volumes.link.Answered(1) && m.volumes.failure == "" && len(m.volumes.Returning()) == 0
+	isKnown := m.volumes.KnowsAll()
 	for _, i := range a.dueInstances() {
 		if !isKnown || i.record.GetUnconfirmed() || !m.lacksVolumes(i) { // Unconfirmed volumes are created again.
 			continue
 		}
 		wipe := fmt.Sprintf("troupe app wipe %s %s", a.id(), i.taskID)
-		if isPod(a.current()) {
+		if definition.IsPod(a.current()) {
 			wipe = fmt.Sprintf("DELETE /v2/pods%s::instances/%s?wipe=true", a.id(), i.taskID)
 		}
 		return fmt.Sprintf("no connected agent has the volumes of its instance on %s. If that host is down, bring it back. "+
-			"If the volumes were deleted, `%s` gives up the instance and its data", i.agent.host, wipe)
+			"If the volumes were deleted, `%s` gives up the instance and its data", i.agent.Host, wipe)
 	}
 	waiting := a.resumable()
 	if len(waiting) <= a.queue.missing {
 		return ""
 	}
 	scale := fmt.Sprintf("`troupe app scale %s %d`", a.id(), a.current().GetInstances()+1)
-	if isPod(a.current()) {
+	if definition.IsPod(a.current()) {
 		scale = "scaling the pod up"
 	}
 	return fmt.Sprintf("the instance that ran last resumes when %s, which has its volumes, is offered. If that host is down or drained, bring it back. "+
-		"The stopped instance on %s has other data; %s starts it in addition", waiting[0].agent.host, waiting[a.queue.missing].agent.host, scale)
+		"The stopped instance on %s has other data; %s starts it in addition", waiting[0].agent.Host, waiting[a.queue.missing].agent.Host, scale)
 }

@@ -6,6 +6,9 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -33,7 +36,7 @@ type role struct {
 
 // rank orders the waiting apps by priority. Among equals, an app with everyAgent comes first, because it has no choice
 // of agents.
-func (a *app) rank() int32 { return 2*a.priority() + int32(countTrue(a.coverage != nil)) }
+func (a *app) rank() int32 { return 2*a.priority() + int32(values.CountTrue(a.coverage != nil)) }
 
 func (r *role) enqueue(a *app) {
 	r.waiting.Set(a.id(), true)
@@ -88,14 +91,6 @@ func (m *Marathon) hasWaitingApps() bool {
 	return false
 }
 
-// groupRole returns the role for apps in a group; empty for apps outside of groups.
-func groupRole(id string) string {
-	if parts := segments(id); len(parts) > 1 {
-		return parts[0]
-	}
-	return ""
-}
-
 // enforced reports whether new apps in a top-level group must have its role.
 func (m *Marathon) enforced(group string, groups map[string]*pb.GroupRecord) bool {
 	if record := groups["/"+group]; record != nil {
@@ -106,44 +101,44 @@ func (m *Marathon) enforced(group string, groups map[string]*pb.GroupRecord) boo
 
 // newRole returns the default role of an app.
 func (m *Marathon) newRole(id string, groups map[string]*pb.GroupRecord) string {
-	if group := groupRole(id); group != "" && m.enforced(group, groups) {
+	if group := definition.GroupRole(id); group != "" && m.enforced(group, groups) {
 		return group
 	}
 	return m.config.Role
 }
 
 // checkRole rejects roles that are not allowed for an app's group. An existing role can be kept.
-func (m *Marathon) checkRole(p *problems, c change, groups map[string]*pb.GroupRecord, force bool) {
-	group, a := groupRole(c.id), c.after
+func (m *Marathon) checkRole(p *refusal.Problems, c definition.Change, groups map[string]*pb.GroupRecord, force bool) {
+	group, a := definition.GroupRole(c.ID), c.After
 	var possible []string
 	if group == "" || !m.enforced(group, groups) {
 		possible = append(possible, m.config.Role)
-		if role := volumeRole(m.config.Role); resident(a) && role != m.config.Role {
+		if role := definition.VolumeRole(m.config.Role); definition.Resident(a) && role != m.config.Role {
 			possible = append(possible, role)
 		}
 	}
-	for _, other := range []string{group, c.before.GetRole()} {
+	for _, other := range []string{group, c.Before.GetRole()} {
 		if other != "" && !slices.Contains(possible, other) {
 			possible = append(possible, other)
 		}
 	}
 	if !slices.Contains(possible, a.GetRole()) {
-		p.add("/role", "got %s, expected one of: [%s]", a.GetRole(), strings.Join(possible, ", "))
+		p.Add("/role", "got %s, expected one of: [%s]", a.GetRole(), strings.Join(possible, ", "))
 	}
-	if c.before != nil && resident(a) && c.before.GetRole() != a.GetRole() && !force {
-		p.add("/role", "instances with persistent volumes keep the role for which these are reserved; with '?force=true', only new instances get the new role")
+	if c.Before != nil && definition.Resident(a) && c.Before.GetRole() != a.GetRole() && !force {
+		p.Add("/role", "instances with persistent volumes keep the role for which these are reserved; with '?force=true', only new instances get the new role")
 	}
 	at := "/acceptedResourceRoles"
-	if isPod(a) {
+	if definition.IsPod(a) {
 		at = "/scheduling/placement/acceptedResourceRoles"
 	}
 	for _, accepted := range a.GetAcceptedResourceRoles() {
 		if accepted != "*" && accepted != a.GetRole() {
-			p.add(at, "expected '*' or '%s', not '%s'", a.GetRole(), accepted)
+			p.Add(at, "expected '*' or '%s', not '%s'", a.GetRole(), accepted)
 		}
 	}
-	if resident(a) && a.GetRole() == "*" {
-		p.add("/role", "persistent volumes must be reserved for a role other than '*'; omit the role, or use that of the group")
+	if definition.Resident(a) && a.GetRole() == "*" {
+		p.Add("/role", "persistent volumes must be reserved for a role other than '*'; omit the role, or use that of the group")
 	}
 }
 

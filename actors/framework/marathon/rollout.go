@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -18,32 +19,26 @@ import (
 
 // minRunningTime returns how long new instances of a changed app have to run before they are ready. It is 0 if the
 // change replaces no running instances. Scaling an app completes its unfinished update, if any, with the same time.
-func (m *Marathon) minRunningTime(c change, requested *durationpb.Duration) time.Duration {
-	if c.after == nil || c.before.GetInstances() == 0 || isChecked(c.after) {
+func (m *Marathon) minRunningTime(c definition.Change, requested *durationpb.Duration) time.Duration {
+	if c.After == nil || c.Before.GetInstances() == 0 || definition.IsChecked(c.After, true) {
 		return 0
 	}
-	minimum := m.minRunningTimeOf(c.after, requested)
+	minimum := m.minRunningTimeOf(c.After, requested)
 	if kindOf(c) != restartApplication {
-		if !slices.ContainsFunc(m.apps.Get(c.id).instances, func(i *instance) bool { return i.stale(c.before) }) {
+		if !slices.ContainsFunc(m.apps.Get(c.ID).instances, func(i *instance) bool { return i.stale(c.Before) }) {
 			return 0
 		}
-		if d := m.locks[c.id]; d != nil {
-			minimum = max(minimum, d.record.GetMinRunningTimes()[c.id].AsDuration())
+		if d := m.locks[c.ID]; d != nil {
+			minimum = max(minimum, d.record.GetMinRunningTimes()[c.ID].AsDuration())
 		}
 	}
 	return max(minimum, 0)
 }
 
-// isChecked reports whether checks determine when an instance is ready. An image may have no check, and is then healthy as
-// soon as it runs.
-func isChecked(a *pb.App) bool {
-	return len(a.GetReadinessChecks()) > 0 || slices.ContainsFunc(a.GetHealthChecks(), func(check *pb.HealthCheck) bool { return !isOfImage(check) })
-}
-
 // minRunningTimeOf returns how long an instance that replaces another one has to run before it is ready.
 func (m *Marathon) minRunningTimeOf(a *pb.App, requested *durationpb.Duration) time.Duration {
 	switch label, own := a.GetLabels()[pb.MinRunningTimeLabel]; {
-	case isChecked(a):
+	case definition.IsChecked(a, true):
 		return 0
 	case own:
 		minimum, _ := time.ParseDuration(label)
@@ -52,13 +47,6 @@ func (m *Marathon) minRunningTimeOf(a *pb.App, requested *durationpb.Duration) t
 		return requested.AsDuration()
 	}
 	return m.config.MinRunningTime
-}
-
-func validateMinRunningTime(p *problems, a *pb.App) {
-	label, given := a.GetLabels()[pb.MinRunningTimeLabel]
-	if minimum, err := time.ParseDuration(label); given && (err != nil || minimum < 0) {
-		p.add("/labels/"+pb.MinRunningTimeLabel, "expected a duration such as 30s, not '%s'", label)
-	}
 }
 
 // awaitMinRunningTime sets the minimum running time of a new instance if its deployment or a move has one.
@@ -133,7 +121,7 @@ const provenTime = 10 * time.Second
 // isBetweenCrashes reports whether the instances of a crashing version are ready only because they have just been started.
 func (a *app) isBetweenCrashes(s *framework.Session) bool {
 	current := a.current()
-	return a.queue.crashed && a.queue.failedRecently(s) && current != nil && !isChecked(current) &&
+	return a.queue.crashed && a.queue.failedRecently(s) && current != nil && !definition.IsChecked(current, true) &&
 		!slices.ContainsFunc(a.instances, func(i *instance) bool { return !i.stale(current) && i.ranFor(s, provenTime) })
 }
 

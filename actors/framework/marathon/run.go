@@ -8,11 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/termination"
@@ -59,8 +60,10 @@ type run struct {
 	usage confine.Usage `image:"-"` // zero until the limits need it
 }
 
-func (r *run) id() string      { return r.record.Run.Id }
+func (r *run) id() string { return r.record.Run.Id }
+
 func (r *run) isRelease() bool { return r.record.Run.DeploymentId != "" }
+
 func (r *run) hasResult() bool { return r.record.Run.EndedAt != "" }
 
 // isOver reports whether the run has a result and no task.
@@ -68,57 +71,13 @@ func (r *run) isOver() bool { return r.hasResult() && !r.record.Run.Active }
 
 func (r *run) due(kind pb.RunDue_Kind) *pb.RunDue { return &pb.RunDue{Id: r.id(), Kind: kind} }
 
-// runDefinition returns the definition of a run's task. It lacks everything with which an instance serves requests, and
-// the volumes that belong to one instance.
-func runDefinition(of *pb.App, cmd string, args []string) *pb.App {
-	d := proto.CloneOf(of)
-	if cmd != "" || len(args) > 0 {
-		d.Cmd, d.Args = textOf(cmd), args
-	}
-	d.Instances, d.EveryAgent, d.Autoscale, d.Release, d.Tty = new(int32(1)), nil, nil, nil, nil
-	d.Members, d.MemberPolicy = nil, nil
-	d.PortDefinitions, d.HealthChecks, d.ReadinessChecks, d.Check = nil, nil, nil, nil
-	if c := d.Container; c != nil {
-		c.PortMappings = nil
-		c.Volumes = slices.DeleteFunc(c.Volumes, func(volume *pb.Volume) bool {
-			return slices.ContainsFunc(of.Container.Volumes, func(own *pb.Volume) bool {
-				path := own.GetContainerPath()
-				return belongsToInstance(of, own) && (volume.GetContainerPath() == path || volume.GetHostPath() == path)
-			})
-		})
-		if c.Docker != nil {
-			c.Docker.Parameters = slices.DeleteFunc(c.Docker.Parameters, func(p *pb.Parameter) bool { return p.GetKey() == "publish" })
-		}
-	}
-	return d
-}
-
-// commandDefinition is runDefinition for a one-off command. Its arguments follow the whole entrypoint, and a shell command
-// replaces the entrypoint. If the app has a shell command itself, its entrypoint is the shell, and stays.
-func commandDefinition(of *pb.App, cmd string, args []string) *pb.App {
-	if len(args) > 0 {
-		kept, _ := strconv.ParseUint(of.GetLabels()[pb.EntrypointArgsLabel], 10, 8)
-		args = slices.Concat(of.Args[:min(int(kept), len(of.Args))], args)
-	}
-	d := runDefinition(of, cmd, args)
-	if docker := d.GetContainer().GetDocker(); docker != nil && cmd != "" && of.GetCmd() == "" {
-		docker.Parameters = slices.DeleteFunc(docker.Parameters, func(p *pb.Parameter) bool { return p.GetKey() == "entrypoint" })
-	}
-	return d
-}
-
-// belongsToInstance reports whether no other task can use a volume while an instance does.
-func belongsToInstance(a *pb.App, volume *pb.Volume) bool {
-	return isUnnamed(volume) || isExclusive(volume) || isNamed(volume) && hasMembers(a)
-}
-
 // addRun creates a run. settings contains its deployment, timeout and whether it is detached.
-func (m *Marathon) addRun(s *framework.Session, definition *pb.App, settings *pb.Run) *run {
-	r := &run{record: &pb.RunRecord{Run: settings, Definition: definition}}
-	settings.Id = strings.Join(segments(definition.GetId()), "_") + runInfix + s.NewID()
-	settings.AppId, settings.Version, settings.Cmd, settings.Args = definition.GetId(), definition.GetVersion(), definition.GetCmd(), definition.Args
-	settings.CreatedAt, settings.OmittedVolumes = timestamp(s), m.omitHeldVolumes(definition)
-	if definition.GetConfined() && confine.Size(settings) > maxShownCommand {
+func (m *Marathon) addRun(s *framework.Session, def *pb.App, settings *pb.Run) *run {
+	r := &run{record: &pb.RunRecord{Run: settings, Definition: def}}
+	settings.Id = strings.Join(definition.Segments(def.GetId()), "_") + runInfix + s.NewID()
+	settings.AppId, settings.Version, settings.Cmd, settings.Args = def.GetId(), def.GetVersion(), def.GetCmd(), def.Args
+	settings.CreatedAt, settings.OmittedVolumes = timestamp(s), m.volumeView().OmitHeldVolumes(def)
+	if def.GetConfined() && confine.Size(settings) > maxShownCommand {
 		settings.Cmd, settings.Args = fmt.Sprintf("%.200s…", cmp.Or(settings.Cmd, strings.Join(settings.Args, " "))), nil
 	}
 	m.runs.Set(r.id(), r)
@@ -139,7 +98,7 @@ func (m *Marathon) watchRun(s *framework.Session, r *run) {
 		s.After(killRetryDelay, r.due(pb.RunDue_KILL))
 	default:
 		if of.TimeoutSeconds > 0 {
-			left := remaining(s, seconds(of.TimeoutSeconds), parseMoment(of.CreatedAt))
+			left := remaining(s, values.Seconds(of.TimeoutSeconds), parseMoment(of.CreatedAt))
 			if of.Active { // It may have finished while no instance was leading.
 				left = max(left, reconciliationTime)
 			}
@@ -180,13 +139,13 @@ func (m *Marathon) releaseInTheWay(r *run) *run {
 	return nil
 }
 
-func (m *Marathon) launchRun(s *framework.Session, r *run, offer *mesos.Offer, found share) *mesos.TaskInfo {
+func (m *Marathon) launchRun(s *framework.Session, r *run, offer *mesos.Offer, found placement.Share) *mesos.TaskInfo {
 	of, d := r.record.Run, r.request
 	m.withdraw(&r.request)
 	r.record.Launches++
 	of.TaskId, of.AgentId, of.Host, of.Active = of.Id+"."+strconv.Itoa(int(r.record.Launches)), offer.GetAgentId().GetValue(), offer.GetHostname(), true
 	m.setRunState(s, r, runStarting, "")
-	task := m.taskOf(d, &instance{taskID: of.TaskId}, offer, found.taken, nil)
+	task := m.taskOf(d, &instance{taskID: of.TaskId}, offer, found.Taken, nil)
 	task.Name, task.Discovery = new("run."+task.GetName()), nil // The app's name in DNS is only for its instances.
 	return task
 }
@@ -196,7 +155,7 @@ func (m *Marathon) setRunState(s *framework.Session, r *run, state, message stri
 	of.State, of.Message = state, message
 	m.journal.Keep(keyRun+of.Id, r.record)
 	m.sendEvent(s, "run_changed_event", &pb.Event{
-		Id: new(of.Id), AppId: new(of.AppId), Version: new(of.Version), Condition: &state, TaskId: textOf(of.TaskId), Host: textOf(of.Host), Message: textOf(message),
+		Id: new(of.Id), AppId: new(of.AppId), Version: new(of.Version), Condition: &state, TaskId: values.TextOf(of.TaskId), Host: values.TextOf(of.Host), Message: values.TextOf(message),
 	})
 }
 
@@ -210,7 +169,7 @@ func (m *Marathon) followRun(s *framework.Session, status *mesos.TaskStatus) (ha
 	m.noteImage(r.record.Run.AppId, r.record.Run.Version, status)
 	of, message := r.record.Run, cmp.Or(status.GetMessage(), status.GetState().String())
 	if state := status.GetState(); state == mesos.TaskState_TASK_RUNNING || state == mesos.TaskState_TASK_FINISHED {
-		m.noteUsedVolumes(r.record.Definition, r.record.Run.AgentId)
+		m.volumeTurn(s).NoteUsed(r.record.Definition, r.record.Run.AgentId)
 	}
 	r.absent = status.GetState() == mesos.TaskState_TASK_UNREACHABLE || mayContinue(status)
 	switch state := status.GetState(); {
@@ -337,7 +296,7 @@ func (m *Marathon) runDue(s *framework.Session, msg *pb.RunDue) {
 	}
 	switch of := r.record.Run; msg.Kind {
 	case pb.RunDue_TIMEOUT:
-		reason := fmt.Sprintf("timed out after %v", seconds(of.TimeoutSeconds))
+		reason := fmt.Sprintf("timed out after %v", values.Seconds(of.TimeoutSeconds))
 		if of.State == runWaiting {
 			reason += " without starting: " + m.waitReason(r)
 		}
@@ -393,7 +352,7 @@ func (m *Marathon) stopRunsOf(s *framework.Session, a *app) {
 // runsOn returns the runs whose tasks have mounted a named volume.
 func (m *Marathon) runsOn(volume string) []*run {
 	return slices.DeleteFunc(m.sortedRuns(), func(r *run) bool {
-		return !r.record.Run.Active || !slices.Contains(volumeNames(r.record.Definition), volume)
+		return !r.record.Run.Active || !slices.Contains(definition.VolumeNames(r.record.Definition), volume)
 	})
 }
 

@@ -6,6 +6,10 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/storage"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -31,44 +35,44 @@ func (m *Marathon) oneOffDefinition(msg *pb.StartRun) (*pb.App, *pb.Refused) {
 	id := appid.Absolute(msg.AppId)
 	a := m.apps.Get(id)
 	switch {
-	case a.definition() == nil || isPod(a.definition()):
-		return nil, noSuch(id, false)
+	case a.definition() == nil || definition.IsPod(a.definition()):
+		return nil, refusal.NoSuchApp(id, false)
 	case a.current() == nil:
-		return nil, refuse(conflict, "App '%s' has no released version yet; wait for its deployment", id)
+		return nil, refusal.Conflict("App '%s' has no released version yet; wait for its deployment", id)
 	case !a.current().GetConfined() && m.rights().Level("/") < rights.Admin:
-		return nil, refuse(forbidden, "Not authorized: %s is not confined, so only an admin of / can run commands with its settings", id)
+		return nil, refusal.Forbidden("Not authorized: %s is not confined, so only an admin of / can run commands with its settings", id)
 	case m.oneOffsOf(id) >= maxOneOffs:
-		return nil, refuse(conflict, "App '%s' already has %d unfinished one-off commands, which is the limit; /v2/runs lists them", id, maxOneOffs)
+		return nil, refusal.Conflict("App '%s' already has %d unfinished one-off commands, which is the limit; /v2/runs lists them", id, maxOneOffs)
 	}
-	definition := commandDefinition(a.current(), msg.Cmd, msg.Args)
+	def := definition.ForCommand(a.current(), msg.Cmd, msg.Args)
 	if msg.Tty {
-		definition.Tty = new(true)
+		def.Tty = new(true)
 	}
-	if definition.Env == nil && len(msg.Env) > 0 {
-		definition.Env = map[string]*structpb.Value{}
+	if def.Env == nil && len(msg.Env) > 0 {
+		def.Env = map[string]*structpb.Value{}
 	}
 	for name, value := range msg.Env { // any order: the result is a map
-		definition.Env[name] = structpb.NewStringValue(value)
+		def.Env[name] = structpb.NewStringValue(value)
 	}
-	p := &problems{}
+	p := &refusal.Problems{}
 	if m.isLimited() { // The definition of the app can be over the limit by itself.
 		if err := confine.CheckSize(confine.Size(&pb.StartRun{Cmd: msg.Cmd, Args: msg.Args, Env: msg.Env})); err != nil {
-			return nil, refuse(invalid, "%v", err)
+			return nil, refusal.Invalid("%v", err)
 		}
-		if refused := m.checkAddition(appid.Parent(id), usageOfRun(definition)); refused != nil {
+		if refused := m.checkAddition(appid.Parent(id), usageOfRun(def)); refused != nil {
 			return nil, refused
 		}
 	}
-	validateRunCommand(p, "", textOf(msg.Cmd), msg.Args)
-	checkSecondCopy(p, a.current(), definition, msg)
-	validateEnvironment(p, definition)
+	definition.ValidateRunCommand(p, "", values.TextOf(msg.Cmd), msg.Args)
+	storage.CheckSecondCopy(p, a.current(), def, msg)
+	definition.ValidateEnvironment(p, def)
 	if !(msg.TimeoutSeconds >= 0) {
-		p.add("/timeoutSeconds", "expected 0 or more, not %v", msg.TimeoutSeconds)
+		p.Add("/timeoutSeconds", "expected 0 or more, not %v", msg.TimeoutSeconds)
 	}
-	if refused := p.refusal(); refused != nil {
+	if refused := p.Refusal(); refused != nil {
 		return nil, refused
 	}
-	return definition, m.checkUpgraded(version.Runs)
+	return def, m.checkUpgraded(version.Runs)
 }
 
 func (m *Marathon) oneOffsOf(id string) (n int) {
@@ -86,7 +90,7 @@ func (m *Marathon) checkUpgraded(feature version.Feature) *pb.Refused {
 		return nil
 	}
 	if err := feature.Check(m.versions); err != nil {
-		return refuse(invalid, "%v", err)
+		return refusal.Invalid("%v", err)
 	}
 	return nil
 }

@@ -3,11 +3,11 @@ package marathon
 import (
 	"net/netip"
 	"slices"
-	"strconv"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/internal/membership"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -28,65 +28,17 @@ type services struct {
 	changed ordered.Map[string, bool]
 }
 
-// sharedNetwork returns a definition's entry for the network "troupe"; nil if it has none.
-func sharedNetwork(definition *pb.App) *pb.Network {
-	for _, network := range definition.GetNetworks() {
-		if network.GetMode() == modeContainer && network.GetName() == routing.Name {
-			return network
-		}
-	}
-	return nil
-}
-
-// networkGroups returns the groups of a definition on the network "troupe"; nil if it is not on that network.
-func networkGroups(definition *pb.App) []string {
-	network := sharedNetwork(definition)
-	if network == nil {
-		return nil
-	}
-	return routing.Groups(network.Labels[routing.GroupsLabel], appid.Parent(definition.GetId()))
-}
-
-// checkService validates the labels of the network, unless they are unchanged: a CNI network of the same name may
-// have its own rules.
-func (m *Marathon) checkService(p *problems, c change) {
-	network, before := sharedNetwork(c.after), sharedNetwork(c.before)
-	if network == nil {
-		return
-	}
-	at := "/networks(" + strconv.Itoa(slices.Index(c.after.Networks, network)) + ")/labels/"
-	differs := func(label string) bool { return before == nil || before.Labels[label] != network.Labels[label] }
-	if err := routing.CheckAliases(network.Labels[routing.AliasesLabel]); err != nil && differs(routing.AliasesLabel) {
-		p.add(at+routing.AliasesLabel, "%v", err)
-	}
-	if err := routing.CheckGroups(networkGroups(c.after)); err != nil && differs(routing.GroupsLabel) {
-		p.add(at+routing.GroupsLabel, "%v", err)
-	}
-	if _, err := routing.FixedAddresses(network.Labels[routing.AddressesLabel], networkGroups(c.after)); err != nil && (differs(routing.AddressesLabel) || differs(routing.GroupsLabel)) {
-		p.add(at+routing.AddressesLabel, "%v", err)
-	}
-	if _, err := routing.NameServers(network.Labels[routing.DNSLabel]); err != nil && differs(routing.DNSLabel) {
-		p.add(at+routing.DNSLabel, "%v", err)
-	}
-}
-
-// isService reports whether the name of an app resolves. An app with members has a common name only on request, because clients of that
-// name could split their writes between unconnected databases.
-func isService(definition *pb.App) bool {
-	return sharedNetwork(definition) != nil && (!hasMembers(definition) || definition.GetMemberPolicy().GetCommonName())
-}
-
 // serviceDefinition returns the definition that determines an app's names; nil if the app is not a service.
 func (a *app) serviceDefinition() *pb.App {
-	for _, definition := range []*pb.App{a.current(), a.definition()} {
-		if isService(definition) {
-			return definition
+	for _, def := range []*pb.App{a.current(), a.definition()} {
+		if definition.IsService(def) {
+			return def
 		}
 	}
 	if a.record.GetServiceNumber() != 0 && !a.record.GetDeleted() { // The app may be leaving the network.
 		for _, i := range a.instances {
-			if definition := a.at(i.made.version); isService(definition) {
-				return definition
+			if def := a.at(i.made.version); definition.IsService(def) {
+				return def
 			}
 		}
 	}
@@ -95,8 +47,8 @@ func (a *app) serviceDefinition() *pb.App {
 
 // publishService publishes or removes the service of a changed app.
 func (m *Marathon) publishService(a *app) {
-	link, definition := &m.services.link, a.serviceDefinition()
-	if definition != nil && a.record.GetServiceNumber() == 0 {
+	link, def := &m.services.link, a.serviceDefinition()
+	if def != nil && a.record.GetServiceNumber() == 0 {
 		link.Publish(&routing.Change{}) // The master refuses a second Marathon before it launches anything.
 		if link.Enabled() && link.Refusal() == "" {
 			m.assignNumber(a)
@@ -106,15 +58,15 @@ func (m *Marathon) publishService(a *app) {
 		return
 	}
 	wasPublished := link.Services().Services[a.id()] != nil
-	if definition == nil {
+	if def == nil {
 		link.Publish(&routing.Change{RemovedServices: []string{a.id()}})
 	} else {
 		link.Publish(&routing.Change{Services: []*routing.Service{{
-			Id: a.id(), Number: a.record.GetServiceNumber(), Groups: networkGroups(definition),
-			Names: routing.Names(a.id(), sharedNetwork(definition).Labels[routing.AliasesLabel]),
+			Id: a.id(), Number: a.record.GetServiceNumber(), Groups: definition.NetworkGroups(def),
+			Names: routing.Names(a.id(), definition.SharedNetwork(def).Labels[routing.AliasesLabel]),
 		}}})
 	}
-	if wasPublished != (definition != nil) {
+	if wasPublished != (def != nil) {
 		for _, i := range a.instances {
 			m.noteEndpoint(i)
 		}
@@ -206,31 +158,16 @@ func (m *Marathon) receiveNetwork(s *framework.Session, msg actors.Message) {
 
 // lacksNetwork reports whether a demand needs the network "troupe", and the agent of the offer can't provide it.
 func (m *Marathon) lacksNetwork(d *demand, offer *mesos.Offer) bool {
-	if sharedNetwork(d.definition()) == nil {
+	if definition.SharedNetwork(d.definition()) == nil {
 		return false
 	}
 	link := &m.services.link
 	return !link.Accepts(offer.GetAgentId().GetValue()) || link.Enabled() && d.joinsService() && d.app.record.GetServiceNumber() == 0
 }
 
-// joinNetwork completes the container of a task or pod for the network "troupe". Without an instance, the container is
-// only a client.
-func (m *Marathon) joinNetwork(container *mesos.ContainerInfo, definition *pb.App, instance string) {
-	joined := routing.Joined(container)
-	if joined == nil || sharedNetwork(definition) == nil || !m.services.link.Enabled() {
-		return
-	}
-	service := ""
-	if instance != "" {
-		service = definition.GetId()
-	}
-	joined.Labels = labels(sharedNetwork(definition).Labels) // Containers of type DOCKER have none on other networks.
-	routing.Describe(joined, networkGroups(definition), service, instance)
-}
-
 // resolveService returns the ID of the app that a name means for the instances of an app; empty if there is none.
 func (m *Marathon) resolveService(from *pb.App, name string) string {
-	groups := networkGroups(from)
+	groups := definition.NetworkGroups(from)
 	if groups == nil {
 		groups = []string{appid.Parent(from.GetId())}
 	}
@@ -252,7 +189,7 @@ func (m *Marathon) namesOf(a *app) *pb.ServiceNames {
 
 // withNetworkRefusal replaces the reason why an app waits if the master refuses the network.
 func (m *Marathon) withNetworkRefusal(a *app, waits *trouble.Trouble) *trouble.Trouble {
-	if refusal := m.services.link.Refusal(); refusal != "" && sharedNetwork(a.current()) != nil {
+	if refusal := m.services.link.Refusal(); refusal != "" && definition.SharedNetwork(a.current()) != nil {
 		waits.Text, waits.Reason = "app "+a.id()+" is waiting: "+refusal, refusal
 	}
 	return waits

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -22,7 +24,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 	}
 	if msg.Id != "" {
 		a := m.apps.Get(appid.Absolute(msg.Id))
-		if a.definition() == nil || isPod(a.definition()) != msg.Pods {
+		if a.definition() == nil || definition.IsPod(a.definition()) != msg.Pods {
 			s.Reply(m.noSuchApp(appid.Absolute(msg.Id), msg.Pods))
 			return
 		}
@@ -44,7 +46,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 	}
 	routed := m.ingress.AppsOf(msg.Domain)
 	for a := range m.visibleApps(appid.Absolute(msg.Group)) {
-		if a.definition() != nil && isPod(a.definition()) == msg.Pods && (msg.Domain == "" || slices.Contains(routed, a.id())) {
+		if a.definition() != nil && definition.IsPod(a.definition()) == msg.Pods && (msg.Domain == "" || slices.Contains(routed, a.id())) {
 			status := m.status(a, !msg.WithoutTasks)
 			if msg.Domain != "" {
 				status.Domains = m.domainsOf(s, a, m.describeOwner)
@@ -61,7 +63,7 @@ func (m *Marathon) status(a *app, tasks bool) *pb.AppStatus {
 	status := &pb.AppStatus{App: a.definition(), LastFailure: a.record.GetLastFailure(), Readiness: a.readiness(), Finished: a.record.GetFinished()}
 	if tasks {
 		for _, i := range a.instances {
-			if isPod(a.definition()) {
+			if definition.IsPod(a.definition()) {
 				status.Instances = append(status.Instances, i.whole())
 			} else {
 				status.Tasks = append(status.Tasks, i.shown())
@@ -113,8 +115,8 @@ func tallyOf(instances []*instance) tally {
 
 func (m *Marathon) findVersions(s *framework.Session, msg *pb.FindVersions) {
 	a := m.apps.Get(appid.Absolute(msg.Id))
-	if a.definition() == nil || isPod(a.definition()) != msg.Pod {
-		s.Reply(noSuch(appid.Absolute(msg.Id), msg.Pod))
+	if a.definition() == nil || definition.IsPod(a.definition()) != msg.Pod {
+		s.Reply(refusal.NoSuchApp(appid.Absolute(msg.Id), msg.Pod))
 		return
 	}
 	h := m.historyOf(a)
@@ -127,14 +129,14 @@ func (m *Marathon) findVersions(s *framework.Session, msg *pb.FindVersions) {
 
 func (m *Marathon) historyOf(a *app) operation.History {
 	h := operation.History{Failed: slices.Clone(a.record.GetFailed()), Images: map[string][]string{}}
-	for _, definition := range slices.Backward(a.record.GetVersions()) {
-		if absent(definition) {
-			h.DeletedAt = cmp.Or(h.DeletedAt, definition.GetVersion())
+	for _, def := range slices.Backward(a.record.GetVersions()) {
+		if definition.Absent(def) {
+			h.DeletedAt = cmp.Or(h.DeletedAt, def.GetVersion())
 			continue
 		}
-		h.Versions = append(h.Versions, definition)
-		if names := m.imagesOf(definition); names != nil {
-			h.Images[definition.GetVersion()] = names
+		h.Versions = append(h.Versions, def)
+		if names := m.imagesOf(def); names != nil {
+			h.Images[def.GetVersion()] = names
 		}
 	}
 	return h
@@ -165,7 +167,7 @@ func (m *Marathon) findMetrics(s *framework.Session) {
 		waiting += int64(a.queue.missing)
 		switch {
 		case a.definition() == nil:
-		case isPod(a.definition()):
+		case definition.IsPod(a.definition()):
 			pods++
 		default:
 			apps++
@@ -176,7 +178,7 @@ func (m *Marathon) findMetrics(s *framework.Session) {
 		"instances.running.gauge": running, "instances.staged.gauge": staged, "instances.healthy.gauge": healthy, "instances.unhealthy.gauge": unhealthy,
 		"instances.inflight-kills.gauge": killing, "instances.waiting.gauge": waiting,
 	}
-	m.addVolumeGauges(gauges)
+	m.volumeView().AddGauges(gauges)
 	m.addScalingGauges(gauges)
 	m.addRolloutGauges(gauges)
 	s.Reply(&pb.MetricsFound{Gauges: gauges, Counters: maps.Clone(m.counts)})

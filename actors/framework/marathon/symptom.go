@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -45,7 +47,7 @@ func (i *instance) noteLoss(s *framework.Session, status *mesos.TaskStatus) {
 	lost := loss{at: momentOf(s.Now())}
 	switch {
 	case status.GetState() == mesos.TaskState_TASK_UNREACHABLE:
-		lost.host = i.agent.host
+		lost.host = i.agent.Host
 	case !status.GetState().IsTerminal():
 		return
 	case status.GetReason() == mesos.TaskStatus_REASON_AGENT_DRAINING, i.record.GetLeaving() != nil:
@@ -172,9 +174,9 @@ func (m *Marathon) isPlanned(s *framework.Session, a *app) bool {
 func (m *Marathon) isStarting(s *framework.Session, a *app) bool {
 	var grace time.Duration
 	for _, check := range a.current().GetHealthChecks() {
-		grace = max(grace, seconds(check.GetGracePeriodSeconds()))
+		grace = max(grace, values.Seconds(check.GetGracePeriodSeconds()))
 	}
-	if isPod(a.current()) {
+	if definition.IsPod(a.current()) {
 		grace = podGracePeriod(a)
 	}
 	short := m.troubles.short.Get(a.id())
@@ -192,7 +194,7 @@ func (m *Marathon) isStarting(s *framework.Session, a *app) bool {
 
 func podGracePeriod(a *app) (longest time.Duration) {
 	for _, container := range a.current().GetPod().GetContainers() {
-		longest = max(longest, seconds(float64(container.GetHealthCheck().GetGracePeriodSeconds())))
+		longest = max(longest, values.Seconds(float64(container.GetHealthCheck().GetGracePeriodSeconds())))
 	}
 	return longest
 }
@@ -310,7 +312,7 @@ const reasonUnready = "not_ready"
 
 func (a *app) readyText() string {
 	text := fmt.Sprintf("%d of %d instances ready", ready(a), a.expected())
-	return text + ifText(ready(a) >= a.expected() && whyNotReady(a) != "", ", but a new one is not")
+	return text + values.IfText(ready(a) >= a.expected() && whyNotReady(a) != "", ", but a new one is not")
 }
 
 // quoteCheck adds the failure of a health check to a problem, unless it is empty.
@@ -328,8 +330,8 @@ func (m *Marathon) hostsOf(s *framework.Session, a *app) (hosts []string) {
 		hosts = append(hosts, a.loss.host)
 	}
 	for _, i := range a.instances {
-		if !i.serves() && len(hosts) < mostAffected && !slices.Contains(hosts, i.agent.host) {
-			hosts = append(hosts, i.agent.host)
+		if !i.serves() && len(hosts) < mostAffected && !slices.Contains(hosts, i.agent.Host) {
+			hosts = append(hosts, i.agent.Host)
 		}
 	}
 	return hosts

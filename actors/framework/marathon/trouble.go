@@ -8,6 +8,9 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/internal/orphans"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -73,7 +76,7 @@ func (f *failures) over(s *framework.Session, a *app) bool {
 
 // isReplaced reports whether an app has another configuration, whose instances are all ready, as after a canceled update.
 func (a *app) isReplaced(configuration string) bool {
-	return configurationOf(a.current()) != configuration && int(a.readyInstances()) >= max(a.wanted(), 1)
+	return definition.ConfigurationOf(a.current()) != configuration && int(a.readyInstances()) >= max(a.wanted(), 1)
 }
 
 // failed records that an instance has ended by itself. Viable instances that were already running at the first failure
@@ -94,7 +97,7 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 
 // watchTroubles schedules the next check if there may be problems.
 func (m *Marathon) watchTroubles(s *framework.Session) {
-	m.troubles.Await(s, len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.recovering.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.NeedsChecks() || m.troubles.published.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.volumes.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.recovering.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.NeedsChecks() || m.troubles.published.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.volumes.Catalog().Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
@@ -105,7 +108,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	}
 	found := m.appTroubles(s)
 	m.troubles.followRecoveries(found)
-	found = append(found, m.volumeTroubles(s, found)...)
+	found = append(found, m.volumeView().Troubles(s.Now(), found, m.reclaimedTroubles(), m.unusedVolumeTrouble)...)
 	found = append(found, m.autoscaleTroubles()...)
 	found = append(found, m.ingressTroubles(s)...)
 	found = append(found, m.portTroubles(s)...)
@@ -175,7 +178,7 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 		}
 	}
 	for _, d := range m.deployments.All() {
-		for _, id := range sortedKeys(d.open) {
+		for _, id := range values.SortedKeys(d.open) {
 			if a := m.apps.Get(id); a != nil {
 				add(a, m.deploymentTrouble(s, d, a))
 				add(a, m.stuckTrouble(s, a))
@@ -272,49 +275,30 @@ func (m *Marathon) waitTrouble(d *demand) *trouble.Trouble {
 	if problem, lacks := m.volumeProblem(d); problem != "" {
 		one.Text, one.Lacks, one.Reason = "app "+id+" is waiting: "+problem, lacks, problem
 		if g := m.unusableVolume(d); g != nil {
-			one.Volume, one.Hosts = g.Name, m.volumes.AwaitedHosts(g)
+			one.Volume, one.Hosts = g.Name, m.volumes.Catalog().AwaitedHosts(g)
 		}
 		return one
 	}
 	for _, i := range d.peers() {
 		if i.awaitsVolumes() && i.state == mesos.TaskState_TASK_UNREACHABLE {
-			one.Text = "app " + id + " is waiting for the unreachable host " + i.agent.host + ", which has its persistent volumes"
-			one.Reason = i.agent.host
+			one.Text = "app " + id + " is waiting for the unreachable host " + i.agent.Host + ", which has its persistent volumes"
+			one.Reason = i.agent.Host
 			return one
 		}
 	}
-	worst := d.offers.worst()
+	worst := d.offers.Worst()
 	one.Reason = d.waitReason()
-	if worst == suits {
+	if worst == placement.Suits {
 		one.Kind, one.Text = "no_offers", "app "+id+" is waiting and has received no offers"
 		return one
 	}
-	one.Text, one.Lacks = "app "+id+" is waiting: "+descriptions[worst].text, descriptions[worst].lacks
+	one.Text, one.Lacks = "app "+id+" is waiting: "+worst.Text(), worst.Lacks()
 	return one
-}
-
-// worst returns the most frequent reason why offers were declined; suits if none were. If an agent meets the constraints, its
-// reason counts instead of them.
-func (t *offerTally) worst() reason {
-	worst := suits
-	for why := suits + 1; why < reasons; why++ {
-		if t.declined[why] > t.declined[worst] {
-			worst = why
-		}
-	}
-	if worst == unfulfilledConstraint {
-		for _, unused := range t.last {
-			if descriptions[unused.why].lacks != "" {
-				worst = unused.why
-			}
-		}
-	}
-	return worst
 }
 
 // waitReason describes why the next task of a demand isn't launched.
 func (d *demand) waitReason() string {
-	return cmp.Or(descriptions[d.offers.worst()].text, "no resources were offered yet")
+	return cmp.Or(d.offers.Worst().Text(), "no resources were offered yet")
 }
 
 // ready returns the number of ready instances.

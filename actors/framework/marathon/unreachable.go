@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -14,25 +14,6 @@ import (
 // If the master can't reach a task's agent, the task may have ended or may still be serving clients. The app's
 // unreachableStrategy defines when it is replaced, and when it is given up, so that it is killed if it reappears. A
 // task that returns in between counts again, and the most expendable instance is killed instead.
-
-// disabled is the unreachableStrategy of apps whose tasks are never replaced while they may still be running.
-const disabled = "disabled"
-
-// unreachableTimeouts returns the times in an app's unreachableStrategy; ok is false if it is disabled.
-func unreachableTimeouts(a *pb.App) (inactive, expunge time.Duration, ok bool) {
-	if a.GetUnreachableStrategy().GetStringValue() == disabled || hasAnonymousVolumes(a) {
-		return 0, 0, false
-	}
-	fields := a.GetUnreachableStrategy().GetStructValue().GetFields()
-	return seconds(fields["inactiveAfterSeconds"].GetNumberValue()), seconds(fields["expungeAfterSeconds"].GetNumberValue()), true
-}
-
-// atOnce returns the default strategy in its JSON form.
-func atOnce() *structpb.Value {
-	return structpb.NewStructValue(&structpb.Struct{Fields: map[string]*structpb.Value{
-		"inactiveAfterSeconds": structpb.NewNumberValue(0), "expungeAfterSeconds": structpb.NewNumberValue(0),
-	}})
-}
 
 // removalTimeout is how long a removed agent has to kill its tasks.
 const removalTimeout = time.Minute
@@ -89,7 +70,7 @@ func (m *Marathon) handleUnreachable(s *framework.Session, a *app, i *instance) 
 	if since == 0 {
 		return false
 	}
-	inactive, expunge, ok := unreachableTimeouts(a.at(i.made.version))
+	inactive, expunge, ok := definition.UnreachableTimeouts(a.at(i.made.version))
 	if i.removal == 0 { // A removed agent doesn't return.
 		inactive, expunge = max(inactive, m.config.MinUnreachableTime), max(expunge, m.config.MinUnreachableTime)
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/storage"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -15,30 +17,11 @@ import (
 //
 // Plans warn of these volumes. A change therefore counts as a decision only about those that Marathon had found before it.
 
-// findsData reports whether a definition has a volume with the same paths as its last writer.
-func findsData(definition *pb.App, g *pb.VolumeRecord) bool {
-	layout := g.Seen.GetWriterLayout()
-	return slices.Contains(volumeNames(definition), g.Name) && (layout == "" || layout == layoutOf(definition, g.Name))
-}
-
-// laterVolume returns a volume in which an app wouldn't find what it has written with an unknown configuration; nil if there is
-// none. After a restore of an older backup, the app would otherwise return to the data that it had left.
-func (m *Marathon) laterVolume(id string) *pb.VolumeRecord {
-	return ordered.First(m.volumes.WrittenBy(id), func(g *pb.VolumeRecord) bool {
-		a := m.apps.Get(id)
-		return a.definition() != nil && !findsData(a.definition(), g) &&
-			!slices.ContainsFunc(a.record.Versions, func(known *pb.App) bool {
-				changed := known.GetVersionInfo().GetLastConfigChangeAt()
-				return changed == g.Seen.WriterVersion || changed >= max(g.Seen.WriterVersion, g.Since)
-			})
-	})
-}
-
 // outdatedText describes the later volume of an app, and what to do.
 func (m *Marathon) outdatedText(a *app, g *pb.VolumeRecord) string {
 	advice := "Apply the latest definition"
-	switch { // checkVolumes refuses to remove volumes without a name.
-	case !resident(a.definition()):
+	switch { // definition.CheckVolumes refuses to remove volumes without a name.
+	case !definition.Resident(a.definition()):
 	case slices.ContainsFunc(a.instances, func(i *instance) bool { return !m.lacksVolumes(i) }):
 		advice = "To keep its volumes without a name, stop it and apply the latest definition with another ID"
 	default:
@@ -49,7 +32,7 @@ func (m *Marathon) outdatedText(a *app, g *pb.VolumeRecord) string {
 		finding = "may be outdated, probably from a backup: an unknown"
 	}
 	target, loss := "the volume "+g.Name, "the volume "+g.Name
-	if slices.Contains(volumeNames(a.definition()), g.Name) {
+	if slices.Contains(definition.VolumeNames(a.definition()), g.Name) {
 		target, loss = "other paths of "+target, "the files at those paths"
 	}
 	return fmt.Sprintf("its definition %s one of %s wrote to %s on %s. %s, or continue without %s with `troupe app restart %s`",
@@ -57,15 +40,15 @@ func (m *Marathon) outdatedText(a *app, g *pb.VolumeRecord) string {
 }
 
 // orphanAdvice returns how an app with this definition gets the data of an orphaned volume. No step deletes anything.
-func orphanAdvice(definition *pb.App, g *pb.VolumeRecord) string {
+func orphanAdvice(def *pb.App, g *pb.VolumeRecord) string {
 	use := fmt.Sprintf("`troupe volume use %s --host=%s`", g.Name, g.Host)
 	switch {
-	case !resident(definition) || isPod(definition):
+	case !definition.Resident(def) || definition.IsPod(def):
 		return fmt.Sprintf("save its files with `troupe volume backup %s FILE`", g.Name)
-	case definition.GetInstances() == 0:
+	case def.GetInstances() == 0:
 		return "first run " + use
-	case definition.GetInstances() == 1:
-		return fmt.Sprintf("%s. To use both, run that `volume use` and `troupe app scale %s 2` instead", exchangeAdvice(definition.GetId(), use), definition.GetId())
+	case def.GetInstances() == 1:
+		return fmt.Sprintf("%s. To use both, run that `volume use` and `troupe app scale %s 2` instead", exchangeAdvice(def.GetId(), use), def.GetId())
 	}
 	return "run " + use + ", and add an instance"
 }
@@ -85,7 +68,7 @@ func (a *app) userOfOther(g *pb.VolumeRecord) *instance {
 func orphanText(a *app, g *pb.VolumeRecord) string {
 	if i := a.userOfOther(g); i != nil {
 		return fmt.Sprintf("its volume on %s has the copy %s on %s, which may be older. `troupe volume delete %[2]s` deletes it. To use the copy instead, %[4]s",
-			i.agent.host, g.Name, g.Host, orphanAdvice(a.definition(), g))
+			i.agent.Host, g.Name, g.Host, orphanAdvice(a.definition(), g))
 	}
 	verb := "runs"
 	if len(active(a.instances)) == 0 {
@@ -97,27 +80,19 @@ func orphanText(a *app, g *pb.VolumeRecord) string {
 
 // unusedVolumes describes the volumes with data of an app that it doesn't use.
 func (m *Marathon) unusedVolumes(a *app) (texts []string) {
-	if g := m.laterVolume(a.id()); g != nil && m.sees(g.Name) {
+	if g := m.volumeView().LaterVolume(a.id()); g != nil && m.sees(g.Name) {
 		texts = append(texts, m.outdatedText(a, g))
 	}
 	for _, g := range m.orphansOf(a.id()) {
 		texts = append(texts, orphanText(a, g))
 	}
 	for _, i := range a.instances {
-		if i.isReclaimed() && resident(a.definition()) && a.queue.missing == 0 && len(a.instances) > 1 {
+		if i.isReclaimed() && definition.Resident(a.definition()) && a.queue.missing == 0 && len(a.instances) > 1 {
 			text, _ := reclaimedText(i)
 			texts = append(texts, "it "+text)
 		}
 	}
 	return texts
-}
-
-// laterVolumeNote returns a text for the list of volumes if the last writer of a volume has an outdated definition.
-func (m *Marathon) laterVolumeNote(g *pb.VolumeRecord) string {
-	if id := g.Seen.GetWriter(); m.laterVolume(id) == g && m.sees(id) {
-		return fmt.Sprintf("volume %s has data of the app %s, whose outdated definition lacks it; see `troupe why %[2]s`", g.Name, id)
-	}
-	return ""
 }
 
 // unusedVolumeTrouble returns a problem if an app should run, and doesn't use its data in a volume; nil otherwise. It is critical
@@ -135,7 +110,7 @@ func (m *Marathon) unusedVolumeTrouble(g *pb.VolumeRecord) *trouble.Trouble {
 		if one.Text = orphanText(a, g); a.definition().GetVersion() > g.Since || a.userOfOther(g) != nil {
 			one.Severity = trouble.Severity_WARNING
 		}
-	case m.laterVolume(a.id()) == g && len(active(a.instances)) > 0: // Otherwise it is reported as waiting.
+	case m.volumeView().LaterVolume(a.id()) == g && len(active(a.instances)) > 0: // Otherwise it is reported as waiting.
 		one.Text = "it runs, but " + m.outdatedText(a, g)
 	default:
 		return nil
@@ -145,38 +120,38 @@ func (m *Marathon) unusedVolumeTrouble(g *pb.VolumeRecord) *trouble.Trouble {
 }
 
 // unusedVolumeEffects warns if a change starts an app without its data in such a volume, or accepts an outdated definition.
-func (m *Marathon) unusedVolumeEffects(c change) (effects []*pb.VolumeEffect) {
+func (m *Marathon) unusedVolumeEffects(c definition.Change) (effects []*pb.VolumeEffect) {
 	warn := func(g *pb.VolumeRecord, format string, args ...any) {
 		effects = append(effects, &pb.VolumeEffect{Name: g.Name, Warning: true, Text: fmt.Sprintf(format, args...)})
 	}
-	if c.after == nil || c.after.GetInstances() == 0 && c.before.GetInstances() > 0 && sameConfiguration(c.before, c.after) {
+	if c.After == nil || c.After.GetInstances() == 0 && c.Before.GetInstances() > 0 && definition.SameConfiguration(c.Before, c.After) {
 		return nil
 	}
-	if g := m.laterVolume(c.id); g != nil && !slices.Contains(volumeNames(c.after), g.Name) {
+	if g := m.volumeView().LaterVolume(c.ID); g != nil && !slices.Contains(definition.VolumeNames(c.After), g.Name) {
 		warn(g, "leaves the volume %s, to which a later definition than the stored one has written", g.Name)
-	} else if g != nil && !findsData(c.after, g) {
+	} else if g != nil && !storage.FindsData(c.After, g) {
 		warn(g, "may start without its data in the volume %s, because a later definition than the stored one has used other paths there", g.Name)
 	}
-	added := int(c.after.GetInstances() - c.before.GetInstances())
-	if a := m.apps.Get(c.id); a != nil && added > 0 {
+	added := int(c.After.GetInstances() - c.Before.GetInstances())
+	if a := m.apps.Get(c.ID); a != nil && added > 0 {
 		waiting := a.resumable()
 		if due := waiting[:min(len(waiting), added)]; len(due) == added && !slices.ContainsFunc(due, func(i *instance) bool { return !i.isReclaimed() }) {
 			return effects // A request has chosen their volumes.
 		}
 	}
-	if !stateful(c.after) || c.after.GetInstances() == 0 {
+	if !definition.Stateful(c.After) || c.After.GetInstances() == 0 {
 		return effects
 	}
-	for _, g := range m.orphansOf(c.id) {
+	for _, g := range m.orphansOf(c.ID) {
 		switch {
-		case c.before == nil && resident(c.after) && !isPod(c.after):
+		case c.Before == nil && definition.Resident(c.After) && !definition.IsPod(c.After):
 			warn(g, "starts on empty volumes instead of the orphaned %s on %s; to use that one, create the app with 0 instances, and run `troupe volume use`", g.Name, g.Host)
-		case c.before == nil:
-			warn(g, "starts without the data in the orphaned volume %s on %s; to use that data, %s", g.Name, g.Host, orphanAdvice(c.after, g))
+		case c.Before == nil:
+			warn(g, "starts without the data in the orphaned volume %s on %s; to use that data, %s", g.Name, g.Host, orphanAdvice(c.After, g))
 		case added > 0:
-			warn(g, "starts without the data in the orphaned volume %s on %s; to use that data, %s", g.Name, g.Host, orphanAdvice(c.before, g))
-		case c.before.GetVersion() <= g.Since:
-			warn(g, "continues without the data in the orphaned volume %s on %s; to use that data, %s", g.Name, g.Host, orphanAdvice(c.before, g))
+			warn(g, "starts without the data in the orphaned volume %s on %s; to use that data, %s", g.Name, g.Host, orphanAdvice(c.Before, g))
+		case c.Before.GetVersion() <= g.Since:
+			warn(g, "continues without the data in the orphaned volume %s on %s; to use that data, %s", g.Name, g.Host, orphanAdvice(c.Before, g))
 		}
 	}
 	return effects

@@ -2,7 +2,6 @@ package marathon
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -84,26 +83,4 @@ func (m *Marathon) restoreLevel(id string, level int) error {
 		a.level = level
 	}
 	return nil
-}
-
-var (
-	namedVolumeFeature  = featureOf("container.volumes.persistent.name")
-	singleWriterFeature = featureOf("container.volumes.persistent.singleWriter=true")
-)
-
-func featureOf(field string) version.Feature {
-	return version.Features[slices.IndexFunc(version.Features, func(f version.Feature) bool { return f.Field == field })]
-}
-
-// checkFeature returns an error if the master has reported servers that lack a feature.
-func (m *Marathon) checkFeature(feature version.Feature) error {
-	if m.versions == nil {
-		return nil
-	}
-	return feature.Check(m.versions)
-}
-
-// agentSupports reports whether an agent has a feature. It is true if the master reports no versions.
-func (m *Marathon) agentSupports(agentID string, feature version.Feature) bool {
-	return m.versions == nil || version.Level(version.OfAgent(m.versions, agentID)) >= feature.Level
 }

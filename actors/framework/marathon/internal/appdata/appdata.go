@@ -29,11 +29,16 @@ func Mounts(a *pb.App) (mounts []Mount) {
 	for i, volume := range a.GetContainer().GetVolumes() {
 		if disk := volume.Persistent; disk != nil && disk.Name != nil && volume.GetMode() != "RO" {
 			for _, name := range appid.Volumes(a.GetId(), *disk.Name, a.GetMembers()) {
-				mounts = append(mounts, Mount{name, path.Clean(volume.GetContainerPath()), disk.GetShared(), disk.GetSingleWriter() || a.GetMembers() > 0, i})
+				mounts = append(mounts, Mount{name, path.Clean(volume.GetContainerPath()), disk.GetShared(), IsSingleWriter(a, volume), i})
 			}
 		}
 	}
 	return mounts
+}
+
+// IsSingleWriter reports whether an app declares that no other task may write to one of its volumes.
+func IsSingleWriter(a *pb.App, volume *pb.Volume) bool {
+	return volume.GetPersistent().GetSingleWriter() || a.GetMembers() > 0 && volume.GetMode() != "RO"
 }
 
 // MountOf returns the first mount with which an app can write to a volume.

@@ -1,0 +1,61 @@
+// Package refusal creates the responses with which Marathon and its parts refuse a request.
+package refusal
+
+import (
+	"fmt"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// HTTP status codes of errors.
+const (
+	StatusBadRequest  = 400
+	StatusForbidden   = 403
+	StatusNotFound    = 404
+	StatusConflict    = 409
+	StatusOutdated    = 412
+	StatusInvalid     = 422
+	StatusUnavailable = 503
+)
+
+func refuse(status int32, format string, args ...any) *pb.Refused {
+	return &pb.Refused{Status: status, Message: fmt.Sprintf(format, args...)}
+}
+
+// Forbidden refuses a request that its sender may not make.
+func Forbidden(format string, args ...any) *pb.Refused {
+	return refuse(StatusForbidden, format, args...)
+}
+
+// NotFound refuses a request that names something that doesn't exist.
+func NotFound(format string, args ...any) *pb.Refused {
+	return refuse(StatusNotFound, format, args...)
+}
+
+// Conflict refuses a request that the present state doesn't allow.
+func Conflict(format string, args ...any) *pb.Refused {
+	return refuse(StatusConflict, format, args...)
+}
+
+// Outdated refuses a request that is based on an earlier state.
+func Outdated(format string, args ...any) *pb.Refused {
+	return refuse(StatusOutdated, format, args...)
+}
+
+// Invalid refuses a request that has an invalid value.
+func Invalid(format string, args ...any) *pb.Refused {
+	return refuse(StatusInvalid, format, args...)
+}
+
+// Unavailable refuses a request that can succeed later.
+func Unavailable(format string, args ...any) *pb.Refused {
+	return refuse(StatusUnavailable, format, args...)
+}
+
+// NoSuchApp returns the error for an unknown app or pod.
+func NoSuchApp(id string, pod bool) *pb.Refused {
+	if pod {
+		return NotFound("Pod '%s' does not exist", id)
+	}
+	return NotFound("App '%s' does not exist", id)
+}

@@ -1,0 +1,230 @@
+package storage
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+)
+
+// This file describes for plans what a change of apps means for their data.
+
+// isAnonymousMount reports whether Marathon has added a mount of an app.
+func isAnonymousMount(a *pb.App, mount appdata.Mount) bool {
+	return definition.IsAnonymous(a, a.Container.Volumes[mount.Index])
+}
+
+// hasMount reports whether one of the mounts has the volume of another one at the same path.
+func hasMount(mounts []appdata.Mount, other appdata.Mount) bool {
+	return slices.ContainsFunc(mounts, func(m appdata.Mount) bool { return m.Name == other.Name && m.Path == other.Path })
+}
+
+// addedMounts returns the volumes to which an app can write only after a change, each of them once.
+func addedMounts(c definition.Change) []appdata.Mount {
+	return slices.DeleteFunc(appdata.Mounts(c.After), func(mount appdata.Mount) bool {
+		first, _ := appdata.MountOf(c.After, mount.Name)
+		_, existed := appdata.MountOf(c.Before, mount.Name)
+		return existed || mount != first
+	})
+}
+
+const sharingWarning = "lets several instances write to the volume %s at the same time, which destroys the files of most databases"
+
+// volumeWarnings are the effects of a change that a user must confirm.
+type volumeWarnings []*pb.VolumeEffect
+
+func (w *volumeWarnings) add(name, format string, args ...any) {
+	*w = append(*w, &pb.VolumeEffect{Name: name, Warning: true, Text: fmt.Sprintf(format, args...)})
+}
+
+// AddWarnings adds to a plan what happens to the data of each app.
+func (v View) AddWarnings(planned []*pb.PlannedChange, changes []definition.Change) {
+	writers, copies := v.outsideWriters(changes), declaredCopies(changes)
+	for n, c := range changes {
+		add := func(effect *pb.VolumeEffect, format string, args ...any) {
+			effect.Text = fmt.Sprintf(format, args...)
+			planned[n].Volumes = append(planned[n].Volumes, effect)
+		}
+		inherited, predecessor := v.recreationEffects(c, changes)
+		planned[n].PredecessorImage = predecessor.GetContainer().GetDocker().GetImage()
+		planned[n].Volumes = slices.Concat(planned[n].Volumes, memberEffects(c), v.hostEffects(c),
+			v.variableEffects(c.Before, c.After), inherited, copies[n], v.singleWriterEffects(c), releaseEffects(c), v.overlapEffects(c, planned[n].Restart))
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(definition.VolumeNames(c.Before)))) {
+			if _, wrote := appdata.MountOf(c.Before, name); !wrote && c.After != nil && v.ledger.Current(name).GetUsed() && !slices.Contains(definition.VolumeNames(c.After), name) {
+				add(&pb.VolumeEffect{Name: name, Warning: true}, "leaves the volume %s, whose data it reads", name)
+			}
+		}
+		kept := appdata.Mounts(c.After)
+		for _, before := range appdata.Mounts(c.Before) {
+			effect := &pb.VolumeEffect{Name: before.Name, Warning: true}
+			switch after, writes := appdata.MountOf(c.After, before.Name); {
+			case !v.ledger.Current(before.Name).GetUsed():
+			case isAnonymousMount(c.Before, before) && !writes && c.After.GetInstances() > 1:
+				add(effect, "leaves the volume %s until it has one instance again; its instances start without the files in %s, and lose them at each restart", before.Name, before.Path)
+			case !slices.Contains(definition.VolumeNames(c.After), before.Name):
+				add(effect, "leaves the volume %s, which has data", before.Name)
+			case writes && !hasMount(kept, before):
+				add(effect, "gets the data of the volume %s at %s instead of %s", before.Name, after.Path, before.Path)
+			case writes && after.Shared && !before.Shared:
+				add(effect, sharingWarning, before.Name)
+			}
+		}
+		for _, mount := range addedMounts(c) {
+			if g := v.ledger.Current(mount.Name); !g.GetUsed() && !slices.Contains(definition.VolumeNames(c.Before), mount.Name) {
+				effect := &pb.VolumeEffect{Name: mount.Name, Empty: true, Warning: c.Before != nil || v.extendsDeleted(c.ID, mount.Name)}
+				switch kept := v.ledger.Kept(mount.Name); {
+				case v.awaitsRestore(mount.Name) && v.sees(mount.Name):
+					effect.Empty = false
+					add(effect, "waits until the restore of the volume %s is complete", mount.Name)
+				case kept != nil && v.sees(mount.Name):
+					effect.Warning = true
+					add(effect, "doesn't get the data of the %s volume %s on %s, unless `troupe volume use` chooses it", v.ledger.State(kept), v.ledger.ID(kept), kept.Host)
+				case isAnonymousMount(c.After, mount) && c.Before.GetInstances() > 0:
+					add(effect, "gets the new, empty volume %s instead of its files in %s; docs/reference/compose.md shows how to copy them first", mount.Name, mount.Path)
+				default:
+					add(effect, "gets the new, empty volume %s", mount.Name)
+				}
+			}
+			switch g := v.ledger.Current(mount.Name); {
+			case !g.GetUsed() || slices.Contains(definition.VolumeNames(c.Before), mount.Name) || !v.sees(mount.Name):
+			case isAnonymousMount(c.After, mount) && c.Before.GetInstances() > 0:
+				add(&pb.VolumeEffect{Name: mount.Name, Warning: true}, "gets the earlier files of the volume %s instead of its present ones in %s", mount.Name, mount.Path)
+			case c.Before == nil && slices.Contains(definition.VolumeNames(v.deletedDefinition(c.ID)), mount.Name): // It returns to its own volume.
+			case g.Seen.GetWriter() != "" && g.Seen.Writer != c.ID && v.Apps.Get(g.Seen.Writer).Record == nil && v.sees(g.Seen.Writer):
+				add(&pb.VolumeEffect{Name: mount.Name}, "gets the data of the deleted app %s in the volume %s", g.Seen.Writer, mount.Name)
+			}
+			for _, other := range writers(c, mount) {
+				if v.sees(other.GetId()) {
+					add(&pb.VolumeEffect{Name: mount.Name, Warning: true}, "writes to the volume %s at the same time as %s", mount.Name, other.GetId())
+				}
+			}
+		}
+	}
+}
+
+// hostEffects warns if a change separates an app from the files that it has written on its host: by a changed or removed mount,
+// or by constraints that exclude the host.
+func (v View) hostEffects(c definition.Change) (effects volumeWarnings) {
+	host := v.excludedHost(c)
+	for _, name := range definition.VolumeNames(c.After) {
+		if host != "" && v.ledger.Current(name).GetHost() == host {
+			effects.add(name, "can't start, because its constraints exclude %s, which has its volume %s", host, name)
+			host = ""
+		}
+	}
+	if host != "" && definition.Resident(c.Before) && definition.Resident(c.After) {
+		effects.add(c.ID, "stays on %s, which has its volumes, although its constraints exclude that host", host)
+		host = ""
+	}
+	return slices.Concat(effects, hostPathEffects(c.Before, c.After, host), hidingEffects(c.Before, c.After))
+}
+
+func writtenHostPath(volume *pb.Volume) string {
+	return namedvolume.WrittenHostPath(volume.GetHostPath(), volume.GetMode())
+}
+
+// hostPathEffects warns of changed and removed mounts of a hostPath. host is the one that the app leaves, if any.
+func hostPathEffects(from, to *pb.App, host string) (effects volumeWarnings) {
+	before, after := volumesByPath(from), volumesByPath(to)
+	for _, at := range values.SortedKeys(before) {
+		switch source, next := writtenHostPath(before[at]), after[at].GetHostPath(); {
+		case source == "" || to == nil:
+		case next == "":
+			effects.add(source, "no longer gets the files of %s at %s", source, at)
+		case path.Clean(next) != source:
+			effects.add(source, "gets the files of %s at %s, instead of those of %s", next, at, source)
+		case host != "" && path.IsAbs(source):
+			effects.add(source, "leaves %s, which keeps the files in %s; copy them to the next host first", host, source)
+		}
+	}
+	return effects
+}
+
+// overlapEffects warns if a change starts a second instance next to the only one, which writes to a hostPath. Unlike with a
+// volume, Marathon can't tell whether the instances may share these files.
+func (v View) overlapEffects(c definition.Change, restarts bool) (effects volumeWarnings) {
+	if c.Before.GetInstances() != 1 || c.After.GetInstances() == 0 || !runsOnOneHost(c.After) || v.excludedHost(c) != "" {
+		return nil
+	}
+	strategy := c.After.GetUpgradeStrategy()
+	startsFirst := !definition.Resident(c.After) && !definition.Exclusive(c.After) && (strategy.GetMinimumHealthCapacity() > 0 || strategy.GetMaximumOverCapacity() >= 1)
+	before, after := volumesByPath(c.Before), volumesByPath(c.After)
+	for _, at := range values.SortedKeys(after) {
+		switch source := writtenHostPath(after[at]); {
+		case !path.IsAbs(source) || path.Clean(before[at].GetHostPath()) != source:
+		case c.After.GetInstances() > 1:
+			effects.add(source, "lets several instances write to %s at the same time, which destroys the files of most databases", source)
+		case restarts && startsFirst:
+			effects.add(source, "starts its new instance while the old one still writes to %s; for a database, "+
+				"set minimumHealthCapacity and maximumOverCapacity of its upgradeStrategy to 0", source)
+		}
+	}
+	return effects
+}
+
+// runsOnOneHost reports whether a named volume or a constraint keeps all instances of an app on one host, and several may run there.
+func runsOnOneHost(a *pb.App) bool {
+	has := func(operators ...string) bool {
+		return slices.ContainsFunc(definition.ConstraintsOf(a), func(rule definition.Constraint) bool {
+			return strings.TrimPrefix(rule.Field, "@") == "hostname" && slices.Contains(operators, rule.Operator)
+		})
+	}
+	return (len(definition.VolumeNames(a)) > 0 && !definition.HasMembers(a) || has("IS", "CLUSTER", "LIKE")) && !has("UNIQUE")
+}
+
+// hidingEffects warns of new mounts that hide a folder of a volume.
+func hidingEffects(from, to *pb.App) (effects volumeWarnings) {
+	before, after, written := volumesByPath(from), volumesByPath(to), appdata.Mounts(from)
+	covers := func(at string) bool {
+		return slices.ContainsFunc(written, func(outer appdata.Mount) bool { return strings.HasPrefix(at+"/", outer.Path+"/") })
+	}
+	for _, at := range values.SortedKeys(after) {
+		if source := after[at].GetHostPath(); source != "" && before[at] == nil && covers(at) {
+			effects.add(source, "gets the files of %s at %s, which hide those of its volume there", source, at)
+		}
+	}
+	for _, at := range tmpfsPaths(to) {
+		if !slices.Contains(tmpfsPaths(from), at) && covers(at) && after[at] == nil && !slices.Contains(definition.AnonymousPaths(to), at) {
+			effects.add(at, "gets an empty tmpfs at %s, which hides the files of its volume there, and loses its own at each restart", at)
+		}
+	}
+	return effects
+}
+
+func tmpfsPaths(a *pb.App) (paths []string) {
+	for _, parameter := range a.GetContainer().GetDocker().GetParameters() {
+		if target, _, _ := strings.Cut(parameter.GetValue(), ":"); parameter.GetKey() == "tmpfs" {
+			paths = append(paths, path.Clean(target))
+		}
+	}
+	return paths
+}
+
+func volumesByPath(a *pb.App) map[string]*pb.Volume {
+	byPath := map[string]*pb.Volume{}
+	for _, volume := range a.GetContainer().GetVolumes() {
+		byPath[path.Clean(volume.GetContainerPath())] = volume
+	}
+	return byPath
+}
+
+// excludedHost returns the host of an instance that the constraints no longer allow after a change; empty if there is none.
+func (v View) excludedHost(c definition.Change) string {
+	if c.Before == nil || len(c.After.GetContainer().GetVolumes()) == 0 {
+		return ""
+	}
+	for _, rule := range definition.ConstraintsOf(c.After) {
+		for _, i := range v.Apps.Instances(c.ID) {
+			if !i.At.Meets(rule, nil, 1) {
+				return i.At.Host
+			}
+		}
+	}
+	return ""
+}
