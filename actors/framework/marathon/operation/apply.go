@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/messages/images"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -39,7 +40,7 @@ func (o *operation) planApply(changes []*pb.AppChange, planned []*pb.PlannedChan
 		t := &pb.Target{
 			Id: change.After.GetId(), Pod: change.After.Pod != nil, Change: changes[i], Same: change.Same, Retry: usesSecret(change.After, o.Request.Secrets),
 		}
-		if isComposeService(change.After) {
+		if definition.IsComposeService(change.After) {
 			t.Ports = fixedPorts(change.After)
 		}
 		p.services = append(p.services, &service{PlannedChange: change, target: t})
@@ -86,8 +87,8 @@ func (p *project) definition(id string) *pb.App {
 }
 
 // findNeeds adds the dependencies of a definition to a service. releases are the steps that the change runs.
-func (p *project) findNeeds(s *service, definition *pb.App, releases []string) {
-	for _, needed := range definition.GetDependencies() {
+func (p *project) findNeeds(s *service, def *pb.App, releases []string) {
+	for _, needed := range def.GetDependencies() {
 		if slices.Contains(s.needs, needed) {
 			continue
 		}
@@ -98,7 +99,7 @@ func (p *project) findNeeds(s *service, definition *pb.App, releases []string) {
 				p.findNeeds(s, p.definition(step), releases)
 			}
 		}
-		if isComposeService(s.After) && isComposeService(p.definition(needed)) {
+		if definition.IsComposeService(s.After) && definition.IsComposeService(p.definition(needed)) {
 			p.findNeeds(s, p.definition(needed), releases)
 		}
 	}
@@ -230,13 +231,13 @@ func (p *project) tiesOf(s *service) (ties []string) {
 		add("app", former.Id)
 	}
 	// A rollback of a secret must reach all its users.
-	isRotated := s.Before != nil && s.Before.GetLabels()[pb.SecretsLabel] != s.After.GetLabels()[pb.SecretsLabel] || s.Unfinished && isComposeService(s.After)
+	isRotated := s.Before != nil && s.Before.GetLabels()[pb.SecretsLabel] != s.After.GetLabels()[pb.SecretsLabel] || s.Unfinished && definition.IsComposeService(s.After)
 	for _, name := range secretsOf(s.After) {
 		if isRotated || slices.Contains(p.Request.Revocable, name) {
 			add("secret", name)
 		}
 	}
-	if isComposeService(s.After) { // If a release step fails, no service gets the image.
+	if definition.IsComposeService(s.After) { // If a release step fails, no service gets the image.
 		add("image", s.NewImages...)
 		for _, port := range append(without(fixedPorts(s.After), fixedPorts(s.Before)), without(fixedPorts(s.Before), fixedPorts(s.After))...) {
 			add("port", fmt.Sprint(port))
@@ -269,15 +270,15 @@ func (p *project) launches(id string) bool {
 // and therefore doesn't wait for. It omits services whose health may depend on another change.
 func (p *project) awaitedBy(s *service) (ids []string) {
 	id := s.target.Id
-	if !isComposeService(s.After) || !p.launches(id) && !slices.Contains(s.Releases, id) {
+	if !definition.IsComposeService(s.After) || !p.launches(id) && !slices.Contains(s.Releases, id) {
 		return nil
 	}
 	for _, dependent := range append([]string{id}, s.steps...) {
-		definition := p.definition(dependent)
-		for _, other := range definition.GetDependencies() {
+		def := p.definition(dependent)
+		for _, other := range def.GetDependencies() {
 			needed := &service{PlannedChange: &pb.PlannedChange{After: p.definition(other)}}
 			p.findNeeds(needed, needed.After, nil)
-			if isComposeService(needed.After) && len(needed.After.HealthChecks) > 0 && !slices.Contains(splitList(definition.Labels[pb.StartAfterLabel]), path.Base(other)) &&
+			if definition.IsComposeService(needed.After) && len(needed.After.HealthChecks) > 0 && !slices.Contains(splitList(def.Labels[pb.StartAfterLabel]), path.Base(other)) &&
 				!p.launches(other) && !slices.ContainsFunc(needed.needs, p.launches) {
 				ids = append(ids, other)
 			}
@@ -294,7 +295,7 @@ func (p *project) serviceOfWorkers(group []*service) *service {
 		return nil
 	}
 	for _, worker := range group {
-		if isComposeService(worker.After) || !worker.getsNewCode() {
+		if definition.IsComposeService(worker.After) || !worker.getsNewCode() {
 			continue
 		}
 		for _, s := range p.services {
@@ -327,5 +328,5 @@ func imagesOf(a *pb.App) (names []string) {
 	for _, container := range a.GetPod().GetContainers() {
 		names = append(names, container.GetImage().GetId())
 	}
-	return without(append(names, imageOf(a)), []string{""})
+	return without(append(names, definition.ImageOf(a)), []string{""})
 }

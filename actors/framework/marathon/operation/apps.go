@@ -6,32 +6,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // This file reads definitions, tasks and deployments.
 
-func configurationOf(a *pb.App) string { return a.GetVersionInfo().GetLastConfigChangeAt() }
-
-func imageOf(a *pb.App) string { return a.GetContainer().GetDocker().GetImage() }
-
-func isComposeService(a *pb.App) bool { return a.GetLabels()[pb.ComposeLabel] != "" }
-
-// isComputed reports whether Marathon sets the number of instances.
-func isComputed(a *pb.App) bool { return a.GetEveryAgent() || a.GetAutoscale() != nil }
-
-// isReleaseStep reports whether an app only runs as a release.
-func isReleaseStep(a *pb.App) bool {
-	return a.GetRelease() != nil && a.Release.Cmd == nil && len(a.Release.Args) == 0
-}
-
 // isStopped reports whether an app runs nothing until it is scaled.
-func isStopped(a *pb.App) bool { return a.GetInstances() == 0 && !isComputed(a) && !isReleaseStep(a) }
-
-// isChecked reports whether an app certainly has a health check. The protocol IMAGE doesn't count, because the image may define no check.
-func isChecked(a *pb.App) bool {
-	return slices.ContainsFunc(a.GetHealthChecks(), func(check *pb.HealthCheck) bool { return check.GetProtocol() != "IMAGE" })
+func isStopped(a *pb.App) bool {
+	return a.GetInstances() == 0 && !definition.Computed(a) && !definition.RunsItself(a)
 }
 
 // fixedPorts returns the host ports that a definition chooses.
@@ -81,7 +65,7 @@ func countRunning(app *pb.AppStatus, version string, same bool) (count int32) {
 // updates leave old instances on deactivated agents.
 func isInterrupted(app *pb.AppStatus) bool {
 	return len(app.Deployments) == 0 && app.App.GetInstances() > 0 && !app.App.GetEveryAgent() && slices.ContainsFunc(app.Tasks, func(task *pb.Task) bool {
-		return task.GetState() == "TASK_RUNNING" && task.GetVersion() < configurationOf(app.App) // Versions are times.
+		return task.GetState() == "TASK_RUNNING" && task.GetVersion() < definition.ConfigurationOf(app.App) // Versions are times.
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -82,7 +83,7 @@ func (o *operation) begin(part *pb.Part) *Step {
 	var changed []string
 	for _, t := range part.Targets {
 		app := o.cluster.App(t.Id)
-		isOther := app != nil && t.Before != nil && configurationOf(app.App) != t.Before.Configuration
+		isOther := app != nil && t.Before != nil && definition.ConfigurationOf(app.App) != t.Before.Configuration
 		switch {
 		case isRemoved(t) && isOther && part.Undoes == nil:
 			skip(part, &pb.Failure{Kind: pb.Failure_REPLACED, AppId: t.Id})
@@ -153,7 +154,7 @@ func beforeOf(app *pb.AppStatus) *pb.Before {
 	}
 	version := app.App.GetVersion()
 	return &pb.Before{
-		Version: version, Configuration: configurationOf(app.App), Instances: app.App.GetInstances(), Ports: fixedPorts(app.App),
+		Version: version, Configuration: definition.ConfigurationOf(app.App), Instances: app.App.GetInstances(), Ports: fixedPorts(app.App),
 		Running: app.Running, Current: countRunning(app, version, true), Deploying: len(app.Deployments) > 0,
 		Failures: app.Rollout.GetFailures(), FailedTask: app.LastFailure.GetTaskId(),
 	}

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -24,7 +25,7 @@ func (o *operation) addChanges(changes []*pb.AppChange) int32 {
 			t.Change.Together = true
 		}
 		t.Retry = change.Kind == pb.AppChange_UPDATE && len(without(change.Fields, []string{"id", "instances"})) == 0
-		tag := imageOf(o.cluster.App(t.Id).GetApp()) + "@"
+		tag := definition.ImageOf(o.cluster.App(t.Id).GetApp()) + "@"
 		if t.Retry && !slices.Contains(change.Fields, "instances") &&
 			!slices.ContainsFunc(o.Request.Settings.GetImages(), func(image string) bool { return strings.HasPrefix(image, tag) }) {
 			t.Goal, t.Retry = pb.Target_NONE, false
@@ -126,7 +127,7 @@ func (o *operation) planStop() *pb.Refused {
 		id := app.App.GetId()
 		t := &pb.Target{Id: id, Goal: pb.Target_STOPPED}
 		switch {
-		case isComputed(app.App):
+		case definition.Computed(app.App):
 			t.Goal = pb.Target_NONE
 			o.note(pb.Note_COMPUTED, id)
 		case isFinishedTool(app): // Scaling would make Marathon forget that it has run.
@@ -233,20 +234,20 @@ func (o *operation) planStart() *pb.Refused {
 func (o *operation) addStart(apps []*pb.AppStatus) (added []int32, refused *pb.Refused) {
 	part, starts := &pb.Part{}, false
 	for _, app := range o.withDependencies(apps) {
-		definition, id := app.App, app.App.GetId()
-		if definition.GetInstances() > 0 || isComputed(definition) {
+		def, id := app.App, app.App.GetId()
+		if def.GetInstances() > 0 || definition.Computed(def) {
 			continue
 		}
 		isNamed, instances := o.Request.Group == "" && slices.Contains(apps, app), o.cluster.History(id).LastInstances()
-		hasNoReplicas := isComposeService(definition) && definition.VersionInfo != nil && definition.VersionInfo.AppliedInstances != nil && definition.VersionInfo.GetAppliedInstances() == 0
+		hasNoReplicas := definition.IsComposeService(def) && def.VersionInfo != nil && def.VersionInfo.AppliedInstances != nil && def.VersionInfo.GetAppliedInstances() == 0
 		switch {
 		case instances > 0 && (isNamed || !hasNoReplicas):
 			part.Targets, starts = append(part.Targets, &pb.Target{Id: id, Change: scaling(id, instances), Retry: true}), true
-		case isNamed && isReleaseStep(definition):
+		case isNamed && definition.RunsItself(def):
 			return nil, refuseReleaseStep(id)
 		case isNamed:
 			return nil, refuse(invalid, "no stored version of %s has instances; use `troupe app scale %[1]s 1`", id)
-		case isReleaseStep(definition):
+		case definition.RunsItself(def):
 			part.Targets = append(part.Targets, &pb.Target{Id: id, Goal: pb.Target_NONE, Change: scaling(id, 0)})
 		default:
 			o.note(pb.Note_STOPPED, id)
@@ -297,14 +298,14 @@ func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
 	}
 	var stopped []*pb.AppStatus
 	for _, app := range apps {
-		switch definition := app.App; {
-		case definition.GetInstances() > 0 || isComputed(definition):
-		case isReleaseStep(definition) && o.Request.Group == "":
-			return refuseReleaseStep(definition.GetId())
-		case isComposeService(definition):
+		switch def := app.App; {
+		case def.GetInstances() > 0 || definition.Computed(def):
+		case definition.RunsItself(def) && o.Request.Group == "":
+			return refuseReleaseStep(def.GetId())
+		case definition.IsComposeService(def):
 			stopped = append(stopped, app)
 		default:
-			o.note(pb.Note_STOPPED, definition.GetId())
+			o.note(pb.Note_STOPPED, def.GetId())
 		}
 	}
 	started, refused := o.addStart(stopped)
@@ -317,7 +318,7 @@ func (o *operation) planRestart(changes []*pb.AppChange) *pb.Refused {
 	var ids []string // This includes release steps, which have no instances, but need the other apps.
 	for _, app := range apps {
 		id, pod := app.App.GetId(), app.App.Pod != nil
-		if ids = append(ids, id); app.App.GetInstances() > 0 || isComputed(app.App) || o.Request.Group == "" && !slices.Contains(stopped, app) {
+		if ids = append(ids, id); app.App.GetInstances() > 0 || definition.Computed(app.App) || o.Request.Group == "" && !slices.Contains(stopped, app) {
 			change := &pb.AppChange{App: reference(id, pod), Kind: pb.AppChange_RESTART, Together: o.Request.Together}
 			previous = []int32{o.add(&pb.Part{Targets: []*pb.Target{{Id: id, Pod: pod, Change: change}}, After: previous})}
 		}

@@ -4,8 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -26,13 +25,13 @@ type History struct {
 // Among these, a configuration that has run is preferred to one that never has.
 func (h History) LastWorking(stopped bool) string {
 	var untried string
-	for i, definition := range h.Versions {
+	for i, def := range h.Versions {
 		switch {
-		case i == 0 || !h.IsComplete(i) || h.haveSameConfiguration(i, 0) && (isComputed(definition) || definition.GetInstances() == h.Versions[0].GetInstances()):
+		case i == 0 || !h.IsComplete(i) || h.haveSameConfiguration(i, 0) && (definition.Computed(def) || def.GetInstances() == h.Versions[0].GetInstances()):
 		case !h.isStopped(i), stopped && h.wasStarted(i):
-			return definition.GetVersion()
+			return def.GetVersion()
 		case stopped:
-			untried = cmp.Or(untried, definition.GetVersion())
+			untried = cmp.Or(untried, def.GetVersion())
 		}
 	}
 	return untried
@@ -55,15 +54,15 @@ func (h History) BeforeScaling(version string) string {
 
 // LastInstances returns the number of members or instances in the newest version that has any. It is 0 for a release step.
 func (h History) LastInstances() int32 {
-	for _, definition := range h.Versions {
-		if isReleaseStep(definition) {
+	for _, def := range h.Versions {
+		if definition.RunsItself(def) {
 			break
 		}
-		if definition.GetMembers() > 0 {
-			return definition.GetMembers()
+		if def.GetMembers() > 0 {
+			return def.GetMembers()
 		}
-		if definition.GetInstances() > 0 && !isComputed(definition) {
-			return definition.GetInstances()
+		if def.GetInstances() > 0 && !definition.Computed(def) {
+			return def.GetInstances()
 		}
 	}
 	return 0
@@ -95,12 +94,7 @@ func (h History) until(version string) History {
 
 // haveSameConfiguration reports whether two versions differ at most in their numbers of instances.
 func (h History) haveSameConfiguration(i, j int) bool {
-	bare := func(definition *pb.App) *pb.App {
-		definition = proto.CloneOf(definition)
-		definition.Version, definition.VersionInfo, definition.Instances, definition.Members, definition.Rules = nil, nil, nil, nil, nil
-		return definition
-	}
-	return proto.Equal(bare(h.Versions[i]), bare(h.Versions[j])) && !h.HasOtherImages(i, j)
+	return definition.SameExceptSize(h.Versions[i], h.Versions[j]) && !h.HasOtherImages(i, j)
 }
 
 // isStopped reports whether the ith version runs nothing.

@@ -53,3 +53,14 @@ func TestBeforeScaling(t *testing.T) {
 		}
 	}
 }
+
+// A pod also has its number of instances in the field scaling, which is not a part of its configuration either.
+func TestScaledPodKeepsItsConfiguration(t *testing.T) {
+	h, _ := historyOf("a1 b1 b3")
+	for _, version := range h.Versions {
+		version.Pod = &pb.Pod{Scaling: &pb.Scaling{Instances: version.Instances}}
+	}
+	if got := h.BeforeScaling("2"); got != "1" {
+		t.Errorf("got the version %q, want 1", got)
+	}
+}

@@ -7,8 +7,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/task"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/termination"
 )
 
@@ -106,7 +109,7 @@ func (o *operation) holdOf(t *pb.Target) *pb.Hold {
 	app := o.cluster.App(t.Id)
 	// An old task that doesn't end is usually on a host whose loss isn't known yet.
 	isUnreachable := func(task *pb.Task) bool {
-		return task.GetState() == "TASK_UNREACHABLE" || task.GetState() == "TASK_KILLING" && task.GetVersion() < configurationOf(app.App)
+		return task.GetState() == "TASK_UNREACHABLE" || task.GetState() == "TASK_KILLING" && task.GetVersion() < definition.ConfigurationOf(app.App)
 	}
 	hasLostTask := app.GetLastFailure().GetTaskId() != t.Before.GetFailedTask() && endedWithHost(app) && !hasStartingTask(t, app)
 	switch {
@@ -121,17 +124,12 @@ func (o *operation) holdOf(t *pb.Target) *pb.Hold {
 // endedWithHost reports whether the last failure of an app is the loss or the reboot of a host.
 func endedWithHost(app *pb.AppStatus) bool {
 	last := app.GetLastFailure()
-	cause := termination.Stored(last.GetTermination(), last.GetMessage()).GetCause()
-	switch last.GetState() {
-	case "TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_GONE_BY_OPERATOR", "TASK_UNKNOWN":
-		return true
-	case "TASK_FAILED":
-		// The built-in executor reports a cause, unless the executor itself has died. That usually means a reboot, so it counts
-		// against the version only if it happens repeatedly.
-		isBuiltIn := app.App.GetExecutor() == "" || app.App.GetExecutor() == "//cmd"
-		return cause == termination.StatusLost || cause == "" && isBuiltIn && app.Rollout.GetFailures() < Tolerated
-	}
-	return false
+	end := termination.Stored(last.GetTermination(), last.GetMessage())
+	// A stored failure has no reason, but the built-in executor reports a cause unless it has died. That usually means a reboot, so it
+	// counts against the version only if it happens repeatedly.
+	isBuiltIn := definition.Settings{}.OwnExecutor(app.GetApp()) == ""
+	executorDied := end.GetCause() == "" && isBuiltIn && app.GetRollout().GetFailures() < Tolerated
+	return task.LostWithHost(mesos.TaskState(mesos.TaskState_value[last.GetState()]), end, executorDied)
 }
 
 func (o *operation) isStartingOnVolume(t *pb.Target) bool {
@@ -143,7 +141,7 @@ func (o *operation) isStartingOnVolume(t *pb.Target) bool {
 func hasStartingTask(t *pb.Target, app *pb.AppStatus) bool {
 	var started int32
 	for _, task := range app.GetTasks() {
-		if isLive(task) && task.GetState() != "TASK_STAGING" && task.GetVersion() >= configurationOf(app.App) {
+		if isLive(task) && task.GetState() != "TASK_STAGING" && task.GetVersion() >= definition.ConfigurationOf(app.App) {
 			started++
 		}
 	}
@@ -169,7 +167,7 @@ func (o *operation) toRestore(part *pb.Part) map[string]pb.Target_Reason {
 			reasons[t.Id], restored = pb.Target_INCOMPLETE, append(restored, t)
 		case isReversibleSuccessor(part, app.App):
 			reasons[t.Id], restored = pb.Target_PREDECESSOR, append(restored, t)
-		case isReleaseStep(app.App):
+		case definition.RunsItself(app.App):
 			steps = append(steps, t)
 		default:
 			kept = append(kept, t)
@@ -177,12 +175,12 @@ func (o *operation) toRestore(part *pb.Part) map[string]pb.Target_Reason {
 	}
 	// An abort undoes only versions whose instances never ran. It therefore doesn't affect complete apps with the same image.
 	sharesImage := func(a, b *pb.Target) bool {
-		return a.Before != nil && b.Before != nil && part.Failure.Kind != pb.Failure_ABORTED && digestOrName(imageOf(definitions[a.Id])) == digestOrName(imageOf(definitions[b.Id]))
+		return a.Before != nil && b.Before != nil && part.Failure.Kind != pb.Failure_ABORTED && digestOrName(definition.ImageOf(definitions[a.Id])) == digestOrName(definition.ImageOf(definitions[b.Id]))
 	}
 	for i := 0; i < len(restored); i++ {
 		other := restored[i]
 		kept = slices.DeleteFunc(kept, func(t *pb.Target) bool {
-			follows := isComposeService(definitions[t.Id]) && (isComposeService(definitions[other.Id]) && sharesImage(t, other) || tradePorts(t, other))
+			follows := definition.IsComposeService(definitions[t.Id]) && (definition.IsComposeService(definitions[other.Id]) && sharesImage(t, other) || tradePorts(t, other))
 			if follows {
 				reasons[t.Id], restored = pb.Target_RELATED, append(restored, t)
 			}
@@ -191,7 +189,7 @@ func (o *operation) toRestore(part *pb.Part) map[string]pb.Target_Reason {
 	}
 	for _, step := range steps {
 		if step.Before != nil && part.Failure.Kind != pb.Failure_ABORTED && !slices.ContainsFunc(kept, func(t *pb.Target) bool {
-			return isComposeService(definitions[t.Id]) && sharesImage(step, t)
+			return definition.IsComposeService(definitions[t.Id]) && sharesImage(step, t)
 		}) {
 			reasons[step.Id] = pb.Target_RELATED
 		}
@@ -208,7 +206,7 @@ func isReversibleSuccessor(part *pb.Part, app *pb.App) bool {
 }
 
 func canRevertTo(successor, former *pb.App) bool {
-	return !writesData(successor) || imageOf(successor) == imageOf(former)
+	return !writesData(successor) || definition.ImageOf(successor) == definition.ImageOf(former)
 }
 
 func isSuccessor(former *pb.Target, app *pb.App) bool {
@@ -245,7 +243,7 @@ func (o *operation) restoring(part *pb.Part, t *pb.Target, reason pb.Target_Reas
 	}
 	restored := restoration(t.Id, version, reason)
 	restored.Retry = hasOtherSecrets
-	if step := h.Versions[at]; hasOtherSecrets && isReleaseStep(step) && isComposeService(step) { // The step may have stored the new secrets, so it runs again.
+	if step := h.Versions[at]; hasOtherSecrets && definition.RunsItself(step) && definition.IsComposeService(step) { // The step may have stored the new secrets, so it runs again.
 		step = proto.CloneOf(step)
 		step.Version, step.VersionInfo, step.Labels[pb.SecretsLabel] = nil, nil, o.now()
 		restored.Change, restored.Reason = &pb.AppChange{App: step, Kind: pb.AppChange_RESTORE}, pb.Target_REPEATED
@@ -353,13 +351,13 @@ func (o *operation) planRestore() *pb.Refused {
 // port with that service in their last update. If such a service has no earlier version, it is stopped instead.
 func (o *operation) addPortPartners(part *pb.Part, latest, former *pb.App) {
 	own := &pb.Target{Before: &pb.Before{Ports: fixedPorts(latest)}, Ports: fixedPorts(former)}
-	if !isComposeService(latest) || slices.Equal(own.Ports, own.Before.Ports) {
+	if !definition.IsComposeService(latest) || slices.Equal(own.Ports, own.Before.Ports) {
 		return
 	}
 	project := appid.Parent(latest.GetId())
 	var others []*pb.App
 	for _, id := range o.cluster.Apps(project) {
-		if other := o.cluster.App(id).GetApp(); id != latest.GetId() && appid.Parent(id) == project && isComposeService(other) && other.GetInstances() > 0 {
+		if other := o.cluster.App(id).GetApp(); id != latest.GetId() && appid.Parent(id) == project && definition.IsComposeService(other) && other.GetInstances() > 0 {
 			others = append(others, other)
 		}
 	}
@@ -372,7 +370,7 @@ func (o *operation) addPortPartners(part *pb.Part, latest, former *pb.App) {
 				back.Ports = fixedPorts(h.Versions[at])
 			}
 			// An update before the restored version is not part of what the rollback undoes. Versions are times.
-			if configurationOf(other) <= former.GetVersion() || at > 0 && h.Versions[at-1].GetVersion() <= former.GetVersion() || !tradePorts(back, open[0]) {
+			if definition.ConfigurationOf(other) <= former.GetVersion() || at > 0 && h.Versions[at-1].GetVersion() <= former.GetVersion() || !tradePorts(back, open[0]) {
 				return false
 			}
 			if open = append(open, back); at >= 0 {

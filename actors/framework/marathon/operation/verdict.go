@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -158,11 +159,11 @@ func (o *operation) outcomeOfApp(t *pb.Target, app *pb.AppStatus) (done bool, fa
 }
 
 // launchesNothing reports whether a change only stops instances, so that no failure counts against it.
-func launchesNothing(t *pb.Target, definition *pb.App) bool {
-	if isComputed(definition) || isReleaseStep(definition) {
+func launchesNothing(t *pb.Target, def *pb.App) bool {
+	if definition.Computed(def) || definition.RunsItself(def) {
 		return false
 	}
-	return definition.GetInstances() == 0 || definition.GetInstances() < t.Before.GetInstances() && configurationOf(definition) == t.Before.Configuration
+	return def.GetInstances() == 0 || def.GetInstances() < t.Before.GetInstances() && definition.ConfigurationOf(def) == t.Before.Configuration
 }
 
 // failuresOf returns the number of consecutive failures that count against a change, and whether a task has crashed since the change
@@ -171,7 +172,7 @@ func failuresOf(t *pb.Target, app *pb.AppStatus, deploying bool) (count int32, h
 	last := app.LastFailure
 	isKnown := last.GetTaskId() == t.Before.GetFailedTask()
 	// While an app waits for its step, it still has the count of its previous configuration, or of a deleted app with its ID.
-	isFormer := deploying && configurationOf(app.App) != t.Before.GetConfiguration() && last.GetVersion() < t.Version
+	isFormer := deploying && definition.ConfigurationOf(app.App) != t.Before.GetConfiguration() && last.GetVersion() < t.Version
 	if isFormer || endedWithHost(app) || t.Retry && (isKnown || slices.Contains(t.Before.GetTasks(), last.GetTaskId())) {
 		return 0, false
 	}
@@ -181,11 +182,11 @@ func failuresOf(t *pb.Target, app *pb.AppStatus, deploying bool) (count int32, h
 // hasSettled reports whether the instances of an app without a deployment have shown that they work.
 func (o *operation) hasSettled(t *pb.Target, app *pb.AppStatus) bool {
 	running, wanted := countRunning(app, t.Version, true), app.App.GetInstances()
-	if isComputed(app.App) { // The change doesn't fail if some instances lack resources.
+	if definition.Computed(app.App) { // The change doesn't fail if some instances lack resources.
 		wanted = min(wanted, running)
 	}
 	switch {
-	case isChecked(app.App): // A repeated change has no deployment that waits for the checks.
+	case definition.IsChecked(app.App, false): // A repeated change has no deployment that waits for the checks.
 		return !t.Retry || !t.Repeated || app.Rollout.GetReady() >= wanted
 	case app.Finished >= wanted, app.LastFailure.GetVersion() == t.Version && app.LastFailure.GetState() == "TASK_FINISHED":
 		return true
@@ -206,7 +207,7 @@ func (o *operation) outcomeOfReplaced(t *pb.Target, app *pb.AppStatus) (done boo
 		return true, nil
 	}
 	own, latest := h.index(t.Version), h.index(app.App.GetVersion())
-	if own < 0 || latest < 0 || !h.IsComplete(latest) || h.isStopped(latest) || !h.haveSameConfiguration(own, latest) || configurationOf(app.App) < t.Version {
+	if own < 0 || latest < 0 || !h.IsComplete(latest) || h.isStopped(latest) || !h.haveSameConfiguration(own, latest) || definition.ConfigurationOf(app.App) < t.Version {
 		return false, &pb.Failure{Kind: pb.Failure_REPLACED}
 	}
 	t.Version, t.DeploymentId = app.App.GetVersion(), cmp.Or(first(app.Deployments), t.DeploymentId)
