@@ -51,6 +51,21 @@ var rules = []rule{
 // import no others, so the rule also covers indirect imports.
 var translation = []string{module + "cmd/troupe/internal/compose", module + "cmd/troupe/internal/document", module + "cmd/troupe/internal/diff"}
 
+const marathon = module + "actors/framework/marathon"
+
+// marathonParts lists Marathon's actor and its parts. Each of them, with its tests, may import only later ones.
+var marathonParts = []string{
+	"", "/effects", "/operation", "/internal/ingress", "/internal/storage", "/internal/placement", "/internal/task", "/internal/definition",
+	"/internal/ledger", "/internal/appdata", "/internal/refusal", "/internal/values",
+}
+
+// leadsUpward reports whether an import within Marathon violates the order of its parts, or involves one that isn't listed.
+func leadsUpward(from, to string) bool {
+	rank := func(path string) int { return slices.Index(marathonParts, strings.TrimPrefix(path, marathon)) }
+	isInside := func(path string) bool { return below(path, marathon) && !strings.HasSuffix(path, ".test") }
+	return isInside(from) && isInside(to) && (rank(from) < 0 || rank(to) < rank(from))
+}
+
 // commandLine contains the packages of the command troupe, and the parsers of its arguments.
 var commandLine = []string{module + "cmd/troupe", "github.com/spf13"}
 
@@ -148,6 +163,9 @@ func Forbidden(from, to string, isTest bool) string {
 	}
 	if anyBelow(from, translation) && anyBelow(to, commandLine) && !anyBelow(to, translation) {
 		return "the translation of Compose doesn't depend on the command line; pass in data, or extend compose.Cluster"
+	}
+	if leadsUpward(from, to) {
+		return "a part of Marathon imports only those that follow it in `marathonParts` of cmd/lint/imports; pass in values instead"
 	}
 	if !isTest && inClient(from) && from != bothSides && (DaemonSide(to) || below(to, module+"cmd") && !inClient(to)) {
 		return "client commands also run on macOS and Windows, so their packages must not depend on daemons; a package that only daemons use belongs in `daemonSide` of cmd/lint/imports"
