@@ -91,3 +91,17 @@ func TestUnexpectedPanicFailsRun(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestSupervisedPanicOfAllowedKind(t *testing.T) {
+	for _, policy := range []actors.Policy{actors.Restart, actors.StopActor, actors.EndProcess} {
+		for _, allowed := range []actors.Kind{"fragile", "other"} {
+			s := newStage(t, func(o *simulation.Options) { o.AllowPanics = false })
+			s.here.AddKind("fragile", actors.Spec{New: spec(echo).New, OnPanic: policy})
+			s.here.AllowPanics(allowed)
+			s.w.Send(s.here.Spawn("fragile", "fragile", nil), text("panic"))
+			if err := s.w.RunFor(time.Second); (err == nil) != (allowed == "fragile" && policy != actors.EndProcess) {
+				t.Errorf("policy %v, panics of %s allowed: got %v", policy, allowed, err)
+			}
+		}
+	}
+}

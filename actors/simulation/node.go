@@ -34,6 +34,7 @@ type Node struct {
 	links    []*link  // in the order of their first use
 	counters map[string]int64
 
+	mayPanic    []actors.Kind
 	deadLetters int64
 }
 

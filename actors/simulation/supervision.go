@@ -38,6 +38,14 @@ func origin(stack string) string {
 	return ""
 }
 
+// AllowPanics leaves panics of these kinds to their policies, so that they don't end the simulation. It is meant for the
+// actors of a framework. A panic with the policy EndProcess remains an error, because no supervisor handles it.
+func (n *Node) AllowPanics(kinds ...actors.Kind) { n.mayPanic = append(n.mayPanic, kinds...) }
+
+func (s *shell) mayPanic() bool {
+	return s.world.options.AllowPanics || s.spec.OnPanic != actors.EndProcess && slices.Contains(s.node.mayPanic, s.kind)
+}
+
 // supervise must be deferred by Receive.
 func (s *shell) supervise() {
 	if cause := recover(); cause != nil {
@@ -50,7 +58,7 @@ func (s *shell) supervise() {
 // fail applies the policy of the actor's kind.
 func (s *shell) fail(cause any, stack []byte) {
 	reason := fmt.Sprint(cause)
-	if !s.world.options.AllowPanics {
+	if !s.mayPanic() {
 		s.world.Fail(&PanicError{Actor: s.pid, Kind: s.kind, Reason: reason, Stack: stack})
 	}
 	if s.spec.OnPanic == actors.Restart && s.panics.Another(s.world.Now()) {

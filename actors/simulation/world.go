@@ -24,7 +24,8 @@ type Options struct {
 	// Encode encodes and decodes every message between nodes, which detects actors that modify sent or received
 	// messages.
 	Encode bool
-	// AllowPanics enables supervision of actors that panic. Otherwise a panic ends the simulation with an error.
+	// AllowPanics enables supervision of all actors that panic. Otherwise a panic ends the simulation with an error,
+	// unless Node.AllowPanics permits it.
 	AllowPanics bool
 }
 
