@@ -55,8 +55,7 @@ func (m *Master) reregisterKnown(ctx actors.Context, a *agent, msg *wire.Reregis
 		m.resumeAgent(ctx, a, info, msg, pid)
 		return
 	}
-	m.transitions[a.id] = reregistering
-	m.store(ctx, updateAgentInfo(info, pid), &reregistration{a, info, msg, pid})
+	m.store(ctx, updateAgentInfo(info, pid), m.beginReregistration(a, info, msg, pid))
 }
 
 // equalInfos is equivalent to proto.Equal, but faster, because after a failover it is called for each agent of a
@@ -87,15 +86,29 @@ type reregistration struct {
 	info  *mesos.AgentInfo
 	msg   *wire.ReregisterAgent
 	pid   actors.PID
+	// exits have arrived since msg, which still lists their executors. The agent doesn't repeat them.
+	exits []*wire.ExecutorExited
+}
+
+func (m *Master) beginReregistration(known *agent, info *mesos.AgentInfo, msg *wire.ReregisterAgent, pid actors.PID) *reregistration {
+	id, r := info.GetId().GetValue(), &reregistration{known: known, info: info, msg: msg, pid: pid}
+	m.transitions[id], m.reregistrations[id] = reregistering, r
+	return r
 }
 
 func (r *reregistration) stored(ctx actors.Context, m *Master, _ bool) {
 	id := r.info.GetId().GetValue()
 	delete(m.transitions, id)
+	delete(m.reregistrations, id)
 	if r.known == nil {
 		m.returnAgent(ctx, r.info, r.msg, r.pid)
 	} else if m.agents.Get(id) == r.known {
 		m.resumeAgent(ctx, r.known, r.info, r.msg, r.pid)
+	}
+	if a := m.agents.Get(id); a != nil {
+		for _, exit := range r.exits {
+			m.applyExecutorExit(ctx, a, exit)
+		}
 	}
 }
 
@@ -162,8 +175,7 @@ func (m *Master) reregisterReturned(ctx actors.Context, msg *wire.ReregisterAgen
 		// Usually it was unreachable. The registry may have removed it since, which has the same result.
 		change = &local.ApplyRegistryOperation_MarkReachable{MarkReachable: &local.MarkAgentReachable{Agent: info, Libprocess: usesLibprocess(pid)}}
 	}
-	m.transitions[id] = reregistering
-	m.store(ctx, change, &reregistration{nil, info, msg, pid})
+	m.store(ctx, change, m.beginReregistration(nil, info, msg, pid))
 }
 
 // returnAgent registers the agent with everything that it reported.

@@ -88,10 +88,15 @@ func (m *Master) removeExecutor(ctx actors.Context, a *agent, e *executor) {
 // executorExited handles the agent's message that an executor has exited.
 func (m *Master) executorExited(ctx actors.Context, msg *wire.ExecutorExited) {
 	ctx.Count("master/messages_exited_executor", 1)
-	a := m.agentAt(ctx, msg.GetAgentId().GetValue())
-	if a == nil {
-		return
+	id := msg.GetAgentId().GetValue()
+	if a := m.agentAt(ctx, id); a != nil {
+		m.applyExecutorExit(ctx, a, msg)
+	} else if r := m.reregistrations[id]; r != nil && r.pid == ctx.Sender() {
+		r.exits = append(r.exits, msg)
 	}
+}
+
+func (m *Master) applyExecutorExit(ctx actors.Context, a *agent, msg *wire.ExecutorExited) {
 	e := a.executors.Get(executorKey{msg.GetFrameworkId().GetValue(), msg.GetExecutorId().GetValue()})
 	if e == nil {
 		return // executor of a command task, or already removed

@@ -45,6 +45,8 @@ type Master struct {
 	unreachable ordered.Map[string, *unreachableAgent]
 	gone        ordered.Map[string, *mesos.TimeInfo]
 	transitions map[string]transition
+	// reregistrations contains the agents whose transition is reregistering.
+	reregistrations map[string]*reregistration
 	// agentsByAddress contains agents by name@host:port, because a restarted agent replaces the previous one at its
 	// address.
 	//
@@ -110,6 +112,7 @@ func New(config *local.MasterConfig) *Master {
 	m := &Master{
 		config:          config,
 		transitions:     map[string]transition{},
+		reregistrations: map[string]*reregistration{},
 		registering:     map[actors.PID]bool{},
 		frameworksByPID: map[actors.PID]*framework{},
 		subscribing:     map[actors.PID]bool{},

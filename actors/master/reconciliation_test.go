@@ -144,3 +144,21 @@ func TestReconciliationOfUnresponsiveFramework(t *testing.T) {
 		t.Errorf("received updates for %d tasks after the second request, want %d", got, want)
 	}
 }
+
+// An executor exits while the master stores the return of its agent. If the master kept it, the agent would refuse all
+// further tasks for it.
+func TestExecutorExitsDuringReregistration(t *testing.T) {
+	c := newMasterWithTasks(t, 0, false)
+	agent, executor := &mesos.AgentID{Value: new("old-S1")}, &mesos.ExecutorID{Value: new("e")}
+	write := c.rt.Receive(pidOf("agent2"), &wire.ReregisterAgent{
+		Agent: &mesos.AgentInfo{Id: agent, Hostname: new("other")}, Version: new("1.12.0"),
+		Frameworks:    []*mesos.FrameworkInfo{{Id: c.framework, User: new("alice"), Name: new("job")}},
+		ExecutorInfos: []*mesos.ExecutorInfo{{ExecutorId: executor, FrameworkId: c.framework, Command: &mesos.CommandInfo{Value: new("run")}}},
+	})
+	c.rt.Receive(pidOf("agent2"), &wire.ExecutorExited{AgentId: agent, FrameworkId: c.framework, ExecutorId: executor})
+	correlation := actortest.SentOf[*local.ApplyRegistryOperation](write)[0].GetCorrelation()
+	events := actortest.SentOf[*schedulerv1.Event](c.rt.Receive(pidOf("registrar"), &local.RegistryOperationApplied{Correlation: correlation, Changed: true}))
+	if len(events) != 1 || events[0].GetFailure().GetExecutorId().GetValue() != "e" {
+		t.Errorf("the framework receives %v, want the executor's exit", events)
+	}
+}
