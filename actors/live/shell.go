@@ -157,7 +157,7 @@ func (s *shell) turn(from *reference, timer actors.Timer, msg actors.Message) {
 	s.now = time.Time{}
 	defer func() {
 		if cause := recover(); cause != nil {
-			s.log.Error().Any("panic", cause).Type("message", msg).Bytes("stack", debug.Stack()).Msg("actor panicked")
+			s.log.Error().Str("panic", fmt.Sprint(cause)).Type("message", msg).Bytes("stack", debug.Stack()).Msg("actor panicked")
 			if s.tape != nil {
 				s.tape.TurnEnded(fmt.Sprint(cause))
 			}
@@ -187,7 +187,7 @@ func (s *shell) begin() {
 			if decided, ok := cause.(*failure); ok {
 				panic(decided)
 			}
-			s.log.Error().Any("panic", cause).Bytes("stack", debug.Stack()).Msg("can't create the actor")
+			s.log.Error().Str("panic", fmt.Sprint(cause)).Bytes("stack", debug.Stack()).Msg("can't create the actor")
 			panic(s.decide(cause))
 		}
 	}()

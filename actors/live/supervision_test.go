@@ -51,6 +51,29 @@ func TestPanicIsLoggedWithStack(t *testing.T) {
 	}
 }
 
+func TestRuntimeErrorIsLoggedWithReason(t *testing.T) {
+	var log bytes.Buffer
+	n := newNode(t, func(c *live.Config) { c.Log = zerolog.New(zerolog.SyncWriter(&log)) })
+	in := openInbox(t, n, "inbox")
+	pid, err := n.SpawnAs("faulty", "faulty", actors.Spec{OnPanic: actors.StopActor, New: func(actors.Message) actors.Actor {
+		return acting(func(ctx actors.Context, msg actors.Message) {
+			if _, started := msg.(*local.Started); !started {
+				ctx.Count("letters", int64(word(msg)[3]))
+			}
+		})
+	}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const reason = "runtime error: index out of range [3] with length 1"
+	in.messenger.Watch(pid)
+	in.messenger.Send(pid, text("x"))
+	in.expectCrash(pid, reason)
+	if !strings.Contains(log.String(), `"panic":"`+reason) {
+		t.Errorf("the reason is not in the log: %s", &log)
+	}
+}
+
 func TestEndProcess(t *testing.T) {
 	reasons := make(chan string, 1)
 	n := newNode(t, func(c *live.Config) { c.OnEndProcess = func(reason string) { reasons <- reason } })

@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"fmt"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -127,7 +128,7 @@ func (l *Listener) run() {
 func (l *Listener) hear(tapes map[*tape]actors.Tape, h heard) (goesOn bool) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			l.log.Error().Any("panic", cause).Bytes("stack", debug.Stack()).Stringer("actor", h.tape.life.Self).Msg("a listener panicked and has been disabled")
+			l.log.Error().Str("panic", fmt.Sprint(cause)).Bytes("stack", debug.Stack()).Stringer("actor", h.tape.life.Self).Msg("a listener panicked and has been disabled")
 			l.mu.Lock()
 			l.closed, l.queue = true, nil
 			l.mu.Unlock()

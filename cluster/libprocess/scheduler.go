@@ -180,7 +180,7 @@ func (s *scheduler) tell(message proto.Message) { s.peer.send(masterName, s.id, 
 func (s *scheduler) Carry(_ string, message proto.Message) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			s.master.config.Log.Error().Any("panic", cause).Bytes("stack", debug.Stack()).Msg("failed to notify a libmesos scheduler")
+			s.master.config.Log.Error().Str("panic", fmt.Sprint(cause)).Bytes("stack", debug.Stack()).Msg("failed to notify a libmesos scheduler")
 			go s.peer.end(errPanicked)
 		}
 	}()

@@ -96,7 +96,7 @@ func (s *Sender) find(messenger actors.Messenger, from actors.PID, request *aler
 func (s *Sender) guard(work func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			s.Log.Error().Any("panic", cause).Bytes("stack", debug.Stack()).Msg("the sender of notifications panicked")
+			s.Log.Error().Str("panic", fmt.Sprint(cause)).Bytes("stack", debug.Stack()).Msg("the sender of notifications panicked")
 			err = errors.New("internal error; see the log of the leading master")
 		}
 	}()
