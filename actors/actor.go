@@ -80,6 +80,9 @@ type Spec struct {
 	New func(config Message) Actor
 	// OnPanic is the supervision policy. The zero value restarts the actor.
 	OnPanic Policy
+	// Children contains kinds that only this actor and its descendants can spawn. They take precedence over the kinds
+	// of the node. Optional.
+	Children map[Kind]Spec
 	// Measure selects messages whose processing time is measured. It returns the function to call with the duration, or
 	// nil. Only the live runtime uses it, because processing times can't be replayed. Optional.
 	Measure func(msg Message) func(took time.Duration)
@@ -159,6 +162,9 @@ const (
 	AskForCapacity         Behaviour = 57
 	RepeatKills            Behaviour = 58
 	FinishAtMaster         Behaviour = 59
+	AwaitFinalUpdate       Behaviour = 60
+	RestoreWithoutStored   Behaviour = 61
+	CountExecutorOnce      Behaviour = 62
 )
 
 // Behaviors contains all changes that this build knows, with descriptions.
@@ -175,6 +181,9 @@ var Behaviours = map[Behaviour]string{
 	AskForCapacity:         "a framework holds no offers for tasks that must start together if the master says that they can never fit",
 	RepeatKills:            "a framework repeats a kill if the task is still active after the next subscription",
 	FinishAtMaster:         "a framework that finishes successfully while it is disconnected or has active tasks waits until a master has removed it",
+	AwaitFinalUpdate:       "a framework waits for the final update of an executor if reconciliation reports the end of the task first",
+	RestoreWithoutStored:   "a scheduler receives its stored state even if it has no method Stored",
+	CountExecutorOnce:      "HeldOffers counts the resources of an executor once for all its tasks",
 }
 
 // shortestPause is the time in which the fastest services start.

@@ -23,7 +23,7 @@
 //		}
 //	}
 //
-// The complete program is cmd/examples/greeter. cmd/driver runs it.
+// The complete program is cmd/examples/greeter. cmd/driver runs it. Package sdk adds an executor and child actors.
 //
 // The same code works in the master's node, in another node through the native protocol, and over HTTP with any master
 // that supports the v1 scheduler API. In each case, the master is a PID that receives mesos.v1.scheduler.Call and
@@ -39,9 +39,10 @@
 //     requests within a second.
 //   - Ordered updates. The scheduler receives each update once, even if it is repeated, and no task leaves a terminal
 //     state. If a lost task returns with its agent, it is killed.
+//   - Results. The scheduler receives the final update of an executor with its data, even if reconciliation is faster.
 //   - Acknowledgment of updates after the scheduler has processed them.
 //   - A new registration after the master has removed the framework, if the scheduler implements Outliving.
-//   - Durable state (Storing). Launches, responses and acknowledgments are sent after the state is durable.
+//   - Durable state (Restoring). Launches, responses and acknowledgments are sent after the state is durable.
 //   - HTTP requests of clients to the scheduler (Requesting).
 //
 // Task describes a task with an image, secrets, files, volumes, ports, a health check and a name on the network. cmd/examples/gang

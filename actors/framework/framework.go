@@ -145,7 +145,7 @@ func (f *Framework) handleEvent(ctx actors.Context, event *schedulerv1.Event) {
 		f.subscribed(ctx, event.GetSubscribed())
 	case schedulerv1.Event_OFFERS:
 		f.link.used = true
-		f.scheduler.Offers(s, event.GetOffers().GetOffers())
+		f.scheduler.Offers(s, markFormerOffers(ctx, event.GetOffers().GetOffers()))
 	case schedulerv1.Event_RESCIND:
 		if scheduler, ok := f.scheduler.(Rescinding); ok {
 			scheduler.Rescinded(s, event.GetRescind().GetOfferId())
@@ -153,9 +153,7 @@ func (f *Framework) handleEvent(ctx actors.Context, event *schedulerv1.Event) {
 	case schedulerv1.Event_UPDATE:
 		f.update(ctx, event.GetUpdate().GetStatus())
 	case schedulerv1.Event_MESSAGE:
-		if scheduler, ok := f.scheduler.(Messaging); ok {
-			scheduler.Message(s, event.GetMessage())
-		}
+		f.executorMessage(s, event.GetMessage())
 	case schedulerv1.Event_FAILURE:
 		f.reconcileLostAgent(ctx, event.GetFailure())
 		if scheduler, ok := f.scheduler.(Failing); ok {

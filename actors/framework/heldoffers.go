@@ -79,11 +79,16 @@ func (h *HeldOffers) Add(offers ...*mesos.Offer) {
 
 // Place finds an offer with enough resources for a task and its executor. If suits is not nil, only offers for which it
 // returns true are considered. Place returns an offer from the agent where Settle will launch the task, or nil if there
-// is none.
+// is none. Tasks with the same executor ID need the executor's resources once on each agent.
 func (h *HeldOffers) Place(task *mesos.TaskInfo, suits func(offer *mesos.Offer) bool) *mesos.Offer {
-	need := needOf(task)
+	withExecutor := needOf(task)
 	var best string
+	var bestShare float64
 	for key, agent := range h.agents.All() {
+		need := withExecutor
+		if agent.hasExecutorOf(task) {
+			need = resources.New(task.GetResources()...)
+		}
 		switch {
 		case h.keeps(key) || suits != nil && !suits(agent.offers[0]):
 		case agent.room.Contains(need):
@@ -92,8 +97,8 @@ func (h *HeldOffers) Place(task *mesos.TaskInfo, suits func(offer *mesos.Offer) 
 			return agent.offers[0]
 		case len(agent.tasks) > 0:
 			// The rest comes back as a new offer.
-		case best == "" || key == h.formerly || best != h.formerly && share(agent.room, need) > share(h.agents.Get(best).room, need):
-			best = key
+		case best == "" || key == h.formerly || best != h.formerly && share(agent.room, need) > bestShare:
+			best, bestShare = key, share(agent.room, need)
 		}
 	}
 	if h.mayKeep() {
@@ -164,8 +169,12 @@ func (h *HeldOffers) askForCapacity(s *Session) {
 	}
 	h.asked = gangKey(h.gang)
 	request := &schedulerv1.Call_Request{}
-	for _, task := range h.gang {
-		request.Requests = append(request.Requests, &mesos.Request{AgentId: &mesos.AgentID{Value: new("*")}, Resources: needOf(task).Protos()})
+	for i, task := range h.gang {
+		need := needOf(task)
+		if sharesExecutor(task, h.gang[:i]) && s.Behaves(actors.CountExecutorOnce) {
+			need = resources.New(task.GetResources()...)
+		}
+		request.Requests = append(request.Requests, &mesos.Request{AgentId: &mesos.AgentID{Value: new("*")}, Resources: need.Protos()})
 	}
 	s.framework.call(s, &schedulerv1.Call{Type: schedulerv1.Call_REQUEST.Enum(), Request: request})
 }

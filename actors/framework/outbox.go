@@ -1,10 +1,12 @@
 package framework
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/typed"
 )
 
 // outbox holds the outgoing messages of a framework: calls, answers and others. They are sent at the end of the turn
@@ -62,19 +64,24 @@ func (o *outbox) giveUp(changes uint64) {
 	o.durable = changes
 }
 
-// Storing is implemented by schedulers whose state must survive a restart. The state is stored with the framework's ID
+// Restoring is implemented by schedulers whose state must survive a restart. The state is stored with the framework's ID
 // in the store given by FrameworkConfig.store_pid. Without a store, it exists only as long as the framework.
-type Storing interface {
+type Restoring interface {
 	// Restored delivers the stored entries, sorted by key, before the framework subscribes. An error ends the
 	// framework; its tasks keep running.
 	Restored(s *Session, entries []*local.Entry) error
+}
+
+// Storing is a Restoring that is also notified when its changes are durable.
+type Storing interface {
+	Restoring
 	// Stored reports that this change and all earlier ones are durable. If a change can't be stored, the scheduler is
 	// not notified: the framework ends, its tasks keep running, and the next run starts with the state stored so far.
 	Stored(s *Session, change uint64)
 }
 
 // Store changes the stored entries atomically and returns the number of the change, which Stored will receive. The key
-// "framework_id" is reserved.
+// "framework_id" is reserved. Encode messages with typed.Pack: the bytes of proto.Marshal can differ in a replay.
 //
 // Actions that depend on the change can be called in the same turn, before or after Store: the framework delays
 // launches, answers and acknowledgments until the change is durable. It also delays the messages of later turns, which
@@ -86,6 +93,16 @@ func (s *Session) Store(put []*local.Entry, remove []string) (change uint64) {
 	return f.changes
 }
 
+// StoreMessage is like Store for one message, which typed.Unpack decodes in Restored. It panics if typed.Pack can't encode
+// the message, so that nothing that depends on the change is sent.
+func (s *Session) StoreMessage(key string, msg actors.Message) (change uint64) {
+	value, err := typed.Pack(msg)
+	if err != nil {
+		panic(fmt.Errorf("store %s: %w", key, err))
+	}
+	return s.Store([]*local.Entry{{Key: key, Value: value}}, nil)
+}
+
 func (f *Framework) write(ctx actors.Context, request *local.StoreEntries) {
 	if f.config.StorePid == "" {
 		ctx.Send(ctx.Self(), &local.EntriesStored{Correlation: request.Correlation})
@@ -94,14 +111,16 @@ func (f *Framework) write(ctx actors.Context, request *local.StoreEntries) {
 	}
 }
 
-// restore passes the stored entries to the scheduler.
+// restore passes the stored entries to the scheduler, and starts it.
 func (f *Framework) restore(ctx actors.Context, entries []*local.Entry) {
-	scheduler, ok := f.scheduler.(Storing)
-	if !ok {
-		return
+	_, hasStored := f.scheduler.(Storing)
+	if scheduler, ok := f.scheduler.(Restoring); ok && (hasStored || ctx.Behaves(actors.RestoreWithoutStored)) {
+		if err := scheduler.Restored(f.session(ctx), entries); err != nil {
+			f.end(ctx, "can't use the framework's stored state: "+err.Error())
+		}
 	}
-	if err := scheduler.Restored(f.session(ctx), entries); err != nil {
-		f.end(ctx, "can't use the framework's stored state: "+err.Error())
+	if scheduler, ok := f.scheduler.(Starting); ok && !f.ended && f.outcome == nil {
+		scheduler.Started(f.session(ctx))
 	}
 }
 

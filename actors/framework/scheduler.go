@@ -22,6 +22,11 @@ type Scheduler interface {
 	Update(s *Session, status *mesos.TaskStatus)
 }
 
+// Starting is called once in each run, after Restored and before the framework subscribes. Spawn children here.
+type Starting interface {
+	Started(s *Session)
+}
+
 // Subscribing is notified of every subscription, including the first one.
 type Subscribing interface {
 	Subscribed(s *Session, event *schedulerv1.Event_Subscribed)
@@ -37,7 +42,7 @@ type Rescinding interface {
 	Rescinded(s *Session, offer *mesos.OfferID)
 }
 
-// Messaging receives messages from executors.
+// Messaging receives the messages from executors that ExecutorMessaging doesn't receive.
 type Messaging interface {
 	Message(s *Session, event *schedulerv1.Event_Message)
 }

@@ -185,8 +185,8 @@ func (s *Session) Kill(taskID string) {
 }
 
 // Adopt adds a task from an earlier run that the scheduler remembers but the framework doesn't. If it is called in
-// Subscribed, the framework asks the master about the task, so an update follows even if the task no longer exists. The
-// agent can be nil if it is unknown. Adopt doesn't change a known task.
+// Restored or Subscribed, the framework asks the master about the task, so an update follows even if the task no longer
+// exists. The agent can be nil if it is unknown. Adopt doesn't change a known task.
 func (s *Session) Adopt(taskID string, agent *mesos.AgentID) { s.framework.tasks.add(taskID, agent) }
 
 // Forget removes a task that the scheduler has given up because its agent doesn't return. The framework doesn't ask the

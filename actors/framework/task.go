@@ -40,6 +40,8 @@ type task struct {
 	again bool
 	// killed: the scheduler has called Kill. killDue: the master may have missed that call.
 	killed, killDue bool
+	// reportedEnd is the master's report of the task's end while the framework waits for the executor's update.
+	reportedEnd *mesos.TaskStatus
 }
 
 // taskTable contains the tasks in the order in which they became known, so that reconciliation is deterministic.
@@ -112,6 +114,11 @@ func (f *Framework) update(ctx actors.Context, status *mesos.TaskStatus) {
 	if known.launchedTwice(status) && s.Behaves(actors.IgnoreRepeatedLaunch) {
 		return
 	}
+	if !known.state.IsTerminal() && overtakesFinalUpdate(status) && s.Behaves(actors.AwaitFinalUpdate) {
+		f.awaitFinalUpdate(ctx, known, status)
+		return
+	}
+	status = known.stopWaiting(status)
 	unreachable := status.GetState() == mesos.TaskState_TASK_UNREACHABLE
 	// Keep asking while a task is unreachable: the master may never have received its launch.
 	known.asked = known.asked && unreachable

@@ -67,7 +67,7 @@ func (s *shell) Cancel(t actors.Timer) {
 
 // Spawn panics if the kind is unknown or the name is in use, since both are errors in the calling actor.
 func (s *shell) Spawn(name string, kind actors.Kind, config actors.Message) actors.PID {
-	child, err := s.node.newShell(name, kind, config)
+	child, err := s.newChild(name, kind, config)
 	if err != nil {
 		panic(err)
 	}
@@ -82,6 +82,15 @@ func (s *shell) Spawn(name string, kind actors.Kind, config actors.Message) acto
 	}
 	s.node.remember(child)
 	return child.self.pid
+}
+
+func (s *shell) newChild(name string, kind actors.Kind, config actors.Message) (*shell, error) {
+	for ancestor := s; ancestor != nil; ancestor = ancestor.parent {
+		if spec, ok := ancestor.spec.Children[kind]; ok {
+			return newShell(s.node, name, kind, spec, config)
+		}
+	}
+	return s.node.newShell(name, kind, config)
 }
 
 func (s *shell) Watch(pid actors.PID) {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/typed"
 )
 
 // FieldDifference is a difference between two messages of the same type.
@@ -81,9 +82,22 @@ func (c *fieldComparison) values(path string, field protoreflect.FieldDescriptor
 	switch {
 	case field.Message() != nil:
 		c.messages(path, recorded.Message(), came.Message())
-	case !recorded.Equal(came):
+	case recorded.Equal(came):
+	case field.Kind() == protoreflect.BytesKind && c.typedData(path, recorded.Bytes(), came.Bytes()):
+	default:
 		c.add(path, show(field, recorded), show(field, came))
 	}
+}
+
+// typedData compares two packed messages of the same type, and reports whether it has found a difference.
+func (c *fieldComparison) typedData(path string, recorded, came []byte) bool {
+	before, name := len(c.found), typed.Name(recorded)
+	recordedMessage, recordedErr := typed.Unpack[proto.Message](recorded)
+	cameMessage, cameErr := typed.Unpack[proto.Message](came)
+	if recordedErr == nil && cameErr == nil && name == typed.Name(came) {
+		c.messages(join(path, "("+string(name)+")"), recordedMessage.ProtoReflect(), cameMessage.ProtoReflect())
+	}
+	return len(c.found) > before
 }
 
 // lists ignores the common beginning and end of two lists, so that an added element is a single difference.
@@ -157,6 +171,9 @@ func show(field protoreflect.FieldDescriptor, value protoreflect.Value) string {
 	case protoreflect.StringKind:
 		return strconv.Quote(clip(value.String(), maxText))
 	case protoreflect.BytesKind:
+		if msg, err := typed.Unpack[proto.Message](value.Bytes()); err == nil {
+			return codec.Describe(msg)
+		}
 		if b := value.Bytes(); len(b) <= maxText {
 			return fmt.Sprintf("%x", b)
 		}

@@ -47,7 +47,7 @@ func (s *shell) Cancel(timer actors.Timer) {
 
 // Spawn panics if the kind is unknown or the name is in use, since both are errors in the calling actor.
 func (s *shell) Spawn(name string, kind actors.Kind, config actors.Message) actors.PID {
-	child, err := s.node.newShell(name, kind, config)
+	child, err := s.node.newShell(s, name, kind, config)
 	if err != nil {
 		panic(err)
 	}

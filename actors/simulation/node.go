@@ -86,7 +86,7 @@ func (n *Node) Spawn(name string, kind actors.Kind, config actors.Message) actor
 	if !n.running {
 		panic(fmt.Sprintf("simulation: spawn %s: the node %s is down", name, n.address))
 	}
-	s, err := n.newShell(name, kind, config)
+	s, err := n.newShell(nil, name, kind, config)
 	if err != nil {
 		panic(err)
 	}
@@ -106,11 +106,22 @@ func (n *Node) AddKind(kind actors.Kind, spec actors.Spec) {
 // ErrUnknownKind is returned by Spawn for a kind that the node doesn't support.
 var ErrUnknownKind = errors.New("unknown kind of actor")
 
-func (n *Node) newShell(name string, kind actors.Kind, config actors.Message) (*shell, error) {
+// specOf returns the spec for a child of parent, which is nil for an actor without a parent.
+func (n *Node) specOf(parent *shell, kind actors.Kind) (actors.Spec, bool) {
+	for ; parent != nil; parent = parent.parent {
+		if spec, ok := parent.spec.Children[kind]; ok {
+			return spec, true
+		}
+	}
+	spec, ok := n.kinds[kind]
+	return spec, ok
+}
+
+func (n *Node) newShell(parent *shell, name string, kind actors.Kind, config actors.Message) (*shell, error) {
 	if err := actors.ValidateName(name); err != nil {
 		return nil, fmt.Errorf("spawn: %w", err)
 	}
-	spec, ok := n.kinds[kind]
+	spec, ok := n.specOf(parent, kind)
 	if !ok {
 		return nil, fmt.Errorf("spawn %s: %w %q", name, ErrUnknownKind, kind)
 	}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/typed"
 )
 
 // Limits that keep lines readable and logs small for any message.
@@ -17,6 +18,8 @@ const (
 	describedLine = 4096 // maximum bytes of a description, which current values can slightly exceed
 	describedText = 128  // maximum bytes of a string
 	describedList = 16   // maximum elements of a list or map
+
+	describedData = 64 << 10 // maximum bytes of a typed message that is decoded
 )
 
 // Describe returns one line of text for a message, which is the same in logs, tests and traces. It contains the name
@@ -24,7 +27,7 @@ const (
 //
 //	scheduler.Call{framework_id:f-0001 type:ACCEPT accept:{offer_ids:[o-1] filters:{refuse_seconds:5}}}
 //
-// Messages that only contain a value, such as IDs, are shown as that value, a nested container ID as parent.child, resources as cpus:1;mem:32, a UUID in hexadecimal with dashes, other bytes by their number, and secrets as ***. Ambiguous text is quoted. Long text and long lists are truncated with "…". The output is for people and must not be parsed.
+// Messages that only contain a value, such as IDs, are shown as that value, a nested container ID as parent.child, resources as cpus:1;mem:32, a UUID in hexadecimal with dashes, data of package typed as its message, other bytes by their number, and secrets as ***. Ambiguous text is quoted. Long text and long lists are truncated with "…". The output is for people and must not be parsed.
 func Describe(m proto.Message) string {
 	return string(AppendDescription(make([]byte, 0, 256), m))
 }
@@ -238,6 +241,9 @@ func (d *describer) enum(enum protoreflect.EnumDescriptor, number protoreflect.E
 
 // bytes writes a UUID, or the number of other bytes.
 func (d *describer) bytes(field protoreflect.FieldDescriptor, value []byte) {
+	if d.typedData(value) {
+		return
+	}
 	const hex = "0123456789abcdef"
 	named := strings.Contains(string(field.Name()), "uuid") || field.Parent().Name() == "UUID"
 	if !named || len(value) != 16 {
@@ -251,6 +257,22 @@ func (d *describer) bytes(field protoreflect.FieldDescriptor, value []byte) {
 		}
 		d.line = append(d.line, hex[b>>4], hex[b&15])
 	}
+}
+
+// typedData writes the type of a packed message, and reports whether it could also write the fields.
+func (d *describer) typedData(data []byte) bool {
+	name := typed.Name(data)
+	if name == "" {
+		return false
+	}
+	if d.text(string(name)); len(data) > describedData {
+		return false
+	}
+	msg, err := typed.Unpack[proto.Message](data)
+	if err == nil {
+		d.fields(msg.ProtoReflect())
+	}
+	return err == nil
 }
 
 // number writes 15 instead of 15.0, and uses exponents for very large numbers.

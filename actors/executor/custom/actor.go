@@ -47,6 +47,8 @@ type task struct {
 	begun bool
 	// interrupted: the work has been told to stop.
 	interrupted bool
+	// completed: the work has succeeded, and a Completing executor has yet to report the task's end.
+	completed bool
 }
 
 // New returns the actor.
@@ -63,6 +65,9 @@ func (a *Actor) Receive(ctx actors.Context, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *local.Started:
 		a.start(ctx)
+		if executor, ok := a.executor.(Starting); ok {
+			executor.Started(a.session(ctx))
+		}
 	case *executorv1.Event:
 		a.event(ctx, msg)
 	case *local.WorkEnded:
@@ -103,9 +108,7 @@ func (a *Actor) event(ctx actors.Context, event *executorv1.Event) {
 	case executorv1.Event_ACKNOWLEDGED:
 		a.acknowledged(ctx, event.GetAcknowledged())
 	case executorv1.Event_MESSAGE:
-		if executor, ok := a.executor.(Messaging); ok {
-			executor.Message(a.session(ctx), event.GetMessage().GetData())
-		}
+		a.schedulerMessage(a.session(ctx), event.GetMessage().GetData())
 	case executorv1.Event_SHUTDOWN:
 		a.shutdown(ctx)
 	case executorv1.Event_ERROR:
@@ -154,6 +157,11 @@ func (a *Actor) workEnded(ctx actors.Context, msg *local.WorkEnded) {
 	t := a.task(msg.GetTaskId())
 	if t == nil {
 		return // The executor has already reported another end.
+	}
+	if executor, ok := a.executor.(Completing); ok && msg.GetFailure() == "" {
+		t.completed = true
+		executor.WorkCompleted(a.session(ctx), msg.GetTaskId())
+		return
 	}
 	state := mesos.TaskState_TASK_FINISHED
 	switch {

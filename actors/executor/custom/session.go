@@ -35,7 +35,7 @@ func (s *Session) Run(task *mesos.TaskInfo) {
 		s.Update(id, mesos.TaskState_TASK_FAILED, "this executor was started without a function that runs tasks")
 		return
 	}
-	t.begun = true
+	t.begun, t.completed = true, false
 	s.Update(id, mesos.TaskState_TASK_RUNNING, "")
 	s.Send(s.actor.work, &local.BeginWork{Task: task})
 }
@@ -48,6 +48,8 @@ func (s *Session) Interrupt(taskID string, grace time.Duration) {
 	case t == nil || s.actor.work.IsZero():
 	case !t.begun:
 		s.Update(taskID, mesos.TaskState_TASK_KILLED, "killed before it started")
+	case t.completed:
+		s.Update(taskID, mesos.TaskState_TASK_KILLED, "killed before its result was reported")
 	default:
 		t.interrupted = true
 		s.Send(s.actor.work, &local.CancelWork{TaskId: taskID, GraceNanos: int64(grace)})
@@ -109,7 +111,18 @@ type Executor interface {
 	Kill(s *Session, taskID string, grace time.Duration)
 }
 
-// Messaging receives messages from the scheduler.
+// Starting is called once, before the first task. Spawn children that all tasks share here.
+type Starting interface {
+	Started(s *Session)
+}
+
+// Completing is notified when the work of a task has succeeded. The task then keeps running until the executor reports its
+// end, usually with Session.Finish. Without this method, the task finishes with its work.
+type Completing interface {
+	WorkCompleted(s *Session, taskID string)
+}
+
+// Messaging receives the messages from the scheduler that SchedulerMessaging doesn't receive.
 type Messaging interface {
 	Message(s *Session, data []byte)
 }

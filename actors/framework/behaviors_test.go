@@ -1,0 +1,131 @@
+package framework
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/actortest"
+	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+)
+
+// former runs a framework as in the replay of a recording that lacks a behavior.
+type former struct {
+	actors.Context
+	framework *Framework
+	lacks     actors.Behaviour
+}
+
+func (f former) Behaves(b actors.Behaviour) bool { return b != f.lacks }
+
+func (f former) Receive(ctx actors.Context, msg actors.Message) {
+	f.Context = ctx
+	f.framework.Receive(f, msg)
+}
+
+// subscribedWithout returns a subscribed framework, and a function that delivers an event in text format.
+func subscribedWithout(t *testing.T, lacks actors.Behaviour, scheduler Scheduler) (*actortest.Runtime, func(string) actortest.Effects) {
+	config := &local.FrameworkConfig{Info: &mesos.FrameworkInfo{}, MasterPid: master.Text()}
+	rt := actortest.New(self, former{framework: New(config, scheduler), lacks: lacks})
+	deliver := func(text string) actortest.Effects {
+		event, err := actortest.ParseMessage("schedulerv1.Event " + text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return rt.Receive(master, event)
+	}
+	rt.Start()
+	deliver(`type: SUBSCRIBED subscribed { framework_id { value: "F" } heartbeat_interval_seconds: 1e6 }`)
+	return rt, deliver
+}
+
+// collector logs its events.
+type collector struct{ log []string }
+
+func (*collector) Offers(*Session, []*mesos.Offer) {}
+func (c *collector) Started(*Session)              { c.log = append(c.log, "started") }
+func (c *collector) Update(_ *Session, status *mesos.TaskStatus) {
+	c.log = append(c.log, status.GetState().String()+string(status.GetData()))
+}
+
+func (c *collector) Restored(*Session, []*local.Entry) error {
+	c.log = append(c.log, "restored")
+	return nil
+}
+
+func TestRestoredWithoutStored(t *testing.T) {
+	for lacks, want := range map[actors.Behaviour]string{0: "[restored started]", actors.RestoreWithoutStored: "[started]"} {
+		c := &collector{}
+		if subscribedWithout(t, lacks, c); fmt.Sprint(c.log) != want {
+			t.Errorf("without behavior %d: %v, want %s", lacks, c.log, want)
+		}
+	}
+}
+
+func TestReconciliationOvertakesFinalUpdate(t *testing.T) {
+	const executor, result = ` executor_id { value: "e" }`, ` uuid: "0123456789abcdef" data: "=42"`
+	for _, test := range []struct {
+		lacks              actors.Behaviour
+		report, next, want string
+	}{
+		{0, "FINISHED" + executor, "FINISHED" + executor + result, "[TASK_FINISHED=42]"},
+		{0, "FAILED" + executor, "FAILED" + executor + result, "[TASK_FAILED=42]"},
+		{0, "FINISHED" + executor, "LOST", "[TASK_LOST]"},
+		{0, "FINISHED" + executor, "UNREACHABLE", "[TASK_LOST]"},
+		{0, "KILLED" + executor, "UNKNOWN", "[TASK_KILLED]"},
+		{0, "FINISHED", "LOST", "[TASK_FINISHED]"}, // a command
+		{actors.AwaitFinalUpdate, "FINISHED" + executor, "FINISHED" + executor + result, "[TASK_FINISHED]"},
+	} {
+		c := &collector{}
+		rt, deliver := subscribedWithout(t, test.lacks, c)
+		c.log = nil
+		for _, status := range []string{test.report, test.report, test.next, test.next} {
+			deliver(`type: UPDATE update { status { task_id { value: "t" } state: TASK_` + status + ` } }`)
+			if calls := actortest.SentOf[*schedulerv1.Call](rt.Advance(time.Hour)); (len(calls) > 0) != (c.log == nil) {
+				t.Errorf("%+v: %d reconciliations after the updates %v", test, len(calls), c.log)
+			}
+		}
+		if fmt.Sprint(c.log) != test.want {
+			t.Errorf("%+v: got %v", test, c.log)
+		}
+	}
+}
+
+// sharer places a task for each letter, which is the ID of its executor. Each task and each executor needs one CPU.
+type sharer struct {
+	collector
+	executors string
+	placed    int
+}
+
+func (p *sharer) Offers(_ *Session, offers []*mesos.Offer) {
+	var held HeldOffers
+	held.Add(offers...)
+	for _, id := range p.executors {
+		task := Command("t", "", "cpus:1")
+		task.Executor = &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: new(string(id))}, Resources: task.Resources}
+		if held.Place(task, nil) != nil {
+			p.placed++
+		}
+	}
+}
+
+func TestSharedExecutorCountsOnce(t *testing.T) {
+	for _, test := range []struct {
+		executors     string
+		now, formerly int
+	}{{"aaaaaa", 4, 2}, {"ababab", 3, 2}, {"abcdef", 2, 2}, {"rrrrrr", 5, 2}} {
+		for lacks, want := range map[actors.Behaviour]int{0: test.now, actors.CountExecutorOnce: test.formerly} {
+			p := &sharer{executors: test.executors}
+			_, deliver := subscribedWithout(t, lacks, p)
+			deliver(`type: OFFERS offers { offers { id { value: "o" } framework_id { value: "F" } agent_id { value: "S" } hostname: "h" ` +
+				`executor_ids { value: "r" } resources { name: "cpus" type: SCALAR scalar { value: 5 } } } }`)
+			if p.placed != want {
+				t.Errorf("%s without behavior %d: %d tasks fit, want %d", test.executors, lacks, p.placed, want)
+			}
+		}
+	}
+}
