@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/image"
 	"github.com/troupe-project/troupe/actors/live"
+	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/actors/trace"
 	"github.com/troupe-project/troupe/cluster/api/requests"
 )
@@ -46,6 +47,16 @@ func (f *Failure) Error() string { return f.Reason }
 // first, the framework is not torn down: its tasks keep running for its failover_timeout, and the next run continues
 // with them.
 func Run(ctx context.Context, options Options, scheduler framework.Scheduler) (message string, err error) {
+	return RunProgram(ctx, options, programOf(scheduler))
+}
+
+// programOf returns a program for a single run of a scheduler.
+func programOf(scheduler framework.Scheduler) sdk.Program {
+	return sdk.Program{Scheduler: func() framework.Scheduler { return scheduler }}
+}
+
+// RunProgram is like Run for the scheduler of a program and its children.
+func RunProgram(ctx context.Context, options Options, program sdk.Program) (message string, err error) {
 	if options, err = options.withMaster(); err != nil {
 		return "", err
 	}
@@ -70,7 +81,7 @@ func Run(ctx context.Context, options Options, scheduler framework.Scheduler) (m
 			return "", fmt.Errorf("framework %s: %w", options.Info.GetName(), err)
 		}
 	}
-	finished, closeSpawned, err := spawn(runtime, frameworkName, link, options, scheduler, func() error { return nil })
+	finished, closeSpawned, err := spawn(runtime, frameworkName, link, options, program, func() error { return nil })
 	if err != nil {
 		return "", err
 	}

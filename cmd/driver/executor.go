@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/executor/custom"
 	"github.com/troupe-project/troupe/actors/live"
+	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/actors/trace"
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/messages/local"
@@ -48,12 +49,18 @@ const (
 // executor means custom.Worker. It returns an error if the connection to the agent was lost, the executor panicked, or
 // ctx ended.
 func RunExecutor(ctx context.Context, options ExecutorOptions, executor custom.Executor) error {
+	var program sdk.Program
+	if executor != nil {
+		program.Executor = func() custom.Executor { return executor }
+	}
+	return RunProgramExecutor(ctx, options, program)
+}
+
+// RunProgramExecutor is like RunExecutor for the executor of a program and its children.
+func RunProgramExecutor(ctx context.Context, options ExecutorOptions, program sdk.Program) error {
 	config, agent, err := executorEnvironment(os.Getenv)
 	if err != nil {
 		return err
-	}
-	if executor == nil {
-		executor = custom.Worker{}
 	}
 	agent.Client, agent.Scheme = options.Client, options.Scheme
 	config.IdleTimeoutNanos = int64(options.IdleTimeout)
@@ -89,7 +96,7 @@ func RunExecutor(ctx context.Context, options ExecutorOptions, executor custom.E
 		return err
 	}
 	config.ReportPid = report.Self().Text()
-	self, err := runtime.SpawnAs(executorName, executorKind, custom.Spec(func() custom.Executor { return executor }), config)
+	self, err := runtime.SpawnAs(executorName, executorKind, program.ExecutorSpec(), config)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/registry"
@@ -63,6 +64,11 @@ var (
 // Run participates in the election, and runs a scheduler like the function Run while this instance is the leader. It
 // returns when a scheduler finishes, when ctx ends, or after an error that requires manual intervention.
 func (i *Instance) Run(ctx context.Context, options Options, newScheduler func() framework.Scheduler) (message string, err error) {
+	return i.RunProgram(ctx, options, sdk.Program{Scheduler: newScheduler})
+}
+
+// RunProgram is like Run for the scheduler of a program and its children.
+func (i *Instance) RunProgram(ctx context.Context, options Options, program sdk.Program) (message string, err error) {
 	options, wrongMaster := options.withLog().withMaster()
 	if i.ByMasters && options.HTTP == nil {
 		return "", errors.New("Instance.ByMasters requires Options.HTTP with the master addresses")
@@ -74,10 +80,13 @@ func (i *Instance) Run(ctx context.Context, options Options, newScheduler func()
 	if err := errors.Join(wrongMaster, wrongInfo); err != nil {
 		return "", err // Neither another instance nor a later attempt would succeed.
 	}
+	if program.Scheduler == nil {
+		return "", errNoScheduler
+	}
 	i.abdicated = make(chan struct{}, 1)
 	pause := firstPause
 	for {
-		message, err := i.stand(ctx, options, newScheduler)
+		message, err := i.stand(ctx, options, program)
 		failed := &termError{}
 		switch {
 		case ctx.Err() != nil:
@@ -116,7 +125,7 @@ func (e *termError) Unwrap() error { return e.reason }
 
 // stand participates in one election until the end of the resulting term. It leaves the group after the scheduler has
 // ended.
-func (i *Instance) stand(ctx context.Context, options Options, newScheduler func() framework.Scheduler) (string, error) {
+func (i *Instance) stand(ctx context.Context, options Options, program sdk.Program) (string, error) {
 	candidate, err := i.candidate(options.Info.GetName())
 	if err != nil {
 		return "", err
@@ -132,7 +141,7 @@ func (i *Instance) stand(ctx context.Context, options Options, newScheduler func
 	for now := range group.Statuses() {
 		i.follow(now.Leader)
 		if now.Leading {
-			return i.lead(ctx, way, group, now, options, newScheduler)
+			return i.lead(ctx, way, group, now, options, program)
 		}
 	}
 	err = group.Err()
@@ -167,7 +176,7 @@ func (i *Instance) candidate(name string) (*mesos.MasterInfo, error) {
 
 // lead runs the scheduler until it ends or another instance becomes the leader.
 func (i *Instance) lead(
-	ctx context.Context, way coordinator, group *election.Group, now election.Status, options Options, newScheduler func() framework.Scheduler,
+	ctx context.Context, way coordinator, group *election.Group, now election.Status, options Options, program sdk.Program,
 ) (string, error) {
 	options.Log.Info().Int("instances", now.Masters).Msg("elected as the leading instance")
 	term, end := context.WithCancelCause(ctx)
@@ -229,7 +238,7 @@ func (i *Instance) lead(
 		options.contact.hear()
 	}
 	began := time.Now()
-	message, err := Run(term, options, newScheduler())
+	message, err := RunProgram(term, options, program)
 	if cause := context.Cause(term); cause != nil && err != nil {
 		return "", cause
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/live"
+	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -18,11 +19,18 @@ import (
 func Spawn(runtime *live.Node, name string, master actors.PID, options Options, scheduler framework.Scheduler) (
 	finished <-chan *local.FrameworkFinished, closeStore func() error, err error,
 ) {
+	return SpawnProgram(runtime, name, master, options, programOf(scheduler))
+}
+
+// SpawnProgram is like Spawn for the scheduler of a program and its children.
+func SpawnProgram(runtime *live.Node, name string, master actors.PID, options Options, program sdk.Program) (
+	finished <-chan *local.FrameworkFinished, closeStore func() error, err error,
+) {
 	if options.Wire != "" || options.HTTP != nil {
 		return nil, nil, fmt.Errorf("framework %s already uses the master of its node", name)
 	}
 	stopServing := func() {}
-	finished, closeKept, err := spawn(runtime, name, link{master: master, explain: explainByAddress(options)}, options, scheduler, func() (err error) {
+	finished, closeKept, err := spawn(runtime, name, link{master: master, explain: explainByAddress(options)}, options, program, func() (err error) {
 		if options.Serve != nil {
 			stopServing, err = options.Serve(runtime.Messenger(), runtime.PID(name))
 		}
@@ -34,15 +42,21 @@ func Spawn(runtime *live.Node, name string, master actors.PID, options Options, 
 	return finished, func() error { stopServing(); return closeKept() }, nil
 }
 
+var errNoScheduler = errors.New("Program.Scheduler is required")
+
 // spawn spawns the actor and everything it needs in addition to a master, and then calls `then`. In case of an error,
 // everything is stopped and the name can be reused.
-func spawn(runtime *live.Node, name string, way link, options Options, scheduler framework.Scheduler, then func() error) (
+func spawn(runtime *live.Node, name string, way link, options Options, program sdk.Program, then func() error) (
 	_ <-chan *local.FrameworkFinished, closeStore func() error, err error,
 ) {
 	info, err := options.info()
 	if err != nil {
 		return nil, nil, err
 	}
+	if program.Scheduler == nil {
+		return nil, nil, errNoScheduler
+	}
+	scheduler := program.Scheduler()
 	if scheduler == nil {
 		return nil, nil, errors.New("scheduler is nil")
 	}
@@ -93,10 +107,8 @@ func spawn(runtime *live.Node, name string, way link, options Options, scheduler
 	if configured, ok := scheduler.(framework.Configured); ok {
 		kind, config.SchedulerConfig = configured.Kind(), configured.Config()
 	}
-	spec := framework.Spec(func() framework.Scheduler { return scheduler })
-	// There is only one scheduler, and its state is unknown after a panic.
-	spec.OnPanic = actors.StopActor
-	self, err := runtime.SpawnAs(name, kind, spec, config) // There may be several of this kind, each with a separate scheduler.
+	program.Scheduler = func() framework.Scheduler { return scheduler }
+	self, err := runtime.SpawnAs(name, kind, program.SchedulerSpec(), config) // There may be several of this kind, each with a separate scheduler.
 	if err != nil {
 		return nil, nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/cmd/driver"
 	"github.com/troupe-project/troupe/messages/local"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -38,6 +39,12 @@ func RunFramework(ctx context.Context, options FrameworkOptions, scheduler frame
 // empty). The channel delivers the framework's result when it finishes. If the node stops first, the framework is not
 // torn down, and a framework of the next node with the same StateDir continues it.
 func (n *Node) SpawnFramework(name string, options FrameworkOptions, scheduler framework.Scheduler) (<-chan *local.FrameworkFinished, error) {
+	return n.SpawnProgram(name, options, sdk.Program{Scheduler: func() framework.Scheduler { return scheduler }})
+}
+
+// SpawnProgram is like SpawnFramework for the scheduler of a program and its children. Their names must also be new on the
+// node. A child with the policy EndProcess ends the master if it panics.
+func (n *Node) SpawnProgram(name string, options FrameworkOptions, program sdk.Program) (<-chan *local.FrameworkFinished, error) {
 	master, began, err := n.masterFor(name)
 	if err != nil {
 		return nil, err
@@ -53,7 +60,7 @@ func (n *Node) SpawnFramework(name string, options FrameworkOptions, scheduler f
 			return stop, nil
 		}
 	}
-	finished, closeStore, err := driver.Spawn(n.runtime, name, master, options, scheduler)
+	finished, closeStore, err := driver.SpawnProgram(n.runtime, name, master, options, program)
 	began(err)
 	if err != nil {
 		return nil, err

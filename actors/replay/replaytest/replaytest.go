@@ -10,10 +10,12 @@
 package replaytest
 
 import (
+	"errors"
 	"flag"
 	"fmt"
-	"maps"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -31,11 +33,14 @@ import (
 // Check then writes the current effects to the file.
 func Check(t testing.TB, path string, spec actors.Spec) {
 	t.Helper()
-	kinds, err := kindsIn(path, spec)
+	kinds, err := kindsIn(path)
+	if err == nil && len(kinds) != 1 {
+		err = fmt.Errorf("%s contains actors of %d kinds, %q: select kinds with CheckKinds, or export a single actor", path, len(kinds), kinds)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	CheckKinds(t, path, kinds)
+	CheckKinds(t, path, map[actors.Kind]actors.Spec{kinds[0]: spec})
 }
 
 // CheckKinds is like Check for recordings with actors of several kinds. Other actors are skipped. The test fails if
@@ -71,8 +76,8 @@ func Run(path string, kinds map[actors.Kind]actors.Spec) (*replay.Result, error)
 	return replay.Run(file, replay.Options{Kinds: kinds})
 }
 
-// kindsIn assigns the spec to the kind of the actors in a recording, which must all be of the same kind.
-func kindsIn(path string, spec actors.Spec) (map[actors.Kind]actors.Spec, error) {
+// kindsIn returns the sorted kinds of the actors in a recording.
+func kindsIn(path string) ([]actors.Kind, error) {
 	file, err := replay.Open(path)
 	if err != nil {
 		return nil, err
@@ -82,17 +87,14 @@ func kindsIn(path string, spec actors.Spec) (map[actors.Kind]actors.Spec, error)
 	if err != nil {
 		return nil, err
 	}
-	kinds := map[actors.Kind]actors.Spec{}
+	var kinds []actors.Kind
 	for _, record := range recording.Records {
 		if begun := record.GetLifeBegun(); begun != nil {
-			kinds[actors.Kind(begun.GetKind())] = spec
+			kinds = append(kinds, actors.Kind(begun.GetKind()))
 		}
 	}
-	if len(kinds) != 1 {
-		return nil, fmt.Errorf("%s contains actors of %d kinds, %q: select kinds with CheckKinds, or export a single actor",
-			path, len(kinds), slices.Sorted(maps.Keys(kinds)))
-	}
-	return kinds, nil
+	slices.Sort(kinds)
+	return slices.Compact(kinds), nil
 }
 
 // rewrite writes the current effects of the actors to the file.
@@ -106,6 +108,9 @@ func rewrite(path string, kinds map[actors.Kind]actors.Spec) error {
 	if err != nil {
 		return err
 	}
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return replaceFolder(path, again)
+	}
 	out, err := os.Create(path)
 	if err != nil {
 		return err
@@ -117,6 +122,26 @@ func rewrite(path string, kinds map[actors.Kind]actors.Spec) error {
 	}
 	if closeErr := out.Close(); err == nil {
 		err = closeErr
+	}
+	return err
+}
+
+// replaceFolder replaces the recording files in a folder by a single one.
+func replaceFolder(dir string, recording *replay.Recording) error {
+	out, err := os.CreateTemp(dir, "rewrite-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(out.Name())
+	if err := errors.Join(writeBinary(out, recording.Header, recording.Records), out.Close()); err != nil {
+		return err
+	}
+	names, _ := fs.Glob(os.DirFS(dir), "*.trace") // The recording was read from at least one.
+	if err := os.Rename(out.Name(), filepath.Join(dir, names[0])); err != nil {
+		return err
+	}
+	for _, name := range names[1:] {
+		err = errors.Join(err, os.Remove(filepath.Join(dir, name)))
 	}
 	return err
 }

@@ -181,6 +181,29 @@ func TestRewrite(t *testing.T) {
 	}
 }
 
+// A folder has the recordings of several runs.
+func TestRewriteFolder(t *testing.T) {
+	setRewrite(t, "true")
+	dir, from := t.TempDir(), actors.PID{Name: "a", Address: "10.0.0.2:5050"}
+	for _, run := range []string{"first", "second"} {
+		recorder, err := trace.NewRecorder(trace.Options{Dir: dir, Recording: run})
+		if err != nil {
+			t.Fatal(err)
+		}
+		tape := recorder.Record(actors.Life{Self: actors.PID{Name: "echo", Address: "10.0.0.1:5050"}, Kind: "echo", Actor: echo{}})
+		tape.Received(from, 0, time.Unix(1, 0), wrapperspb.String(run))
+		tape.TurnEnded("")
+		if err := recorder.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	replaytest.Check(t, dir, times(3))
+	result, err := replaytest.Run(dir, map[actors.Kind]actors.Spec{"echo": times(3)})
+	if err != nil || result.Messages != 2 || result.Effects != 6 {
+		t.Errorf("%v, %v", result, err)
+	}
+}
+
 func content(t *testing.T, path string) string {
 	t.Helper()
 	bytes, err := os.ReadFile(path)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/actors/simulation"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
@@ -42,13 +44,20 @@ func (g *Guest) Outcome() *local.FrameworkFinished { return g.outcome }
 
 // AddFramework adds a framework on its own node, where it is affected by faults like the others. After a crash, it
 // restarts with its ID and a new scheduler, like a supervised process. It also restarts one second after its master or
-// its store has ended it. Data that the scheduler needs after a restart must be stored (framework.Storing) or kept by
+// its store has ended it. Data that the scheduler needs after a restart must be stored (framework.Restoring) or kept by
 // newScheduler. The store has latency, and fails like a disk. A caller that crashes the node must also restart it: Run
 // only ends its own faults. A framework that belongs to a group (framework.SetGroup) is confined, like that of a deployer.
 //
 // The default for the User in info is root. Run fails with the master's reason if it refuses the first subscription. The cluster gets
 // Marathon when the framework asks for a volume.
 func (c *Cluster) AddFramework(info *mesos.FrameworkInfo, newScheduler func() framework.Scheduler) *Guest {
+	return c.AddProgram(info, sdk.Program{Scheduler: newScheduler})
+}
+
+// AddProgram is like AddFramework for the scheduler of a program and its children. A panic of a child fails the run only
+// with the policy EndProcess. executors.AddProgram adds the program's executor.
+func (c *Cluster) AddProgram(info *mesos.FrameworkInfo, program sdk.Program) *Guest {
+	newScheduler := program.Scheduler
 	info = guestInfo(info)
 	if err := codec.CheckRequired(info); err != nil {
 		c.World.Fail(fmt.Errorf("incomplete FrameworkInfo: %w", err))
@@ -61,14 +70,15 @@ func (c *Cluster) AddFramework(info *mesos.FrameworkInfo, newScheduler func() fr
 	if configured, ok := first.(framework.Configured); ok {
 		kind, config = configured.Kind(), configured.Config()
 	}
-	spec := framework.Spec(func() framework.Scheduler {
+	program.Scheduler = func() framework.Scheduler {
 		scheduler := first
 		first = nil
 		if scheduler == nil {
 			scheduler = newScheduler()
 		}
 		return scheduler
-	})
+	}
+	spec := program.SchedulerSpec()
 	spec.OnPanic = actors.EndProcess
 	h := &frameworkHost{ended: func(last *local.FrameworkFinished) {
 		g.outcome = last
@@ -82,6 +92,7 @@ func (c *Cluster) AddFramework(info *mesos.FrameworkInfo, newScheduler func() fr
 		return n.Spawn(frameworkName, kind, frameworkConfig(n, info, config))
 	})
 	g.Node = h.Node
+	g.AllowPanics(slices.Collect(maps.Keys(program.Actors))...)
 	c.frameworks = append(c.frameworks, h)
 	return g
 }

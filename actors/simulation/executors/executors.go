@@ -7,14 +7,18 @@
 package executors
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/executor/custom"
+	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/actors/simulation"
 	"github.com/troupe-project/troupe/actors/simulation/machine"
 	"github.com/troupe-project/troupe/messages/local"
@@ -32,14 +36,27 @@ type Program struct {
 // Add makes the program available as a command on all current agents. This restarts the agents, so call it at the
 // beginning.
 func Add(world *simulation.World, command string, program Program) {
-	if program.New == nil {
-		program.New = func() custom.Executor { return custom.Worker{} }
-	}
+	AddProgram(world, command, sdk.Program{Executor: program.New}, func(task *mesos.TaskInfo, _ func(actors.Message)) (time.Duration, error) {
+		took, failure := program.Work(task)
+		if failure != "" {
+			return took, errors.New(failure)
+		}
+		return took, nil
+	})
+}
+
+// Work replaces a driver.Work in a simulation. It returns at once, with the virtual time after which the work ends. tell
+// sends a message to the executor's Receive method.
+type Work func(task *mesos.TaskInfo, tell func(actors.Message)) (took time.Duration, err error)
+
+// AddProgram is like Add for the executor of a program and its children. A panic of a child fails the run only with the
+// policy EndProcess. work is nil if the executor reports all task states itself.
+func AddProgram(world *simulation.World, command string, program sdk.Program, work Work) {
 	for _, node := range world.Nodes() {
 		if !node.Has(machine.Containers) {
 			continue
 		}
-		h := &host{Node: node, command: command, program: program, processes: map[string]*process{}}
+		h := &host{Node: node, command: command, program: program, work: work, processes: map[string]*process{}}
 		node.Substitute(machine.Containers, func(spec actors.Spec) actors.Spec {
 			inner := spec.New
 			spec.New = func(config actors.Message) actors.Actor { return &containers{Actor: inner(config), host: h} }
@@ -53,7 +70,8 @@ func Add(world *simulation.World, command string, program Program) {
 type host struct {
 	*simulation.Node // of the agent
 	command          string
-	program          Program
+	program          sdk.Program
+	work             Work
 	processes        map[string]*process // by container
 	started          int
 }
@@ -114,8 +132,8 @@ func (h *host) hear(msg actors.Message) {
 		for _, container := range msg.GetContainers() {
 			alive[container.GetContainerId().GetValue()] = container.GetPid() != 0
 		}
-		for id, p := range h.processes { // any order: each is independent
-			switch {
+		for _, id := range slices.Sorted(maps.Keys(h.processes)) {
+			switch p := h.processes[id]; {
 			case !alive[id]:
 				h.end(id)
 			case p.ended:
@@ -150,24 +168,39 @@ const sigterm = 15
 // firstPort is above the ports of agents, since each process needs its own address.
 const firstPort = 20_000
 
+// freeAddress skips the addresses of other programs on the host.
+func (h *host) freeAddress() string {
+	ip, _, _ := net.SplitHostPort(h.Address())
+	for {
+		h.started++
+		if address := fmt.Sprintf("%s:%d", ip, firstPort+h.started); h.World().Node(address) == nil {
+			return address
+		}
+	}
+}
+
 func (h *host) start(p *process) {
 	if p.ended {
 		return
 	}
-	h.started++
-	ip, _, _ := net.SplitHostPort(h.Address())
-	p.node = h.World().AddNode(fmt.Sprintf("%s:%d", ip, firstPort+h.started), map[actors.Kind]actors.Spec{
-		"custom-executor": custom.Spec(h.program.New),
+	spec := h.program.ExecutorSpec()
+	spec.OnPanic = actors.EndProcess
+	p.node = h.World().AddNode(h.freeAddress(), map[actors.Kind]actors.Spec{
+		"custom-executor": spec,
 		"gateway":         {New: func(actors.Message) actors.Actor { return &gateway{host: h} }},
-		"work":            {New: func(actors.Message) actors.Actor { return &work{program: h.program, timers: map[string]actors.Timer{}} }},
+		"work":            {New: func(actors.Message) actors.Actor { return &work{run: h.work, timers: map[string]actors.Timer{}} }},
 		"report": {New: func(actors.Message) actors.Actor {
 			return report{func() { p.ended = true; h.endContainer(p) }}
 		}},
 	})
+	p.node.AllowPanics(slices.Collect(maps.Keys(h.program.Actors))...)
 	config := &local.CustomExecutorConfig{
 		FrameworkId: p.order.GetFrameworkId(), ExecutorId: p.order.GetExecutorId(),
-		AgentPid: p.node.Spawn("agent", "gateway", nil).Text(), WorkPid: p.node.Spawn("work", "work", nil).Text(),
+		AgentPid:  p.node.Spawn("agent", "gateway", nil).Text(),
 		ReportPid: p.node.Spawn("report", "report", nil).Text(), ShutdownGraceNanos: int64(5 * time.Second),
+	}
+	if h.work != nil {
+		config.WorkPid = p.node.Spawn("work", "work", nil).Text()
 	}
 	if p.order.GetCheckpoint() {
 		config.RecoveryTimeoutNanos = int64(15 * time.Minute)

@@ -1,6 +1,7 @@
 package executors
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
@@ -70,7 +71,7 @@ func (g *gateway) disconnected(ctx actors.Context) {
 
 // work simulates the work of tasks, which only takes time.
 type work struct {
-	program  Program
+	run      Work
 	timers   map[string]actors.Timer
 	executor actors.PID
 }
@@ -79,9 +80,12 @@ type work struct {
 func (w *work) Receive(ctx actors.Context, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *local.BeginWork:
-		took, failure := w.program.Work(msg.GetTask())
-		id := msg.GetTask().GetTaskId().GetValue()
-		w.timers[id] = ctx.After(took, &local.WorkEnded{TaskId: id, Failure: failure})
+		ended := &local.WorkEnded{TaskId: msg.GetTask().GetTaskId().GetValue()}
+		took, err := w.run(msg.GetTask(), ctx.Reply)
+		if err != nil {
+			ended.Failure = cmp.Or(err.Error(), "failed without a reason")
+		}
+		w.timers[ended.TaskId] = ctx.After(took, ended)
 		w.executor = ctx.Sender()
 	case *local.CancelWork:
 		ctx.Cancel(w.timers[msg.GetTaskId()])

@@ -103,7 +103,7 @@ var mayUseProtoactor = []string{module + "actors/live", module + "cluster/transp
 
 // around lists the directories in actors/ that contain no domain actors, but runtimes and helpers. Domain actors only
 // exchange messages, and package purity checks that they don't use clocks, random numbers or I/O.
-var around = []string{"actortest", "contract", "image", "live", "ordered", "panics", "replay", "simulation", "trace", "watches"}
+var around = []string{"actortest", "contract", "image", "live", "ordered", "panics", "replay", "sdk", "simulation", "trace", "watches"}
 
 // SharedRules is the directory in actors/ with functions that several domain actors call. It has no actor, but follows
 // their rules.
