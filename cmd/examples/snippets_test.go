@@ -11,11 +11,14 @@ import (
 func TestGoInDocs(t *testing.T) {
 	for page, files := range map[string][]string{
 		"README.md":                           {"cmd/examples/greeter/main.go", "cmd/examples/greeter/main_test.go"},
-		"docs/frameworks/frameworks.md":       {"cmd/examples/greeter/main.go"},
+		"docs/frameworks/frameworks.md":       {"cmd/examples/greeter/main.go", "cmd/examples/mapreduce/scheduler.go"},
 		"docs/frameworks/group-frameworks.md": {"cmd/examples/gang/main.go", "cmd/examples/members/main.go"},
 		"docs/frameworks/executors.md":        {"cmd/examples/job.go"},
 		"docs/frameworks/extending.md":        {"cmd/examples/extended/main.go"},
 		"docs/frameworks/simulation.md":       {"actors/simulation/cluster/example_test.go"},
+		"docs/frameworks/programs.md": {
+			"cmd/examples/mapreduce/main.go", "cmd/examples/mapreduce/scheduler.go", "cmd/examples/mapreduce/mapper.go", "cmd/examples/mapreduce/simulation_test.go",
+		},
 	} {
 		var compiled string
 		for _, file := range files {

@@ -1,4 +1,4 @@
-// Command generate compiles all .proto files in messages/ to Go.
+// Command generate compiles all .proto files in messages/ and cmd/examples/ to Go.
 //
 // It parses the files itself and passes them to the version of protoc-gen-go in go.mod, so no other programs need to be
 // installed, and the output is the same on all machines. With -check, it writes nothing and fails if a generated file
@@ -31,7 +31,11 @@ func main() {
 	root := flag.String("root", "messages", "folder whose .proto files are compiled; imports are relative to it")
 	check := flag.Bool("check", false, "don't write files; fail if a generated file is outdated or obsolete")
 	flag.Parse()
-	if err := run(*root, *check); err != nil {
+	err := run(*root, *check)
+	if err == nil && *root == "messages" {
+		err = run("cmd/examples", *check)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "generate:", err)
 		os.Exit(1)
 	}
