@@ -80,35 +80,39 @@ func isMasked(text string) bool {
 
 const environmentVariable protoreflect.FullName = "mesos.v1.Environment.Variable"
 
-// apply returns the message with masked secrets, or the message itself if it contains none.
+// apply returns the message with masked secrets, or the message itself if it contains none. Nearly all messages in an
+// image could contain secrets, but few do. Copying only these shortens the pause of the actor.
 func (m *mask) apply(msg actors.Message) actors.Message {
-	if !mayHoldSecrets(msg.ProtoReflect().Descriptor()) {
+	found := false
+	eachSecret(msg.ProtoReflect(), func(protoreflect.Message, protoreflect.FieldDescriptor, protoreflect.Value) { found = true })
+	if !found {
 		return msg
 	}
 	masked := proto.Clone(msg)
-	m.walk(masked.ProtoReflect())
+	eachSecret(masked.ProtoReflect(), m.maskField)
 	return masked
 }
 
-func (m *mask) walk(msg protoreflect.Message) {
-	msg.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-		switch {
+// eachSecret visits the confidential fields that are set in a message and its submessages.
+func eachSecret(msg protoreflect.Message, visit func(protoreflect.Message, protoreflect.FieldDescriptor, protoreflect.Value)) {
+	for _, field := range secretFields(msg.Descriptor()) {
+		if !msg.Has(field) {
+			continue
+		}
+		switch value := msg.Get(field); {
 		case confidential.FieldOf(msg, field):
-			m.maskField(msg, field, value)
+			visit(msg, field, value)
+		case field.Message() == nil:
 		case field.IsMap():
-			if child := field.MapValue().Message(); child != nil && mayHoldSecrets(child) {
-				value.Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool { m.walk(v.Message()); return true })
-			}
-		case field.Message() == nil || !mayHoldSecrets(field.Message()):
+			value.Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool { eachSecret(v.Message(), visit); return true })
 		case field.IsList():
 			for i := range value.List().Len() {
-				m.walk(value.List().Get(i).Message())
+				eachSecret(value.List().Get(i).Message(), visit)
 			}
 		default:
-			m.walk(value.Message())
+			eachSecret(value.Message(), visit)
 		}
-		return true
-	})
+	}
 }
 
 func (m *mask) maskField(msg protoreflect.Message, field protoreflect.FieldDescriptor, value protoreflect.Value) {
@@ -129,16 +133,23 @@ func (m *mask) value(value protoreflect.Value) protoreflect.Value {
 	return protoreflect.ValueOfString(m.text(value.String()))
 }
 
-// secretTypes caches which message types can contain secrets, directly or in submessages, by their full names.
-var secretTypes sync.Map
+// secretFieldsByType caches the results of secretFields.
+var secretFieldsByType sync.Map
 
-func mayHoldSecrets(message protoreflect.MessageDescriptor) bool {
-	if known, ok := secretTypes.Load(message.FullName()); ok {
-		return known.(bool)
+// secretFields returns the fields of a message type that can contain secrets, directly or in submessages.
+func secretFields(message protoreflect.MessageDescriptor) (found []protoreflect.FieldDescriptor) {
+	if known, ok := secretFieldsByType.Load(message); ok {
+		return known.([]protoreflect.FieldDescriptor)
 	}
-	holds := reachesSecret(message, map[protoreflect.FullName]bool{})
-	secretTypes.Store(message.FullName(), holds)
-	return holds
+	for i := range message.Fields().Len() {
+		field := message.Fields().Get(i)
+		if message.FullName() == environmentVariable || confidential.Field(field) ||
+			field.Message() != nil && reachesSecret(field.Message(), map[protoreflect.FullName]bool{}) {
+			found = append(found, field)
+		}
+	}
+	secretFieldsByType.Store(message, found)
+	return found
 }
 
 func reachesSecret(message protoreflect.MessageDescriptor, seen map[protoreflect.FullName]bool) bool {

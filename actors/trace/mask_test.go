@@ -143,7 +143,7 @@ func TestMaskedTextIsUnchanged(t *testing.T) {
 	if a, b := newMask(nil), newMask(nil); a.text(hidden) == b.text(hidden) {
 		t.Error("two recordings have the same mask for a secret")
 	}
-	if mayHoldSecrets((&mesos.Attribute{}).ProtoReflect().Descriptor()) || !mayHoldSecrets((&mesos.TaskInfo{}).ProtoReflect().Descriptor()) {
+	if len(secretFields((&mesos.Attribute{}).ProtoReflect().Descriptor())) > 0 || len(secretFields((&mesos.TaskInfo{}).ProtoReflect().Descriptor())) == 0 {
 		t.Error("want masks for tasks and none for attributes")
 	}
 }
