@@ -40,6 +40,8 @@ type Config struct {
 
 // Node is a member of a cluster. It contains actors, adapters and counters with a common address.
 type Node struct {
+	tap atomic.Pointer[Tap] // Each turn reads it, so it is far from the fields that change.
+
 	config   Config
 	self     actors.PID // without a name
 	text     string     // the address in the format of protoactor's PIDs

@@ -32,6 +32,7 @@ type shell struct {
 	core       actors.Actor
 	tape       actors.Tape // of the current life; nil if it is not recorded
 	restarts   uint32
+	observed   observed
 	panics     panics.Recent
 	timers     timers
 	watching   watches.Targets
@@ -164,6 +165,7 @@ func (s *shell) turn(from *reference, timer actors.Timer, msg actors.Message) {
 			panic(s.decide(cause))
 		}
 	}()
+	s.observe(msg)
 	if s.spec.Measure != nil {
 		if report := s.spec.Measure(msg); report != nil {
 			defer func(begin time.Time) { report(time.Since(begin)) }(time.Now())
@@ -182,6 +184,7 @@ func (s *shell) turn(from *reference, timer actors.Timer, msg actors.Message) {
 func (s *shell) begin() {
 	restarts := s.restarts
 	s.restarts++
+	s.observed.restarts.Store(restarts)
 	defer func() {
 		if cause := recover(); cause != nil {
 			if decided, ok := cause.(*failure); ok {
@@ -211,6 +214,7 @@ func (s *shell) discard() {
 		s.tape.Ended()
 		s.tape = nil
 	}
+	s.observed.tap, s.observed.permanent = nil, nil
 }
 
 // end releases the resources of a terminated actor. The shell itself stays in memory while others have its address in their caches.

@@ -1,9 +1,12 @@
 package master
 
 import (
+	"io"
 	"testing"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/image"
+	"github.com/troupe-project/troupe/actors/trace"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -31,6 +34,19 @@ func BenchmarkImage(b *testing.B) {
 			}
 		}
 		b.ReportMetric(float64(len(data))/1e6, "MB")
+	})
+	b.Run("record", func(b *testing.B) { // with masked secrets
+		b.ReportAllocs()
+		for b.Loop() {
+			recorder, err := trace.NewStream(io.Discard, trace.Options{Image: image.EncodeMasked})
+			if err != nil {
+				b.Fatal(err)
+			}
+			recorder.Tap(actors.Life{Actor: m}, true, nil).Received(actors.PID{}, 0, s.now, allocated)
+			b.StopTimer() // The master doesn't wait for the compression.
+			recorder.Close()
+			b.StartTimer()
+		}
 	})
 	b.Run("decode", func(b *testing.B) {
 		b.ReportAllocs()

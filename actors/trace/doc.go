@@ -5,7 +5,7 @@
 // some tens of nanoseconds more per message. A recording is a directory of files, of which the oldest are deleted. Each
 // file can be read separately: when an actor first appears in a file, the file contains its configuration and, in the
 // middle of its life, an image of its state. A Writer writes synchronously to one stream, so that simulations with the
-// same seed write identical recordings.
+// same seed write identical recordings. NewStream records a node that is already running.
 //
 // Guarantees:
 //   - A file contains all turns of an actor between its LifeBegun and its LifeEnded, a Gap or the end of the file, in

@@ -30,12 +30,13 @@ type folder struct {
 	options         *Options
 	mask            *mask
 	present, before *openFile
-	fresh           int64 // size of the written records, without repeated data
+	fresh           int64 // size of the written records, without images and repeated data
+	stream          bool  // There is no directory, and only one file.
 }
 
 // openFile is a file that is being written.
 type openFile struct {
-	disk    *os.File
+	disk    io.Closer
 	number  uint64
 	encoder encoder
 }
@@ -98,7 +99,7 @@ func filesIn(dir string) []string {
 // fileSize returns the size at which a file is full.
 func (f *folder) fileSize() int64 { return f.options.MaxSize / filesKept }
 
-func (f *folder) full() bool { return f.present.encoder.file.Size() >= f.fileSize() }
+func (f *folder) full() bool { return !f.stream && f.present.encoder.file.Size() >= f.fileSize() }
 
 // write encodes an item into its file.
 func (f *folder) write(i *item) error {
@@ -115,7 +116,7 @@ func (f *folder) write(i *item) error {
 	}
 	before := file.encoder.file.fresh()
 	err := file.encoder.item(i)
-	f.fresh += file.encoder.file.fresh() - before
+	f.fresh += file.encoder.file.fresh() - before - int64(len(i.image))
 	return err
 }
 

@@ -33,7 +33,7 @@ const (
 	imageShare = 100
 )
 
-// Recorder records the actors of a live node to a directory.
+// Recorder records the actors of a live node to a directory or a stream.
 type Recorder struct {
 	options Options
 	mask    *mask
@@ -91,17 +91,22 @@ func NewRecorder(options Options) (*Recorder, error) {
 	if err := os.MkdirAll(options.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open the recording's directory: %w", err)
 	}
+	r := newRecorder(options)
+	if err := r.folder.begin(0); err != nil {
+		return nil, err
+	}
+	go r.run()
+	return r, nil
+}
+
+func newRecorder(options Options) *Recorder {
 	r := &Recorder{
 		options: options, mask: newMask(nil),
 		wake: make(chan struct{}, 1), full: make(chan struct{}, 1), closing: make(chan struct{}), done: make(chan struct{}),
 	}
 	r.weight.Store(256)
 	r.folder = &folder{options: &r.options, mask: r.mask}
-	if err := r.folder.begin(0); err != nil {
-		return nil, err
-	}
-	go r.run()
-	return r, nil
+	return r
 }
 
 // Record returns the tape for one life of an actor.
@@ -124,7 +129,9 @@ func (r *Recorder) admit(t *tape, image []byte) {
 		return
 	}
 	t.file = present
-	r.put(item{event: lifeBegun, tape: t, place: present, image: image}, 1+int64(len(image))/r.weight.Load())
+	// An image that filled the queue would be useless, because the turn after it would be dropped.
+	size := min(int64(len(image)), r.options.QueueSize/8)
+	r.put(item{event: lifeBegun, tape: t, place: present, image: image}, 1+size/r.weight.Load())
 }
 
 // put appends to the queue. The caller must hold the lock.
