@@ -54,6 +54,22 @@ func onlyRules(set rights.Set) (rules rights.Set) {
 // Levels returns the levels of a request's sender by group, for the objects that masters store, such as grants.
 func (g *Guard) Levels(r *http.Request) map[string]rights.Level { return g.ownLevels(Of(r)) }
 
+// AdmitsAdmin reports whether the sender of a request is an admin of / who may also use another endpoint. It is for
+// endpoints without authentication that show more to these clients.
+func (g *Guard) AdmitsAdmin(r *http.Request, endpoint string) bool {
+	if g == nil {
+		return true
+	}
+	authenticators := g.closed()
+	if len(authenticators) == 0 {
+		authenticators = g.Optional
+	}
+	who, _ := g.identify(authenticators, "", r)
+	rule, _ := Find(g.Group, endpoint)
+	return !slices.Contains(g.Disabled, endpoint) && !who.IsUndecided() && !who.IsBalancer() &&
+		g.allows(who, rule, endpoint) && g.ownLevels(who)["/"] == rights.Admin
+}
+
 func (g *Guard) ownLevels(who Principal) map[string]rights.Level {
 	marathon := Service{Name: "marathon"}
 	if g != nil && g.Grants != nil && len(g.Grants.Services) > 0 {

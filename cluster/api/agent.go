@@ -69,6 +69,8 @@ type AgentConfig struct {
 	Pending func(add func(operation string, container *mesos.ContainerID, since time.Time))
 	// LogFile is served as /slave/log; empty if the agent doesn't log to a file.
 	LogFile string
+	// Observer serves /actors; optional.
+	Observer Observer
 	// Counters returns the counters of the node's actors; optional.
 	Counters func() map[string]int64
 	// Gauges adds values from other parts, such as the fetcher's cache and the number of scheduled removals; optional.
@@ -184,7 +186,7 @@ func (a *Agent) prepare() {
 		build:          a.config.Build, flags: a.config.Flags, unused: a.config.Unused, files: files.NewTree(files.Join(a.view, logFile("/slave/log", a.config.LogFile))),
 		processes: []string{"agent-garbage-collector(1)", "slave(1)", "task-status-update-manager(1)"},
 		metrics:   a.metrics, prometheus: metrics.Prometheus(a.Metrics, a.view.Timers.All()), timers: a.view.Timers.All(),
-		nodeCounters: a.config.Counters, nodeGauges: a.config.Gauges,
+		nodeCounters: a.config.Counters, nodeGauges: a.config.Gauges, guard: a.config.Access, observer: a.config.Observer,
 	}
 	a.executors = &executor.Gateway{
 		Gateway: &stream.Gateway{

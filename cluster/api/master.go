@@ -52,6 +52,8 @@ type MasterConfig struct {
 	Build  state.Build
 	// LogFile is served as /master/log; empty if the master doesn't log to a file.
 	LogFile string
+	// Observer serves /actors; optional.
+	Observer Observer
 	// Counters returns the counters of the node's actors; optional.
 	Counters func() map[string]int64
 	// Gauges adds values from other parts, such as queue lengths and the allocator's metrics; optional.
@@ -177,7 +179,7 @@ func (m *Master) prepare() {
 		build:          m.config.Build, flags: m.config.Flags, unused: m.config.Unused, files: files.NewTree(logFile("/master/log", m.config.LogFile)),
 		processes: []string{"allocator", "master", "registrar(1)"},
 		metrics:   m.metrics, prometheus: metrics.Prometheus(m.Metrics, m.view.Timers.All()), timers: m.view.Timers.All(),
-		nodeCounters: m.config.Counters, nodeGauges: m.config.Gauges,
+		nodeCounters: m.config.Counters, nodeGauges: m.config.Gauges, guard: m.config.Access, observer: m.config.Observer,
 	}
 	m.schedulers = &scheduler.Gateway{
 		Gateway: &stream.Gateway{

@@ -29,7 +29,9 @@ type common struct {
 	build         state.Build
 	flags, unused map[string]string
 	files         *files.Tree
-	// processes are actors to list in addition to libprocess processes.
+	guard         *access.Guard
+	observer      Observer // optional
+	// processes are the names that clients of Mesos expect in /__processes__.
 	processes []string
 	// enforcesGrants is reported by agents to the leading master, and by the leading master to the others.
 	enforcesGrants func() bool
@@ -61,6 +63,7 @@ func (c *common) commonEndpoints(files access.Rule) endpoints {
 	return endpoints{
 		apart: []endpoint{
 			{"/health", access.Rule{}, "Returns status 200 while the daemon responds.", c.health},
+			c.actorsEndpoint(),
 		},
 		own: []endpoint{
 			{"/flags", access.Needs(rights.ViewFlags).In(access.ReadOnly), "The flags of the daemon. flags_without_effect has the reasons why some are not used.",
@@ -76,7 +79,7 @@ func (c *common) commonEndpoints(files access.Rule) endpoints {
 				c.files.ReadPiece},
 			{"/files/download", files, "A whole file: path=PATH.", c.files.Download},
 			{"/files/debug", access.ByPath("").In(access.ReadOnly), "Virtual paths and their real paths.", c.files.Debug},
-			{"/__processes__", access.Rule{}, "The actors of the daemon.", get(c.processesJSON)},
+			{"/__processes__", access.Rule{}, "The processes of Mesos. Admins of / also get the actors of the daemon.", c.serveProcesses},
 			{"/logging/toggle", access.ByPath("").In(access.ReadWrite), "The log verbosity in addition to --logging_level. level=1&duration=10mins raises it temporarily.",
 				operator.ToggleLogging},
 			{"/help", access.Rule{}, "This list, and a page for each endpoint.", help(c.routes, c.group)},
@@ -137,15 +140,6 @@ func (c *common) flagsJSON() []byte {
 		dst = state.TextMap(dst, "flags_without_effect", c.unused)
 	}
 	return append(dst, '}')
-}
-
-// processesJSON lists the actors with empty mailboxes, as Mesos usually reports them.
-func (c *common) processesJSON() []byte {
-	dst := []byte{'['}
-	for _, id := range c.processes {
-		dst = append(state.Text(append(state.Separate(dst), `{"events":[]`...), "id", id), '}')
-	}
-	return append(dst, ']')
 }
 
 // Server returns an http.Server with timeouts for a public endpoint. It has no WriteTimeout, which would end event

@@ -31,6 +31,7 @@ var marathonRequests = []marathonRequest{
 	{"DELETE", "/v2/leader", "", http.StatusNotFound}, // there is no other instance
 	{"GET", "/v2/plugins", "", ok},
 	{"GET", "/v2/backup", "", ok},
+	{"GET", "/actors", "", ok},
 	{"POST", "/v2/plan", `[{"id": "/planned", "cmd": "exec sleep 1000"}]`, ok},
 	{"POST", "/v2/apply", `[{"id": "/applied", "cmd": "exec sleep 1000", "instances": 0}]`, ok},
 	{"GET", "/v2/artifacts/file", "", http.StatusNotFound}, // there is no artifact store
@@ -160,7 +161,7 @@ func TestMarathonPathsRequireAuthentication(t *testing.T) {
 				if got := ask("", "", method, target, "{}"); got != http.StatusUnauthorized {
 					t.Errorf("%s %s: an unauthenticated client receives %d", method, target, got)
 				}
-				if got := ask("reader", "other", method, target, "{}"); (method == "GET" && path != "/v2/backup" && path != "/v2/routes" || method == "POST" && target == "/v2/plan") == (got == http.StatusForbidden) {
+				if got := ask("reader", "other", method, target, "{}"); (method == "GET" && path != "/v2/backup" && path != "/actors" && path != "/v2/routes" || method == "POST" && target == "/v2/plan") == (got == http.StatusForbidden) {
 					t.Errorf("%s %s: a reader receives %d", method, target, got)
 				}
 			}
@@ -171,7 +172,7 @@ func TestMarathonPathsRequireAuthentication(t *testing.T) {
 		if slices.Contains(open, r.target) {
 			nobody = r.status
 		}
-		if r.method != "GET" && r.method != "HEAD" && (r.method != "POST" || r.target != "/v2/plan") || r.target == "/v2/backup" {
+		if r.method != "GET" && r.method != "HEAD" && (r.method != "POST" || r.target != "/v2/plan") || r.target == "/v2/backup" || r.target == "/actors" {
 			reader = http.StatusForbidden
 		}
 		for _, who := range []struct {

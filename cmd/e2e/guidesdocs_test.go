@@ -227,8 +227,9 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 		mkdir -p /etc/marathon; echo secret > /etc/marathon/password
 		troupe cert --dir=keys old
 		openssl pkcs12 -export -in keys/old.crt -inkey keys/old.key -passout pass:secret -out /etc/marathon/keystore.p12`,
-	"quotas": "serve troupe local --marathon",
-	"local":  installHAProxy,
+	"observing": "serve troupe local --marathon\nuntil troupe app list; do sleep 0.1; done",
+	"quotas":    "serve troupe local --marathon",
+	"local":     installHAProxy,
 	"python": `serve troupe local
 		sed -n '/^` + "```python/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/frameworks/python.md > scheduler.py`,
 	"traces": "troupe local --trace=DIR -- sh -c 'echo hello'",

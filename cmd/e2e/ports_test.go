@@ -313,7 +313,7 @@ func (c *team) testDecisions(t *testing.T) {
 		switch {
 		case name == "":
 			return http.StatusUnauthorized
-		case name == "stranger", strings.HasPrefix(path, "/v2/routes"), name != "ops" && (!reads || strings.Contains(path, "/backup")):
+		case name == "stranger", strings.HasPrefix(path, "/v2/routes"), name != "ops" && (!reads || path == "/actors" || strings.Contains(path, "/backup")):
 			return http.StatusForbidden
 		}
 		return 0

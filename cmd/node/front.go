@@ -100,7 +100,7 @@ func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*op
 		Hooks: f.options.Hooks, LossesPID: f.losses, ToAgents: f.toAgents, Provider: f.options.Provider, ServicePrincipals: f.options.ServicePrincipals, Network: f.options.Master.GetNetworkRange() != "", MaxSubscribers: int(f.options.MaxSubscribers), Troubles: f.troubles,
 		Grants:   grants,
 		Services: services, ForgetService: f.forgetService, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
-		Secrets: secrets, Images: f.images,
+		Secrets: secrets, Images: f.images, Observer: f.node.observer,
 		Alerter: runtime.PID(alerter.Kind), Snapshotter: runtime.PID(snapshotter.Kind), Egress: f.egressPolicy,
 		IsRevoked: func(hostname string) bool { return f.hosts.isRevoked(hostname) && !f.runsMaster(hostname) },
 		JoinedAt:  f.hosts.nameAt,

@@ -77,14 +77,18 @@ type Recording = driver.Recording
 
 // record starts the configured recording, which ends after the last actor.
 func (n *Node) record(recording Recording, api API, log zerolog.Logger) (actors.Recorder, error) {
-	recorder, end, err := recording.Begin(trace.Options{
-		Build: strings.TrimSpace(api.Build.Version + " " + api.Build.GitSHA), Node: n.Address(), Flags: api.Flags,
-		Count: func(name string, by int64) { n.runtime.Count(name, by) },
-		Log:   log,
-	})
+	recorder, end, err := recording.Begin(n.traceOptions(api, log))
 	if err != nil {
 		return nil, fmt.Errorf("flag --trace: %w", err)
 	}
 	n.atStop(end)
 	return recorder, nil
+}
+
+func (n *Node) traceOptions(api API, log zerolog.Logger) trace.Options {
+	return trace.Options{
+		Build: strings.TrimSpace(api.Build.Version + " " + api.Build.GitSHA), Node: n.Address(), Flags: api.Flags,
+		Count: func(name string, by int64) { n.runtime.Count(name, by) },
+		Log:   log,
+	}
 }

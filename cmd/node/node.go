@@ -29,6 +29,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/state"
 	"github.com/troupe-project/troupe/cluster/transport"
+	"github.com/troupe-project/troupe/cmd/internal/observer"
 )
 
 // stopTimeout is the time limit for a graceful stop.
@@ -86,6 +87,7 @@ func (a *API) guard() *access.Guard { return cmp.Or(a.Access, a.Door) }
 // Node is a running master or agent.
 type Node struct {
 	runtime   *live.Node
+	observer  *observer.Observer
 	transport *transport.Transport
 	timers    *metrics.MasterTimers // of a master; nil otherwise
 	// ended is closed when the node has ended. reason is the cause.
@@ -136,6 +138,7 @@ func listen(place Place, kind string, rules []transport.Rule, recording Recordin
 		Address: wire.Address(), Log: log, Recorder: recorder, Late: late,
 		OnEndProcess: func(reason string) { n.end(errors.New(reason)) },
 	})
+	n.observer = observer.New(n.runtime, n.traceOptions(api, log))
 	return n, nil
 }
 

@@ -51,7 +51,7 @@ var byGroup = []string{"calendar", "dependency", "graph", "iso8601", "job", "job
 // All resources require authentication, except for /ping. Guard.Admit authorizes the requests.
 func init() {
 	access.Define(access.ChronosEndpoints, func() map[string]access.Rule {
-		rules := map[string]access.Rule{"/ping": {}, "/metrics": {Realm: access.Marathon}}
+		rules := map[string]access.Rule{"/ping": {}, "/metrics": {Realm: access.Marathon}, "/actors": {Realm: access.Marathon}}
 		for _, prefix := range prefixes {
 			for name := range resources {
 				rules[prefix+"/"+name] = access.Rule{Realm: access.Marathon, Groups: slices.Contains(byGroup, name)}
@@ -67,6 +67,10 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	path := "/" + strings.Join(strings.FieldsFunc(r.URL.Path, func(c rune) bool { return c == '/' }), "/")
 	if path == "/metrics" || path == "/metrics/prometheus" {
 		g.Serve("/metrics", w, r, func(w http.ResponseWriter, r *http.Request) { g.metrics(w, r, path != "/metrics") })
+		return
+	}
+	if strings.HasPrefix(path+"/", "/actors/") {
+		g.Serve("/actors", w, r, g.ServeActors)
 		return
 	}
 	for _, prefix := range prefixes {

@@ -40,6 +40,8 @@ type Config struct {
 	Cluster func() string
 	// Master returns a client for the leading master, with the framework's credential; nil: there is no cluster.
 	Master func() rest.Client
+	// Observer shows and records the actors of the scheduler's node; optional.
+	Observer http.Handler
 	// Log receives errors that are not shown to clients.
 	Log zerolog.Logger
 }

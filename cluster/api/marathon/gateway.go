@@ -90,7 +90,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	if len(path) == 1 || len(path) == 2 && path[1] == "prometheus" && path[0] == "metrics" {
+	if len(path) == 1 || len(path) == 2 && (path[0] == "actors" || path[0] == "metrics" && path[1] == "prometheus") {
 		if serve, found := roots[path[0]]; found {
 			g.Serve("/"+path[0], w, r, func(w http.ResponseWriter, r *http.Request) { serve(g, w, r, path[1:]) })
 			return
@@ -154,6 +154,7 @@ var roots = map[string]handler{
 	"health":  gateway.ReadOnly((*Gateway).health),
 	"metrics": gateway.ReadOnly((*Gateway).metrics),
 	"config":  gateway.ReadOnly((*Gateway).flags),
+	"actors":  func(g *Gateway, w http.ResponseWriter, r *http.Request, _ []string) { g.ServeActors(w, r) },
 	"logging": (*Gateway).logging,
 }
 

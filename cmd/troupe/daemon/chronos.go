@@ -164,6 +164,8 @@ func (f *chronosFlags) start(ctx context.Context, log zerolog.Logger, tell func(
 	}
 	return s.lead(ctx, func() framework.Scheduler { return chronos.New(f.scheduler) },
 		func(messenger actors.Messenger, scheduler actors.PID) (http.Handler, error) {
-			return chronosapi.New(s.api, messenger, scheduler), nil
+			api := s.api
+			api.Observer = s.observer(messenger)
+			return chronosapi.New(api, messenger, scheduler), nil
 		})
 }

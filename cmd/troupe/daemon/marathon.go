@@ -225,6 +225,7 @@ func (f *marathonFlags) start(ctx context.Context, log zerolog.Logger, tell func
 	}
 	return s.lead(ctx, func() framework.Scheduler { return marathon.New(f.scheduler) },
 		func(messenger actors.Messenger, scheduler actors.PID) (http.Handler, error) {
+			api.Observer = s.observer(messenger)
 			gateway := marathonapi.New(api, messenger, scheduler)
 			if exporter == nil {
 				return gateway, nil

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/live"
+	"github.com/troupe-project/troupe/actors/trace"
 	clusteraccess "github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/client"
@@ -26,6 +29,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/standby"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/cmd/driver"
+	"github.com/troupe-project/troupe/cmd/internal/observer"
 	"github.com/troupe-project/troupe/cmd/node"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -252,6 +256,12 @@ func (s *service) lead(ctx context.Context, newScheduler func() framework.Schedu
 		_, err = s.instance.Run(ctx, options, newScheduler)
 	}
 	return ended(err)
+}
+
+// observer returns the handler that shows and records the actors of a term.
+func (s *service) observer(messenger actors.Messenger) http.Handler {
+	build := cli.Build()
+	return observer.New(live.NodeOf(messenger), trace.Options{Build: strings.TrimSpace(build.Version + " " + build.GitSHA), Node: s.address, Log: s.log})
 }
 
 // ended returns nil after a normal termination, when tasks continue, and otherwise the error.

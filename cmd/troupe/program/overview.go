@@ -34,7 +34,7 @@ var topics = []struct{ title, commands string }{
 	{"Alerts and backups", "alert forget snapshot backup restore move"},
 	{"Users and teams", "context login logout access token quota"},
 	{"Run daemons", "local master agent marathon chronos batch-queue dns lb"},
-	{"Write frameworks", "simulate trace benchmark"},
+	{"Write frameworks", "simulate actors trace benchmark"},
 	{"This program", "help version man completion"},
 	{"For users of Mesos", "migrate frameworks teardown offers roles weights reserve unreserve maintenance resolve init-wrapper"},
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hosts"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/observe"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/slurm"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
@@ -134,7 +135,7 @@ func appCommands() []*cobra.Command {
 }
 
 func authorCommands() []*cobra.Command {
-	return []*cobra.Command{trace.NewCommand(), simulate.NewCommand(), newBenchmarkCommand()}
+	return []*cobra.Command{observe.NewActorsCommand(), trace.NewCommand(), simulate.NewCommand(), newBenchmarkCommand()}
 }
 
 // requireSubcommand rejects other arguments for commands that have subcommands.

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/actors/replay"
 	"github.com/troupe-project/troupe/cmd/internal/specs"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/observe"
 	tracepb "github.com/troupe-project/troupe/messages/trace"
 )
 
@@ -27,12 +28,12 @@ import (
 func NewCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "trace",
-		Short: "Inspect, compare and replay recordings of actors",
-		Long: `Inspect, compare and replay recordings of the messages that actors received and sent. Masters, agents and troupe local create them with
---trace=DIR. The arguments are files, directories, or text exports (see "troupe trace export").`,
+		Short: "Create, inspect, compare and replay recordings of actors",
+		Long: `Inspect, compare and replay recordings of the messages that actors received and sent. "troupe trace record" records a running daemon,
+and --trace=DIR records one from its start. The arguments are files, directories, or text exports (see "troupe trace export").`,
 	}
 	command.AddCommand(
-		newReplayCommand(), newShowCommand(), newDiffCommand(), newStatsCommand(),
+		observe.NewRecordCommand(), newReplayCommand(), newShowCommand(), newDiffCommand(), newStatsCommand(),
 		newShrinkCommand(), newExportCommand(),
 	)
 	return command

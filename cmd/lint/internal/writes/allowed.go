@@ -89,6 +89,7 @@ var allowed = map[string]string{
 	"cmd/node/hostproblems.go":                 "the times of recent starts",
 	"cmd/node/secrettimes.go":                  "the times of the secrets that launches have received",
 	"cmd/troupe/daemon/logging.go":             "the log of a daemon",
+	"cmd/troupe/internal/observe/record.go":    "recordings of running daemons",
 	"cmd/troupe/internal/slurm/stepstreams.go": "the output of steps",
 	"cmd/troupe/simulate/run.go":               "recordings of simulations",
 	"isolation/host/account.go":                "the output of tasks and checks",

@@ -1,0 +1,93 @@
+// Package observer is the HTTP API that shows and records the actors of a running daemon:
+//
+//	GET  /actors                                       a Tree
+//	POST /actors/recording?duration=30secs&size=256MB  one Event per line
+//
+// The API of each daemon authorizes these requests, and passes them to its Observer. Neither request waits for an actor.
+package observer
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/live"
+	"github.com/troupe-project/troupe/actors/trace"
+	"github.com/troupe-project/troupe/cluster/api/web"
+)
+
+// The paths are the same for all daemons.
+const (
+	TreePath      = "/actors"
+	RecordingPath = TreePath + "/recording"
+)
+
+// Observer serves the actors of one node.
+type Observer struct {
+	node      *live.Node
+	options   trace.Options
+	recording atomic.Bool
+}
+
+// New returns the observer of a node, which must have only one. The options provide the log and the header of recordings.
+func New(node *live.Node, options trace.Options) *Observer {
+	return &Observer{node: node, options: options}
+}
+
+// ServeHTTP implements http.Handler. The path can have a prefix, such as /master.
+func (o *Observer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch path := strings.TrimRight(r.URL.Path, "/"); {
+	case strings.HasSuffix(path, TreePath):
+		if web.Allow(w, r, http.MethodGet) {
+			web.Value(w, http.StatusOK, o.tree())
+		}
+	case strings.HasSuffix(path, RecordingPath):
+		if web.Allow(w, r, http.MethodPost) {
+			o.serveRecording(w, r)
+		}
+	default:
+		web.NotFound().Send(w)
+	}
+}
+
+// Tree contains the actors of a daemon, sorted by name.
+type Tree struct {
+	Actors []Actor `json:"actors"`
+}
+
+// Actor is a live.Status for clients.
+type Actor struct {
+	Name        string  `json:"name"`
+	PID         string  `json:"pid"`
+	Parent      string  `json:"parent,omitempty"` // a name
+	Kind        string  `json:"kind"`
+	Policy      string  `json:"policy"`
+	Restarts    uint32  `json:"restarts"`
+	Mailbox     int     `json:"mailbox"`
+	WaitSeconds float64 `json:"wait_seconds"`
+	Handled     uint64  `json:"handled"`
+}
+
+var policies = map[actors.Policy]string{actors.Restart: "restart", actors.StopActor: "stop", actors.EndProcess: "exit"}
+
+func (o *Observer) tree() Tree {
+	all := []Actor{}
+	for _, s := range o.node.Actors() {
+		all = append(all, Actor{
+			Name: s.PID.Name, PID: s.PID.Text(), Parent: s.Parent.Name, Kind: string(s.Kind), Policy: policies[s.Policy],
+			Restarts: s.Restarts, Mailbox: s.Mailbox.Queued, WaitSeconds: s.Mailbox.LongestWait.Seconds(), Handled: s.Handled,
+		})
+	}
+	slices.SortFunc(all, func(a, b Actor) int { return strings.Compare(a.Name, b.Name) })
+	return Tree{all}
+}
+
+// Names returns the names of the actors, in any order.
+func (o *Observer) Names() (names []string) {
+	for _, status := range o.node.Actors() {
+		names = append(names, status.PID.Name)
+	}
+	return names
+}
