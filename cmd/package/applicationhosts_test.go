@@ -37,7 +37,7 @@ const (
 	chatAddress = "10.0.0.254:9000"
 )
 
-// firstCommands lead from empty servers to a running application. The README shows exactly these.
+// firstCommands lead from empty servers to a running application. The guide shows all of them, and the README two.
 var firstCommands = []string{
 	"troupe host add root@10.0.0.1 root@10.0.0.2 root@10.0.0.3",
 	`echo "DB_PASSWORD=$(openssl rand -hex 16)" >> .env`,
@@ -66,7 +66,7 @@ func composeFile(page string) string {
 // TestApplicationFromLaptop is slow, so this test notices when the pages no longer show what that one types.
 func TestReadmeAndGuideShowFirstCommands(t *testing.T) {
 	readme := readFile(t, documentation+"/../README.md")
-	if block := "```sh\n" + strings.Join(firstCommands, "\n") + "\n```"; !strings.Contains(readme, block) {
+	if block := "```sh\n" + firstCommands[0] + "\n" + firstCommands[2] + "\n```"; !strings.Contains(readme, block) {
 		t.Errorf("the README doesn't contain\n%s", block)
 	}
 	for _, command := range firstCommands {
