@@ -105,6 +105,9 @@ const (
 	StopActor
 	// EndProcess stops the whole node, because a failover is safer than a guessed state.
 	EndProcess
+	// RestartWithBackoff is like Restart, but waits first, and never stops the actor. The delay is one second, and doubles
+	// with each other panic in the last five minutes, up to 32 seconds. Meanwhile, messages wait in the mailbox.
+	RestartWithBackoff
 )
 
 // Adapter does blocking work for actors. Receive is called for one message at a time, in order, in the adapter's own
@@ -122,7 +125,7 @@ type Messenger interface {
 	// Send sends msg from Self.
 	Send(to PID, msg Message)
 	// Ask sends msg and waits for the first response, or until ctx ends. It returns ErrNoSuchActor if the receiver
-	// doesn't exist or stops before it responds.
+	// doesn't exist, or stops or restarts before it responds.
 	Ask(ctx context.Context, to PID, msg Message) (Message, error)
 	// Watch makes this adapter receive *local.ActorTerminated or *local.NodeDisconnected, like Context.Watch.
 	Watch(pid PID)

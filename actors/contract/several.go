@@ -1,6 +1,7 @@
 package contract
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ func SeveralActors(t *testing.T, runtime Runtime) {
 		"an address refers to one life or to any":               addresses,
 		"a panic starts a new life":                             restartAfterPanic,
 		"the eleventh panic in ten seconds ends the actor":      restartWindow,
+		"restarts with backoff wait longer, and never end":      restartWithBackoff,
 		"a panic ends an actor whose policy is to stop":         stopAfterPanic,
 		"an actor that stops and panics has stopped":            stopAndPanic,
 		"an actor whose constructor keeps panicking is stopped": failingConstructor,
@@ -99,6 +101,37 @@ func restartWindow(t *testing.T, runtime Runtime) {
 		s.say(a, "panic")
 		s.say(a, "hello")
 		s.expect("crash of a on request")
+	})
+}
+
+func restartWithBackoff(t *testing.T, runtime Runtime) {
+	parts := map[actors.Kind]part{
+		"fragile": {play: fragile, onPanic: actors.RestartWithBackoff},
+		"stopper": {play: func(*stage) script {
+			return func(ctx actors.Context, _ string) { ctx.Stop(neighbor(ctx, "a")) }
+		}},
+	}
+	perform(t, runtime, parts, func(s *stage) {
+		a := s.Spawn("a", "fragile")
+		s.Pass(0)
+		s.expect("a: started 0")
+		for i, seconds := range []time.Duration{1, 2, 4, 8, 16, 32, 32, 32, 32, 32, 32, 32, 1} {
+			if seconds == 1 {
+				s.Pass(5 * time.Minute)
+			}
+			s.say(a, "set timers and panic", "next")
+			s.Pass(seconds*time.Second - 1)
+			s.expect()
+			s.Pass(1)
+			s.expect(fmt.Sprint("a: started ", i+1), "a: next")
+		}
+		// An actor can be stopped while it waits, and its restart doesn't affect a successor.
+		s.say(a, "panic")
+		s.Spawn("stopper", "stopper")
+		s.Pass(0)
+		s.Spawn("a", "fragile")
+		s.Pass(time.Minute)
+		s.expect("a: started 0")
 	})
 }
 

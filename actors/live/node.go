@@ -55,6 +55,7 @@ type Node struct {
 	shells    map[string]*shell
 	roots     []*shell // actors without a parent, in spawn order
 	adapters  map[*adapter]struct{}
+	restarts  map[actors.Kind]Restart
 	messenger actors.Messenger
 	asked     atomic.Uint64 // number of questions
 }
@@ -75,6 +76,7 @@ func NewNode(config Config) *Node {
 		shells: map[string]*shell{},
 
 		adapters: map[*adapter]struct{}{},
+		restarts: map[actors.Kind]Restart{},
 	}
 	n.text = addressText(n.self)
 	n.system = newSystem(config.Log)

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -22,6 +23,8 @@ type question struct {
 	self  *reference
 	once  sync.Once
 	heard chan actors.Message // with capacity one, so that the receiver never blocks
+	// received means that the request has left the mailbox of a local actor.
+	received atomic.Bool
 }
 
 // questionPrefix begins the names of questions.
@@ -40,6 +43,7 @@ func (n *Node) ask(ctx context.Context, to *reference, msg actors.Message) (acto
 	q := &question{node: n, heard: make(chan actors.Message, 1)}
 	name := questionPrefix + strconv.FormatUint(n.asked.Add(1), 10)
 	q.self = n.refer(n.PID(name))
+	q.self.question = q
 	if _, absent := n.system.ProcessRegistry.Add(q, name); !absent {
 		return nil, fmt.Errorf("ask %s: %w: %s", to.pid, actors.ErrNameTaken, name)
 	}

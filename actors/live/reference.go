@@ -21,6 +21,8 @@ type reference struct {
 	// mailbox is the mailbox of the local actor with this name, if known.
 	mailbox atomic.Pointer[mailbox]
 	misses  atomic.Uint32 // number of messages for which no mailbox was found
+	// question is set if this is the sender of an Ask.
+	question *question
 }
 
 // envelope contains a message between two actors of this node.

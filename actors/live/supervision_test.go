@@ -2,8 +2,11 @@ package live_test
 
 import (
 	"bytes"
+	"errors"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/rs/zerolog"
 
@@ -85,4 +88,31 @@ func TestEndProcess(t *testing.T) {
 	if reason := <-reasons; reason != "requested panic" {
 		t.Errorf("the process ended with %q", reason)
 	}
+}
+
+// A restart fails the requests that the actor has received, but not those in its mailbox.
+func TestRestartEndsReceivedQuestions(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n, proceed := newNode(t), make(chan struct{})
+		pid := start(t, n, "fragile", func(ctx actors.Context, msg actors.Message) {
+			switch word(msg) {
+			case "panic":
+				<-proceed
+				panic("requested panic")
+			case "queued":
+				ctx.Reply(msg)
+			}
+		})
+		var asking sync.WaitGroup
+		for _, request := range []string{"postponed", "panic", "queued"} {
+			asking.Go(func() {
+				if _, err := n.Messenger().Ask(t.Context(), pid, text(request)); errors.Is(err, actors.ErrNoSuchActor) == (request == "queued") {
+					t.Errorf("%s: %v", request, err)
+				}
+			})
+			synctest.Wait()
+		}
+		close(proceed)
+		asking.Wait()
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/panics"
 	tracepb "github.com/troupe-project/troupe/messages/trace"
 )
 
@@ -240,7 +241,7 @@ func (w *watchForPanics) Next() (*tracepb.Record, error) {
 		w.turns[text]++
 		pid, _ := actors.ParsePID(text)
 		wanted := text != "" && (w.options.Actor == nil || w.options.Actor(pid))
-		if w.first == nil && wanted && turn.GetPanicked() != "" {
+		if w.first == nil && wanted && turn.GetPanicked() != "" && turn.GetPanicked() != panics.Injected {
 			w.first = &failure{actor: pid, turn: turn, turns: w.turns[text]}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/panics"
 	"github.com/troupe-project/troupe/actors/trace"
 	tracepb "github.com/troupe-project/troupe/messages/trace"
 )
@@ -49,6 +50,8 @@ func (t *turn) repeat(l *life, record *tracepb.Turn) (*Difference, error) {
 	t.now = time.Unix(0, record.GetNowNanos()).UTC()
 	panicked := receive(l.core, t, msg)
 	switch {
+	case record.GetPanicked() == panics.Injected && t.order.next == len(record.GetEffects()):
+		return nil, nil // The recorded life ends here.
 	case t.different != nil:
 	case t.order.next < len(record.GetEffects()), panicked != record.GetPanicked() && string(t.cast.formerTexts([]byte(panicked))) != record.GetPanicked():
 		t.order.at = t.order.next

@@ -24,6 +24,7 @@ func (s *shell) Log() *zerolog.Logger { return &silent }
 func (s *shell) Behaves(actors.Behaviour) bool { return true }
 
 func (s *shell) Send(to actors.PID, msg actors.Message) {
+	s.step()
 	s.tape.Sent(to, msg)
 	s.node.send(s, to, msg)
 }

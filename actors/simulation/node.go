@@ -23,6 +23,7 @@ type Node struct {
 	actors      map[string]*shell
 	obeyed      uint64           // epoch of the last leader known to this life
 	routes      map[string]*link // by remote address
+	injections  []*injection
 
 	kinds    map[actors.Kind]actors.Spec
 	boot     func(*Node)

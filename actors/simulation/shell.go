@@ -22,6 +22,7 @@ type shell struct {
 	queued   bool   // the actor has waiting messages and is in the ready list
 	begun    bool
 	stopping bool
+	delayed  bool // the actor waits for its restart
 	ended    bool
 	core     actors.Actor
 	tape     actors.Tape // of the current life
@@ -113,6 +114,8 @@ func (s *shell) act() {
 	case s.stopping:
 		s.end()
 		return
+	case s.delayed:
+		return
 	case !s.begun:
 		s.begin()
 	case s.mailbox.count > 0:
@@ -152,6 +155,7 @@ func (s *shell) receive(l letter) {
 	defer s.supervise()
 	s.tape.Received(l.from.address(), l.timer, s.Now(), l.msg)
 	s.core.Receive(s, l.msg)
+	s.step()
 	s.tape.TurnEnded("")
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/panics"
 	"github.com/troupe-project/troupe/actors/watches"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -58,14 +59,15 @@ func (s *shell) supervise() {
 // fail applies the policy of the actor's kind.
 func (s *shell) fail(cause any, stack []byte) {
 	reason := fmt.Sprint(cause)
-	if !s.mayPanic() {
+	if reason != panics.Injected && !s.mayPanic() {
 		s.world.Fail(&PanicError{Actor: s.pid, Kind: s.kind, Reason: reason, Stack: stack})
 	}
-	if s.spec.OnPanic == actors.Restart && s.panics.Another(s.world.Now()) {
-		// The address, the mailbox and the watchers remain.
-		s.discard()
-		s.core, s.begun = nil, false
-		s.wake()
+	if delay, restart := s.panics.Decide(s.spec.OnPanic, s.world.Now()); restart {
+		if s.delayed = delay > 0; s.delayed {
+			s.world.After(delay, s.restart)
+		} else {
+			s.restart()
+		}
 		return
 	}
 	s.crashed, s.crash = true, reason
@@ -74,6 +76,15 @@ func (s *shell) fail(cause any, stack []byte) {
 		return
 	}
 	s.end()
+}
+
+// restart keeps the address, the mailbox and the watchers.
+func (s *shell) restart() {
+	if !s.ended {
+		s.discard()
+		s.core, s.begun, s.delayed = nil, false, false
+		s.wake()
+	}
 }
 
 // inOrder returns the targets in a deterministic order.
