@@ -158,11 +158,15 @@ func (a *Agent) Receive(ctx actors.Context, msg actors.Message) {
 	case *local.HandleFrameworkMessage:
 		a.handleFrameworkMessage(ctx, msg)
 
-	// Executors: call.go, executor.go, termination.go
+	// Executors: call.go, executor.go, supervision.go, termination.go
 	case *executorv1.Call:
 		a.executorCall(ctx, msg)
 	case *local.HandleExecutorCall:
 		a.handleExecutorCall(ctx, msg)
+	case *local.ExecutorRestarted:
+		a.executorRestarted(ctx, msg)
+	case *local.LaunchContainer, *local.WaitContainer, *local.KillContainer, *local.UpdateContainer:
+		a.relayRequest(ctx, msg.(containerMessage))
 	case *local.ContainerLaunched:
 		a.containerLaunched(ctx, msg)
 	case *local.ContainerLaunchFailed:

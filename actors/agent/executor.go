@@ -15,8 +15,7 @@ import (
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// Kinds of the built-in executors, for registration in a node. Use the policy actors.StopActor, because a restarted
-// executor wouldn't know its tasks.
+// Kinds of the built-in executors, for registration in a node.
 const (
 	CommandExecutor actors.Kind = "command-executor"
 	DefaultExecutor actors.Kind = "default-executor"
@@ -43,6 +42,8 @@ type executor struct {
 
 	// actor is the PID of a built-in executor; zero if the executor is a process.
 	actor actors.PID
+	// containers contains those of the actor, by the last part of their ID, until it has reported their end or has stopped.
+	containers ordered.Map[string, *supervisedContainer]
 	// peer receives the events: the actor, or the HTTP stream of a process. Zero while it is not subscribed.
 	peer      actors.PID
 	heartbeat actors.Timer
@@ -221,7 +222,7 @@ func (a *Agent) expectExecutor(ctx actors.Context, e *executor) {
 // spawnExecutor starts a built-in executor. config contains recovered data.
 func (a *Agent) spawnExecutor(ctx actors.Context, e *executor, config *local.ExecutorConfig) {
 	config.AgentPid = ctx.Self().Text()
-	config.ContainersPid = a.config.GetContainersPid()
+	config.ContainersPid = config.AgentPid // see supervision.go
 	config.ChecksPid = a.config.GetChecksPid()
 	config.Framework = e.framework.info
 	config.Executor = e.info
@@ -301,6 +302,9 @@ func (a *Agent) armHeartbeat(ctx actors.Context, e *executor) {
 }
 
 func (a *Agent) containerLaunched(ctx actors.Context, msg *local.ContainerLaunched) {
+	if a.relayResponse(ctx, msg) {
+		return
+	}
 	if e := a.running[msg.GetContainerId().GetValue()]; e != nil {
 		e.pid, e.networks, e.cgroup = msg.GetPid(), msg.GetNetworkInfos(), msg.GetCgroupInfo()
 		if e.phase == executorRegistering {

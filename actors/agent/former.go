@@ -9,15 +9,6 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// formerTask contains data from the checkpoint about a task from before the agent restarted, for the executor that
-// takes it over.
-type formerTask struct {
-	// groupIncomplete means that other tasks of its group are missing, so this one must be killed.
-	groupIncomplete bool
-	// runningSince is the time of its first TASK_RUNNING in seconds since 1970; 0 without one.
-	runningSince float64
-}
-
 // launchTime returns the launch time of a stored task. If writing the task has failed, only the update that reports this has it.
 // Without it, the master would take the task for any later launch with the same ID.
 func launchTime(checkpoint *local.TaskCheckpoint) int64 {
@@ -43,20 +34,6 @@ func latestLaunch(checkpoint *local.TaskCheckpoint) *local.TaskCheckpoint {
 	}
 	return &local.TaskCheckpoint{
 		Task: checkpoint.GetTask(), Launch: checkpoint.GetLaunch(), Updates: slices.DeleteFunc(slices.Clone(checkpoint.GetUpdates()), earlier)}
-}
-
-// newFormerTask parses a task's checkpoint. whole contains the tasks of its run that don't break their group.
-func newFormerTask(checkpoint *local.TaskCheckpoint, whole map[string]bool) *formerTask {
-	former := &formerTask{
-		groupIncomplete: slices.ContainsFunc(checkpoint.GetLaunch().GetGroup(), func(id *mesos.TaskID) bool { return !whole[id.GetValue()] }),
-	}
-	for status := range statuses(checkpoint) {
-		if status.GetState() == mesos.TaskState_TASK_RUNNING {
-			former.runningSince = status.GetTimestamp()
-			break
-		}
-	}
-	return former
 }
 
 // completeGroups returns the tasks of a run that don't break their group: they have a status update, so their containers

@@ -186,16 +186,17 @@ func (a *Agent) executorNotStarted(ctx actors.Context, as *assignment) {
 
 // enqueue checkpoints the tasks and appends them to the queue.
 func (a *Agent) enqueue(ctx actors.Context, e *executor, as *assignment) {
-	l := &launch{group: as.group}
+	l, members := &launch{group: as.group}, as.groupIDs()
 	for _, info := range as.tasks {
 		t := newTask(e, info, l, as.launched)
+		t.group = groupName(members)
 		l.tasks = append(l.tasks, t)
 		e.addTask(t)
 		if e.durable {
 			l.stores++
 			ctx.Send(a.checkpoint, &local.StoreTask{
 				AgentId: a.info.GetId(), ExecutorId: e.info.GetExecutorId(), ContainerId: e.container, Task: t.state,
-				Launch:      &local.TaskLaunch{Info: e.kept(info), Group: as.groupIDs(), LaunchedNanos: as.launched},
+				Launch:      &local.TaskLaunch{Info: e.kept(info), Group: members, LaunchedNanos: as.launched},
 				Correlation: a.whenStored(&taskWrite{e, l})})
 		}
 		a.taskChanged(t)

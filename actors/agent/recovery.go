@@ -204,7 +204,9 @@ func (a *Agent) recoverExecutor(ctx actors.Context, f *framework, run *local.Exe
 
 func (a *Agent) recoverTask(ctx actors.Context, e *executor, former *local.TaskCheckpoint, completed bool, whole map[string]bool) {
 	t := &task{executor: e, info: former.GetLaunch().GetInfo(), state: former.GetTask(), shelf: local.LocalTaskChanged_LAUNCHED,
-		launched: launchTime(former), former: newFormerTask(former, whole)}
+		launched: launchTime(former), recovered: true}
+	members := former.GetLaunch().GetGroup()
+	t.group, t.groupBroken = groupName(members), slices.ContainsFunc(members, func(id *mesos.TaskID) bool { return !whole[id.GetValue()] })
 	e.everSent = true
 	for _, record := range former.GetUpdates() {
 		if record.GetType() != wire.StatusUpdateRecord_UPDATE {
@@ -338,11 +340,7 @@ func (a *Agent) terminateTasks(ctx actors.Context, e *executor, found []*local.R
 func (e *executor) found(all []*local.RecoveredContainer) []*local.RecoveredContainer {
 	var found []*local.RecoveredContainer
 	for _, c := range all {
-		root := c.GetContainerId()
-		for root.GetParent() != nil {
-			root = root.GetParent()
-		}
-		if root.GetValue() != e.containerID() {
+		if rootID(c.GetContainerId()) != e.containerID() {
 			continue
 		}
 		found = append(found, c)
@@ -357,12 +355,16 @@ func (e *executor) recoveredTasks() []*local.RecoveredTask {
 	var tasks []*local.RecoveredTask
 	for _, t := range e.tasks.All() {
 		if !t.terminal() {
-			tasks = append(tasks, &local.RecoveredTask{
-				Task: t.state, LastStatus: t.lastStatus(), ContainerId: t.container(), Info: t.info, KillPolicy: t.killPolicy,
-				GroupBroken: t.former.groupIncomplete, RunningSince: t.former.runningSince})
+			tasks = append(tasks, t.forRecovery())
 		}
 	}
 	return tasks
+}
+
+func (t *task) forRecovery() *local.RecoveredTask {
+	return &local.RecoveredTask{
+		Task: t.state, LastStatus: t.lastStatus(), ContainerId: t.container(), Info: t.info, KillPolicy: t.killPolicy,
+		GroupBroken: t.groupBroken, RunningSince: t.runningSince}
 }
 
 func (a *Agent) reregistrationTimeout() time.Duration {

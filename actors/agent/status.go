@@ -69,6 +69,9 @@ func (a *Agent) takeStatus(ctx actors.Context, framework string, status *mesos.T
 	if f != nil {
 		a.drainStatus(f, status)
 	}
+	if from != nil && status.GetState().IsTerminal() {
+		from.containers.Delete(status.GetContainerStatus().GetContainerId().GetValue())
+	}
 	key := taskKey{framework, status.GetTaskId().GetValue()}
 	var t *task
 	if f != nil {

@@ -24,10 +24,17 @@ type task struct {
 	launched int64
 	// killPolicy is the policy of the last kill request that has one.
 	killPolicy *mesos.KillPolicy
+	killSent   bool
 	// movedVolume is the name of the volume whose move has killed the task; empty otherwise.
 	movedVolume string
-	// former contains additional data from the checkpoint for recovered tasks; otherwise nil.
-	former *formerTask
+	// group is the ID of the first task in its group; empty without a group. groupBroken means that another task of the group
+	// has failed or is missing, so this one must be killed.
+	group       string
+	groupBroken bool
+	// runningSince is the time of its first TASK_RUNNING in seconds since 1970; 0 without one.
+	runningSince float64
+	// recovered means that the task is from before the agent restarted.
+	recovered bool
 }
 
 // newTask returns an assigned task.
@@ -47,6 +54,27 @@ func (t *task) isOf(launched int64) bool { return launched == 0 || launched == t
 // undelivered reports whether the executor has not received the task.
 func (t *task) undelivered() bool {
 	return t.shelf == local.LocalTaskChanged_PENDING || t.shelf == local.LocalTaskChanged_QUEUED
+}
+
+// isActive reports whether the task was delivered, and hasn't ended.
+func (t *task) isActive() bool { return t.shelf == local.LocalTaskChanged_LAUNCHED }
+
+// groupName returns the value of task.group for these members.
+func groupName(members []*mesos.TaskID) string {
+	if len(members) == 0 {
+		return ""
+	}
+	return members[0].GetValue()
+}
+
+// activeGroup returns the active tasks that were launched together with t, which can include t.
+func (t *task) activeGroup() (group []*task) {
+	for other := range t.executor.tasks.Values() {
+		if other.isActive() && (other == t || t.group != "" && other.group == t.group && other.launched == t.launched) {
+			group = append(group, other)
+		}
+	}
+	return group
 }
 
 var errTaskTerminated = errors.New("the task is terminated already")
@@ -71,6 +99,14 @@ func (t *task) apply(status *mesos.TaskStatus) error {
 	if t.terminal() {
 		t.shelf = local.LocalTaskChanged_TERMINATED
 		t.executor.dropLaunch(t)
+	}
+	switch {
+	case status.GetState() == mesos.TaskState_TASK_RUNNING && t.runningSince == 0:
+		t.runningSince = status.GetTimestamp()
+	case t.group != "" && t.terminal() && status.GetState() != mesos.TaskState_TASK_FINISHED:
+		for _, member := range t.activeGroup() {
+			member.groupBroken = true
+		}
 	}
 	return nil
 }

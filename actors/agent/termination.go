@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
@@ -124,7 +125,7 @@ func (a *Agent) executorActorEnded(ctx actors.Context, e *executor, msg *local.A
 	if msg.GetCrashed() {
 		e.exited = &exit{status: -1, message: "Executor crashed: " + msg.GetReason()}
 	}
-	e.actor, e.peer = actors.PID{}, actors.PID{}
+	e.actor, e.peer, e.containers = actors.PID{}, actors.PID{}, ordered.Map[string, *supervisedContainer]{}
 	if e.cleanedUp {
 		a.executorEnded(ctx, e, *e.exited)
 		return
@@ -137,8 +138,15 @@ func (a *Agent) executorActorEnded(ctx actors.Context, e *executor, msg *local.A
 }
 
 func (a *Agent) containerLaunchFailed(ctx actors.Context, msg *local.ContainerLaunchFailed) {
+	if a.relayResponse(ctx, msg) {
+		return
+	}
 	e := a.running[msg.GetContainerId().GetValue()]
 	if e == nil {
+		return
+	}
+	if e.exited != nil { // The built-in executor that requested the container has stopped.
+		a.executorEnded(ctx, e, *e.exited)
 		return
 	}
 	ctx.Count("slave/container_launch_errors", 1)
@@ -154,6 +162,9 @@ func (a *Agent) containerLaunchFailed(ctx actors.Context, msg *local.ContainerLa
 }
 
 func (a *Agent) containerTerminated(ctx actors.Context, msg *local.ContainerTerminated) {
+	if a.relayResponse(ctx, msg) {
+		return
+	}
 	e := a.running[msg.GetContainerId().GetValue()]
 	switch {
 	case e == nil || !e.actor.IsZero() || msg.GetContainerId().GetParent() != nil:
@@ -321,12 +332,16 @@ func (a *Agent) kill(ctx actors.Context, t *task, policy *mesos.KillPolicy) {
 		a.shutdownUnused(ctx, e)
 	case a.awaitsWithdrawal(ctx, t, policy):
 	default:
-		t.killPolicy = cmp.Or(policy, t.killPolicy)
-		e.send(ctx, &executorv1.Event{
-			Type: executorv1.Event_KILL.Enum(),
-			Kill: &executorv1.Event_Kill{TaskId: t.state.GetTaskId(), KillPolicy: policy},
-		})
+		t.sendKill(ctx, policy)
 	}
+}
+
+func (t *task) sendKill(ctx actors.Context, policy *mesos.KillPolicy) {
+	t.killSent, t.killPolicy = true, cmp.Or(policy, t.killPolicy)
+	t.executor.send(ctx, &executorv1.Event{
+		Type: executorv1.Event_KILL.Enum(),
+		Kill: &executorv1.Event_Kill{TaskId: t.state.GetTaskId(), KillPolicy: policy},
+	})
 }
 
 // abandonment is the end of a run that never started, because writing its checkpoint or that of its framework failed.

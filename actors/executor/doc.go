@@ -21,5 +21,5 @@
 //
 // The executor is in the same node as the agent and never disconnected from it, so checks don't need to pause as in
 // Mesos. After an agent restart, the actor is spawned again with the checkpointed data (recovery.go), and takes over
-// the running containers.
+// the running containers. After a panic, it gets the same data from the agent.
 package executor

@@ -30,6 +30,9 @@ type Executor struct {
 	framework                 *mesos.FrameworkInfo
 	agent, containers, checks actors.PID
 
+	// resuming is the number of restarts while the actor waits for its state after a panic, and otherwise 0.
+	resuming uint32
+
 	subscribed   bool
 	shuttingDown bool
 	// used: a task was launched. A new executor waits for its first task.
@@ -51,11 +54,12 @@ type Executor struct {
 	subscription, linger actors.Timer
 }
 
-// Register registers both executors with a runtime. An executor is stopped after a panic, since a new one would not
-// know its tasks. The agent then kills the remaining ones.
+// Register registers both executors with a runtime.
+//
+// Deprecated: supervision.Agent returns them together with the agent.
 func Register(register func(actors.Kind, actors.Spec)) {
 	for _, kind := range []actors.Kind{Command, Default} {
-		register(kind, actors.Spec{OnPanic: actors.StopActor, New: func(config actors.Message) actors.Actor {
+		register(kind, actors.Spec{OnPanic: actors.Restart, New: func(config actors.Message) actors.Actor {
 			return newExecutor(kind, config.(*local.ExecutorConfig))
 		}})
 	}
@@ -80,9 +84,13 @@ func (e *Executor) nested() bool { return e.kind == Default }
 
 // Receive implements actors.Actor.
 func (e *Executor) Receive(ctx actors.Context, msg actors.Message) {
+	if e.resuming != 0 {
+		e.awaitState(ctx, msg)
+		return
+	}
 	switch msg := msg.(type) {
 	case *local.Started:
-		e.start(ctx)
+		e.started(ctx, msg)
 	case *executorv1.Event:
 		e.event(ctx, msg)
 	case *local.ContainerLaunched:
@@ -124,6 +132,15 @@ func (e *Executor) event(ctx actors.Context, event *executorv1.Event) {
 		ctx.Log().Error().Str("error", event.GetError().GetMessage()).Msg("the agent rejected the executor")
 	}
 	// MESSAGE is only used by custom executors, and HEARTBEAT by streams.
+}
+
+func (e *Executor) started(ctx actors.Context, msg *local.Started) {
+	if e.resuming = msg.GetRestarts(); e.resuming == 0 {
+		e.start(ctx)
+		return
+	}
+	e.lastChecker = uint64(e.resuming) << 32 // The checks of earlier lives may still respond.
+	ctx.Send(e.agent, &local.ExecutorRestarted{ContainerId: e.config.GetContainerId().GetValue(), Restarts: e.resuming})
 }
 
 // start requests the pod of a default executor before the subscription. As in Mesos, tasks that are killed in the

@@ -94,12 +94,17 @@ func (e *Executor) containerID(group string, i int) *mesos.ContainerID {
 
 func (e *Executor) containerLaunched(ctx actors.Context, msg *local.ContainerLaunched) {
 	if e.isPod(msg.GetContainerId()) {
-		e.subscribe(ctx)
+		if !e.subscribed {
+			e.subscribe(ctx)
+		}
 		return
 	}
 	t := e.taskIn(msg.GetContainerId())
-	if t == nil || t.launched {
+	if t == nil {
 		ctx.Log().Warn().Str("container", msg.GetContainerId().GetValue()).Msg("ignoring the launch of an unknown container")
+		return
+	}
+	if t.launched { // The agent repeats the response after a panic.
 		return
 	}
 	t.launched, t.pid, t.networks, t.cgroup = true, msg.GetPid(), msg.GetNetworkInfos(), msg.GetCgroupInfo()

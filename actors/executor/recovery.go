@@ -16,6 +16,26 @@ import (
 //
 //	recover   restores the tasks from the checkpoint, before SUBSCRIBE lists them for the agent
 //	takeOver  waits for their containers and continues their checks, after the agent has answered
+//
+// After a panic of this actor, the agent provides the tasks from its memory, and the subscription remains.
+
+// awaitState ignores all messages before ResumeExecutor, because the agent then repeats those that still matter.
+func (e *Executor) awaitState(ctx actors.Context, msg actors.Message) {
+	state, _ := msg.(*local.ResumeExecutor)
+	if state.GetRestarts() != e.resuming {
+		return
+	}
+	e.resuming = 0
+	if !state.Subscribed {
+		e.start(ctx)
+		return
+	}
+	e.config = proto.CloneOf(e.config)
+	e.config.Tasks, e.config.Containers = state.Tasks, append(e.config.Containers, state.Containers...)
+	e.recover(ctx)
+	e.framework, e.subscribed, e.used = state.Framework, true, !state.AwaitsLaunch
+	e.takeOver(ctx)
+}
 
 // recover skips tasks without a container that were still being launched when the agent stopped. The agent reports them
 // as dropped.
@@ -25,7 +45,7 @@ func (e *Executor) recover(ctx actors.Context) {
 	for _, former := range e.config.GetTasks() {
 		found := e.found(former.GetContainerId())
 		last := former.GetLastStatus()
-		if former.GetContainerId() == nil || last == nil && found == nil {
+		if former.GetContainerId() == nil || last == nil && found == nil && !former.GetLaunching() {
 			ctx.Log().Warn().Str("task", former.GetTask().GetTaskId().GetValue()).Msg("a task was lost while it was being launched")
 			continue
 		}
@@ -35,9 +55,9 @@ func (e *Executor) recover(ctx actors.Context) {
 		}
 		t := e.newTask(groups[name], formerInfo(former), former.GetContainerId())
 		t.last, t.acknowledged = last, last != nil
-		t.launched, t.pid, t.networks, t.cgroup = found != nil, found.GetPid(), found.GetNetworkInfos(), found.GetCgroupInfo()
+		t.launched, t.pid, t.networks, t.cgroup = found != nil && !former.GetLaunching(), found.GetPid(), found.GetNetworkInfos(), found.GetCgroupInfo()
 		t.exited = t.launched && t.pid == 0 && t.state() != mesos.TaskState_TASK_KILLING
-		t.runningSince = former.GetRunningSince()
+		t.runningSince, t.signaled, t.group.interrupted = former.GetRunningSince(), former.GetSignaled(), former.GetLaunching()
 		t.group.broken = t.group.broken || former.GetGroupBroken()
 		if former.GetKillPolicy() != nil {
 			t.info = proto.CloneOf(t.info)
@@ -85,11 +105,15 @@ func (e *Executor) takeOver(ctx actors.Context) {
 		ctx.Send(e.containers, &local.WaitContainer{ContainerId: e.config.GetContainerId()})
 	}
 	for _, t := range e.tasks {
-		ctx.Send(e.containers, &local.WaitContainer{ContainerId: t.container})
+		if t.group.interrupted {
+			ctx.Send(e.containers, e.taskOrder(t)) // The agent drops the request if it is repeated.
+		} else {
+			ctx.Send(e.containers, &local.WaitContainer{ContainerId: t.container})
+		}
 	}
 	for _, t := range slices.Clone(e.tasks) {
-		t.group.running = true
-		if t.group.broken {
+		t.group.running = !t.group.interrupted
+		if t.group.broken || t.group.interrupted && t.wasBeingKilled() {
 			e.killGroup(ctx, t.group)
 		}
 		if !t.launched || t.kill != nil {
@@ -107,15 +131,20 @@ func (e *Executor) takeOver(ctx actors.Context) {
 // resume continues a running task. If it was being killed, the kill is repeated with the full grace period, since the
 // remaining time is unknown. Otherwise its checks continue immediately.
 func (e *Executor) resume(ctx actors.Context, t *task) {
-	if t.state() == mesos.TaskState_TASK_KILLING {
+	switch limit := time.Duration(t.info.GetMaxCompletionTime().GetNanoseconds()); {
+	case !t.wasBeingKilled():
+		e.startCheckers(ctx, t, true)
+		if limit > 0 {
+			e.startCompletion(ctx, t, max(limit-t.elapsed(ctx), time.Nanosecond))
+		}
+	case t.state() != mesos.TaskState_TASK_KILLING && limit > 0 && t.elapsed(ctx) >= limit:
+		e.taskCompletionDue(ctx, &local.TaskCompletionDue{TaskId: t.id()})
+	default:
 		e.kill(ctx, t, t.grace())
-		return
-	}
-	e.startCheckers(ctx, t, true)
-	if limit := time.Duration(t.info.GetMaxCompletionTime().GetNanoseconds()); limit > 0 {
-		e.startCompletion(ctx, t, max(limit-t.elapsed(ctx), time.Nanosecond))
 	}
 }
+
+func (t *task) wasBeingKilled() bool { return t.signaled || t.state() == mesos.TaskState_TASK_KILLING }
 
 // elapsed returns how long a recovered task has been running.
 func (t *task) elapsed(ctx actors.Context) time.Duration {

@@ -37,6 +37,9 @@ type task struct {
 	// exited: the process has ended by itself while the agent wasn't running, so a later kill or time limit isn't the cause.
 	exited bool
 
+	// signaled: an earlier life of the actor has begun to kill the task.
+	signaled bool
+
 	kill *kill
 	// overdue: the task is being killed because it exceeded its max_completion_time.
 	overdue    bool
@@ -53,6 +56,8 @@ type group struct {
 	tasks []*task
 	// running: all tasks have been launched.
 	running bool
+	// interrupted: an earlier life of the actor has panicked before that.
+	interrupted bool
 	// dying: a task failed or was killed, so all others are killed.
 	dying bool
 	// unhealthy: failed health checks are the reason, and failedCheck describes the last failure.

@@ -25,7 +25,7 @@ const (
 // The complete configuration of a built-in executor.
 type ExecutorConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// PIDs of the agent, the containerizer, and the adapter that runs health check probes (RunCheck).
+	// PIDs of the agent, the receiver of requests for containers, and the adapter that runs health check probes (RunCheck).
 	AgentPid      string            `protobuf:"bytes,1,opt,name=agent_pid,json=agentPid" json:"agent_pid,omitempty"`
 	ContainersPid string            `protobuf:"bytes,2,opt,name=containers_pid,json=containersPid" json:"containers_pid,omitempty"`
 	ChecksPid     string            `protobuf:"bytes,3,opt,name=checks_pid,json=checksPid" json:"checks_pid,omitempty"`
@@ -234,7 +234,11 @@ type RecoveredTask struct {
 	// Time of its first TASK_RUNNING in seconds since 1970; 0 without one.
 	RunningSince float64 `protobuf:"fixed64,6,opt,name=running_since,json=runningSince" json:"running_since,omitempty"`
 	// The policy of the last kill request that has one. It overrides that of the task.
-	KillPolicy    *v1.KillPolicy `protobuf:"bytes,7,opt,name=kill_policy,json=killPolicy" json:"kill_policy,omitempty"`
+	KillPolicy *v1.KillPolicy `protobuf:"bytes,7,opt,name=kill_policy,json=killPolicy" json:"kill_policy,omitempty"`
+	// Only in ResumeExecutor: no task of its group was reported as running, so the launch continues.
+	Launching bool `protobuf:"varint,8,opt,name=launching" json:"launching,omitempty"`
+	// Only in ResumeExecutor: the previous life has begun to kill the task.
+	Signaled      bool `protobuf:"varint,9,opt,name=signaled" json:"signaled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -318,6 +322,163 @@ func (x *RecoveredTask) GetKillPolicy() *v1.KillPolicy {
 	return nil
 }
 
+func (x *RecoveredTask) GetLaunching() bool {
+	if x != nil {
+		return x.Launching
+	}
+	return false
+}
+
+func (x *RecoveredTask) GetSignaled() bool {
+	if x != nil {
+		return x.Signaled
+	}
+	return false
+}
+
+// The executor has lost its state in a panic. It ignores all messages before the response, ResumeExecutor.
+type ExecutorRestarted struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	ContainerId string                 `protobuf:"bytes,1,opt,name=container_id,json=containerId" json:"container_id,omitempty"`
+	// As in Started.
+	Restarts      uint32 `protobuf:"varint,2,opt,name=restarts" json:"restarts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExecutorRestarted) Reset() {
+	*x = ExecutorRestarted{}
+	mi := &file_local_executor_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExecutorRestarted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExecutorRestarted) ProtoMessage() {}
+
+func (x *ExecutorRestarted) ProtoReflect() protoreflect.Message {
+	mi := &file_local_executor_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExecutorRestarted.ProtoReflect.Descriptor instead.
+func (*ExecutorRestarted) Descriptor() ([]byte, []int) {
+	return file_local_executor_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ExecutorRestarted) GetContainerId() string {
+	if x != nil {
+		return x.ContainerId
+	}
+	return ""
+}
+
+func (x *ExecutorRestarted) GetRestarts() uint32 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
+// After this message, the agent repeats the responses of the containerizer, and the events that may have had no effect.
+type ResumeExecutor struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in the request.
+	Restarts uint32 `protobuf:"varint,1,opt,name=restarts" json:"restarts,omitempty"`
+	// If false, the executor starts from its ExecutorConfig, and ignores the other fields.
+	Subscribed bool              `protobuf:"varint,2,opt,name=subscribed" json:"subscribed,omitempty"`
+	Framework  *v1.FrameworkInfo `protobuf:"bytes,3,opt,name=framework" json:"framework,omitempty"`
+	Tasks      []*RecoveredTask  `protobuf:"bytes,4,rep,name=tasks" json:"tasks,omitempty"`
+	// The launched containers, in addition to those in ExecutorConfig.
+	Containers []*RecoveredContainer `protobuf:"bytes,5,rep,name=containers" json:"containers,omitempty"`
+	// The executor must not exit for lack of tasks.
+	AwaitsLaunch  bool `protobuf:"varint,6,opt,name=awaits_launch,json=awaitsLaunch" json:"awaits_launch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeExecutor) Reset() {
+	*x = ResumeExecutor{}
+	mi := &file_local_executor_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeExecutor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeExecutor) ProtoMessage() {}
+
+func (x *ResumeExecutor) ProtoReflect() protoreflect.Message {
+	mi := &file_local_executor_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeExecutor.ProtoReflect.Descriptor instead.
+func (*ResumeExecutor) Descriptor() ([]byte, []int) {
+	return file_local_executor_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ResumeExecutor) GetRestarts() uint32 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
+func (x *ResumeExecutor) GetSubscribed() bool {
+	if x != nil {
+		return x.Subscribed
+	}
+	return false
+}
+
+func (x *ResumeExecutor) GetFramework() *v1.FrameworkInfo {
+	if x != nil {
+		return x.Framework
+	}
+	return nil
+}
+
+func (x *ResumeExecutor) GetTasks() []*RecoveredTask {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+func (x *ResumeExecutor) GetContainers() []*RecoveredContainer {
+	if x != nil {
+		return x.Containers
+	}
+	return nil
+}
+
+func (x *ResumeExecutor) GetAwaitsLaunch() bool {
+	if x != nil {
+		return x.AwaitsLaunch
+	}
+	return false
+}
+
 // The agent did not respond to SUBSCRIBE.
 type ExecutorSubscriptionDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -327,7 +488,7 @@ type ExecutorSubscriptionDue struct {
 
 func (x *ExecutorSubscriptionDue) Reset() {
 	*x = ExecutorSubscriptionDue{}
-	mi := &file_local_executor_proto_msgTypes[2]
+	mi := &file_local_executor_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -339,7 +500,7 @@ func (x *ExecutorSubscriptionDue) String() string {
 func (*ExecutorSubscriptionDue) ProtoMessage() {}
 
 func (x *ExecutorSubscriptionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_executor_proto_msgTypes[2]
+	mi := &file_local_executor_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -352,7 +513,7 @@ func (x *ExecutorSubscriptionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorSubscriptionDue.ProtoReflect.Descriptor instead.
 func (*ExecutorSubscriptionDue) Descriptor() ([]byte, []int) {
-	return file_local_executor_proto_rawDescGZIP(), []int{2}
+	return file_local_executor_proto_rawDescGZIP(), []int{4}
 }
 
 // A killed task has not exited within its grace period.
@@ -365,7 +526,7 @@ type KillEscalationDue struct {
 
 func (x *KillEscalationDue) Reset() {
 	*x = KillEscalationDue{}
-	mi := &file_local_executor_proto_msgTypes[3]
+	mi := &file_local_executor_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -377,7 +538,7 @@ func (x *KillEscalationDue) String() string {
 func (*KillEscalationDue) ProtoMessage() {}
 
 func (x *KillEscalationDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_executor_proto_msgTypes[3]
+	mi := &file_local_executor_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -390,7 +551,7 @@ func (x *KillEscalationDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillEscalationDue.ProtoReflect.Descriptor instead.
 func (*KillEscalationDue) Descriptor() ([]byte, []int) {
-	return file_local_executor_proto_rawDescGZIP(), []int{3}
+	return file_local_executor_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *KillEscalationDue) GetTaskId() string {
@@ -410,7 +571,7 @@ type TaskCompletionDue struct {
 
 func (x *TaskCompletionDue) Reset() {
 	*x = TaskCompletionDue{}
-	mi := &file_local_executor_proto_msgTypes[4]
+	mi := &file_local_executor_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -422,7 +583,7 @@ func (x *TaskCompletionDue) String() string {
 func (*TaskCompletionDue) ProtoMessage() {}
 
 func (x *TaskCompletionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_executor_proto_msgTypes[4]
+	mi := &file_local_executor_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -435,7 +596,7 @@ func (x *TaskCompletionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCompletionDue.ProtoReflect.Descriptor instead.
 func (*TaskCompletionDue) Descriptor() ([]byte, []int) {
-	return file_local_executor_proto_rawDescGZIP(), []int{4}
+	return file_local_executor_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TaskCompletionDue) GetTaskId() string {
@@ -455,7 +616,7 @@ type ProbeDue struct {
 
 func (x *ProbeDue) Reset() {
 	*x = ProbeDue{}
-	mi := &file_local_executor_proto_msgTypes[5]
+	mi := &file_local_executor_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -467,7 +628,7 @@ func (x *ProbeDue) String() string {
 func (*ProbeDue) ProtoMessage() {}
 
 func (x *ProbeDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_executor_proto_msgTypes[5]
+	mi := &file_local_executor_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -480,7 +641,7 @@ func (x *ProbeDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeDue.ProtoReflect.Descriptor instead.
 func (*ProbeDue) Descriptor() ([]byte, []int) {
-	return file_local_executor_proto_rawDescGZIP(), []int{5}
+	return file_local_executor_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ProbeDue) GetChecker() uint64 {
@@ -499,7 +660,7 @@ type ExecutorLingerDue struct {
 
 func (x *ExecutorLingerDue) Reset() {
 	*x = ExecutorLingerDue{}
-	mi := &file_local_executor_proto_msgTypes[6]
+	mi := &file_local_executor_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -511,7 +672,7 @@ func (x *ExecutorLingerDue) String() string {
 func (*ExecutorLingerDue) ProtoMessage() {}
 
 func (x *ExecutorLingerDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_executor_proto_msgTypes[6]
+	mi := &file_local_executor_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -524,7 +685,7 @@ func (x *ExecutorLingerDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorLingerDue.ProtoReflect.Descriptor instead.
 func (*ExecutorLingerDue) Descriptor() ([]byte, []int) {
-	return file_local_executor_proto_rawDescGZIP(), []int{6}
+	return file_local_executor_proto_rawDescGZIP(), []int{8}
 }
 
 var File_local_executor_proto protoreflect.FileDescriptor
@@ -555,7 +716,7 @@ const file_local_executor_proto_rawDesc = "" +
 	"containers\x18\x0f \x03(\v2 .troupe.local.RecoveredContainerR\n" +
 	"containers\x12M\n" +
 	"\x16default_container_info\x18\x10 \x01(\v2\x17.mesos.v1.ContainerInfoR\x14defaultContainerInfo\x12,\n" +
-	"\x12cgroups_enable_cfs\x18\x11 \x01(\bR\x10cgroupsEnableCfs\"\xcb\x02\n" +
+	"\x12cgroups_enable_cfs\x18\x11 \x01(\bR\x10cgroupsEnableCfs\"\x85\x03\n" +
 	"\rRecoveredTask\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.mesos.v1.TaskR\x04task\x125\n" +
 	"\vlast_status\x18\x02 \x01(\v2\x14.mesos.v1.TaskStatusR\n" +
@@ -565,7 +726,23 @@ const file_local_executor_proto_rawDesc = "" +
 	"\fgroup_broken\x18\x05 \x01(\bR\vgroupBroken\x12#\n" +
 	"\rrunning_since\x18\x06 \x01(\x01R\frunningSince\x125\n" +
 	"\vkill_policy\x18\a \x01(\v2\x14.mesos.v1.KillPolicyR\n" +
-	"killPolicy\"\x19\n" +
+	"killPolicy\x12\x1c\n" +
+	"\tlaunching\x18\b \x01(\bR\tlaunching\x12\x1a\n" +
+	"\bsignaled\x18\t \x01(\bR\bsignaled\"R\n" +
+	"\x11ExecutorRestarted\x12!\n" +
+	"\fcontainer_id\x18\x01 \x01(\tR\vcontainerId\x12\x1a\n" +
+	"\brestarts\x18\x02 \x01(\rR\brestarts\"\x9d\x02\n" +
+	"\x0eResumeExecutor\x12\x1a\n" +
+	"\brestarts\x18\x01 \x01(\rR\brestarts\x12\x1e\n" +
+	"\n" +
+	"subscribed\x18\x02 \x01(\bR\n" +
+	"subscribed\x125\n" +
+	"\tframework\x18\x03 \x01(\v2\x17.mesos.v1.FrameworkInfoR\tframework\x121\n" +
+	"\x05tasks\x18\x04 \x03(\v2\x1b.troupe.local.RecoveredTaskR\x05tasks\x12@\n" +
+	"\n" +
+	"containers\x18\x05 \x03(\v2 .troupe.local.RecoveredContainerR\n" +
+	"containers\x12#\n" +
+	"\rawaits_launch\x18\x06 \x01(\bR\fawaitsLaunch\"\x19\n" +
 	"\x17ExecutorSubscriptionDue\",\n" +
 	"\x11KillEscalationDue\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\",\n" +
@@ -587,46 +764,51 @@ func file_local_executor_proto_rawDescGZIP() []byte {
 	return file_local_executor_proto_rawDescData
 }
 
-var file_local_executor_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_local_executor_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_local_executor_proto_goTypes = []any{
 	(*ExecutorConfig)(nil),          // 0: troupe.local.ExecutorConfig
 	(*RecoveredTask)(nil),           // 1: troupe.local.RecoveredTask
-	(*ExecutorSubscriptionDue)(nil), // 2: troupe.local.ExecutorSubscriptionDue
-	(*KillEscalationDue)(nil),       // 3: troupe.local.KillEscalationDue
-	(*TaskCompletionDue)(nil),       // 4: troupe.local.TaskCompletionDue
-	(*ProbeDue)(nil),                // 5: troupe.local.ProbeDue
-	(*ExecutorLingerDue)(nil),       // 6: troupe.local.ExecutorLingerDue
-	(*v1.FrameworkInfo)(nil),        // 7: mesos.v1.FrameworkInfo
-	(*v1.ExecutorInfo)(nil),         // 8: mesos.v1.ExecutorInfo
-	(*v1.AgentInfo)(nil),            // 9: mesos.v1.AgentInfo
-	(*v1.ContainerID)(nil),          // 10: mesos.v1.ContainerID
-	(*v1.Environment)(nil),          // 11: mesos.v1.Environment
-	(*RecoveredContainer)(nil),      // 12: troupe.local.RecoveredContainer
-	(*v1.ContainerInfo)(nil),        // 13: mesos.v1.ContainerInfo
-	(*v1.Task)(nil),                 // 14: mesos.v1.Task
-	(*v1.TaskStatus)(nil),           // 15: mesos.v1.TaskStatus
-	(*v1.TaskInfo)(nil),             // 16: mesos.v1.TaskInfo
-	(*v1.KillPolicy)(nil),           // 17: mesos.v1.KillPolicy
+	(*ExecutorRestarted)(nil),       // 2: troupe.local.ExecutorRestarted
+	(*ResumeExecutor)(nil),          // 3: troupe.local.ResumeExecutor
+	(*ExecutorSubscriptionDue)(nil), // 4: troupe.local.ExecutorSubscriptionDue
+	(*KillEscalationDue)(nil),       // 5: troupe.local.KillEscalationDue
+	(*TaskCompletionDue)(nil),       // 6: troupe.local.TaskCompletionDue
+	(*ProbeDue)(nil),                // 7: troupe.local.ProbeDue
+	(*ExecutorLingerDue)(nil),       // 8: troupe.local.ExecutorLingerDue
+	(*v1.FrameworkInfo)(nil),        // 9: mesos.v1.FrameworkInfo
+	(*v1.ExecutorInfo)(nil),         // 10: mesos.v1.ExecutorInfo
+	(*v1.AgentInfo)(nil),            // 11: mesos.v1.AgentInfo
+	(*v1.ContainerID)(nil),          // 12: mesos.v1.ContainerID
+	(*v1.Environment)(nil),          // 13: mesos.v1.Environment
+	(*RecoveredContainer)(nil),      // 14: troupe.local.RecoveredContainer
+	(*v1.ContainerInfo)(nil),        // 15: mesos.v1.ContainerInfo
+	(*v1.Task)(nil),                 // 16: mesos.v1.Task
+	(*v1.TaskStatus)(nil),           // 17: mesos.v1.TaskStatus
+	(*v1.TaskInfo)(nil),             // 18: mesos.v1.TaskInfo
+	(*v1.KillPolicy)(nil),           // 19: mesos.v1.KillPolicy
 }
 var file_local_executor_proto_depIdxs = []int32{
-	7,  // 0: troupe.local.ExecutorConfig.framework:type_name -> mesos.v1.FrameworkInfo
-	8,  // 1: troupe.local.ExecutorConfig.executor:type_name -> mesos.v1.ExecutorInfo
-	9,  // 2: troupe.local.ExecutorConfig.agent:type_name -> mesos.v1.AgentInfo
-	10, // 3: troupe.local.ExecutorConfig.container_id:type_name -> mesos.v1.ContainerID
-	11, // 4: troupe.local.ExecutorConfig.environment:type_name -> mesos.v1.Environment
+	9,  // 0: troupe.local.ExecutorConfig.framework:type_name -> mesos.v1.FrameworkInfo
+	10, // 1: troupe.local.ExecutorConfig.executor:type_name -> mesos.v1.ExecutorInfo
+	11, // 2: troupe.local.ExecutorConfig.agent:type_name -> mesos.v1.AgentInfo
+	12, // 3: troupe.local.ExecutorConfig.container_id:type_name -> mesos.v1.ContainerID
+	13, // 4: troupe.local.ExecutorConfig.environment:type_name -> mesos.v1.Environment
 	1,  // 5: troupe.local.ExecutorConfig.tasks:type_name -> troupe.local.RecoveredTask
-	12, // 6: troupe.local.ExecutorConfig.containers:type_name -> troupe.local.RecoveredContainer
-	13, // 7: troupe.local.ExecutorConfig.default_container_info:type_name -> mesos.v1.ContainerInfo
-	14, // 8: troupe.local.RecoveredTask.task:type_name -> mesos.v1.Task
-	15, // 9: troupe.local.RecoveredTask.last_status:type_name -> mesos.v1.TaskStatus
-	10, // 10: troupe.local.RecoveredTask.container_id:type_name -> mesos.v1.ContainerID
-	16, // 11: troupe.local.RecoveredTask.info:type_name -> mesos.v1.TaskInfo
-	17, // 12: troupe.local.RecoveredTask.kill_policy:type_name -> mesos.v1.KillPolicy
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	14, // 6: troupe.local.ExecutorConfig.containers:type_name -> troupe.local.RecoveredContainer
+	15, // 7: troupe.local.ExecutorConfig.default_container_info:type_name -> mesos.v1.ContainerInfo
+	16, // 8: troupe.local.RecoveredTask.task:type_name -> mesos.v1.Task
+	17, // 9: troupe.local.RecoveredTask.last_status:type_name -> mesos.v1.TaskStatus
+	12, // 10: troupe.local.RecoveredTask.container_id:type_name -> mesos.v1.ContainerID
+	18, // 11: troupe.local.RecoveredTask.info:type_name -> mesos.v1.TaskInfo
+	19, // 12: troupe.local.RecoveredTask.kill_policy:type_name -> mesos.v1.KillPolicy
+	9,  // 13: troupe.local.ResumeExecutor.framework:type_name -> mesos.v1.FrameworkInfo
+	1,  // 14: troupe.local.ResumeExecutor.tasks:type_name -> troupe.local.RecoveredTask
+	14, // 15: troupe.local.ResumeExecutor.containers:type_name -> troupe.local.RecoveredContainer
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_local_executor_proto_init() }
@@ -641,7 +823,7 @@ func file_local_executor_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_executor_proto_rawDesc), len(file_local_executor_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
