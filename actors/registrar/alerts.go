@@ -24,8 +24,8 @@ func setAlertEntries(o *overlay, op *local.SetAlertEntries) bool {
 }
 
 func (r *Registrar) listAlertEntries(ctx actors.Context) {
-	if r.failure != "" {
-		ctx.Reply(&local.EntriesFetched{Error: r.failure})
+	if refusal := r.readRefusal(ctx.Sender()); refusal != "" {
+		ctx.Reply(&local.EntriesFetched{Error: refusal})
 		return
 	}
 	var entries []*local.Entry

@@ -15,6 +15,7 @@
 package registrar
 
 import (
+	"slices"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
@@ -103,6 +104,21 @@ func (r *Registrar) Receive(ctx actors.Context, msg actors.Message) {
 	case *local.RegistryTimeoutDue:
 		r.registryTimeoutDue(ctx, msg)
 	}
+}
+
+// readRefusal returns why an actor can't load its entries now; empty if it can. A restarted actor must wait for the writes of its
+// previous life. Otherwise it would load outdated entries, and take the response to an old write for that to a new one.
+func (r *Registrar) readRefusal(reader actors.PID) string {
+	pending := r.waiting
+	if r.writing != nil {
+		if written, ok := r.writing.waiting.(*batch); ok {
+			pending = slices.Concat(pending, written.operations)
+		}
+	}
+	if slices.ContainsFunc(pending, func(o operation) bool { return o.asker == reader }) {
+		return "an earlier write is pending"
+	}
+	return r.failure
 }
 
 func (r *Registrar) nextCorrelation() uint64 {

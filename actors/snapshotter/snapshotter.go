@@ -38,6 +38,8 @@ const (
 type Snapshotter struct {
 	registrar, runner actors.PID
 	storage           storage
+	// abandoning means that jobs from before a panic may still be running.
+	abandoning bool
 
 	// uptime is the sum of all intervals between ticks. It grows only after a setup.
 	uptime time.Duration
@@ -73,8 +75,14 @@ func New(config *snapshots.SnapshotterConfig) *Snapshotter {
 // Receive implements actors.Actor.
 func (s *Snapshotter) Receive(ctx actors.Context, msg actors.Message) {
 	switch msg := msg.(type) {
-	case *local.Started, *snapshots.LoadDue:
-		ctx.Send(s.registrar, &local.GetSnapshotRecord{})
+	case *local.Started:
+		s.abandoning = msg.Restarts > 0
+		s.load(ctx)
+	case *snapshots.LoadDue:
+		s.load(ctx)
+	case *snapshots.JobsAbandoned:
+		s.abandoning = msg.Running > 0
+		ctx.After(loadRetry, &snapshots.LoadDue{})
 	case *local.EntriesFetched:
 		s.recordFetched(ctx, msg)
 	case *local.RegistryOperationApplied:

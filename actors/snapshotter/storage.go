@@ -39,6 +39,15 @@ func (s *Snapshotter) mayBeDamaged() bool {
 	return s.storage.record.Damage != "" || s.storage.record.Unverified
 }
 
+// load reads the record. After a panic, it first waits for the end of the earlier jobs, because some jobs must run alone.
+func (s *Snapshotter) load(ctx actors.Context) {
+	if s.abandoning {
+		ctx.Send(s.runner, &snapshots.AbandonJobs{})
+	} else {
+		ctx.Send(s.registrar, &local.GetSnapshotRecord{})
+	}
+}
+
 func (s *Snapshotter) recordFetched(ctx actors.Context, fetched *local.EntriesFetched) {
 	switch {
 	case s.storage.loaded:

@@ -1640,6 +1640,88 @@ func (x *CancelJob) GetId() string {
 	return ""
 }
 
+// A restarted snapshotter cancels the jobs of its earlier lives. Response: JobsAbandoned.
+type AbandonJobs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbandonJobs) Reset() {
+	*x = AbandonJobs{}
+	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbandonJobs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbandonJobs) ProtoMessage() {}
+
+func (x *AbandonJobs) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbandonJobs.ProtoReflect.Descriptor instead.
+func (*AbandonJobs) Descriptor() ([]byte, []int) {
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{18}
+}
+
+type JobsAbandoned struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of jobs that haven't ended yet.
+	Running       uint32 `protobuf:"varint,1,opt,name=running" json:"running,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobsAbandoned) Reset() {
+	*x = JobsAbandoned{}
+	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobsAbandoned) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobsAbandoned) ProtoMessage() {}
+
+func (x *JobsAbandoned) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobsAbandoned.ProtoReflect.Descriptor instead.
+func (*JobsAbandoned) Descriptor() ([]byte, []int) {
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *JobsAbandoned) GetRunning() uint32 {
+	if x != nil {
+		return x.Running
+	}
+	return 0
+}
+
 type JobFinished struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
@@ -1661,7 +1743,7 @@ type JobFinished struct {
 
 func (x *JobFinished) Reset() {
 	*x = JobFinished{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	mi := &file_snapshots_snapshots_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1673,7 +1755,7 @@ func (x *JobFinished) String() string {
 func (*JobFinished) ProtoMessage() {}
 
 func (x *JobFinished) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	mi := &file_snapshots_snapshots_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1686,7 +1768,7 @@ func (x *JobFinished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFinished.ProtoReflect.Descriptor instead.
 func (*JobFinished) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{18}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JobFinished) GetId() string {
@@ -1757,7 +1839,7 @@ type VolumeSize struct {
 
 func (x *VolumeSize) Reset() {
 	*x = VolumeSize{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	mi := &file_snapshots_snapshots_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1769,7 +1851,7 @@ func (x *VolumeSize) String() string {
 func (*VolumeSize) ProtoMessage() {}
 
 func (x *VolumeSize) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	mi := &file_snapshots_snapshots_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1782,7 +1864,7 @@ func (x *VolumeSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSize.ProtoReflect.Descriptor instead.
 func (*VolumeSize) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{19}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *VolumeSize) GetAgentId() string {
@@ -1817,7 +1899,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[20]
+	mi := &file_snapshots_snapshots_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1829,7 +1911,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[20]
+	mi := &file_snapshots_snapshots_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1842,7 +1924,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{20}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Failure) GetVolume() string {
@@ -1875,7 +1957,7 @@ type JobReport struct {
 
 func (x *JobReport) Reset() {
 	*x = JobReport{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[21]
+	mi := &file_snapshots_snapshots_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1887,7 +1969,7 @@ func (x *JobReport) String() string {
 func (*JobReport) ProtoMessage() {}
 
 func (x *JobReport) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[21]
+	mi := &file_snapshots_snapshots_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1900,7 +1982,7 @@ func (x *JobReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobReport.ProtoReflect.Descriptor instead.
 func (*JobReport) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{21}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JobReport) GetId() string {
@@ -1952,7 +2034,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[22]
+	mi := &file_snapshots_snapshots_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2046,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[22]
+	mi := &file_snapshots_snapshots_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2059,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{22}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Order) GetJob() *Job {
@@ -2019,7 +2101,7 @@ type Setup struct {
 
 func (x *Setup) Reset() {
 	*x = Setup{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[23]
+	mi := &file_snapshots_snapshots_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2031,7 +2113,7 @@ func (x *Setup) String() string {
 func (*Setup) ProtoMessage() {}
 
 func (x *Setup) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[23]
+	mi := &file_snapshots_snapshots_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2044,7 +2126,7 @@ func (x *Setup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setup.ProtoReflect.Descriptor instead.
 func (*Setup) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{23}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Setup) GetSettings() *Settings {
@@ -2071,7 +2153,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[24]
+	mi := &file_snapshots_snapshots_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2083,7 +2165,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[24]
+	mi := &file_snapshots_snapshots_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2096,7 +2178,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{24}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Configure) GetSettings() *Settings {
@@ -2121,7 +2203,7 @@ type CreateSnapshots struct {
 
 func (x *CreateSnapshots) Reset() {
 	*x = CreateSnapshots{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[25]
+	mi := &file_snapshots_snapshots_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2133,7 +2215,7 @@ func (x *CreateSnapshots) String() string {
 func (*CreateSnapshots) ProtoMessage() {}
 
 func (x *CreateSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[25]
+	mi := &file_snapshots_snapshots_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2146,7 +2228,7 @@ func (x *CreateSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshots.ProtoReflect.Descriptor instead.
 func (*CreateSnapshots) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{25}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CreateSnapshots) GetVolume() string {
@@ -2184,7 +2266,7 @@ type RestoreSnapshot struct {
 
 func (x *RestoreSnapshot) Reset() {
 	*x = RestoreSnapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[26]
+	mi := &file_snapshots_snapshots_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2196,7 +2278,7 @@ func (x *RestoreSnapshot) String() string {
 func (*RestoreSnapshot) ProtoMessage() {}
 
 func (x *RestoreSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[26]
+	mi := &file_snapshots_snapshots_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2209,7 +2291,7 @@ func (x *RestoreSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshot.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{26}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RestoreSnapshot) GetId() string {
@@ -2250,7 +2332,7 @@ type CancelRestore struct {
 
 func (x *CancelRestore) Reset() {
 	*x = CancelRestore{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[27]
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2344,7 @@ func (x *CancelRestore) String() string {
 func (*CancelRestore) ProtoMessage() {}
 
 func (x *CancelRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[27]
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,7 +2357,7 @@ func (x *CancelRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRestore.ProtoReflect.Descriptor instead.
 func (*CancelRestore) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{27}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CancelRestore) GetPersistenceId() string {
@@ -2295,7 +2377,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[28]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2307,7 +2389,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[28]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2320,7 +2402,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{28}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DeleteSnapshot) GetId() string {
@@ -2341,7 +2423,7 @@ type CheckRepository struct {
 
 func (x *CheckRepository) Reset() {
 	*x = CheckRepository{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2353,7 +2435,7 @@ func (x *CheckRepository) String() string {
 func (*CheckRepository) ProtoMessage() {}
 
 func (x *CheckRepository) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2366,7 +2448,7 @@ func (x *CheckRepository) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRepository.ProtoReflect.Descriptor instead.
 func (*CheckRepository) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CheckRepository) GetAll() bool {
@@ -2387,7 +2469,7 @@ type PruneRepository struct {
 
 func (x *PruneRepository) Reset() {
 	*x = PruneRepository{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[30]
+	mi := &file_snapshots_snapshots_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2399,7 +2481,7 @@ func (x *PruneRepository) String() string {
 func (*PruneRepository) ProtoMessage() {}
 
 func (x *PruneRepository) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[30]
+	mi := &file_snapshots_snapshots_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2412,7 +2494,7 @@ func (x *PruneRepository) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneRepository.ProtoReflect.Descriptor instead.
 func (*PruneRepository) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{30}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *PruneRepository) GetSurvey() *Surveyed {
@@ -2432,7 +2514,7 @@ type AcceptVolume struct {
 
 func (x *AcceptVolume) Reset() {
 	*x = AcceptVolume{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[31]
+	mi := &file_snapshots_snapshots_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2444,7 +2526,7 @@ func (x *AcceptVolume) String() string {
 func (*AcceptVolume) ProtoMessage() {}
 
 func (x *AcceptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[31]
+	mi := &file_snapshots_snapshots_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2457,7 +2539,7 @@ func (x *AcceptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptVolume.ProtoReflect.Descriptor instead.
 func (*AcceptVolume) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{31}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AcceptVolume) GetVolume() string {
@@ -2493,7 +2575,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[32]
+	mi := &file_snapshots_snapshots_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2505,7 +2587,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[32]
+	mi := &file_snapshots_snapshots_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2518,7 +2600,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{32}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Outcome) GetStatus() uint32 {
@@ -2600,7 +2682,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[33]
+	mi := &file_snapshots_snapshots_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2612,7 +2694,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[33]
+	mi := &file_snapshots_snapshots_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2625,7 +2707,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{33}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{35}
 }
 
 // Also the response to GET /snapshots.
@@ -2653,7 +2735,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[34]
+	mi := &file_snapshots_snapshots_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2665,7 +2747,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[34]
+	mi := &file_snapshots_snapshots_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2678,7 +2760,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{34}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Status) GetSettings() *Settings {
@@ -2752,7 +2834,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[35]
+	mi := &file_snapshots_snapshots_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +2846,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[35]
+	mi := &file_snapshots_snapshots_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +2859,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{35}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Report) GetSettings() *Settings {
@@ -2969,7 +3051,10 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06VERIFY\x10\n" +
 	"\"\x1b\n" +
 	"\tCancelJob\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"\xb3\x02\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\r\n" +
+	"\vAbandonJobs\")\n" +
+	"\rJobsAbandoned\x12\x18\n" +
+	"\arunning\x18\x01 \x01(\rR\arunning\"\xb3\x02\n" +
 	"\vJobFinished\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x128\n" +
 	"\tsnapshots\x18\x02 \x03(\v2\x1a.troupe.snapshots.SnapshotR\tsnapshots\x125\n" +
@@ -3069,7 +3154,7 @@ func file_snapshots_snapshots_proto_rawDescGZIP() []byte {
 }
 
 var file_snapshots_snapshots_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_snapshots_snapshots_proto_goTypes = []any{
 	(Job_Kind)(0),             // 0: troupe.snapshots.Job.Kind
 	(*SnapshotterConfig)(nil), // 1: troupe.snapshots.SnapshotterConfig
@@ -3090,25 +3175,27 @@ var file_snapshots_snapshots_proto_goTypes = []any{
 	(*Volume)(nil),            // 16: troupe.snapshots.Volume
 	(*Job)(nil),               // 17: troupe.snapshots.Job
 	(*CancelJob)(nil),         // 18: troupe.snapshots.CancelJob
-	(*JobFinished)(nil),       // 19: troupe.snapshots.JobFinished
-	(*VolumeSize)(nil),        // 20: troupe.snapshots.VolumeSize
-	(*Failure)(nil),           // 21: troupe.snapshots.Failure
-	(*JobReport)(nil),         // 22: troupe.snapshots.JobReport
-	(*Order)(nil),             // 23: troupe.snapshots.Order
-	(*Setup)(nil),             // 24: troupe.snapshots.Setup
-	(*Configure)(nil),         // 25: troupe.snapshots.Configure
-	(*CreateSnapshots)(nil),   // 26: troupe.snapshots.CreateSnapshots
-	(*RestoreSnapshot)(nil),   // 27: troupe.snapshots.RestoreSnapshot
-	(*CancelRestore)(nil),     // 28: troupe.snapshots.CancelRestore
-	(*DeleteSnapshot)(nil),    // 29: troupe.snapshots.DeleteSnapshot
-	(*CheckRepository)(nil),   // 30: troupe.snapshots.CheckRepository
-	(*PruneRepository)(nil),   // 31: troupe.snapshots.PruneRepository
-	(*AcceptVolume)(nil),      // 32: troupe.snapshots.AcceptVolume
-	(*Outcome)(nil),           // 33: troupe.snapshots.Outcome
-	(*GetStatus)(nil),         // 34: troupe.snapshots.GetStatus
-	(*Status)(nil),            // 35: troupe.snapshots.Status
-	(*Report)(nil),            // 36: troupe.snapshots.Report
-	(*trouble.Trouble)(nil),   // 37: troupe.trouble.Trouble
+	(*AbandonJobs)(nil),       // 19: troupe.snapshots.AbandonJobs
+	(*JobsAbandoned)(nil),     // 20: troupe.snapshots.JobsAbandoned
+	(*JobFinished)(nil),       // 21: troupe.snapshots.JobFinished
+	(*VolumeSize)(nil),        // 22: troupe.snapshots.VolumeSize
+	(*Failure)(nil),           // 23: troupe.snapshots.Failure
+	(*JobReport)(nil),         // 24: troupe.snapshots.JobReport
+	(*Order)(nil),             // 25: troupe.snapshots.Order
+	(*Setup)(nil),             // 26: troupe.snapshots.Setup
+	(*Configure)(nil),         // 27: troupe.snapshots.Configure
+	(*CreateSnapshots)(nil),   // 28: troupe.snapshots.CreateSnapshots
+	(*RestoreSnapshot)(nil),   // 29: troupe.snapshots.RestoreSnapshot
+	(*CancelRestore)(nil),     // 30: troupe.snapshots.CancelRestore
+	(*DeleteSnapshot)(nil),    // 31: troupe.snapshots.DeleteSnapshot
+	(*CheckRepository)(nil),   // 32: troupe.snapshots.CheckRepository
+	(*PruneRepository)(nil),   // 33: troupe.snapshots.PruneRepository
+	(*AcceptVolume)(nil),      // 34: troupe.snapshots.AcceptVolume
+	(*Outcome)(nil),           // 35: troupe.snapshots.Outcome
+	(*GetStatus)(nil),         // 36: troupe.snapshots.GetStatus
+	(*Status)(nil),            // 37: troupe.snapshots.Status
+	(*Report)(nil),            // 38: troupe.snapshots.Report
+	(*trouble.Trouble)(nil),   // 39: troupe.trouble.Trouble
 }
 var file_snapshots_snapshots_proto_depIdxs = []int32{
 	7,  // 0: troupe.snapshots.Record.settings:type_name -> troupe.snapshots.Settings
@@ -3128,9 +3215,9 @@ var file_snapshots_snapshots_proto_depIdxs = []int32{
 	10, // 14: troupe.snapshots.Job.snapshots:type_name -> troupe.snapshots.Snapshot
 	10, // 15: troupe.snapshots.Job.previous:type_name -> troupe.snapshots.Snapshot
 	10, // 16: troupe.snapshots.JobFinished.snapshots:type_name -> troupe.snapshots.Snapshot
-	21, // 17: troupe.snapshots.JobFinished.failures:type_name -> troupe.snapshots.Failure
-	20, // 18: troupe.snapshots.JobFinished.sizes:type_name -> troupe.snapshots.VolumeSize
-	19, // 19: troupe.snapshots.JobReport.finished:type_name -> troupe.snapshots.JobFinished
+	23, // 17: troupe.snapshots.JobFinished.failures:type_name -> troupe.snapshots.Failure
+	22, // 18: troupe.snapshots.JobFinished.sizes:type_name -> troupe.snapshots.VolumeSize
+	21, // 19: troupe.snapshots.JobReport.finished:type_name -> troupe.snapshots.JobFinished
 	17, // 20: troupe.snapshots.Order.job:type_name -> troupe.snapshots.Job
 	2,  // 21: troupe.snapshots.Order.target:type_name -> troupe.snapshots.Target
 	7,  // 22: troupe.snapshots.Setup.settings:type_name -> troupe.snapshots.Settings
@@ -3140,13 +3227,13 @@ var file_snapshots_snapshots_proto_depIdxs = []int32{
 	15, // 26: troupe.snapshots.RestoreSnapshot.agent:type_name -> troupe.snapshots.Agent
 	14, // 27: troupe.snapshots.PruneRepository.survey:type_name -> troupe.snapshots.Surveyed
 	10, // 28: troupe.snapshots.Outcome.snapshots:type_name -> troupe.snapshots.Snapshot
-	21, // 29: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
-	21, // 30: troupe.snapshots.Outcome.skipped:type_name -> troupe.snapshots.Failure
+	23, // 29: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
+	23, // 30: troupe.snapshots.Outcome.skipped:type_name -> troupe.snapshots.Failure
 	7,  // 31: troupe.snapshots.Status.settings:type_name -> troupe.snapshots.Settings
 	10, // 32: troupe.snapshots.Status.snapshots:type_name -> troupe.snapshots.Snapshot
-	20, // 33: troupe.snapshots.Status.sizes:type_name -> troupe.snapshots.VolumeSize
+	22, // 33: troupe.snapshots.Status.sizes:type_name -> troupe.snapshots.VolumeSize
 	7,  // 34: troupe.snapshots.Report.settings:type_name -> troupe.snapshots.Settings
-	37, // 35: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
+	39, // 35: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
 	10, // 36: troupe.snapshots.Report.latest:type_name -> troupe.snapshots.Snapshot
 	37, // [37:37] is the sub-list for method output_type
 	37, // [37:37] is the sub-list for method input_type
@@ -3166,7 +3253,7 @@ func file_snapshots_snapshots_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_snapshots_snapshots_proto_rawDesc), len(file_snapshots_snapshots_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   36,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

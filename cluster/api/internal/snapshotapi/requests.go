@@ -167,7 +167,7 @@ func (s *Server) askSnapshotter(ctx context.Context, request proto.Message) *sna
 	if outcome, ok := answer.(*snapshots.Outcome); ok {
 		return outcome
 	}
-	return &snapshots.Outcome{Status: http.StatusServiceUnavailable, Error: "the master has lost its leadership; repeat the command"}
+	return &snapshots.Outcome{Status: http.StatusServiceUnavailable, Error: "the master has lost its leadership, or its snapshotter has restarted; repeat the command"}
 }
 
 // keepAliveInterval is the time between two spaces in a response that isn't complete yet.

@@ -75,3 +75,20 @@ func TestRequestsWaitForActorsOfNewLeader(t *testing.T) {
 		}
 	})
 }
+
+// A restarted snapshotter cancels only its own jobs, which count as running until their agents have stopped them.
+func TestAbandonJobs(t *testing.T) {
+	s := New(Config{})
+	s.grant(&snapshots.Job{Id: "prune"}).ofSnapshotter = true
+	s.grant(&snapshots.Job{Id: "setup"})
+	for range 2 {
+		if running := s.abandonJobs().Running; running != 1 {
+			t.Errorf("%d jobs are running, want 1", running)
+		}
+	}
+	for id, continues := range map[string]bool{"prune": false, "setup": true} {
+		if _, err := s.renew(&snapshots.JobReport{Id: id}, true); (err == nil) != continues {
+			t.Errorf("renewal of %s: %v", id, err)
+		}
+	}
+}

@@ -23,6 +23,9 @@ import (
 
 // lease is a job that an agent may run.
 type lease struct {
+	// ofSnapshotter is false for the jobs of HTTP handlers. Only Receive uses it.
+	ofSnapshotter bool
+
 	agent    string
 	finished chan *snapshots.JobFinished
 	// Server.leasing protects the following fields. order is nil until it is complete, and after it was claimed.
@@ -47,7 +50,10 @@ func (s *Server) Receive(messenger actors.Messenger, from actors.PID, msg actors
 		}
 	case *snapshots.Job:
 		l := s.grant(msg)
+		l.ofSnapshotter = true
 		go func() { messenger.Send(from, s.run(l, msg, nil)) }()
+	case *snapshots.AbandonJobs:
+		messenger.Send(from, s.abandonJobs())
 	case *snapshots.CancelJob:
 		s.leasing.Lock()
 		defer s.leasing.Unlock()
@@ -55,6 +61,19 @@ func (s *Server) Receive(messenger actors.Messenger, from actors.PID, msg actors
 			l.canceled = true
 		}
 	}
+}
+
+func (s *Server) abandonJobs() *snapshots.JobsAbandoned {
+	s.leasing.Lock()
+	defer s.leasing.Unlock()
+	abandoned := &snapshots.JobsAbandoned{}
+	for _, l := range s.leases {
+		if l.ofSnapshotter {
+			l.canceled = true
+			abandoned.Running++
+		}
+	}
+	return abandoned
 }
 
 func (s *Server) grant(job *snapshots.Job) *lease {
