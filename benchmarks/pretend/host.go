@@ -16,9 +16,9 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	realagent "github.com/troupe-project/troupe/actors/agent"
-	realexecutor "github.com/troupe-project/troupe/actors/executor"
 	"github.com/troupe-project/troupe/actors/live"
 	"github.com/troupe-project/troupe/actors/simulation/machine"
+	"github.com/troupe-project/troupe/actors/supervision"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/local"
@@ -71,7 +71,9 @@ func (f Fleet) prepareComplete(node *live.Node, number int, client *http.Client,
 	kinds := h.machine.Kinds()
 	h.containers, h.checks, h.checkpoint = kinds[machine.Containers].New(nil), kinds[machine.Checks].New(nil), kinds[machine.Checkpoint].New(nil)
 
-	realexecutor.Register(node.Register)
+	for _, kind := range []actors.Kind{realagent.CommandExecutor, realagent.DefaultExecutor} {
+		node.Register(kind, supervision.Agent()[kind])
+	}
 	node.Register(executorKind, actors.SpecOf(actors.EndProcess, func(order *local.LaunchContainer) *executor {
 		return &executor{order: order, agent: h.agent, host: node.PID(hostName), duration: f.TaskDuration, ends: map[string]actors.Timer{}}
 	}))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/agent"
+	"github.com/troupe-project/troupe/actors/supervision"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
@@ -23,7 +24,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/imagestore"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/webui"
-	"github.com/troupe-project/troupe/cmd/internal/specs"
 	"github.com/troupe-project/troupe/cmd/node/internal/portfeed"
 	"github.com/troupe-project/troupe/cmd/node/internal/snapshotjobs"
 	"github.com/troupe-project/troupe/isolation/cgroups"
@@ -272,7 +272,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	if options.TaskLogLinks != "" {
 		n.background(taskLinks(options, config.WorkDir, handler).Run)
 	}
-	n.inject.register(runtime, specs.Agent())
+	n.inject.register(runtime, supervision.Agent())
 	self, err := runtime.Spawn(agentName, "agent", config)
 	if err != nil {
 		return err
@@ -309,7 +309,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	}
 	n.monitor(func(found []*trouble.Trouble) {
 		runtime.Messenger().Send(self, &local.ProblemsFound{Troubles: found})
-	}, slices.Concat(finders, containerizer.finders, []finder{usage.Troubles})...) // The master keeps only the first problems.
+	}, slices.Concat(finders, containerizer.finders, []finder{n.restartedActors(kindAgent), usage.Troubles})...) // The master keeps only the first problems.
 	return nil
 }
 

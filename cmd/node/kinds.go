@@ -39,12 +39,16 @@ type endHandler func(reason error)
 
 func (k endHandler) Receive(_ actors.Messenger, _ actors.PID, msg actors.Message) {
 	if ended, ok := msg.(*local.ActorTerminated); ok {
-		text := fmt.Sprintf("the actor %s has stopped; see the log for the reason", ended.Pid)
-		if ended.Reason != "" {
-			text += ": " + ended.Reason
-		}
-		k(errors.New(text))
+		k(stopReason(ended))
 	}
+}
+
+func stopReason(ended *local.ActorTerminated) error {
+	text := fmt.Sprintf("the actor %s has stopped; see the log for the reason", ended.Pid)
+	if ended.Reason != "" {
+		text += ": " + ended.Reason
+	}
+	return errors.New(text)
 }
 
 // alarm is an endHandler for panics only: adapters also end when they are closed.

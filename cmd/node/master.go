@@ -13,13 +13,13 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors/supervision"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/hooks"
 	"github.com/troupe-project/troupe/cluster/libprocess"
 	"github.com/troupe-project/troupe/cluster/provider"
 	"github.com/troupe-project/troupe/cluster/quorum"
-	"github.com/troupe-project/troupe/cmd/internal/specs"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -88,7 +88,7 @@ func StartMaster(ctx context.Context, options MasterOptions) (*Node, error) {
 func (n *Node) startMaster(ctx context.Context, options MasterOptions) error {
 	info := n.masterInfo(options)
 	n.inject = options.inject
-	n.inject.register(n.runtime, timed(specs.Master(), n.timers))
+	n.inject.register(n.runtime, timed(supervision.Master(), n.timers))
 	toAgents, err := agentAccess(options.Place)
 	if err != nil {
 		return err

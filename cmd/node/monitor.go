@@ -147,7 +147,7 @@ func keepStart(before, now []*trouble.Trouble) {
 // finders returns the finders of a master.
 func (f *front) finders() []finder {
 	finders := []finder{endingCertificates(f.options.TLS), f.options.unclearAddress, nearFileLimit, f.node.nearConnectionLimit, f.frequentLeaderChanges, f.rejected.find, f.missingServices, fullTemporary(os.TempDir())}
-	finders = append(finders, f.missingDataKey, f.unprotected, f.unreachableAPIs, f.node.unreachableAddress(f.options.Place))
+	finders = append(finders, f.missingDataKey, f.unprotected, f.unreachableAPIs, f.node.restartedActors(kindMaster), f.node.unreachableAddress(f.options.Place))
 	if _, inZooKeeper := f.agreement.(*Election); !inZooKeeper && f.options.WorkDir != "" {
 		finders = append(finders, fullRegistry(f.options.WorkDir), fillingDisks(nil, f.options.WorkDir))
 	}
@@ -155,6 +155,24 @@ func (f *front) finders() []finder {
 		finders = append(finders, f.agreement.finders(f)...)
 	}
 	return finders
+}
+
+// restartReported is how long the restart of an actor remains a problem.
+const restartReported = time.Hour
+
+// restartedActors omits the values of the panics, because they can contain anything, and alerts leave the cluster.
+func (n *Node) restartedActors(daemon string) finder {
+	return func(context.Context) (found []*trouble.Trouble) {
+		for _, restart := range n.runtime.LastRestarts() {
+			if time.Since(restart.Time) < restartReported {
+				found = append(found, &trouble.Trouble{
+					Kind: "actor_restarted", Next: "journalctl --unit=" + units.Of(daemon) + " --grep=panic" + trouble.OnThatHost,
+					Text: fmt.Sprintf("the %s has restarted its actor %s after a panic; its log contains the reason", daemon, restart.Name),
+				})
+			}
+		}
+		return found
+	}
 }
 
 func (f *front) unreachableAPIs(ctx context.Context) []*trouble.Trouble {

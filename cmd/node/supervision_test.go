@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -10,11 +11,15 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
+	"github.com/troupe-project/troupe/messages/alerts"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 // awaitEnd waits until a node has ended, and checks the reason.
@@ -31,7 +36,7 @@ func awaitEnd(t *testing.T, n *Node, reason string) {
 // this part.
 func TestMasterStopsWithItsActors(t *testing.T) {
 	for part, reason := range map[string]string{
-		"master": "broken by the test", "registrar": "broken by the test",
+		"term": "broken by the test", "master": "broken by the test", "registrar": "broken by the test",
 		"registry-store": "the actor registry-store@", "view-2": "the actor view-2@",
 	} {
 		t.Run(part, func(t *testing.T) {
@@ -45,7 +50,7 @@ func TestMasterStopsWithItsActors(t *testing.T) {
 
 // A part that ends without an error is also detected.
 func TestMasterStopsWhenActorIsStopped(t *testing.T) {
-	for _, part := range []string{"master", "registrar", "allocator"} {
+	for _, part := range []string{"term", "master", "registrar", "allocator"} {
 		t.Run(part, func(t *testing.T) {
 			t.Parallel()
 			master := startBrittleMaster(t, "", "127.0.0.1:0")
@@ -121,11 +126,61 @@ func TestAllocatorKeepsPanicking(t *testing.T) {
 	awaitEnd(t, master, "has stopped; see the log for the reason")
 }
 
-// An executor that panics ends its own task, and no other.
+// awaitRestartReport waits until the master lists the restart of an actor as a problem.
+func awaitRestartReport(t *testing.T, master *Node, actor string) {
+	t.Helper()
+	hosttest.Eventually(t, "the report of the restart", func() error {
+		response, err := http.Get("http://" + master.Address() + "/trouble")
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		if body, _ := io.ReadAll(response.Body); !strings.Contains(string(body), "has restarted its actor "+actor) {
+			return fmt.Errorf("the problems are %s", body)
+		}
+		return nil
+	})
+}
+
+// The alerter and the snapshotter restart and load their state again, within the same term.
+func TestPanicsThatKeepTerm(t *testing.T) {
+	hosttest.Long(t)
+	t.Parallel()
+	master := startBrittleMaster(t, "", "127.0.0.1:0")
+	for name, request := range map[string]actors.Message{"alerter": &alerts.ListAlerts{}, "snapshotter": &snapshots.GetStatus{}} {
+		breakIt(master, name)
+		hosttest.Eventually(t, "the restart", func() error {
+			response, err := master.runtime.Messenger().Ask(t.Context(), master.runtime.PID(name), request)
+			if refusal, ok := response.(interface{ GetError() string }); ok && refusal.GetError() != "" {
+				return fmt.Errorf("%s: %s", name, refusal.GetError())
+			}
+			return err
+		})
+		awaitRestartReport(t, master, name)
+	}
+	if err := master.failure(); err != nil {
+		t.Error(err)
+	}
+}
+
+// An executor that panics takes over its running task, and reports its result.
 func TestPanickingExecutor(t *testing.T) {
+	hosttest.Long(t)
+	t.Parallel()
+	s := newScene(t, 1)
+	name := "executor-" + s.workers.await(t, "task-0", mesos.TaskState_TASK_RUNNING).GetContainerStatus().GetContainerId().GetValue()
+	breakIt(s.agent, name)
+	awaitRestartReport(t, s.master, name)
+	s.end("task-0")
+}
+
+// An executor that panics repeatedly ends its own task, and no other.
+func TestExecutorKeepsPanicking(t *testing.T) {
 	s := newScene(t, 2)
 	broken := s.workers.await(t, "task-0", mesos.TaskState_TASK_RUNNING)
-	breakIt(s.agent, "executor-"+broken.GetContainerStatus().GetContainerId().GetValue())
+	for range 11 {
+		breakIt(s.agent, "executor-"+broken.GetContainerStatus().GetContainerId().GetValue())
+	}
 	s.workers.await(t, "task-0", mesos.TaskState_TASK_FAILED)
 	s.end("task-1")
 }

@@ -9,30 +9,31 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/alerter"
-	"github.com/troupe-project/troupe/actors/master"
-	"github.com/troupe-project/troupe/actors/snapshotter"
+	"github.com/troupe-project/troupe/actors/supervision"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/registry"
-	"github.com/troupe-project/troupe/messages/alerts"
+	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 // term is the time in which a master's node leads: from the takeover of the registry to the end of its actors. A single
-// master has one term, which lasts as long as the node; a master in an election can have many.
+// master has one term, which lasts as long as the node; a master in an election can have many. The node provides the adapters
+// and the fencing; the actors belong to the supervisor in actors/supervision.
 type term struct {
-	node    *Node
-	started []actors.PID
-	closers []func() error
-	// over receives the reason why one of the term's actors has ended.
+	node *Node
+	// supervisor is zero until it is spawned. The first value in began is the result of its start. stopped is closed at its end.
+	supervisor actors.PID
+	began      chan error
+	stopped    chan struct{}
+	closers    []func() error
+	// over receives the reason why one of the term's actors or adapters has ended.
 	over  chan error
 	ended atomic.Bool
 }
 
 // beginTerm starts the actors of a leading master.
 func (n *Node) beginTerm(ctx context.Context, options MasterOptions, info *mesos.MasterInfo, now election.Status) (*term, error) {
-	t := &term{node: n, over: make(chan error, 1)}
+	t := &term{node: n, began: make(chan error, 2), stopped: make(chan struct{}), over: make(chan error, 1)}
 	n.transport.LeadCluster(now.Cluster, now.Epoch)
 	if err := t.begin(ctx, options, info, now.Epoch); err != nil {
 		t.end()
@@ -42,52 +43,31 @@ func (n *Node) beginTerm(ctx context.Context, options MasterOptions, info *mesos
 }
 
 func (t *term) begin(ctx context.Context, options MasterOptions, info *mesos.MasterInfo, epoch uint64) error {
-	runtime := t.node.runtime
+	front := t.node.front
 	store, closeStore, err := t.node.openRegistry(ctx, options, epoch)
 	if err != nil {
 		return err
 	}
 	t.closers = append(t.closers, closeStore)
-	registrarConfig := proto.CloneOf(options.Registrar)
-	if registrarConfig.StorePid, err = t.open("registry-store", registry.NewAdapter(t.node.front.hosts.reading(t, t.node.front.timedStore(store)))); err != nil {
+	config := &local.TermConfig{Registrar: options.Registrar, Allocator: options.Allocator, Master: proto.CloneOf(options.Master)}
+	config.Master.Info, config.Master.Cluster = info, options.Flags["cluster"]
+	if config.StorePid, err = t.open("registry-store", registry.NewAdapter(front.hosts.reading(t, front.timedStore(store)))); err != nil {
 		return err
 	}
-	viewPID, err := t.node.front.lead(t)
-	if err != nil {
+	if config.ViewPid, err = front.lead(t); err != nil {
 		return err
 	}
-	masterPID := runtime.PID(masterName)
-	registrarPID, err := t.spawn(registrarName, "registrar", registrarConfig)
-	if err != nil {
+	if config.AlertSenderPid, err = t.open("alert-sender", front.current.Load().AlertSender()); err != nil {
 		return err
 	}
-	allocatorConfig := proto.CloneOf(options.Allocator)
-	allocatorConfig.MasterPid = masterPID.Text()
-	allocatorPID, err := t.spawn(allocatorName, "allocator", allocatorConfig)
-	if err != nil {
+	if config.SnapshotRunnerPid, err = t.open("snapshot-runner", front.current.Load().SnapshotRunner()); err != nil {
 		return err
 	}
-	config := proto.CloneOf(options.Master)
-	config.Info, config.Cluster = info, options.Flags["cluster"]
-	config.AllocatorPid, config.RegistrarPid, config.ViewPid = allocatorPID.Text(), registrarPID.Text(), viewPID
-	if _, err := t.spawn(masterName, master.Kind, config); err != nil {
+	if err := t.spawn(config); err != nil {
 		return err
 	}
+	masterPID := t.node.runtime.PID(masterName)
 	t.followServers(masterPID)
-	senderPID, err := t.open("alert-sender", t.node.front.current.Load().AlertSender())
-	if err != nil {
-		return err
-	}
-	if _, err := t.spawn(alerter.Kind, alerter.Kind, &alerts.AlerterConfig{RegistrarPid: registrarPID.Text(), SenderPid: senderPID}); err != nil {
-		return err
-	}
-	runnerPID, err := t.open("snapshot-runner", t.node.front.current.Load().SnapshotRunner())
-	if err != nil {
-		return err
-	}
-	if _, err := t.spawn(snapshotter.Kind, snapshotter.Kind, &snapshots.SnapshotterConfig{RegistrarPid: registrarPID.Text(), RunnerPid: runnerPID}); err != nil {
-		return err
-	}
 	if options.Whitelist != "" {
 		return t.watchWhitelist(options.Whitelist, masterPID, options.Log)
 	}
@@ -104,20 +84,35 @@ func (t *term) open(name string, adapter actors.Adapter) (string, error) {
 	return messenger.Self().Text(), nil
 }
 
-// spawn starts an actor whose end also ends the term.
-func (t *term) spawn(name string, kind actors.Kind, config actors.Message) (actors.PID, error) {
-	pid, err := t.node.runtime.Spawn(name, kind, config)
+// spawn starts the supervisor, and returns when its children can receive messages.
+func (t *term) spawn(config *local.TermConfig) error {
+	owner, err := t.node.runtime.Open("keeper-of-"+supervision.Term, t)
 	if err != nil {
-		return pid, err
+		return err
 	}
-	t.started = append(t.started, pid)
-	messenger, err := t.node.runtime.Open("keeper-of-"+name, endHandler(t.fail))
-	if err != nil {
-		return pid, err
+	t.closers = append(t.closers, func() error { owner.Close(); return nil })
+	config.OwnerPid = owner.Self().Text()
+	if t.supervisor, err = t.node.runtime.Spawn(supervision.Term, supervision.Term, config); err != nil {
+		return err
 	}
-	t.closers = append(t.closers, func() error { messenger.Close(); return nil })
-	messenger.Watch(pid)
-	return pid, nil
+	owner.Watch(t.supervisor)
+	return <-t.began
+}
+
+// Receive implements actors.Adapter for the messages of the supervisor.
+func (t *term) Receive(_ actors.Messenger, _ actors.PID, msg actors.Message) {
+	switch msg := msg.(type) {
+	case *local.TermBegan:
+		t.began <- nil
+	case *local.TermEnded:
+		if msg.Cause != nil {
+			t.fail(stopReason(msg.Cause))
+		}
+	case *local.ActorTerminated:
+		t.began <- stopReason(msg)
+		t.fail(stopReason(msg))
+		close(t.stopped)
+	}
 }
 
 // askRegistrar is the way to the registrar for the caches of secrets and grants. The registrar of a later term has the same
@@ -143,14 +138,19 @@ func (t *term) end() {
 	t.ended.Store(true)
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
-	for _, pid := range slices.Backward(t.started) {
-		t.node.runtime.StopActor(ctx, pid)
+	if !t.supervisor.IsZero() {
+		t.node.runtime.Messenger().Send(t.supervisor, &local.EndTerm{})
+		select {
+		case <-t.stopped:
+		case <-ctx.Done(): // A child is stuck in a turn. The others must not wait for it.
+			t.node.runtime.StopActor(ctx, t.supervisor)
+		}
 	}
 	t.node.transport.Lead(0)
 	for _, closer := range slices.Backward(t.closers) {
 		closer()
 	}
-	t.closers, t.started = nil, nil
+	t.closers = nil
 }
 
 // openRegistry opens the configured registry: in memory, in a file if this is the only master, or that of the

@@ -447,8 +447,7 @@ func (x *RegistryStored) GetError() string {
 	return ""
 }
 
-// Configuration of a contender. When elected, it spawns registry-store, registrar, allocator and master as its children
-// with these configurations, and fills in their PIDs and epoch.
+// Configuration of a contender. When elected, it spawns the simulated adapters, and a term with these configurations.
 type ContenderConfig struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	CoordinationPid string                 `protobuf:"bytes,1,opt,name=coordination_pid,json=coordinationPid" json:"coordination_pid,omitempty"`

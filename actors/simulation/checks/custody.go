@@ -262,7 +262,7 @@ func (t *custodyTape) release(u use) {
 }
 
 // TurnEnded compares the amounts of all changed agents, and removes frameworks without resources.
-func (t *custodyTape) TurnEnded(string) {
+func (t *custodyTape) TurnEnded() {
 	for _, k := range t.touched {
 		k.touched = false
 		for i := len(k.holders) - 1; i >= 0; i-- {

@@ -252,7 +252,7 @@ func (t *agentDelivery) forwards(update *wire.StatusUpdate) {
 }
 
 // TurnEnded checks the acknowledgments to executors after all other changes of the turn are known.
-func (t *agentDelivery) TurnEnded(string) {
+func (t *agentDelivery) TurnEnded() {
 	for _, acknowledgement := range t.reassured {
 		if key, ok := t.unstored[string(acknowledgement.GetUuid())]; ok {
 			t.fail(t.now, t.self, "update %x of task %s of framework %s is acknowledged to its executor before it is stored",

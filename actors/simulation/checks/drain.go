@@ -64,7 +64,7 @@ func (t *drainTape) Sent(msg actors.Message) {
 }
 
 // TurnEnded checks whether the agents are still running tasks. By now, all other changes of this turn are known.
-func (t *drainTape) TurnEnded(string) {
+func (t *drainTape) TurnEnded() {
 	for _, agent := range t.done {
 		for _, a := range t.roster.agents {
 			if a.id != agent {

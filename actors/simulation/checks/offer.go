@@ -212,12 +212,12 @@ func (t *offersTape) ended(fact *local.OffersEnded) {
 }
 
 // TurnEnded checks that the view was notified of all offers.
-func (t *offersTape) TurnEnded(panicked string) {
+func (t *offersTape) TurnEnded() {
 	for _, fact := range t.facts {
 		t.learn(fact)
 	}
 	t.facts = t.facts[:0]
-	if len(t.sent) > 0 && panicked == "" {
+	if len(t.sent) > 0 {
 		t.fail(t.now, t.self, "offer %s is sent, but the master doesn't count it as open", offers.ID(t.sent[0], 0))
 	}
 	t.sent = t.sent[:0]

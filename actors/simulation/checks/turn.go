@@ -140,11 +140,11 @@ type turn struct {
 
 // listener is a checker's view of one life of an actor. For each turn, it receives the message that starts it, the sent
 // messages, and the end. It receives nothing if no message of the turn is relevant for any checker. State for a single
-// turn can therefore be reset at its end.
+// turn can therefore be reset at its end. A turn with a panic has no end, because its life ends in an incomplete state.
 type listener interface {
 	Received(msg actors.Message)
 	Sent(msg actors.Message)
-	TurnEnded(panicked string)
+	TurnEnded()
 	Ended()
 }
 
@@ -153,7 +153,7 @@ type baseListener struct{ *turn }
 
 func (baseListener) Received(actors.Message) {}
 func (baseListener) Sent(actors.Message)     {}
-func (baseListener) TurnEnded(string)        {}
+func (baseListener) TurnEnded()              {}
 func (baseListener) Ended()                  {}
 
 // tape forwards the events of one actor: all of them to the checker of turns, and the relevant ones to the others.
@@ -204,11 +204,11 @@ func (t *tape) Sent(to actors.PID, msg actors.Message) {
 // TurnEnded implements actors.Tape.
 func (t *tape) TurnEnded(panicked string) {
 	t.inTurn = false
-	if !t.heard || *t.violation != nil {
+	if !t.heard || *t.violation != nil || panicked != "" {
 		return
 	}
 	for _, e := range t.listeners {
-		e.TurnEnded(panicked)
+		e.TurnEnded()
 	}
 }
 

@@ -184,7 +184,7 @@ func (t *usageTape) count(r *running, runs bool) {
 }
 
 // TurnEnded checks the total if something has started.
-func (t *usageTape) TurnEnded(string) {
+func (t *usageTape) TurnEnded() {
 	if t.grown == "" {
 		return
 	}

@@ -9,10 +9,10 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/agent"
-	"github.com/troupe-project/troupe/actors/executor"
 	"github.com/troupe-project/troupe/actors/simulation"
 	"github.com/troupe-project/troupe/actors/simulation/coordination"
 	"github.com/troupe-project/troupe/actors/simulation/machine"
+	"github.com/troupe-project/troupe/actors/supervision"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -47,8 +47,8 @@ func (c *Cluster) addAgent(i int) *agentHost {
 	h := &agentHost{machine: machine.New(workDir, c.World.Now), hostname: fmt.Sprintf("agent-%d", i)}
 	h.machine.Secrets, h.machine.HasRouter = c.Options.Secrets, c.Options.Network
 	h.machine.Disk().Connect(c.diskAt)
-	if c.jobs != nil || c.alerts != nil {
-		h.machine.Pace.Forget = time.Minute // Chronos runs a job again if its result was forgotten.
+	if c.jobs != nil || c.alerts != nil || c.Options.Faults.Has(Panic) {
+		h.machine.Pace.Forget = time.Minute // As on a real host. A forgotten result is a lost task, and Chronos would run its job again.
 	}
 	kinds := h.machine.Kinds()
 	if c.alerts != nil {
@@ -58,8 +58,7 @@ func (c *Cluster) addAgent(i int) *agentHost {
 		c.snapshotter.addWorker(kinds)
 	}
 	maps.Copy(kinds, coordination.ObeyingKinds(func(epoch uint64) { h.Obey(epoch) }))
-	executor.Register(func(kind actors.Kind, spec actors.Spec) { kinds[kind] = spec })
-	kinds[agentKind] = actors.SpecOf(actors.EndProcess, agent.New)
+	maps.Copy(kinds, supervision.Agent())
 	kinds[keeperKind] = keeperSpec(func() *simulation.Node { return h.Node }, "")
 	if c.Options.Network {
 		c.addRouter(h, kinds)

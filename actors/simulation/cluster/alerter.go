@@ -27,7 +27,6 @@ type ProblemLister interface {
 
 // addAlerter adds the kinds that the terms of a master need for notifications.
 func (w *alertWorkload) addAlerter(kinds map[actors.Kind]actors.Spec, node func() *simulation.Node) {
-	kinds[alerter.Kind] = actors.SpecOf(actors.Restart, alerter.New)
 	kinds[coordination.SenderKind] = actors.Spec{OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor {
 		n := node()
 		s := &sender{workload: w, lister: w.cluster.Options.Alerts(n.Now), began: n.World().Now(), connected: map[string]time.Time{}}
@@ -55,7 +54,9 @@ type sender struct {
 func (s *sender) Receive(ctx actors.Context, msg actors.Message) {
 	w := s.workload
 	switch msg := msg.(type) {
-	case *local.Started, *pb.WorkloadDue:
+	case *local.Started:
+		ctx.After(time.Second, &pb.WorkloadDue{}) // The term spawns the alerter after its adapter.
+	case *pb.WorkloadDue:
 		s.addReceiver(ctx)
 	case *alerts.AlertsChanged:
 		s.adding.exists = s.adding.exists || msg.Status == 0

@@ -75,6 +75,9 @@ func New(options Options) (*Cluster, error) {
 	if options.Quorum {
 		options.Recorders = append(options.Recorders, logRules{c})
 	}
+	if options.Faults.Has(Panic) {
+		options.Recorders = append(options.Recorders, &panicChecker{cluster: c, tasks: map[hostedTask]*watchedTask{}})
+	}
 	c.Options = options
 	c.World = simulation.New(simulation.Options{Seed: options.Seed, Shuffle: true, Encode: options.Encode, Recorders: options.Recorders})
 	c.decideRoles(c.World.Dice("roles"))

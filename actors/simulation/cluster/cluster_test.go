@@ -120,7 +120,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 
 func TestEveryTypeOfFaultOccurs(t *testing.T) {
 	hosttest.Slow(t, "simulation")
-	for _, sort := range strings.Split("delay,loss,duplicate,reorder,partition,oneway,crash,freeze,clock,slowdisk,torndisk,executor,framework,master,operators,outage", ",") {
+	for _, sort := range strings.Split("delay,loss,duplicate,reorder,partition,oneway,crash,freeze,clock,slowdisk,torndisk,executor,framework,master,operators,outage,panic", ",") {
 		t.Run(sort, func(t *testing.T) {
 			options := small(3)
 			var err error

@@ -13,7 +13,7 @@
 //
 // A run consists of a storm and a calm. During the storm, faults of the selected kinds follow each other, determined by
 // the seed. Then all faults end, and the cluster must converge within Options.Calm. Checkers are active during the
-// whole run. The first violation or panic of an actor ends the run and is its result.
+// whole run. The first violation or uninjected panic of an actor ends the run and is its result.
 //
 //	options.go    options of a run, and their validation
 //	cluster.go    the nodes

@@ -50,6 +50,8 @@ const (
 	// Outage powers off all masters. Operators start them in any order. With a built-in quorum, they may also replace,
 	// copy or exchange disks, or restore a backup, and logs may be damaged.
 	Outage
+	// Panic makes an actor of an agent or of the leading master panic in the middle of a turn.
+	Panic
 	faultCount
 )
 
@@ -74,6 +76,7 @@ var faultKinds = [faultCount]struct {
 	MasterFailover:    {"master", (*storm).masterFailover},
 	Operators:         {"operators", (*storm).operate},
 	Outage:            {"outage", (*storm).outage},
+	Panic:             {"panic", (*storm).injectPanic},
 }
 
 func (f Fault) String() string { return faultKinds[f].name }
@@ -104,8 +107,8 @@ func (f Fault) impossible(o Options) string {
 // Faults is a set of kinds of faults.
 type Faults uint32
 
-// AllFaults contains all kinds.
-const AllFaults Faults = 1<<faultCount - 1
+// AllFaults contains all faults of the environment. Add 1<<Panic for defects of Troupe itself.
+const AllFaults Faults = 1<<Panic - 1
 
 // Has reports whether the set contains this kind.
 func (fs Faults) Has(f Fault) bool { return fs&(1<<f) != 0 }
@@ -137,6 +140,8 @@ func (fs Faults) String() string {
 		return "none"
 	case AllFaults:
 		return "all"
+	case AllFaults | 1<<Panic:
+		return "all,panic"
 	}
 	return strings.Join(fs.names(), ",")
 }
@@ -148,17 +153,18 @@ func (fs Faults) names() (names []string) {
 	return names
 }
 
-// ParseFaults parses "all", "none" or a comma-separated list of kinds.
+// ParseFaults parses "none" or a comma-separated list of kinds, in which "all" stands for AllFaults.
 func ParseFaults(text string) (Faults, error) {
-	switch text {
-	case "all":
-		return AllFaults, nil
-	case "none", "":
+	if text == "none" || text == "" {
 		return 0, nil
 	}
 	var fs Faults
-	names := AllFaults.names()
+	names := Faults(1<<faultCount - 1).names()
 	for name := range strings.SplitSeq(text, ",") {
+		if strings.TrimSpace(name) == "all" {
+			fs |= AllFaults
+			continue
+		}
 		f := slices.Index(names, strings.TrimSpace(name))
 		if f < 0 {
 			return 0, fmt.Errorf("unknown type of fault %q: expected all, none, or a list of %s", name, strings.Join(names, ","))

@@ -2,16 +2,14 @@ package cluster
 
 import (
 	"cmp"
+	"maps"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/allocator"
-	"github.com/troupe-project/troupe/actors/master"
-	"github.com/troupe-project/troupe/actors/registrar"
 	"github.com/troupe-project/troupe/actors/simulation"
 	"github.com/troupe-project/troupe/actors/simulation/coordination"
+	"github.com/troupe-project/troupe/actors/supervision"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/routing"
@@ -24,9 +22,7 @@ const contenderName = "contender"
 func (c *Cluster) addMaster(i int) *simulation.Node {
 	var n *simulation.Node
 	kinds := coordination.MasterKinds()
-	kinds[coordination.RegistrarKind] = actors.SpecOf(actors.EndProcess, registrar.New)
-	kinds[coordination.AllocatorKind] = actors.SpecOf(actors.Restart, allocator.New)
-	kinds[coordination.MasterKind] = actors.SpecOf(actors.EndProcess, master.New)
+	maps.Copy(kinds, supervision.Master())
 	kinds[keeperKind] = keeperSpec(func() *simulation.Node { return n }, contenderName)
 	if c.alerts != nil {
 		c.alerts.addAlerter(kinds, func() *simulation.Node { return n })

@@ -52,7 +52,6 @@ func (c *Cluster) addMember(kinds map[actors.Kind]actors.Spec) *quorumMember {
 	maps.Copy(kinds, m.disk.Kinds())
 	maps.Copy(kinds, m.speaker.Kinds())
 	kinds[readerKind] = actors.Spec{New: func(actors.Message) actors.Actor { return &reader{member: m.speaker} }}
-	kinds[quorum.Kind] = actors.SpecOf(actors.Restart, quorum.New)
 	c.members = append(c.members, m)
 	return m
 }

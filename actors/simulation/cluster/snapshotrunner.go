@@ -44,7 +44,6 @@ type snapshotJob struct {
 }
 
 func (w *snapshotWorkload) addSnapshotter(kinds map[actors.Kind]actors.Spec) {
-	kinds[snapshotter.Kind] = actors.SpecOf(actors.EndProcess, snapshotter.New)
 	kinds[coordination.RunnerKind] = actors.Spec{OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor {
 		return &snapshotRunner{workload: w, connected: map[string]string{}, damage: w.damage.inherit(), loss: w.loss.inherit()}
 	}}
@@ -99,6 +98,13 @@ func (r *snapshotRunner) Receive(ctx actors.Context, msg actors.Message) {
 		ctx.Send(actors.PID{Name: string(snapshotWorkerKind), Address: msg.Agent.Id}, msg)
 	case *snapshots.CancelJob:
 		w.jobs[msg.Id].canceled = true
+	case *snapshots.AbandonJobs:
+		for _, j := range r.running {
+			j.canceled = true
+		}
+		// Like that of a new term, a restarted snapshotter knows only the durable findings.
+		r.loaded, r.repeatedSetup, r.lastList, r.damage, r.loss = false, false, nil, w.damage.inherit(), w.loss.inherit()
+		ctx.Reply(&snapshots.JobsAbandoned{Running: uint32(len(r.running))})
 	case *snapshots.JobReport:
 		r.renew(ctx, msg)
 	}

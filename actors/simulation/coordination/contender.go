@@ -1,24 +1,20 @@
 package coordination
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/alerter"
-	"github.com/troupe-project/troupe/actors/snapshotter"
-	"github.com/troupe-project/troupe/messages/alerts"
+	"github.com/troupe-project/troupe/actors/supervision"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/simulation"
-	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 // ContenderKind is the first actor on a master's node. Its config is a ContenderConfig. It exists as long as the node.
 const ContenderKind actors.Kind = "contender"
 
-// The kinds that a contender spawns in addition to StoreKind, which the node must support, and the names of their
+// The kinds that a contender and its terms spawn in addition to StoreKind, which the node must support, and the names of their
 // actors.
 const (
 	RegistrarKind actors.Kind = "registrar"
@@ -49,8 +45,9 @@ type contender struct {
 	missed  int
 	// epoch of the current term, 0 if there is none, and of the last one.
 	epoch, last uint64
-	// parts are the actors of the term, in spawn order.
-	parts []actors.PID
+	// term is the supervisor of the current term, and adapters contains its adapters that haven't stopped.
+	term     actors.PID
+	adapters []actors.PID
 	// over: the term has ended, and its actors are being stopped.
 	over bool
 }
@@ -103,60 +100,50 @@ func (c *contender) leaderKnown(ctx actors.Context, msg *simulation.LeaderKnown)
 	}
 }
 
-// endTerm stops the actors of the term in reverse spawn order. It leaves the election only when all have ended, so that
-// they never coexist with a successor.
 func (c *contender) endTerm(ctx actors.Context) {
-	if c.epoch == 0 || c.over {
-		return
-	}
-	c.over = true
-	for _, part := range slices.Backward(c.parts) {
-		ctx.Stop(part)
+	if c.epoch != 0 && !c.over {
+		c.over = true
+		ctx.Send(c.term, &local.EndTerm{})
 	}
 }
 
-// partEnded ends the term, since a leader needs all of its actors. When all have ended, the node may participate in the
-// election again.
+// partEnded stops the adapters after their term. When they have stopped too, the node resigns.
 func (c *contender) partEnded(ctx actors.Context, msg *local.ActorTerminated) {
-	ended, err := actors.ParsePID(msg.GetPid())
-	if err != nil || !slices.Contains(c.parts, ended) {
+	if msg.GetPid() == c.term.Text() {
+		c.over = true
+		for _, adapter := range c.adapters {
+			ctx.Watch(adapter)
+			ctx.Stop(adapter)
+		}
 		return
 	}
-	c.endTerm(ctx)
-	c.parts = slices.DeleteFunc(c.parts, func(part actors.PID) bool { return part == ended })
-	if len(c.parts) == 0 {
+	c.adapters = slices.DeleteFunc(c.adapters, func(adapter actors.PID) bool { return adapter.Text() == msg.GetPid() })
+	if len(c.adapters) == 0 {
 		c.epoch, c.over, c.missed = 0, false, 0
 		ctx.Send(c.service, &simulation.LeaveElection{})
 	}
 }
 
-// lead starts a term with the same actors as cmd/node. Each term has a master with a new ID.
+// lead starts the simulated adapters, and the term of production.
 func (c *contender) lead(ctx actors.Context) {
-	master := actors.PID{Name: MasterName, Address: ctx.Self().Address, Incarnation: ctx.Self().Incarnation}
-	store := c.spawn(ctx, "registry-store", StoreKind, &simulation.RegistryStoreConfig{
-		CoordinationPid: c.config.GetCoordinationPid(), Epoch: c.epoch})
-	registrarConfig := proto.CloneOf(c.config.GetRegistrar())
-	registrarConfig.StorePid = store.Text()
-	registrar := c.spawn(ctx, "registrar", RegistrarKind, registrarConfig)
-	allocatorConfig := proto.CloneOf(c.config.GetAllocator())
-	allocatorConfig.MasterPid = master.Text()
-	allocator := c.spawn(ctx, "allocator", AllocatorKind, allocatorConfig)
-	masterConfig := proto.CloneOf(c.config.GetMaster())
-	masterConfig.RegistrarPid, masterConfig.AllocatorPid = registrar.Text(), allocator.Text()
+	config := &local.TermConfig{
+		OwnerPid: ctx.Self().Text(), Registrar: c.config.GetRegistrar(), Allocator: c.config.GetAllocator(), Master: c.config.GetMaster(),
+		StorePid: c.open(ctx, StoreKind, &simulation.RegistryStoreConfig{CoordinationPid: c.config.GetCoordinationPid(), Epoch: c.epoch}),
+	}
 	if c.config.GetAlerts() {
-		masterConfig.ViewPid = c.spawn(ctx, string(SenderKind), SenderKind, nil).Text()
-		c.spawn(ctx, alerter.Kind, alerter.Kind, &alerts.AlerterConfig{RegistrarPid: registrar.Text(), SenderPid: masterConfig.ViewPid})
+		config.AlertSenderPid = c.open(ctx, SenderKind, nil)
 	}
 	if c.config.GetSnapshotter() {
-		masterConfig.ViewPid = c.spawn(ctx, string(RunnerKind), RunnerKind, nil).Text()
-		c.spawn(ctx, snapshotter.Kind, snapshotter.Kind, &snapshots.SnapshotterConfig{RegistrarPid: registrar.Text(), RunnerPid: masterConfig.ViewPid})
+		config.SnapshotRunnerPid = c.open(ctx, RunnerKind, nil)
 	}
-	c.spawn(ctx, MasterName, MasterKind, masterConfig)
+	config.ViewPid = cmp.Or(config.SnapshotRunnerPid, config.AlertSenderPid, config.Master.GetViewPid())
+	c.term = ctx.Spawn(supervision.Term, supervision.Term, config)
+	ctx.Watch(c.term)
 }
 
-func (c *contender) spawn(ctx actors.Context, name string, kind actors.Kind, config actors.Message) actors.PID {
-	part := ctx.Spawn(name, kind, config)
-	c.parts = append(c.parts, part)
-	ctx.Watch(part)
-	return part
+// open starts an adapter, and returns its PID in the format of configs.
+func (c *contender) open(ctx actors.Context, kind actors.Kind, config actors.Message) string {
+	adapter := ctx.Spawn(string(kind), kind, config)
+	c.adapters = append(c.adapters, adapter)
+	return adapter.Text()
 }

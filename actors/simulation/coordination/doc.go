@@ -2,7 +2,7 @@
 // the registry, and the actors that connect nodes to it. It is not meant for use outside Troupe.
 //
 //	coordination     the service, in its own node; a Service contains its durable state
-//	contender        in a master's node: participates in the election, and spawns the leader's actors for each term
+//	contender        in a master's node: participates in the election, and spawns each term with its adapters
 //	registry-store   spawned by the contender: the registrar's store
 //	detector         in the nodes of agents and frameworks: sends them local.MasterDetected
 //

@@ -109,6 +109,9 @@ var around = []string{"actortest", "contract", "image", "live", "ordered", "pani
 // their rules.
 const SharedRules = "internal"
 
+// supervision is the directory in actors/ whose tables contain the constructors of other actors.
+const supervision = "supervision"
+
 // stateOnly lists the packages in actors/ that domain actors may import for their state. These packages don't run
 // anything.
 var stateOnly = []string{module + "actors/ordered", module + "actors/image"}
@@ -172,7 +175,7 @@ func Forbidden(from, to string, isTest bool) string {
 	}
 	fromActor, toActor := DomainActor(from), DomainActor(to)
 	switch {
-	case fromActor == "" || fromActor == toActor || toActor == SharedRules:
+	case fromActor == "" || fromActor == toActor || toActor == SharedRules || fromActor == supervision && toActor != "":
 		return ""
 	case toActor != "":
 		return "domain actors exchange messages; they do not call each other"

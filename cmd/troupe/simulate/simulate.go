@@ -70,7 +70,7 @@ status 1, the reason, and a recording of the run (see "troupe trace").`,
 		seed:        set.Uint64("seed", 0, "seed of the random numbers; 0: choose one"),
 		seeds:       set.Uint("seeds", 1, "number of seeds to run, beginning with --seed"),
 		workers:     set.Uint("workers", uint(runtime.GOMAXPROCS(0)), "number of seeds to run in parallel"),
-		faults:      set.Text("faults", "all", "faults to inject: all, none or a comma-separated list"),
+		faults:      set.Text("faults", "all", "faults to inject: all, none or a comma-separated list; all,panic adds panics of actors"),
 		trace:       set.Text("trace", "", "directory for recordings of all runs (default: only failed runs, in the temporary directory)"),
 		twice:       set.Bool("twice", false, "run each seed twice, and fail if the runs differ"),
 		encode:      set.Bool("encode", false, "encode messages between nodes, to detect changes after they were sent"),
@@ -103,7 +103,7 @@ func (f *simulateFlags) options() (cluster.Options, error) {
 	if options.Faults, err = cluster.ParseFaults(*f.faults); err != nil {
 		return options, fmt.Errorf("flag --faults=%s: %w", *f.faults, err)
 	}
-	if options.Faults == cluster.AllFaults {
+	if options.Faults&cluster.AllFaults == cluster.AllFaults {
 		options.Faults = options.Faults.Possible(options)
 	}
 	switch {
