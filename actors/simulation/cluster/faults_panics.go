@@ -49,6 +49,11 @@ type panicChecker struct {
 	tasks   map[hostedTask]*watchedTask
 }
 
+// hasOnlyPanics also considers the workloads that power off hosts by themselves.
+func (o Options) hasOnlyPanics() bool {
+	return o.Faults == 1<<Panic && o.Alerts == nil && !o.Volumes && !o.Operations
+}
+
 type hostedTask struct{ address, framework, task string }
 
 type watchedTask struct {
@@ -126,7 +131,7 @@ func (t *panicTape) Sent(to actors.PID, msg actors.Message) {
 			}
 		}
 	case *wire.ForwardStatusUpdate:
-		if t.cluster.Options.Faults == 1<<Panic {
+		if t.cluster.Options.hasOnlyPanics() {
 			t.checkUpdate(t.task(msg.Update.FrameworkId.GetValue(), msg.Update.Status.TaskId), msg.Update.Status)
 		}
 	}
