@@ -269,7 +269,7 @@ func TestFailoverKeepsRoutes(t *testing.T) {
 // Commands wait for the first report of a router, instead of refusing apps.
 func TestNetworkIsStarting(t *testing.T) {
 	s := newScene(t, 1)
-	s.World.Send(s.agents[0].PID("router"), &local.RouterChanged{})
+	s.World.Send(s.agents[0].PID(agentName), &local.RouterChanged{})
 	s.pass(time.Second)
 	if n := s.network(); !n.Starting || n.Unavailable != "" {
 		t.Errorf("before the first report: %v", n)
