@@ -70,7 +70,7 @@ type Actor struct {
 	Handled     uint64  `json:"handled"`
 }
 
-var policies = map[actors.Policy]string{actors.Restart: "restart", actors.StopActor: "stop", actors.EndProcess: "exit"}
+var policies = map[actors.Policy]string{actors.Restart: "restart", actors.RestartWithBackoff: "backoff", actors.StopActor: "stop", actors.EndProcess: "exit"}
 
 func (o *Observer) tree() Tree {
 	all := []Actor{}
