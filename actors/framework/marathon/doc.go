@@ -30,6 +30,7 @@
 //	a host is chosen for a task     internal/placement/spread.go      Choose
 //	a host is chosen for a volume   internal/storage/offer.go         placeVolume
 //	a variable is set               internal/task/environment.go      environment
+//	  for all tasks of an app       internal/task/environment.go      newCommon
 //	a volume is restored            internal/storage/restore.go       commitVolumes
 //	a move of a volume begins       internal/storage/moveplan.go      moveVolumes
 //	a volume is moved               internal/storage/move.go          advanceMove
