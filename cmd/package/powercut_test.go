@@ -8,6 +8,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
@@ -77,6 +78,7 @@ func TestPowerCutAfterEachCommand(t *testing.T) {
 
 // The same for the commands that change hosts over SSH. The laptop also loses its power.
 func TestPowerCutAfterHostCommands(t *testing.T) {
+	hosttest.Slow(t, "hosts")
 	s := newSite(t)
 	l := s.addLaptop()
 	first, second := s.addServer(), s.addServer()

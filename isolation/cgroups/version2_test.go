@@ -23,7 +23,7 @@ func TestCgroupV2(t *testing.T) {
 
 // CI runs this part of TestCgroupV2.
 func TestLimitsInCgroupV2(t *testing.T) {
-	guest.Test(t, guest.Options{Run: "^Test(RequestsAndLimits|MemoryLimit|ManyMemoryWatches)$"})
+	guest.Test(t, guest.Options{Run: "^Test(RequestsAndLimits|MemoryLimit|ManyMemoryWatches|DockerRulesKillOneProcess|HostOutOfMemory|OOMProtectionIsNotInherited)$"})
 }
 
 // Debian allows each user 128 inotify instances, and so does the guest.
