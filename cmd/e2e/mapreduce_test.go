@@ -91,8 +91,14 @@ func TestMapReduceExample(t *testing.T) {
 	if got.status != 0 || got.stdout != "6 words in total\n2 be\n2 to\n1 not\n1 or\n" {
 		t.Fatal(got)
 	}
-	if again := run(t, program, nil, args...); again.status != 0 || again.stdout != got.stdout {
-		t.Errorf("with the stored results: %v", again)
+	for _, input := range inputs {
+		_, path, _ := strings.Cut(input, ":")
+		if err := errors.Join(os.Remove(path), os.WriteFile(path, []byte("new"), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if again := run(t, program, nil, args...); again.status != 0 || again.stdout != "3 words in total\n3 new\n" {
+		t.Errorf("after the files have changed: %v", again)
 	}
 	if shown := troupe(t, nil, "trace", "show", recording); !strings.Contains(shown.stdout, "data:mapreduce.Counts(") {
 		t.Errorf("the recording doesn't name the type of the results: %v", shown)

@@ -117,6 +117,7 @@ func (m *scheduler) Receive(s *framework.Session, msg actors.Message) {
 			}
 		}
 	case *Counts:
+		s.Store(nil, m.job.inputs) // The files may change before the next run.
 		s.Finish(summary(msg.Words), nil)
 	case *local.ActorTerminated:
 		s.Finish("", fmt.Errorf("the reducer keeps panicking: %s", msg.Reason))
