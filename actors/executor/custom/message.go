@@ -2,6 +2,7 @@ package custom
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/troupe-project/troupe/actors"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -14,9 +15,9 @@ type SchedulerMessaging interface {
 }
 
 // SendToScheduler sends a small message to the scheduler's method FromExecutor. Delivery is not guaranteed, so use
-// Finish for results. A message that can't be encoded is logged and not sent.
+// Finish for results. A message that can't be encoded in 4 MB is logged and not sent.
 func (s *Session) SendToScheduler(msg actors.Message) {
-	data, err := typed.Pack(msg)
+	data, err := pack(msg)
 	if err != nil {
 		s.Log().Error().Err(err).Msg("not sending an invalid message to the scheduler")
 		return
@@ -25,14 +26,25 @@ func (s *Session) SendToScheduler(msg actors.Message) {
 }
 
 // Finish reports a task as finished. The result is the data of that update, which the scheduler decodes with
-// typed.Unpack. The task fails if the result can't be encoded.
+// typed.Unpack. The task fails if the result can't be encoded in 4 MB.
 func (s *Session) Finish(taskID string, result actors.Message) {
-	data, err := typed.Pack(result)
+	data, err := pack(result)
 	if err != nil {
 		s.Update(taskID, mesos.TaskState_TASK_FAILED, "invalid result: "+err.Error())
 		return
 	}
 	s.Report(&mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &taskID}, State: mesos.TaskState_TASK_FINISHED.Enum(), Data: data})
+}
+
+// maxPackedBytes leaves room for several unacknowledged results in one subscription. An agent that refuses a call ends all tasks of the executor.
+const maxPackedBytes = 4 << 20
+
+func pack(msg actors.Message) ([]byte, error) {
+	data, err := typed.Pack(msg)
+	if len(data) > maxPackedBytes {
+		return nil, fmt.Errorf("message has %d bytes, over the limit of %d; put large data into a file or an object store", len(data), maxPackedBytes)
+	}
+	return data, err
 }
 
 func (a *Actor) schedulerMessage(s *Session, data []byte) {

@@ -22,10 +22,12 @@ func (completer) Receive(s *custom.Session, result actors.Message) { s.Finish("t
 
 func TestTaskAfterItsWork(t *testing.T) {
 	id := &mesos.TaskID{Value: new("t")}
-	for want, last := range map[mesos.TaskState]actors.Message{
-		mesos.TaskState_TASK_FINISHED: wrapperspb.String("result"),
-		mesos.TaskState_TASK_FAILED:   wrapperspb.String("\xff"),
-		mesos.TaskState_TASK_KILLED:   &executorv1.Event{Type: executorv1.Event_KILL.Enum(), Kill: &executorv1.Event_Kill{TaskId: id}},
+	kill := &executorv1.Event{Type: executorv1.Event_KILL.Enum(), Kill: &executorv1.Event_Kill{TaskId: id}}
+	for last, want := range map[actors.Message]mesos.TaskState{
+		wrapperspb.String("result"):           mesos.TaskState_TASK_FINISHED,
+		wrapperspb.String("\xff"):             mesos.TaskState_TASK_FAILED,
+		wrapperspb.Bytes(make([]byte, 5<<20)): mesos.TaskState_TASK_FAILED,
+		kill:                                  mesos.TaskState_TASK_KILLED,
 	} {
 		rt := actortest.New(actors.PID{Name: "executor", Address: "10.0.0.1:0"}, custom.New(&local.CustomExecutorConfig{
 			FrameworkId: &mesos.FrameworkID{Value: new("F")}, ExecutorId: &mesos.ExecutorID{Value: new("e")},
