@@ -160,7 +160,7 @@ func (s *shell) turn(from *reference, timer actors.Timer, msg actors.Message) {
 	s.now = time.Time{}
 	defer func() {
 		if cause := recover(); cause != nil {
-			s.log.Error().Str("panic", fmt.Sprint(cause)).Type("message", msg).Bytes("stack", debug.Stack()).Msg("actor panicked")
+			s.log.Error().Str("panic", fmt.Sprint(cause)).Type("handling", msg).Bytes("stack", debug.Stack()).Msg("actor panicked")
 			if s.tape != nil {
 				s.tape.TurnEnded(fmt.Sprint(cause))
 			}
