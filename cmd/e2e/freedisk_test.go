@@ -87,6 +87,24 @@ func TestVolumesAreDeletedOnFullDisk(t *testing.T) {
 	}
 }
 
+func TestGenerationIsDeletedOnFullDisk(t *testing.T) {
+	t.Parallel()
+	c, disk := startOnOneDisk(t)
+	c.runIdleApp("db", "", "--volume=data:files")
+	former, _ := filepath.Glob(filepath.Join(disk, "volumes/roles/*/data#*/data"))
+	if len(former) != 1 {
+		t.Fatalf("volumes: %q", former)
+	}
+	write(t, filepath.Join(former[0], "rows"), "row")
+	c.succeeds("", "app", "scale", "db", "0")
+	c.await("/data@1 on host1 is kept", "volume", "restore", "data", "--empty")
+	hosttest.FillDisk(t, former[0])
+	c.await("impeded", "agents")
+	c.succeeds("/data@1", "volume", "delete", "data@1")
+	c.await(" active ", "agents")
+	c.await(`SNAPSHOT\n/data +ready +host1 .*\n$`, "volume", "list")
+}
+
 // An app fills the disk through its root file system. The problem names it, and a command in its container removes the file.
 func TestFilesAreRemovedOnFullDisk(t *testing.T) {
 	t.Parallel()
