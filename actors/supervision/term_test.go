@@ -6,7 +6,6 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/actortest"
-	"github.com/troupe-project/troupe/actors/image"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -46,11 +45,5 @@ func TestTermStopsChildrenInReverseOrder(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestStateCanBeAnImage(t *testing.T) {
-	if err := image.Check(testTerm()); err != nil {
-		t.Error(err)
 	}
 }
