@@ -100,6 +100,8 @@ func TestGenerationIsDeletedOnFullDisk(t *testing.T) {
 	c.await("/data@1 on host1 is kept", "volume", "restore", "data", "--empty")
 	hosttest.FillDisk(t, former[0])
 	c.await("impeded", "agents")
+	c.succeeds("", "app", "run", "web", "--command=exec sleep 1000", "--cpus=0.1", "--mem=32", "--detach")
+	c.await("agent host1 can't launch tasks", "why", "/web")
 	c.succeeds("/data@1", "volume", "delete", "data@1")
 	c.await(" active ", "agents")
 	c.await(`SNAPSHOT\n/data +ready +host1 .*\n$`, "volume", "list")

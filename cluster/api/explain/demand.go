@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // maxHolders is the number of frameworks and roles that are named for a missing resource.
@@ -71,7 +72,7 @@ func (s *snapshot) smallHosts(d demand) (reasons []*Reason) {
 // maxInactive limits the inactive agents in an explanation.
 const maxInactive = 100
 
-// withheldAgents returns a reason for each drained or deactivated agent, unless it is known to be too small. Its first
+// withheldAgents returns a reason for each drained, deactivated or impeded agent, unless it is known to be too small. Its first
 // value is the host name.
 func (s *snapshot) withheldAgents(d demand) (reasons []*Reason) {
 	add := func(id, host, state, lead string) {
@@ -89,7 +90,12 @@ func (s *snapshot) withheldAgents(d demand) (reasons []*Reason) {
 	}
 	for _, a := range s.agents {
 		switch {
-		case !a.Fact.Deactivated || !a.Total.ContainsQuantities(d.need):
+		case len(reasons) == maxInactive || !d.allows(hostOf(a)) || !a.Total.ContainsQuantities(d.need):
+		case !a.Fact.Deactivated && a.Fact.Connected && a.Fact.Impediment != "":
+			problem, _ := trouble.OnHost(a.Fact.Impediment)
+			reason := because("agent_impeded", "agent %s can't launch tasks: %s", Value{Text: hostOf(a), Name: hostOf(a)}, problem)
+			reason.Agent, reason.Agents, reasons = a.ID(), 1, append(reasons, reason)
+		case !a.Fact.Deactivated:
 		case !a.Fact.Connected:
 			absent(a.ID(), hostOf(a))
 		case a.Fact.DrainInfo != nil:

@@ -302,7 +302,7 @@ func (a shownApp) explainQueued(e *explain.Explanation, w marathonapi.QueueItem)
 	}
 	offers := w.ProcessedOffersSummary
 	if offers.ProcessedOffersCount == 0 && !a.EveryAgent { // Such an app counts only the offers of agents without an instance.
-		e.Because("no_offers", "Marathon has received no offers since", "Run troupe why marathon, or use the name under which it is registered.")
+		e.Because("no_offers", "Marathon has received no offers for it", "Run troupe why marathon, or use the name under which it is registered.")
 	}
 	for _, one := range offers.RejectSummaryLastOffers {
 		if one.Declined == 0 {

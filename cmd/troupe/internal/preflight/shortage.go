@@ -44,10 +44,10 @@ func ExplainShortage(ctx context.Context, leader cli.Endpoint, e *explain.Explan
 	}
 	var inactive, others []*explain.Reason
 	for _, reason := range answer.Explanations[0].Reasons {
-		switch {
-		case reason.Cause != "deactivated" && isShort:
+		switch isInactive := reason.Cause == "deactivated" || reason.Cause == "agent_impeded"; {
+		case !isInactive && isShort:
 			others = append(others, reason)
-		case reason.Cause == "deactivated" && len(reason.Values) > 0 && allows(reason.Values[0].Text) && len(inactive) < maxInactive:
+		case isInactive && len(reason.Values) > 0 && allows(reason.Values[0].Text) && len(inactive) < maxInactive:
 			inactive = append(inactive, reason)
 		}
 	}
