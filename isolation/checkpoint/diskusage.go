@@ -26,7 +26,7 @@ const (
 // measure returns the disk usage. If the disk is nearly full or a write has failed, it also tests whether the disk
 // accepts data.
 func (s *Store) measure() *local.DiskUsageMeasured {
-	s.reserve.Fill(0)
+	s.fillReserve()
 	used, err := s.DiskUsage()
 	var refusal error
 	if used > nearlyFull || s.writeFailed.Load() || s.isDiskFull() {
@@ -47,7 +47,7 @@ func (s *Store) measure() *local.DiskUsageMeasured {
 // Watch notifies the agent if the disk no longer accepts data. Without it, an agent that writes nothing would notice
 // this only when the next task fails.
 func (s *Store) Watch(messenger actors.Messenger, agent actors.PID) {
-	s.reserve.Fill(0)
+	s.fillReserve()
 	if !s.writeFailed.Load() && s.isDiskFull() {
 		NewAdapter(s).Receive(messenger, agent, &local.MeasureDiskUsage{})
 	}

@@ -38,6 +38,9 @@ type Store struct {
 	stranded  []stranded // immutable
 	restoring sync.Mutex // held while data moves into a volume
 
+	filling sync.Mutex // held while the reserve is filled; guards closed
+	closed  bool
+
 	mu      sync.Mutex
 	queue   []*operation
 	writing bool
@@ -112,7 +115,19 @@ func (s *Store) Close() error {
 		s.idle.Wait()
 	}
 	s.mu.Unlock()
+	s.filling.Lock()
+	defer s.filling.Unlock()
+	s.closed = true
 	return s.lock.Close()
+}
+
+// fillReserve does nothing after Close, because the work directory may then belong to another agent.
+func (s *Store) fillReserve() {
+	s.filling.Lock()
+	defer s.filling.Unlock()
+	if !s.closed {
+		s.reserve.Fill(0)
+	}
 }
 
 // meta returns a path below `meta`, where checkpoints are stored.

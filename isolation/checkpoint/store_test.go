@@ -622,3 +622,16 @@ func TestSentinel(t *testing.T) {
 		}
 	}
 }
+
+// A node doesn't wait for its checks when it stops, so one can follow Close.
+func TestClosedStoreReservesNothing(t *testing.T) {
+	store, err := Open(t.TempDir(), zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	store.Close()
+	store.Watch(nil, actors.PID{})
+	if _, err := os.Stat(store.reserve.Dir); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the reserve was created after Close: %v", err)
+	}
+}
