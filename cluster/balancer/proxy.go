@@ -277,21 +277,24 @@ func (p *Proxy) Stop() {
 	if p.command != "" {
 		return
 	}
-	if p.watched == 0 {
-		p.watched, _ = strconv.Atoi(p.lost())
+	serving, _ := strconv.Atoi(p.lost()) // It differs from the watched one until that has replaced it.
+	for _, pid := range slices.Compact([]int{p.watched, serving}) {
+		if pid != 0 {
+			p.stopProcess(pid)
+		}
 	}
-	if p.watched == 0 {
-		return
-	}
+}
+
+func (p *Proxy) stopProcess(pid int) {
 	var asked time.Time
-	for end := time.Now().Add(stopTimeout); syscall.Kill(p.watched, 0) == nil; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(stopTimeout); syscall.Kill(pid, 0) == nil; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
-			syscall.Kill(p.watched, syscall.SIGTERM)
+			syscall.Kill(pid, syscall.SIGTERM)
 			return
 		}
 		_, err := ask(p.file.master(), "show proc")
 		if time.Since(asked) > time.Second && (err == nil || errors.Is(err, fs.ErrNotExist)) {
-			syscall.Kill(p.watched, syscall.SIGUSR1)
+			syscall.Kill(pid, syscall.SIGUSR1)
 			asked = time.Now()
 		}
 	}

@@ -153,6 +153,21 @@ func TestStopBeforeFirstLoad(t *testing.T) {
 	}
 }
 
+// The predecessor was killed during a reload, when HAProxy's master process doesn't respond.
+func TestStopDuringReloadOfPredecessor(t *testing.T) {
+	r := run(t, nil)
+	r.load()
+	next := NewProxy(r.program, r.file, "", zerolog.Nop())
+	stopped, cancel := context.WithCancel(t.Context())
+	cancel()
+	next.start(stopped) // Its HAProxy is stopped before it has replaced the former one.
+	next.Stop()
+	if connection, err := net.Dial("tcp", r.address); err == nil {
+		connection.Close()
+		t.Error("HAProxy still accepts connections")
+	}
+}
+
 // Several changes of the shape are combined into one reload, which limits the number of HAProxy processes. Servers can
 // change in the meantime.
 func TestReloadsAreCombined(t *testing.T) {

@@ -323,7 +323,9 @@ func TestTroubleBalancers(t *testing.T) {
 	n.quiet()
 	lb.kill(syscall.SIGKILL)
 	n.tells("load balancer on", "is disconnected", "journalctl")
+	lb.log = &log{}
 	lb.restart()
+	lb.awaitLogged("balancer started") // Its health page is that of the former HAProxy.
 	n.quiet()
 	lb.kill(syscall.SIGTERM)
 	n.tells("load balancer on", "port "+front+" doesn't accept connections", "journalctl")
