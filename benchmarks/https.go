@@ -140,8 +140,12 @@ func (e *environment) storeCertificate(ctx context.Context, master *daemon, m ma
 
 // serveApp starts an app for some paths, and adds its address to backends. This process responds at that address, with 1 KB.
 func serveApp(ctx context.Context, m marathon, id string, paths []string, backends map[string]string) io.Closer {
-	m.deploy(ctx, fmt.Sprintf(`{"id": %q, "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32, "labels": {"TROUPE_DOMAIN": %q, "TROUPE_CERTIFICATE": "tls"}}`,
-		"/"+id, shopDomain+strings.Join(paths, ","+shopDomain)))
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	launched, deployed := m.events(ctx, "status_update_event"), m.events(ctx, "deployment_success")
+	must(m.request(ctx, http.MethodPost, "/v2/apps", fmt.Sprintf(`{"id": %q, "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32, "labels": {"TROUPE_DOMAIN": %q, "TROUPE_CERTIFICATE": "tls"}}`,
+		"/"+id, shopDomain+strings.Join(paths, ","+shopDomain))))
+	check(awaitEvent(launched))
 	var found struct{ Tasks []struct{ Ports []int } }
 	check(json.Unmarshal(must(m.request(ctx, http.MethodGet, "/v2/apps/"+id+"/tasks", "")), &found))
 	address, page := fmt.Sprint("127.0.0.1:", found.Tasks[0].Ports[0]), []byte(strings.Repeat("x", 1<<10))
@@ -150,6 +154,7 @@ func serveApp(ctx context.Context, m marathon, id string, paths []string, backen
 	}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(page) })}
 	go server.Serve(must(net.Listen("tcp", address)))
+	check(awaitEvent(deployed))
 	return server
 }
 

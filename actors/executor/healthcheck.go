@@ -43,7 +43,7 @@ func newHealthCheck(ctx actors.Context, t *task, info *mesos.HealthCheck) *check
 		h.failures = 1
 	}
 	return &checker{
-		task: t, judge: h, probe: healthProbe(info),
+		task: t, judge: h, probe: healthProbe(info, checkOrigin(t.info)),
 		delay: seconds(info.GetDelaySeconds()), interval: seconds(info.GetIntervalSeconds()), timeout: seconds(info.GetTimeoutSeconds()),
 	}
 }
@@ -151,15 +151,24 @@ func checkProbe(info *mesos.CheckInfo) *local.RunCheck {
 	return nil
 }
 
+func checkOrigin(task *mesos.TaskInfo) string {
+	for _, label := range task.GetLabels().GetLabels() {
+		if label.GetKey() == local.CheckOriginLabel {
+			return label.GetValue()
+		}
+	}
+	return ""
+}
+
 // healthProbe returns nil for an unknown type of health check.
-func healthProbe(info *mesos.HealthCheck) *local.RunCheck {
+func healthProbe(info *mesos.HealthCheck, origin string) *local.RunCheck {
 	switch info.GetType() {
 	case mesos.HealthCheck_COMMAND:
 		return &local.RunCheck{Probe: &local.RunCheck_Command{Command: info.GetCommand()}}
 	case mesos.HealthCheck_HTTP:
 		http := info.GetHttp()
 		return &local.RunCheck{Probe: &local.RunCheck_Http{Http: &local.HTTPProbe{
-			Scheme: cmp.Or(http.GetScheme(), "http"), Host: loopback(http.GetProtocol()), Port: http.GetPort(), Path: http.GetPath()}}}
+			Scheme: cmp.Or(http.GetScheme(), "http"), Host: loopback(http.GetProtocol()), Port: http.GetPort(), Path: http.GetPath(), Origin: origin}}}
 	case mesos.HealthCheck_TCP:
 		return &local.RunCheck{Probe: &local.RunCheck_Tcp{
 			Tcp: &local.TCPProbe{Host: loopback(info.GetTcp().GetProtocol()), Port: info.GetTcp().GetPort()}}}

@@ -14,6 +14,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
@@ -56,12 +57,12 @@ func (a *Adapter) Receive(messenger actors.Messenger, from actors.PID, msg actor
 	a.turns <- struct{}{}
 	go func() {
 		defer func() { <-a.turns }()
-		answer := &pb.Probed{TaskId: probe.TaskId, Check: probe.Check, Readiness: len(probe.ReadyStatuses) > 0, Balancer: probe.Balancer}
+		answer := &pb.Probed{TaskId: probe.TaskId, Check: probe.Check, Readiness: len(probe.ReadyStatuses) > 0, Balancer: probe.Balancer, RoutedPort: probe.RoutedPort}
 		switch err := a.ask(probe, answer); {
 		case errors.Is(err, errIgnored):
 			return
 		case err != nil:
-			answer.Failure, answer.TimedOut = err.Error(), os.IsTimeout(err)
+			answer.Failure, answer.TimedOut, answer.Refused = err.Error(), os.IsTimeout(err), errors.Is(err, syscall.ECONNREFUSED)
 		}
 		messenger.Send(from, answer)
 	}()
@@ -92,6 +93,10 @@ func (a *Adapter) ask(probe *pb.Probe, answer *pb.Probed) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), nil)
 	if err != nil {
 		return err
+	}
+	if scheme, domain, hasOrigin := strings.Cut(probe.Origin, "://"); hasOrigin {
+		request.Host = domain
+		request.Header.Set("X-Forwarded-Proto", scheme)
 	}
 	response, err := a.client.Do(request)
 	if err != nil {

@@ -43,6 +43,36 @@ func TestReadiness(t *testing.T) {
 	}
 }
 
+func TestProbesOfRoutedPorts(t *testing.T) {
+	node := live.NewNode(live.Config{Address: "127.0.0.1:0"})
+	t.Cleanup(func() { node.Stop(context.Background()) })
+	messenger, err := node.Open("probes", probe.New())
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Write([]byte(r.Header.Get("X-Forwarded-Proto") + " " + r.Host))
+	}))
+	t.Cleanup(server.Close)
+	run := func(request *pb.Probe) *pb.Probed {
+		request.TimeoutSeconds = hosttest.Patience.Seconds()
+		result, err := node.Messenger().Ask(t.Context(), messenger.Self(), request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return result.(*pb.Probed)
+	}
+	address := server.Listener.Addr().String()
+	for origin, want := range map[string]string{"https://shop.test": "https shop.test", "https://": "https " + address, "": " " + address} {
+		if got := run(&pb.Probe{Protocol: "HTTP", Address: address, Origin: origin, KeepResponse: true}); got.GetResponse().GetBody() != want {
+			t.Errorf("origin %q: got %v, want %q", origin, got, want)
+		}
+	}
+	if got := run(&pb.Probe{Protocol: "TCP", Address: "127.0.0.1:1", RoutedPort: true}); !got.RoutedPort || !got.Refused {
+		t.Errorf("closed port: got %v", got)
+	}
+}
+
 // A task is healthy if it responds with a status code from 200 to 399, or accepts a TCP connection.
 func TestProbes(t *testing.T) {
 	node := live.NewNode(live.Config{Address: "127.0.0.1:0"})

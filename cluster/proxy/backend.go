@@ -52,8 +52,9 @@ type backend struct {
 
 	connections sync.Map // of *backendConnection
 
-	mu   sync.Mutex
-	idle []*connection // the oldest first
+	mu     sync.Mutex
+	idle   []*connection // the oldest first
+	outage outage
 }
 
 func newBackend(address string, log zerolog.Logger) *backend {

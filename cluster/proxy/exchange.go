@@ -31,6 +31,8 @@ type exchange struct {
 	// A request with a body has either content or outcome.body.
 	content []byte
 
+	// attempted got the last attempt.
+	attempted *backend
 	// backend counts this request as active; nil: none does.
 	backend *backend
 	version *versionMetrics // of backend
@@ -104,7 +106,7 @@ func (x *exchange) send() (*http.Response, error) {
 		if err != errNoInstance {
 			x.app.retries.Inc()
 		}
-		if x.instance = b.address; x.version != nil {
+		if x.attempted, x.instance = b, b.address; x.version != nil {
 			x.outcome.version = x.version.name
 		}
 		var response *http.Response
@@ -141,7 +143,10 @@ func (x *exchange) send() (*http.Response, error) {
 	switch {
 	case unsent: // Refused connections have their own report.
 	case x.hasClientFailed():
-		x.observer().addUnanswered(sent, time.Now())
+		if x.observer().addUnanswered(sent, time.Now()) {
+			x.app.count(http.StatusGatewayTimeout, time.Since(x.began))
+			x.app.errors.Inc()
+		}
 	default:
 		x.observer().add(time.Now(), failed)
 	}

@@ -23,7 +23,7 @@ import (
 type Consumer interface {
 	// Use replaces the routes, which are by app ID, and the thumbprint for ACME challenges. It must not change them.
 	Use(routes map[string]*pb.Route, thumbprint string)
-	// Report sets the fields Busy, Down, Traffic, Recovered and Balancer.Haproxy of the next request.
+	// Report sets the fields Busy, Down, Failing, Traffic, Recovered and Balancer.Haproxy of the next request.
 	Report(*pb.FetchRoutes)
 }
 
@@ -178,7 +178,7 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 		"host": {f.Host}, "name": {f.Name}, "term": {last.Term}, "number": {strconv.FormatUint(last.Number, 10)}, "wait": {wait.String()},
 		"busy": some(report.Busy), "down": some(report.Down), "lacking": some(report.Lacking), "extended": {"true"},
 		"lacking_passwords": some(report.LackingPasswords), "unusable_passwords": some(report.UnusablePasswords), "kept": some(f.kept(time.Now())),
-		"recovered": some(report.Recovered), "reports_recovery": {"true"},
+		"recovered": some(report.Recovered), "reports_recovery": {"true"}, "failing": some(report.Failing),
 	}
 	if f.Transient {
 		query.Set("transient", "true")

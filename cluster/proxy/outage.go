@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// This file finds the versions of apps that fail nearly all requests. The balancer decides, because only it sees paths and clients.
+// This file finds the versions and instances that fail nearly all requests. The balancer decides, because only it sees paths and clients.
 
 const (
 	// A sample lasts at least sampleTime, and has at least sampleSize requests. An outage begins after outageSamples consecutive
@@ -51,7 +51,7 @@ func resultOf(status int) result {
 	return succeeded
 }
 
-// outage follows the requests of a version from its first error. The zero value has seen none.
+// outage follows the requests of a version or an instance from its first error. The zero value has seen none.
 type outage struct {
 	sample
 	failedSamples int
@@ -137,6 +137,13 @@ func (o *outage) lasts() bool { return o.failedSamples >= outageSamples }
 // isConfirmed reports whether recent requests show the outage.
 func (o *outage) isConfirmed() bool { return o.lasts() && !o.assumed }
 
+func (b *backend) hasOutage(now time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.outage.expire(now)
+	return b.outage.isConfirmed()
+}
+
 func withSource[T comparable](known []T, source T) []T {
 	if len(known) == manySources || slices.Contains(known, source) {
 		return known
@@ -144,8 +151,10 @@ func withSource[T comparable](known []T, source T) []T {
 	return append(known, source)
 }
 
-// observer counts the result of a request for the version that got the last attempt. It can be used after the exchange has ended.
+// observer counts the result of a request for the instance that got the last attempt, and for its version. It can be used after the
+// exchange has ended.
 type observer struct {
+	instance *backend
 	version  *versionMetrics // nil: unknown
 	path     string
 	client   netip.Addr
@@ -158,10 +167,13 @@ type observer struct {
 func (x *exchange) observer() observer {
 	r := x.request
 	isStream := strings.HasPrefix(r.Header.Get("Accept"), "text/event-stream") || isGRPC(r) && r.Header["Grpc-Timeout"] == nil
-	return observer{x.version, strings.TrimPrefix(r.URL.Path, x.site.path), x.client.address, x.body, &x.proxy.patience, isStream}
+	return observer{x.attempted, x.version, strings.TrimPrefix(r.URL.Path, x.site.path), x.client.address, x.body, &x.proxy.patience, isStream}
 }
 
 func (o observer) add(now time.Time, r result) {
+	o.instance.mu.Lock()
+	o.instance.outage.add(now, r, o.path, o.client)
+	o.instance.mu.Unlock()
 	if v := o.version; v != nil {
 		v.mu.Lock()
 		defer v.mu.Unlock()
@@ -169,16 +181,19 @@ func (o observer) add(now time.Time, r result) {
 	}
 }
 
-// addUnanswered counts a request that has had no response until now. The time of an upload doesn't count.
-func (o observer) addUnanswered(sent, now time.Time) {
+// addUnanswered counts a request that has had no response until now, and reports whether that is a timeout. The time of an upload
+// doesn't count.
+func (o observer) addUnanswered(sent, now time.Time) (timedOut bool) {
 	since, isComplete := o.body.sentSince(sent)
 	switch waited := now.Sub(since); {
-	case o.isStream || !isComplete:
+	case o.isStream || !isComplete || waited < o.patience.least:
+		return false
 	case waited >= o.patience.usual:
 		o.add(now, failed)
-	case waited >= o.patience.least:
+	default:
 		o.add(now, abandoned)
 	}
+	return true
 }
 
 // promisesBody reports whether a response is successful and announces a body of a known length. Such a response is counted when its

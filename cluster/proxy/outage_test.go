@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
@@ -91,6 +92,40 @@ func TestOutageIsReported(t *testing.T) {
 	}
 }
 
+// One of two instances hangs. Its version has no outage, but the instance is reported, and the timeouts are errors of the app.
+func TestHangingInstanceIsReported(t *testing.T) {
+	clients := make(chan context.CancelFunc, 1)
+	working := instance(t, func(http.ResponseWriter, *http.Request) { <-clients })
+	hanging := instance(t, func(_ http.ResponseWriter, r *http.Request) {
+		(<-clients)()
+		<-r.Context().Done()
+	})
+	p := newProxy(zerolog.Nop(), 100, nil)
+	p.patience = patience{longest: time.Hour}
+	p.Use(map[string]*pb.Route{"/shop": {Domains: []*pb.Domain{{Name: "a.test", Backends: []string{working, hanging}, Versions: []string{"v1", "v1"}}}}}, "")
+	const timeouts = 3 * sampleSize
+	for range 2 * timeouts {
+		func() {
+			defer func() { recover() }() // The handler aborts if the client has left.
+			ctx, leave := context.WithCancel(t.Context())
+			clients <- leave
+			p.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "http://a.test/", nil))
+		}()
+		if o := &p.backends[hanging].outage; !o.began.IsZero() {
+			o.began = o.began.Add(-sampleTime)
+		}
+	}
+	report := &pb.FetchRoutes{}
+	if p.Report(report); !slices.Equal(report.Failing, []string{hanging}) || len(report.Traffic) > 0 {
+		t.Errorf("reported %v, want only %s", report, hanging)
+	}
+	shown := httptest.NewRecorder()
+	promhttp.HandlerFor(p.metrics.registry, promhttp.HandlerOpts{}).ServeHTTP(shown, httptest.NewRequest("GET", "/metrics", nil))
+	if want := fmt.Sprintln(`requests_total{app="/shop",code="5xx"}`, timeouts); !strings.Contains(shown.Body.String(), want) {
+		t.Errorf("the metrics lack %s%s", want, shown.Body)
+	}
+}
+
 // Clients request the home page every second, and leave without a response.
 func TestUnansweredRequests(t *testing.T) {
 	for _, c := range []struct {
@@ -106,7 +141,7 @@ func TestUnansweredRequests(t *testing.T) {
 	} {
 		v := &versionMetrics{}
 		for second := range 100 {
-			o, sent := observer{version: v, path: "/", client: netip.AddrFrom4([4]byte{3: byte(second % c.clients)}), patience: &defaultPatience}, time.Unix(int64(second), 0)
+			o, sent := observer{instance: &backend{}, version: v, path: "/", client: netip.AddrFrom4([4]byte{3: byte(second % c.clients)}), patience: &defaultPatience}, time.Unix(int64(second), 0)
 			o.addUnanswered(sent, sent.Add(c.waits))
 		}
 		if v.outage.isConfirmed() != c.want {

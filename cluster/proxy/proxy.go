@@ -158,6 +158,9 @@ func (p *Proxy) Report(to *pb.FetchRoutes) {
 			if b.down.Load() {
 				to.Down = append(to.Down, address)
 			}
+			if b.hasOutage(time.Now()) {
+				to.Failing = append(to.Failing, address)
+			}
 		case b.active.Load() > 0:
 			to.Busy = append(to.Busy, address)
 		default:

@@ -83,6 +83,8 @@ type entrance struct {
 	marathons           marathons
 	httpPort, httpsPort string
 	roots               *x509.CertPool
+	// visitor is the environment with which `troupe why` reaches all domains at the first entry host.
+	visitor []string
 }
 
 // entryHosts are the addresses of balancers.
@@ -94,6 +96,10 @@ func startEntrance(t *testing.T, agents, instances int) *entrance {
 	port, _ := strconv.Atoi(e.httpPort)
 	e.ca = pebbletest.Start(t, pebbletest.Options{HTTPPort: port})
 	e.roots = e.ca.Roots.Clone()
+	proxy := httptest.NewServer(http.HandlerFunc(proxyToEntryHost))
+	t.Cleanup(proxy.Close)
+	write(t, e.path("roots.pem"), string(e.ca.RootPEM))
+	e.visitor = []string{"HTTP_PROXY=" + proxy.URL, "HTTPS_PROXY=" + proxy.URL, "NO_PROXY=127.0.0.1", "SSL_CERT_FILE=" + e.path("roots.pem")}
 	for _, name := range []string{"troupe", "admin", "dev", "viewer"} {
 		write(t, e.path(name), name+" secret-of-"+name)
 	}
@@ -121,6 +127,28 @@ func startEntrance(t *testing.T, agents, instances int) *entrance {
 	return e
 }
 
+// proxyToEntryHost is an HTTP proxy that resolves no names.
+func proxyToEntryHost(w http.ResponseWriter, r *http.Request) {
+	balancer, err := net.Dial("tcp", net.JoinHostPort(entryHosts[0], r.URL.Port()))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadGateway)
+		return
+	}
+	defer balancer.Close()
+	client, _, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		return
+	}
+	defer client.Close()
+	if r.Method == http.MethodConnect {
+		io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n")
+	} else {
+		r.Write(balancer)
+	}
+	go io.Copy(client, balancer)
+	io.Copy(balancer, client)
+}
+
 type basicAuth access.Credential
 
 func (b basicAuth) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -132,7 +160,7 @@ func (b basicAuth) RoundTrip(r *http.Request) (*http.Response, error) {
 func (e *entrance) path(name string) string { return filepath.Join(e.dir, name) }
 
 func (e *entrance) troupe(args ...string) result {
-	return troupe(e.t, []string{"MESOS_MASTER=" + e.master.address, "MESOS_PRINCIPAL=admin", "MESOS_SECRET=secret-of-admin"}, args...)
+	return troupe(e.t, append([]string{"MESOS_MASTER=" + e.master.address, "MESOS_PRINCIPAL=admin", "MESOS_SECRET=secret-of-admin"}, e.visitor...), args...)
 }
 
 func (e *entrance) must(args ...string) result {
@@ -274,7 +302,7 @@ func TestHTTPS(t *testing.T) {
 	stop := e.load(shop, entryHosts...)
 	address := "https://" + shop + ":" + e.httpsPort
 	e.await("domain: "+address+` \(certificate valid until 2`, "app", "show", "/shop/web")
-	e.await("It is served at "+address, "why", shop)
+	e.await("It is served at "+address+` \(status 200 OK from this computer\)`, "why", shop)
 	if got := e.must(append([]string{"app", "update", "/shop/web"}, webApp(t, "two")...)...); !strings.HasSuffix(got.stdout, address+"\n") {
 		t.Errorf("the update doesn't print the address: %v", got)
 	}
@@ -593,10 +621,16 @@ func TestChangesReportDomains(t *testing.T) {
 	e.startBalancer(entryHosts[0], "--proxy=builtin")
 	e.must(append([]string{"app", "run", "/shop/web", "--domain=shop.localhost"}, webApp(t, "one")...)...)
 	e.await("It is served at", "why", "shop.localhost")
-	write(t, e.path("deaf.json"), `{"id": "/shop/deaf", "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32,
-		"labels": {"TROUPE_DOMAIN": "deaf.localhost", "TROUPE_PASSWORD": "shop/users"}}`)
-	got := e.troupe("apply", e.path("deaf.json"))
-	for _, want := range []string{"app /shop/deaf: http://deaf.localhost", "can't connect to the instance", "the secret shop/users is missing"} {
+	const deaf = `{"id": "/shop/deaf", "cmd": %q, "cpus": 0.1, "mem": 64, "env": {"` + asWebApp + `": "one"},
+		"labels": {"TROUPE_DOMAIN": "deaf.localhost", "TROUPE_PASSWORD": "shop/users"}}`
+	write(t, e.path("deaf.json"), fmt.Sprintf(deaf, "exec sleep 1000"))
+	if got := e.troupe("apply", "--timeout=2s", e.path("deaf.json")); got.status == 0 {
+		t.Errorf("an app that doesn't listen was deployed: %v", got)
+	}
+	e.await("the port of its domain refuses connections at .*\n.*`expose`", "why", "/shop/deaf")
+	write(t, e.path("deaf.json"), fmt.Sprintf(deaf, strings.TrimPrefix(webApp(t, "one")[0], "--command=")))
+	got := e.troupe("apply", "--force", e.path("deaf.json"))
+	for _, want := range []string{"app /shop/deaf: http://deaf.localhost", "the secret shop/users is missing"} {
 		if got.status != 0 || !strings.Contains(got.stdout+got.stderr, want) {
 			t.Errorf("got %v, want %q", got, want)
 		}

@@ -153,6 +153,6 @@ func (f *front) upgrade(deb string) {
 	if f.host.MustRun(process) == former {
 		f.t.Error("the upgrade hasn't restarted the balancer")
 	}
-	f.host.Await("troupe why " + domain + " | grep 'It is served at'")
+	f.host.Await("SSL_CERT_FILE=/etc/roots.pem troupe why " + domain + " | grep 'It is served at'")
 	f.awaitHealth(f.host)
 }

@@ -206,6 +206,28 @@ var site = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 	}
 })
 
+// The check has the headers of a visitor, also after a redirect to the domain, which it doesn't resolve.
+func TestHTTPCheckWithOrigin(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Host != "127.0.0.9" || r.Header.Get("X-Forwarded-Proto") != "https":
+			w.WriteHeader(http.StatusBadRequest)
+		case r.URL.Path == "/":
+			http.Redirect(w, r, "https://"+r.Host+"/moved", http.StatusFound)
+		default:
+			site(w, r)
+		}
+	}))
+	defer server.Close()
+	for origin, want := range map[string]uint32{"https://127.0.0.9": http.StatusAccepted, "https://": http.StatusBadRequest, "": http.StatusBadRequest} {
+		check := probe(server.URL, "/")
+		check.GetHttp().Origin = origin
+		if got := Run(t.Context(), check); got.GetHttpStatus() != want {
+			t.Errorf("origin %q: got %v, want %d", origin, got, want)
+		}
+	}
+}
+
 func TestHTTPStatusCode(t *testing.T) {
 	plain, tls := httptest.NewServer(site), httptest.NewTLSServer(site)
 	t.Cleanup(plain.Close)

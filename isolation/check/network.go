@@ -8,20 +8,36 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
-// client opens a new connection for each probe, without a proxy.
-var client = &http.Client{Transport: &http.Transport{
+// transport opens a new connection for each probe, without a proxy.
+var transport = &http.Transport{
 	Proxy:             nil,
 	DialContext:       dial,
 	DisableKeepAlives: true,
 	// Only the complete transfer of the body matters, not its content.
 	DisableCompression: true,
 	TLSClientConfig:    &tls.Config{InsecureSkipVerify: true}, // Tasks often have self-signed certificates.
-}}
+}
+
+// visitor sends the headers of a probe's origin. A redirect to its domain stays at the task, because the domain leads to other instances.
+type visitor struct{ probe *local.HTTPProbe }
+
+// RoundTrip implements http.RoundTripper.
+func (v visitor) RoundTrip(request *http.Request) (*http.Response, error) {
+	scheme, domain, hasOrigin := strings.Cut(v.probe.GetOrigin(), "://")
+	task := hostPort(v.probe.GetHost(), v.probe.GetPort())
+	if hasOrigin && (request.URL.Host == task || strings.EqualFold(request.URL.Hostname(), domain)) {
+		request = request.Clone(request.Context())
+		request.URL.Scheme, request.URL.Host, request.Host = v.probe.GetScheme(), task, domain
+		request.Header.Set("X-Forwarded-Proto", scheme)
+	}
+	return transport.RoundTrip(request)
+}
 
 // runHTTP returns the status code of the response, or 0 without a response. Like curl, it treats an incomplete body as
 // a failure.
@@ -34,7 +50,7 @@ func runHTTP(ctx context.Context, probe *local.HTTPProbe) *local.CheckCompleted 
 	if err != nil {
 		return &local.CheckCompleted{Error: err.Error()}
 	}
-	response, err := client.Do(request)
+	response, err := (&http.Client{Transport: visitor{probe}}).Do(request)
 	if err != nil {
 		return &local.CheckCompleted{Message: err.Error()}
 	}

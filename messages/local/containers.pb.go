@@ -1081,9 +1081,11 @@ type HTTPProbe struct {
 	// "http" or "https". Certificates are not verified, and redirects are followed (curl -kL).
 	Scheme string `protobuf:"bytes,1,opt,name=scheme" json:"scheme,omitempty"`
 	// 127.0.0.1 or ::1
-	Host          string `protobuf:"bytes,2,opt,name=host" json:"host,omitempty"`
-	Port          uint32 `protobuf:"varint,3,opt,name=port" json:"port,omitempty"`
-	Path          string `protobuf:"bytes,4,opt,name=path" json:"path,omitempty"`
+	Host string `protobuf:"bytes,2,opt,name=host" json:"host,omitempty"`
+	Port uint32 `protobuf:"varint,3,opt,name=port" json:"port,omitempty"`
+	Path string `protobuf:"bytes,4,opt,name=path" json:"path,omitempty"`
+	// The values of X-Forwarded-Proto and Host, as SCHEME://DOMAIN. The domain can be empty.
+	Origin        string `protobuf:"bytes,5,opt,name=origin" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1142,6 +1144,13 @@ func (x *HTTPProbe) GetPort() uint32 {
 func (x *HTTPProbe) GetPath() string {
 	if x != nil {
 		return x.Path
+	}
+	return ""
+}
+
+func (x *HTTPProbe) GetOrigin() string {
+	if x != nil {
+		return x.Origin
 	}
 	return ""
 }
@@ -1399,12 +1408,13 @@ const file_local_containers_proto_rawDesc = "" +
 	"\asandbox\x18\a \x01(\tR\asandbox\x12\x12\n" +
 	"\x04user\x18\b \x01(\tR\x04user\x127\n" +
 	"\venvironment\x18\t \x01(\v2\x15.mesos.v1.EnvironmentR\venvironmentB\a\n" +
-	"\x05probe\"_\n" +
+	"\x05probe\"w\n" +
 	"\tHTTPProbe\x12\x16\n" +
 	"\x06scheme\x18\x01 \x01(\tR\x06scheme\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
 	"\x04port\x18\x03 \x01(\rR\x04port\x12\x12\n" +
-	"\x04path\x18\x04 \x01(\tR\x04path\"2\n" +
+	"\x04path\x18\x04 \x01(\tR\x04path\x12\x16\n" +
+	"\x06origin\x18\x05 \x01(\tR\x06origin\"2\n" +
 	"\bTCPProbe\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"\x84\x02\n" +

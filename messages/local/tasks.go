@@ -57,5 +57,8 @@ const ImageCheck = "troupe-image-healthcheck"
 // NAME@DIGEST to the status TASK_RUNNING, and checks daily that the registry still has this image.
 const ImageLabel = "troupe.image"
 
+// CheckOriginLabel is the label of a task that contains HTTPProbe.Origin for its health check.
+const CheckOriginLabel = "troupe.check_origin"
+
 // FiltersLabel is the label of a task whose filters get time to finish after its command has exited. See framework.AwaitFilters.
 const FiltersLabel = "TROUPE_AWAIT_FILTERS"

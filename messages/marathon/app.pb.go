@@ -137,7 +137,7 @@ type App struct {
 	// Version of the rules by which the definition was completed, only for schedulers. An app keeps its rules until its
 	// definition changes, so that an upgrade doesn't replace tasks or change new ones. 1: normal form and ports as in
 	// Marathon. 2: external volumes are exclusive; containers of pods have their own limits and use the entrypoint of
-	// their image.
+	// their image. 3: checks of a port with a domain send the headers of a visitor, and the port must accept connections.
 	Rules         *int32 `protobuf:"varint,73,opt,name=rules" json:"rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -759,6 +759,8 @@ type Rollout struct {
 	Abort *Abort `protobuf:"bytes,23,opt,name=abort" json:"abort,omitempty"`
 	// Unfinished pulls of new images, for which the deployment waits before it stops old instances.
 	Pulls []*Pull `protobuf:"bytes,24,rep,name=pulls" json:"pulls,omitempty"`
+	// The address of a new instance that should get the requests for a domain, but refuses connections.
+	ClosedPort string `protobuf:"bytes,90,opt,name=closed_port,json=closedPort" json:"closed_port,omitempty"`
 	// An instance has finished without passing its health check.
 	NeverHealthy  bool `protobuf:"varint,3,opt,name=never_healthy,json=neverHealthy" json:"never_healthy,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -842,6 +844,13 @@ func (x *Rollout) GetPulls() []*Pull {
 		return x.Pulls
 	}
 	return nil
+}
+
+func (x *Rollout) GetClosedPort() string {
+	if x != nil {
+		return x.ClosedPort
+	}
+	return ""
 }
 
 func (x *Rollout) GetNeverHealthy() bool {
@@ -3493,7 +3502,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\fServiceNames\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x16\n" +
-	"\x06groups\x18\x03 \x03(\tR\x06groups\"\xcb\x02\n" +
+	"\x06groups\x18\x03 \x03(\tR\x06groups\"\xec\x02\n" +
 	"\aRollout\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\x05R\x05ready\x12\x1a\n" +
 	"\bfailures\x18\x02 \x01(\x05R\bfailures\x120\n" +
@@ -3501,7 +3510,9 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\bcanaries\x18\x15 \x03(\v2\x1d.troupe.marathon.CanaryStatusR\bcanaries\x12!\n" +
 	"\fpromotion_at\x18\x16 \x01(\tR\vpromotionAt\x12,\n" +
 	"\x05abort\x18\x17 \x01(\v2\x16.troupe.marathon.AbortR\x05abort\x12+\n" +
-	"\x05pulls\x18\x18 \x03(\v2\x15.troupe.marathon.PullR\x05pulls\x12#\n" +
+	"\x05pulls\x18\x18 \x03(\v2\x15.troupe.marathon.PullR\x05pulls\x12\x1f\n" +
+	"\vclosed_port\x18Z \x01(\tR\n" +
+	"closedPort\x12#\n" +
 	"\rnever_healthy\x18\x03 \x01(\bR\fneverHealthy\"I\n" +
 	"\x04Pull\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x12\n" +

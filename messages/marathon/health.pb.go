@@ -92,7 +92,11 @@ type Probe struct {
 	// Return the response.
 	KeepResponse bool `protobuf:"varint,9,opt,name=keep_response,json=keepResponse" json:"keep_response,omitempty"`
 	// Not of a task: the host of the load balancer whose port is checked.
-	Balancer      string `protobuf:"bytes,10,opt,name=balancer" json:"balancer,omitempty"`
+	Balancer string `protobuf:"bytes,10,opt,name=balancer" json:"balancer,omitempty"`
+	// The values of X-Forwarded-Proto and Host, as SCHEME://DOMAIN. The domain can be empty.
+	Origin string `protobuf:"bytes,11,opt,name=origin" json:"origin,omitempty"`
+	// The port of a domain is checked, and `check` is its index among these ports.
+	RoutedPort    bool `protobuf:"varint,12,opt,name=routed_port,json=routedPort" json:"routed_port,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -197,6 +201,20 @@ func (x *Probe) GetBalancer() string {
 	return ""
 }
 
+func (x *Probe) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
+func (x *Probe) GetRoutedPort() bool {
+	if x != nil {
+		return x.RoutedPort
+	}
+	return false
+}
+
 type Probed struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	TaskId string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId" json:"task_id,omitempty"`
@@ -210,7 +228,11 @@ type Probed struct {
 	// As in Probe.
 	Balancer string `protobuf:"bytes,6,opt,name=balancer" json:"balancer,omitempty"`
 	// The check has failed because it got no response in time.
-	TimedOut      bool `protobuf:"varint,7,opt,name=timed_out,json=timedOut" json:"timed_out,omitempty"`
+	TimedOut bool `protobuf:"varint,7,opt,name=timed_out,json=timedOut" json:"timed_out,omitempty"`
+	// As in Probe.
+	RoutedPort bool `protobuf:"varint,8,opt,name=routed_port,json=routedPort" json:"routed_port,omitempty"`
+	// The check has failed because the connection was refused.
+	Refused       bool `protobuf:"varint,9,opt,name=refused" json:"refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -290,6 +312,20 @@ func (x *Probed) GetBalancer() string {
 func (x *Probed) GetTimedOut() bool {
 	if x != nil {
 		return x.TimedOut
+	}
+	return false
+}
+
+func (x *Probed) GetRoutedPort() bool {
+	if x != nil {
+		return x.RoutedPort
+	}
+	return false
+}
+
+func (x *Probed) GetRefused() bool {
+	if x != nil {
+		return x.Refused
 	}
 	return false
 }
@@ -399,6 +435,51 @@ func (x *ReadinessDue) GetTaskId() string {
 	return ""
 }
 
+// scheduler to itself: check whether the ports of a task's domains accept connections.
+type RoutedPortsDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId" json:"task_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoutedPortsDue) Reset() {
+	*x = RoutedPortsDue{}
+	mi := &file_marathon_health_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoutedPortsDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoutedPortsDue) ProtoMessage() {}
+
+func (x *RoutedPortsDue) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_health_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoutedPortsDue.ProtoReflect.Descriptor instead.
+func (*RoutedPortsDue) Descriptor() ([]byte, []int) {
+	return file_marathon_health_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RoutedPortsDue) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
 var File_marathon_health_proto protoreflect.FileDescriptor
 
 const file_marathon_health_proto_rawDesc = "" +
@@ -406,7 +487,7 @@ const file_marathon_health_proto_rawDesc = "" +
 	"\x15marathon/health.proto\x12\x0ftroupe.marathon\"9\n" +
 	"\bProbeDue\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
-	"\x05check\x18\x02 \x01(\x05R\x05check\"\xb8\x02\n" +
+	"\x05check\x18\x02 \x01(\x05R\x05check\"\xf1\x02\n" +
 	"\x05Probe\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05check\x18\x02 \x01(\x05R\x05check\x12\x1a\n" +
@@ -418,7 +499,10 @@ const file_marathon_health_proto_rawDesc = "" +
 	"\x0eready_statuses\x18\b \x03(\x05R\rreadyStatuses\x12#\n" +
 	"\rkeep_response\x18\t \x01(\bR\fkeepResponse\x12\x1a\n" +
 	"\bbalancer\x18\n" +
-	" \x01(\tR\bbalancer\"\xe4\x01\n" +
+	" \x01(\tR\bbalancer\x12\x16\n" +
+	"\x06origin\x18\v \x01(\tR\x06origin\x12\x1f\n" +
+	"\vrouted_port\x18\f \x01(\bR\n" +
+	"routedPort\"\x9f\x02\n" +
 	"\x06Probed\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05check\x18\x02 \x01(\x05R\x05check\x12\x18\n" +
@@ -426,12 +510,17 @@ const file_marathon_health_proto_rawDesc = "" +
 	"\treadiness\x18\x04 \x01(\bR\treadiness\x12:\n" +
 	"\bresponse\x18\x05 \x01(\v2\x1e.troupe.marathon.ProbeResponseR\bresponse\x12\x1a\n" +
 	"\bbalancer\x18\x06 \x01(\tR\bbalancer\x12\x1b\n" +
-	"\ttimed_out\x18\a \x01(\bR\btimedOut\"^\n" +
+	"\ttimed_out\x18\a \x01(\bR\btimedOut\x12\x1f\n" +
+	"\vrouted_port\x18\b \x01(\bR\n" +
+	"routedPort\x12\x18\n" +
+	"\arefused\x18\t \x01(\bR\arefused\"^\n" +
 	"\rProbeResponse\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12!\n" +
 	"\fcontent_type\x18\x02 \x01(\tR\vcontentType\x12\x12\n" +
 	"\x04body\x18\x03 \x01(\tR\x04body\"'\n" +
 	"\fReadinessDue\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\")\n" +
+	"\x0eRoutedPortsDue\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskIdBBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
@@ -446,13 +535,14 @@ func file_marathon_health_proto_rawDescGZIP() []byte {
 	return file_marathon_health_proto_rawDescData
 }
 
-var file_marathon_health_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_marathon_health_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_marathon_health_proto_goTypes = []any{
-	(*ProbeDue)(nil),      // 0: troupe.marathon.ProbeDue
-	(*Probe)(nil),         // 1: troupe.marathon.Probe
-	(*Probed)(nil),        // 2: troupe.marathon.Probed
-	(*ProbeResponse)(nil), // 3: troupe.marathon.ProbeResponse
-	(*ReadinessDue)(nil),  // 4: troupe.marathon.ReadinessDue
+	(*ProbeDue)(nil),       // 0: troupe.marathon.ProbeDue
+	(*Probe)(nil),          // 1: troupe.marathon.Probe
+	(*Probed)(nil),         // 2: troupe.marathon.Probed
+	(*ProbeResponse)(nil),  // 3: troupe.marathon.ProbeResponse
+	(*ReadinessDue)(nil),   // 4: troupe.marathon.ReadinessDue
+	(*RoutedPortsDue)(nil), // 5: troupe.marathon.RoutedPortsDue
 }
 var file_marathon_health_proto_depIdxs = []int32{
 	3, // 0: troupe.marathon.Probed.response:type_name -> troupe.marathon.ProbeResponse
@@ -474,7 +564,7 @@ func file_marathon_health_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_health_proto_rawDesc), len(file_marathon_health_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -155,7 +155,9 @@ type FetchRoutes struct {
 	// Domains whose routes name no certificate, and for which the balancer has an earlier one that hasn't expired.
 	Kept []string `protobuf:"bytes,12,rep,name=kept" json:"kept,omitempty"`
 	// IDs of the apps with Route.failing whose requests succeed again.
-	Recovered     []string `protobuf:"bytes,13,rep,name=recovered" json:"recovered,omitempty"`
+	Recovered []string `protobuf:"bytes,13,rep,name=recovered" json:"recovered,omitempty"`
+	// Addresses of instances that have failed nearly all requests for at least a minute.
+	Failing       []string `protobuf:"bytes,20,rep,name=failing" json:"failing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,6 +283,13 @@ func (x *FetchRoutes) GetRecovered() []string {
 	return nil
 }
 
+func (x *FetchRoutes) GetFailing() []string {
+	if x != nil {
+		return x.Failing
+	}
+	return nil
+}
+
 // The requests that one balancer has sent to a version of an app since its route has had a canary.
 type TrafficCounts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -369,8 +378,10 @@ type VersionTraffic struct {
 	Requests float64                `protobuf:"fixed64,3,opt,name=requests" json:"requests,omitempty"`
 	Errors   float64                `protobuf:"fixed64,4,opt,name=errors" json:"errors,omitempty"`
 	// Percentiles of the time until the header of the response, rounded up by at most a fifth.
-	MedianMillis  float64 `protobuf:"fixed64,5,opt,name=median_millis,json=medianMillis" json:"median_millis,omitempty"`
-	P95Millis     float64 `protobuf:"fixed64,6,opt,name=p95_millis,json=p95Millis" json:"p95_millis,omitempty"`
+	MedianMillis float64 `protobuf:"fixed64,5,opt,name=median_millis,json=medianMillis" json:"median_millis,omitempty"`
+	P95Millis    float64 `protobuf:"fixed64,6,opt,name=p95_millis,json=p95Millis" json:"p95_millis,omitempty"`
+	// This canary fails clearly more requests than the other versions.
+	Failing       bool `protobuf:"varint,7,opt,name=failing" json:"failing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -445,6 +456,13 @@ func (x *VersionTraffic) GetP95Millis() float64 {
 		return x.P95Millis
 	}
 	return 0
+}
+
+func (x *VersionTraffic) GetFailing() bool {
+	if x != nil {
+		return x.Failing
+	}
+	return false
 }
 
 // Identifies a balancer.
@@ -1946,7 +1964,7 @@ var File_marathon_route_proto protoreflect.FileDescriptor
 
 const file_marathon_route_proto_rawDesc = "" +
 	"\n" +
-	"\x14marathon/route.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12local/rights.proto\x1a\x15trouble/trouble.proto\"\xc5\x03\n" +
+	"\x14marathon/route.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12local/rights.proto\x1a\x15trouble/trouble.proto\"\xdf\x03\n" +
 	"\vFetchRoutes\x125\n" +
 	"\bbalancer\x18\x01 \x01(\v2\x19.troupe.marathon.BalancerR\bbalancer\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\tR\x04term\x12\x16\n" +
@@ -1961,13 +1979,14 @@ const file_marathon_route_proto_rawDesc = "" +
 	" \x03(\tR\x11unusablePasswords\x128\n" +
 	"\atraffic\x18\v \x03(\v2\x1e.troupe.marathon.TrafficCountsR\atraffic\x12\x12\n" +
 	"\x04kept\x18\f \x03(\tR\x04kept\x12\x1c\n" +
-	"\trecovered\x18\r \x03(\tR\trecovered\"\x8e\x01\n" +
+	"\trecovered\x18\r \x03(\tR\trecovered\x12\x18\n" +
+	"\afailing\x18\x14 \x03(\tR\afailing\"\x8e\x01\n" +
 	"\rTrafficCounts\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x16\n" +
 	"\x06canary\x18\x02 \x01(\tR\x06canary\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\tR\aversion\x12\x16\n" +
 	"\x06errors\x18\x04 \x01(\x04R\x06errors\x12\x1c\n" +
-	"\tlatencies\x18\x05 \x03(\x04R\tlatencies\"\xba\x01\n" +
+	"\tlatencies\x18\x05 \x03(\x04R\tlatencies\"\xd4\x01\n" +
 	"\x0eVersionTraffic\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06canary\x18\x02 \x01(\bR\x06canary\x12\x1a\n" +
@@ -1975,7 +1994,8 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x06errors\x18\x04 \x01(\x01R\x06errors\x12#\n" +
 	"\rmedian_millis\x18\x05 \x01(\x01R\fmedianMillis\x12\x1d\n" +
 	"\n" +
-	"p95_millis\x18\x06 \x01(\x01R\tp95Millis\"\xed\x01\n" +
+	"p95_millis\x18\x06 \x01(\x01R\tp95Millis\x12\x18\n" +
+	"\afailing\x18\a \x01(\bR\afailing\"\xed\x01\n" +
 	"\bBalancer\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1b\n" +

@@ -841,6 +841,8 @@ type InstanceRecord struct {
 	Inactive *bool `protobuf:"varint,9,opt,name=inactive" json:"inactive,omitempty"`
 	// Result of the readiness check; absent if no deployment waits for it.
 	Readiness *ReadinessCheckResult `protobuf:"bytes,10,opt,name=readiness" json:"readiness,omitempty"`
+	// Present until the ports of its domains have accepted connections: the last address that has refused one, if any.
+	ClosedPort *string `protobuf:"bytes,90,opt,name=closed_port,json=closedPort" json:"closed_port,omitempty"`
 	// Only for pods: one task per container. InstanceRecord.task then represents all of them and has the id of the
 	// instance.
 	Containers []*ContainerRecord `protobuf:"bytes,11,rep,name=containers" json:"containers,omitempty"`
@@ -974,6 +976,13 @@ func (x *InstanceRecord) GetReadiness() *ReadinessCheckResult {
 		return x.Readiness
 	}
 	return nil
+}
+
+func (x *InstanceRecord) GetClosedPort() string {
+	if x != nil && x.ClosedPort != nil {
+		return *x.ClosedPort
+	}
+	return ""
 }
 
 func (x *InstanceRecord) GetContainers() []*ContainerRecord {
@@ -1416,7 +1425,7 @@ const file_marathon_task_proto_rawDesc = "" +
 	"started_at\x18\t \x01(\tR\tstartedAt\x12!\n" +
 	"\fcontainer_id\x18\n" +
 	" \x01(\tR\vcontainerId\x12A\n" +
-	"\vtermination\x18\v \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\xb5\b\n" +
+	"\vtermination\x18\v \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\xd6\b\n" +
 	"\x0eInstanceRecord\x12)\n" +
 	"\x04task\x18\x01 \x01(\v2\x15.troupe.marathon.TaskR\x04task\x123\n" +
 	"\n" +
@@ -1430,7 +1439,9 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\x11unreachable_since\x18\b \x01(\tR\x10unreachableSince\x12\x1a\n" +
 	"\binactive\x18\t \x01(\bR\binactive\x12C\n" +
 	"\treadiness\x18\n" +
-	" \x01(\v2%.troupe.marathon.ReadinessCheckResultR\treadiness\x12@\n" +
+	" \x01(\v2%.troupe.marathon.ReadinessCheckResultR\treadiness\x12\x1f\n" +
+	"\vclosed_port\x18Z \x01(\tR\n" +
+	"closedPort\x12@\n" +
 	"\n" +
 	"containers\x18\v \x03(\v2 .troupe.marathon.ContainerRecordR\n" +
 	"containers\x12\x1c\n" +

@@ -42,7 +42,7 @@
 //	deployments            plan.go, deployment.go, rollout.go, canary.go, release.go, abort.go
 //	numbers of instances   balance.go, memberset.go, everyagent.go, autoscale.go
 //	waiting tasks          demand.go, queue.go, role.go, volumewait.go
-//	running tasks          health.go, readiness.go, unreachable.go, move.go, run.go
+//	running tasks          health.go, readiness.go, visitor.go, unreachable.go, move.go, run.go
 //	images                 image.go, pull.go
 //	volumes without names  reservation.go, resumption.go, orphanedvolume.go
 //	reports                status.go, event.go, trouble.go, symptom.go

@@ -117,12 +117,11 @@ func (r routedApps) Withdrawn(s *framework.Session, task string) {
 func (a *app) serving(domain ingress.Domain) []*instance {
 	var ready, likely []*instance
 	for _, i := range a.instances {
-		checked := (i.made.healthChecks == 0 || i.healthy()) && (i.record.GetReadiness() == nil || i.record.Readiness.GetReady())
 		switch {
 		case i.backend(domain) == "":
 		case i.ready():
 			ready = append(ready, i)
-		case checked && !i.record.GetKilling() && (i.runs() || i.isUnreachable()):
+		case i.passesChecks() && !i.record.GetKilling() && (i.runs() || i.isUnreachable()):
 			likely = append(likely, i)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
+	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -24,6 +25,11 @@ import (
 //	balancer HOST [frozen|stop] [haproxy|extended] [closed] [busy=HOST] [down=HOST] [failing=HOST] [recovered=APP] [outdated]
 //	                      connects a balancer, which confirms all routes at once unless it is frozen. It reports the
 //	                      instance on a host as busy or down, or its version as failing. An outdated one can't report a recovery.
+//	                      With hanging=HOST, only that instance fails. errors=N and canary-errors=N are those of 20 requests to the
+//	                      versions on the hosts one and two.
+//	ports [refused|silent]
+//	                      sets how the routed ports of instances respond; by default, they accept connections
+//	origin N              prints the origin for the executor's check of the Nth task
 //	authority [elsewhere] [refuses] [unavailable] [busy] [retry-after=D] [suggests=D] [former] [deactivated] [hangs]
 //	                      sets the outcome of orders: the domain doesn't answer, or the ACME server doesn't issue
 //	                      certificates. They are valid for three hours, or for the time of valid=D. The server suggests
@@ -41,6 +47,7 @@ type entry struct {
 	stored                          map[string]*pb.CertificateTended // by domain
 	polled                          map[string]time.Time             // last request of each balancer
 	showing                         bool
+	portsRefuse, portsAreSilent     bool
 }
 
 // runEntry reports whether it knows the command.
@@ -66,12 +73,32 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 		if d.HasArg("failing") {
 			next.Traffic = []*pb.TrafficCounts{e.versions[argument(t, d, "failing")]}
 		}
+		if d.HasArg("hanging") {
+			next.Failing = []string{e.addresses[argument(t, d, "hanging")]}
+		}
+		for host, name := range map[string]string{"one": "errors", "two": "canary-errors"} {
+			if counts := proto.CloneOf(e.versions[host]); d.HasArg(name) {
+				d.ScanArgs(t, name, &counts.Errors)
+				counts.Canary, counts.Latencies = e.versions["two"].Version, []uint64{20}
+				next.Traffic = append(next.Traffic, counts)
+			}
+		}
 		if e.balancers[host] = next; d.HasArg("frozen") || next.Stopping {
 			delete(e.balancers, host)
 		}
 		if !d.HasArg("frozen") {
 			e.polled[host] = w.rt.Now()
 			w.receive(actors.PID{Name: "balancer-" + host, Address: self.Address}, next)
+		}
+	case "ports":
+		e.portsRefuse, e.portsAreSilent = d.HasArg("refused"), d.HasArg("silent")
+	case "origin":
+		var task int
+		fmt.Sscan(d.CmdArgs[0].Key, &task)
+		for _, label := range w.tasks[task-1].GetLabels().GetLabels() {
+			if label.GetKey() == local.CheckOriginLabel {
+				fmt.Fprintln(&w.out, label.GetValue())
+			}
 		}
 	case "authority":
 		e.hangs = d.HasArg("hangs")
@@ -114,6 +141,15 @@ func (w *world) seeEntry(to actors.PID, msg actors.Message) bool {
 	switch msg := msg.(type) {
 	case *pb.RoutesFetched:
 		w.applyRoutes(to, msg)
+	case *pb.Probe:
+		if !msg.RoutedPort {
+			return false
+		}
+		result := &pb.Probed{TaskId: msg.TaskId, Check: msg.Check, RoutedPort: true, Refused: w.entry.portsRefuse}
+		if w.entry.portsRefuse || w.entry.portsAreSilent {
+			result.Failure = "no connection"
+		}
+		w.receive(prober, result)
 	case *pb.TendCertificate:
 		if !w.entry.hangs || msg.Step == pb.TendCertificate_LOAD {
 			w.receive(actors.PID{Name: marathon.Certifier, Address: self.Address}, w.tend(msg))

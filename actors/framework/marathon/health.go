@@ -39,6 +39,11 @@ func (i *instance) unhealthy() bool {
 	return false
 }
 
+// passesChecks reports whether the health checks, the readiness check and the routed ports allow requests to an instance.
+func (i *instance) passesChecks() bool {
+	return (i.made.healthChecks == 0 || i.healthy()) && (i.record.GetReadiness() == nil || i.record.Readiness.GetReady()) && !i.awaitsRoutedPorts()
+}
+
 // shown returns the task as clients see it.
 func (i *instance) shown() *pb.Task {
 	task := i.task()
@@ -69,8 +74,9 @@ func (m *Marathon) checksOf(i *instance) (*pb.App, []*pb.HealthCheck) {
 	return def, def.GetHealthChecks()
 }
 
-// watchHealth starts the health checks that this node performs.
+// watchHealth starts the health checks that this node performs, and those of the routed ports.
 func (m *Marathon) watchHealth(s *framework.Session, i *instance) {
+	m.routedPortsDue(s, i.taskID)
 	_, checks := m.checksOf(i)
 	for n, check := range checks {
 		if definition.IsPerformedByExecutor(check) {
@@ -108,6 +114,7 @@ func (m *Marathon) probeDue(s *framework.Session, msg *pb.ProbeDue) {
 	i.probe(s, definition, &pb.Probe{
 		TaskId: msg.TaskId, Check: msg.Check, Protocol: check.GetProtocol(), Path: check.GetPath(),
 		Address:        i.address(definition, check.Port, check.PortIndex, check.GetPortName()),
+		Origin:         m.checkOrigin(i, definition, check.Port, check.PortIndex, check.GetPortName()),
 		TimeoutSeconds: check.GetTimeoutSeconds(), IgnoreHttp1Xx: check.GetIgnoreHttp1Xx(),
 	})
 }
@@ -118,7 +125,10 @@ func (i *instance) probe(s *framework.Session, definition *pb.App, probe *pb.Pro
 	end := strings.LastIndexByte(probe.Address, ':')
 	port, _ := strconv.Atoi(probe.Address[end+1:])
 	if definition.GetConfined() && strings.Trim(probe.Address[:end], "[]") == i.agent.Host && !slices.Contains(i.ports, int32(port)) {
-		s.Send(s.Self(), &pb.Probed{TaskId: probe.TaskId, Check: probe.Check, Readiness: len(probe.ReadyStatuses) > 0, Failure: "the container has no address of its own"})
+		s.Send(s.Self(), &pb.Probed{
+			TaskId: probe.TaskId, Check: probe.Check, Readiness: len(probe.ReadyStatuses) > 0, RoutedPort: probe.RoutedPort,
+			Failure: "the container has no address of its own",
+		})
 		return
 	}
 	s.Send(actors.PID{Name: Prober, Address: s.Self().Address}, probe)
@@ -165,6 +175,8 @@ func (m *Marathon) probed(s *framework.Session, msg *pb.Probed) {
 	}
 	switch i := m.instances[msg.TaskId]; {
 	case i == nil || !i.runs():
+	case msg.RoutedPort:
+		m.processRoutedPort(s, i, msg)
 	case msg.Readiness:
 		m.processReadiness(i, msg)
 	default:

@@ -35,7 +35,8 @@ func (m *Marathon) launchOf(d *demand, i *instance, offer *mesos.Offer, taken re
 		HasNetwork: m.services.link.Enabled(), JoinsService: d.joinsService(),
 		AgentLevel:   m.agentLevelsOf(definition).required,
 		NamedVolumes: m.volumes.Mounts(definition, !d.isOneOff()), OwnVolumes: i.volumes(), Filled: i.record.GetFilled(),
-		AsRoot: definition.GetUser() == "root" && (m.versions == nil || version.Level(version.OfAgent(m.versions, offer.GetAgentId().GetValue())) > 0),
+		CheckOrigin: m.executorCheckOrigin(i, definition),
+		AsRoot:      definition.GetUser() == "root" && (m.versions == nil || version.Level(version.OfAgent(m.versions, offer.GetAgentId().GetValue())) > 0),
 	}
 }
 
@@ -98,6 +99,9 @@ func (m *Marathon) instanceOf(s *framework.Session, d *demand, offer *mesos.Offe
 	}
 	if readiness := m.readinessOf(def, id); readiness != nil {
 		i.change().Readiness = readiness
+	}
+	if len(visitedDomains(def)) > 0 {
+		i.change().ClosedPort = new("")
 	}
 	m.awaitMinRunningTime(i)
 	m.sendInstanceEvent(s, i, provisioned)

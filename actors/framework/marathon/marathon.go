@@ -340,6 +340,8 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.removalDue(s, msg)
 	case *pb.ProbeDue:
 		m.probeDue(s, msg)
+	case *pb.RoutedPortsDue:
+		m.routedPortsDue(s, msg.TaskId)
 	case *pb.ReadinessDue:
 		m.readinessDue(s, msg.TaskId)
 	case *pb.MinRunningDue:

@@ -19,6 +19,7 @@ import (
 func (m *Marathon) rollout(s *framework.Session, a *app) *pb.Rollout {
 	rollout := &pb.Rollout{Ready: a.readyInstances() + a.record.GetFinished(), Failures: a.record.GetFailures(), Abort: a.record.Abort, Pulls: a.unfinishedPulls()}
 	rollout.NeverHealthy = a.record.GetNeverHealthy()
+	rollout.ClosedPort = a.closedPort()
 	d := m.locks[a.id()]
 	if d == nil {
 		return rollout
@@ -93,6 +94,9 @@ func (m *Marathon) gateTrouble(s *framework.Session, d *deployment, a *app) *tro
 		waits := m.waitTrouble(request)
 		waits.Severity, waits.Text = trouble.Severity_WARNING, what+" of "+waits.Text
 		return waits
+	}
+	if failing := m.canaryTrouble(s, id); failing != nil {
+		return failing
 	}
 	since, _ := time.Parse(values.TimeFormat, d.record.GetCanariesReadyAt())
 	if since.IsZero() || d.promotion != 0 {

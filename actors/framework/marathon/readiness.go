@@ -34,7 +34,7 @@ func (m *Marathon) readinessDue(s *framework.Session, taskID string) {
 		i.probe(s, def, &pb.Probe{
 			TaskId: taskID, Protocol: check.GetProtocol(), Path: check.GetPath(), TimeoutSeconds: check.GetTimeoutSeconds(),
 			Address: i.address(def, nil, nil, check.GetPortName()), ReadyStatuses: check.HttpStatusCodesForReady,
-			KeepResponse: check.GetPreserveLastResponse(),
+			KeepResponse: check.GetPreserveLastResponse(), Origin: m.checkOrigin(i, def, nil, nil, check.GetPortName()),
 		})
 	}
 	s.After(values.Seconds(check.GetIntervalSeconds()), &pb.ReadinessDue{TaskId: taskID})

@@ -145,8 +145,7 @@ func (m *Marathon) severityOf(s *framework.Session, a *app) trouble.Severity {
 
 // serves reports whether an instance can be used, although a deployment may still wait for its minimum running time.
 func (i *instance) serves() bool {
-	return i.runs() && !i.record.GetKilling() && (i.made.healthChecks == 0 || i.healthy()) &&
-		(i.record.GetReadiness() == nil || i.record.GetReadiness().GetReady())
+	return i.runs() && !i.record.GetKilling() && i.passesChecks()
 }
 
 // isPlanned reports whether an app lacks instances because of a recent drain, move or preemption.
@@ -269,7 +268,7 @@ func (m *Marathon) stuckTrouble(s *framework.Session, a *app) *trouble.Trouble {
 		return stuck
 	}
 	stuck.Text, stuck.Reason = fmt.Sprintf("app %s has made no progress in its deployment for %v minutes, and has %s", a.id(), stallTime.Minutes(), a.readyText()), reasonUnready
-	return quoteCheck(stuck, whyNotReady(a))
+	return a.explainUnready(stuck)
 }
 
 // recoveryChecks is the number of checks without a problem after which an app has recovered. These checks take about symptomDelay.
@@ -301,7 +300,7 @@ func (m *Marathon) unreadyTrouble(s *framework.Session, a *app, delay time.Durat
 		Kind: "app_unready", Severity: m.severityOf(s, a), Since: inSeconds(since), Text: "app " + a.id() + " has " + a.readyText(), Next: "troupe why " + a.id(),
 		Reason: reasonUnready,
 	}
-	if quoteCheck(one, whyNotReady(a)); a.wanted() == 0 { // If the earlier step is stuck, that is reported.
+	if a.explainUnready(one); a.wanted() == 0 { // If the earlier step is stuck, that is reported.
 		one.Severity, one.Text = trouble.Severity_NOTICE, one.Text+", and waits for an earlier step of its deployment"
 	}
 	return one
@@ -312,7 +311,19 @@ const reasonUnready = "not_ready"
 
 func (a *app) readyText() string {
 	text := fmt.Sprintf("%d of %d instances ready", ready(a), a.expected())
-	return text + values.IfText(ready(a) >= a.expected() && whyNotReady(a) != "", ", but a new one is not")
+	return text + values.IfText(ready(a) >= a.expected() && a.failsCheck(), ", but a new one is not")
+}
+
+// failsCheck reports whether a health check or a routed port keeps an instance from being ready.
+func (a *app) failsCheck() bool { return whyNotReady(a) != "" || a.closedPort() != "" }
+
+// explainUnready adds the failed check of an app to a problem, if there is one.
+func (a *app) explainUnready(one *trouble.Trouble) *trouble.Trouble {
+	failure := whyNotReady(a)
+	if address := a.closedPort(); failure == "" && address != "" {
+		one.Text += ", because the port of its domain refuses connections at " + address
+	}
+	return quoteCheck(one, failure)
 }
 
 // quoteCheck adds the failure of a health check to a problem, unless it is empty.
@@ -341,7 +352,7 @@ func (m *Marathon) hostsOf(s *framework.Session, a *app) (hosts []string) {
 const requestsFailing = "requests_failing"
 
 // unservedCauses are the problems of domains that have no trouble of their own.
-var unservedCauses = []string{notInHAProxy, requestsFailing, "domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received", "passwords_not_received"}
+var unservedCauses = []string{notInHAProxy, requestsFailing, ingress.InstanceFailing, "domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received", "passwords_not_received"}
 
 // unservedDomains reports one domain of each app whose requests have failed for some time.
 func (m *Marathon) unservedDomains(s *framework.Session) (found []*pb.ProblemRecord) {
@@ -385,7 +396,7 @@ func (m *Marathon) unservedDomain(s *framework.Session, a *app) (worst *trouble.
 			}
 			if delay = symptomDelay; problem.Cause == notInHAProxy {
 				delay = haproxyDelay
-			} else if problem.Cause == requestsFailing {
+			} else if problem.Cause == requestsFailing || problem.Cause == ingress.InstanceFailing {
 				delay = 0 // The balancer has waited.
 			}
 			worst = &trouble.Trouble{

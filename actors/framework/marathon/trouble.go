@@ -207,6 +207,11 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 		a := m.apps.Get(id)
 		add(a, hostMemoryTrouble(a))
 	}
+	if m.ingress.HasDomains() {
+		for _, a := range m.apps {
+			add(a, finishedTrouble(a))
+		}
+	}
 	return found
 }
 
@@ -258,8 +263,7 @@ func (m *Marathon) deploymentTrouble(s *framework.Session, d *deployment, a *app
 		Kind: "deployment_waits", Severity: trouble.Severity_NOTICE, Since: inSeconds(d.begun()), Next: "troupe app show " + id,
 		Text: "app " + id + " has " + a.readyText(), Reason: reasonUnready,
 	}
-	quoteCheck(waits, whyNotReady(a))
-	if whyNotReady(a) != "" {
+	if a.explainUnready(waits); a.failsCheck() {
 		waits.Severity, waits.Next = m.severityOf(s, a), "troupe why "+id
 	}
 	return waits

@@ -180,11 +180,11 @@ func (p prober) Receive(ctx actors.Context, msg actors.Message) {
 	if !ok {
 		return
 	}
-	answer := &pb.Probed{TaskId: asked.TaskId, Check: asked.Check, Readiness: len(asked.ReadyStatuses) > 0}
+	answer := &pb.Probed{TaskId: asked.TaskId, Check: asked.Check, Readiness: len(asked.ReadyStatuses) > 0, RoutedPort: asked.RoutedPort}
 	switch {
 	case !p.runs(asked.TaskId):
-		answer.Failure = "connection refused"
-	case p.hasOutage(appOf(asked.TaskId), 0):
+		answer.Failure, answer.Refused = "connection refused", true
+	case !asked.RoutedPort && p.hasOutage(appOf(asked.TaskId), 0):
 		answer.Failure = "503 Service Unavailable"
 	}
 	ctx.Reply(answer)

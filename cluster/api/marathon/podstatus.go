@@ -42,6 +42,9 @@ func rolloutJSON(rollout *pb.Rollout) object {
 	if rollout.GetPromotionAt() == "" {
 		delete(shown, "promotionAt")
 	}
+	if rollout.GetClosedPort() == "" {
+		delete(shown, "closedPort")
+	}
 	if !rollout.GetNeverHealthy() {
 		delete(shown, "neverHealthy")
 	}

@@ -67,6 +67,7 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 		Term: query.Get("term"), Number: number("number", 64), Wait: durationpb.New(wait), Stopping: flag(r, "stopping", false),
 		Busy: query["busy"], Down: query["down"], Lacking: query["lacking"], Traffic: parseTraffic(query["traffic"]),
 		LackingPasswords: query["lacking_passwords"], UnusablePasswords: query["unusable_passwords"], Kept: query["kept"], Recovered: query["recovered"],
+		Failing: query["failing"],
 	})
 	if !ok {
 		return

@@ -45,7 +45,7 @@ function serviceLink(kind, text, hash) {
 
 /** The pages that answer the same question as a command, and the texts of the links to them. @type {[RegExp, (name: string) => string, (name: string, text: string) => string|undefined][]} */
 const answers = [
-  [/^troupe (?:why|app show|app promote) (\/.+)$/, (id) => `Open app ${id}`, (id, text) => serviceLink('marathon', text, `#/apps${id}`)],
+  [/^troupe (?:why|app show|app promote|app cancel) (\/.+)$/, (id) => `Open app ${id}`, (id, text) => serviceLink('marathon', text, `#/apps${id}`)],
   [/^troupe job history (.+)$/, (name) => `Open job ${name}`, (name, text) => serviceLink('chronos', text, to('jobs', name))],
   [/^troupe batch show (\d+)$/, (id) => `Open batch job ${id}`, (id) => to('batch', id)],
   [/^troupe job list$/, () => 'Open jobs', (_, text) => serviceLink('chronos', text, '#/jobs')],

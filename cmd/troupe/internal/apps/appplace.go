@@ -90,7 +90,7 @@ func (p marathonAddress) report(command *cobra.Command, id string) error {
 	app, err := p.App(command.Context(), id, marathonapi.EmbedRollout)
 	state := fmt.Sprintf("%s, %d of %d instances", app.Status(nil), app.TasksRunning, app.Instances)
 	if app.Rollout.AwaitsPromotion() {
-		state = app.Status(nil) + ". " + promotionAdvice(app.ID)
+		state = app.Status(nil) + ". " + promotionAdvice(app.ID, app.Rollout)
 	}
 	if cli.IsNotFound(err) {
 		state, err = "deleted", nil

@@ -119,7 +119,7 @@ func (c *Change) StateOf(ctx context.Context, part *pb.Part, t *pb.Target) strin
 	}
 	switch {
 	case part.State == pb.Part_PAUSED && app.Rollout.AwaitsPromotion():
-		return cli.Printable(app.Gate()) + ". " + promotionAdvice(app.Rollout.Canaries[0].AppID)
+		return cli.Printable(app.Gate()) + ". " + promotionAdvice(app.Rollout.Canaries[0].AppID, app.Rollout)
 	case err != nil:
 	case app.TasksFinished >= max(app.Instances, 1) || app.IsReleaseStep():
 		return finished

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -102,21 +101,6 @@ func printDomains(out io.Writer, all ...marathonapi.Domain) {
 		for _, problem := range d.Problems {
 			fmt.Fprintln(out, cli.Printable("  "+problem.Text))
 		}
-	}
-}
-
-func explainDomains(e *explain.Explanation, all []marathonapi.Domain) {
-	var working []string
-	for _, d := range all {
-		if len(d.Problems) == 0 {
-			working = append(working, d.URL)
-		}
-		for _, problem := range d.Problems {
-			e.Because(problem.Cause, "domain "+d.Title()+": "+problem.Text, problem.Advice)
-		}
-	}
-	if len(working) > 0 {
-		e.Summary += " It is served at " + strings.Join(working, ", ") + "."
 	}
 }
 

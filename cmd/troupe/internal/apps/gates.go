@@ -33,7 +33,10 @@ func (a shownApp) traffic() (lines []string) {
 	return lines
 }
 
-func promotionAdvice(id string) string {
+func promotionAdvice(id string, rollout marathonapi.Rollout) string {
+	if rollout.HasFailingCanaries() {
+		return fmt.Sprintf("The canaries fail more requests than the other instances. Abort with `troupe app cancel %s`.", cli.Printable(id))
+	}
 	return fmt.Sprintf("Continue with `troupe app promote %s`, or abort with `troupe app cancel %[1]s`.", cli.Printable(id))
 }
 
@@ -78,7 +81,7 @@ func (a shownApp) explainRollout(e *explain.Explanation) {
 		}
 		e.Because("release", a.Gate(), advice)
 	case len(p.Canaries) > 0:
-		e.Because("canary", strings.Join(append([]string{a.Gate()}, a.traffic()...), "; "), promotionAdvice(a.ID))
+		e.Because("canary", strings.Join(append([]string{a.Gate()}, a.traffic()...), "; "), promotionAdvice(a.ID, p))
 	case len(p.Pulls) > 0:
 		e.Because("pulling", p.Pulling(), "The old instances run until then. To keep them: troupe app rollback "+a.ID).Task = p.Pulls[0].TaskID
 	case p.Abort != nil:

@@ -121,7 +121,7 @@ func explainApp(ctx context.Context, client marathonapi.Client, leader cli.Endpo
 	}
 	defer explainVolumes(e, app.volumes)
 	defer func() { e.Summary += app.route }()
-	defer explainDomains(e, app.Domains)
+	defer explainDomains(ctx, e, app.Domains)
 	if problem := unservedPorts(app.App); problem != "" {
 		defer e.Because("port_unserved", problem, unservedAdvice)
 	}
@@ -154,14 +154,19 @@ func explainApp(ctx context.Context, client marathonapi.Client, leader cli.Endpo
 		e.Because("suspended", "it is a release step, which runs before changes of the apps that depend on it", "Show its output: troupe app logs "+app.ID)
 	case app.Instances == 0:
 		e.Because("suspended", "it is scaled to 0 instances", "troupe app scale "+app.ID+" 1")
-	case app.TasksFinished >= app.Instances:
+	case app.TasksFinished >= app.Instances && len(app.Domains) == 0:
 		e.Because("finished", "it has exited with status 0", "To run it again: troupe app start "+app.ID)
+	case app.TasksFinished > 0 && app.TasksRunning+app.TasksFinished >= app.Instances:
+		app.explainFinished(e)
 	case lacksNetwork(ctx, client, app.App):
 		e.Because("starting", "it waits for "+app.NetworkOwner()+", whose network it uses", "Start that app, or explain it: troupe why "+app.NetworkOwner())
 	case app.TasksRunning+unreachable < app.Instances:
 		e.Because("starting", "the other instances are starting", "List them: troupe app show "+app.ID+". Then explain one: troupe why TASK")
 	case app.FailedCheck() != "":
 		app.explainCheck(e)
+	case app.Rollout.Refusal() != "":
+		e.Because("port_closed", app.Rollout.Refusal(), "Check that the app listens on this port, on all addresses. In a Compose file, `expose` sets the port. "+
+			"Show its output: troupe app logs "+app.ID)
 	case len(app.Deployments) > 0 && !app.Rollout.IsAtGate() && !app.IsHalted() && len(app.Rollout.Pulls) == 0:
 		e.Because("deploying", "a deployment is in progress", "It ends when all instances are healthy.")
 	default:
@@ -190,6 +195,16 @@ func (a shownApp) mayRunOn(host string) bool {
 		return slices.ContainsFunc(a.volumes, func(v marathonapi.Volume) bool { return !isElsewhere(v) })
 	}
 	return !slices.ContainsFunc(a.volumes, isElsewhere)
+}
+
+// explainFinished explains the missing instances of an app that is probably meant to keep running.
+func (a shownApp) explainFinished(e *explain.Explanation) {
+	remedy := "remove the label " + pb.RestartLabel
+	if a.Labels[pb.ComposeLabel] != "" {
+		remedy = "add `restart: always` to the service, and apply the file"
+	}
+	e.Because("finished", fmt.Sprintf("%d of %d instances exited with status 0, after which the app isn't restarted", a.TasksFinished, a.Instances),
+		"To keep the instances running, "+remedy+".")
 }
 
 // explainUnreachable adds a reason for each instance on an unreachable host.

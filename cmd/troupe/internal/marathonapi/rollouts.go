@@ -17,6 +17,7 @@ type Rollout struct {
 	Canaries        []Canaries
 	Pulls           []struct{ Image, Host, TaskID string }
 	PromotionAt     string
+	ClosedPort      string
 	Abort           *Abort
 }
 
@@ -40,6 +41,21 @@ func (r Rollout) Pulling() string {
 	return fmt.Sprintf("%s; %d pulls are unfinished", first, len(r.Pulls))
 }
 
+// Refusal describes a new instance that doesn't listen on the port of its domain; empty if there is none.
+func (r Rollout) Refusal() string {
+	if r.ClosedPort == "" {
+		return ""
+	}
+	return "the port of its domain refuses connections at " + r.ClosedPort
+}
+
+// HasFailingCanaries reports whether canaries fail clearly more requests than the other instances.
+func (r Rollout) HasFailingCanaries() bool {
+	return slices.ContainsFunc(r.Canaries, func(c Canaries) bool {
+		return slices.ContainsFunc(c.Traffic, func(t Traffic) bool { return t.Failing })
+	})
+}
+
 // Canaries are the first new instances of an app.
 type Canaries struct {
 	AppID            string
@@ -53,7 +69,7 @@ func (c Canaries) AreIncomplete() bool { return c.Ready < c.Instances }
 // Traffic contains the requests that load balancers have sent to a version since the canaries have been ready.
 type Traffic struct {
 	Version                                   string
-	Canary                                    bool
+	Canary, Failing                           bool
 	Requests, Errors, MedianMillis, P95Millis float64
 }
 

@@ -104,3 +104,14 @@ func TestIsChecked(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyChangesGetThePresentRules(t *testing.T) {
+	before := define(t, `"cmd": "serve"`)
+	before.Rules = new(int32(2))
+	for command, want := range map[string]int32{"serve": 2, "serve more": PresentRules} {
+		request := &pb.AppChange{App: &pb.App{Cmd: &command, Instances: new(int32(3))}, Fields: []string{"cmd", "instances"}, Whole: true}
+		if got := NewSettings("", "bridge", "").Complete(Change{ID: before.GetId(), Before: before}, request, "*").GetRules(); got != want {
+			t.Errorf("%s: got the rules %d, want %d", command, got, want)
+		}
+	}
+}

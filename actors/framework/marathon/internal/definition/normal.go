@@ -35,7 +35,7 @@ func NewSettings(executor, bridge, defaultNetwork string) Settings {
 // fields. Clients also receive this form, and sending it back doesn't change the app.
 
 // PresentRules is the current value of App.rules.
-const PresentRules = 2
+const PresentRules = 3
 
 // Complete returns the normal form of a client's definition. The given role is the default.
 func (s Settings) Complete(c Change, asked *pb.AppChange, role string) *pb.App {

@@ -73,6 +73,18 @@ func (g *Ingress) sourceOf(domain, secret string) (pb.Domain_Source, string) {
 	return pb.Domain_ACME, ""
 }
 
+// Scheme returns the X-Forwarded-Proto that load balancers send for a domain of a definition.
+func (g *Ingress) Scheme(definition *pb.App, domain Domain) string {
+	secret := definition.GetLabels()[pb.CertificateLabel]
+	if d := g.domains.Get(domain.Name); secret == "" && d != nil { // Another app of the domain may have the certificate.
+		secret = d.secret
+	}
+	if source, _ := g.sourceOf(domain.Name, secret); source == pb.Domain_NONE {
+		return "http"
+	}
+	return "https"
+}
+
 // use starts again if the source has changed, and reports this.
 func (c *certificate) use(source pb.Domain_Source, secret string) (changed bool) {
 	if changed = c.source != source || c.secret != secret; changed {

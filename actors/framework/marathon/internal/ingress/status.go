@@ -50,6 +50,7 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 		served := &pb.Domain{Name: spec.Name, Redirect: spec.target} // the sum of its entries
 		for _, entry := range r.entries(spec.Domain) {
 			served.Backends, served.Denied = append(served.Backends, entry.Backends...), entry.Denied
+			served.Versions = append(served.Versions, entry.Versions...)
 			status.Routes = append(status.Routes, &pb.Domain{
 				Path: entry.Path, StripPath: entry.StripPath, Redirect: entry.Redirect, Password: entry.Password, Allow: entry.Allow, Denied: entry.Denied,
 				Versions: slices.Compact(slices.Sorted(slices.Values(entry.Versions))),
@@ -128,6 +129,8 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 			problem.Text = "nearly all requests have failed, and no load balancer has seen a recovery yet"
 			problem.Advice = "This ends within a minute after requests succeed. " + problem.Advice
 		}
+		found = append(found, problem)
+	} else if problem := g.failingInstance(now, r, served); problem != nil {
 		found = append(found, problem)
 	}
 	return found

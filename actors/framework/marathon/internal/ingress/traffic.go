@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
 // histogram contains the sum of TrafficCounts.latencies.
@@ -59,7 +60,42 @@ func (g *Ingress) Traffic(now time.Time, id string) (traffic []*pb.VersionTraffi
 		traffic = append(traffic, one)
 	}
 	slices.SortFunc(traffic, func(a, b *pb.VersionTraffic) int { return cmp.Compare(a.Version, b.Version) })
+	markFailingCanary(traffic)
 	return traffic
+}
+
+// A canary fails if it has canaryErrors errors, and its error rate exceeds that of the other versions by canaryMargin.
+const canaryErrors, canaryMargin = 5, 0.05
+
+func markFailingCanary(traffic []*pb.VersionTraffic) {
+	var requests, errors float64
+	for _, t := range traffic {
+		if !t.Canary {
+			requests, errors = requests+t.Requests, errors+t.Errors
+		}
+	}
+	for _, t := range traffic {
+		t.Failing = t.Canary && t.Errors >= canaryErrors && t.Errors/t.Requests >= errors/max(requests, 1)+canaryMargin
+	}
+}
+
+// InstanceFailing is the cause for a domain that has an instance whose requests fail.
+const InstanceFailing = "instance_failing"
+
+// failingInstance returns the problem of the first instance of a domain that fails nearly all requests of a balancer; nil if there is
+// none. Canaries have their own report.
+func (g *Ingress) failingInstance(now time.Time, r *route, served *pb.Domain) *pb.DomainProblem {
+	for b := range g.balancers.Values() {
+		for _, address := range b.last.Failing {
+			if n := slices.Index(served.Backends, address); n >= 0 && b.connected(now) && served.Versions[n] != r.sent.Canary {
+				return &pb.DomainProblem{
+					Cause: InstanceFailing, Text: "nearly all requests to the instance at " + address + " get no response or a status of 500 or more",
+					Advice: "An HTTP health check replaces such an instance by itself. To replace it now: " + text.ShellLine("troupe", "app", "restart", r.sent.AppId),
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // failsAll reports whether the balancer has found that each of these versions of an app fails nearly all requests.

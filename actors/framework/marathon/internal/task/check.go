@@ -21,6 +21,13 @@ func mesosHealthCheck(def *pb.App, ports []int32) *mesos.HealthCheck {
 	return nil
 }
 
+// setCheckOrigin uses a label, because the health checks of Mesos have no headers.
+func (l Launch) setCheckOrigin(task *mesos.TaskInfo) {
+	if l.CheckOrigin != "" {
+		task.Labels = &mesos.Labels{Labels: append(task.GetLabels().GetLabels(), &mesos.Label{Key: new(local.CheckOriginLabel), Value: new(l.CheckOrigin)})}
+	}
+}
+
 // executorsCheck converts a health check for the executor.
 func executorsCheck(def *pb.App, check *pb.HealthCheck, ports []int32) *mesos.HealthCheck {
 	info := &mesos.HealthCheck{

@@ -58,6 +58,8 @@ type Launch struct {
 	Filled     bool
 	// AsRoot overrides the USER of a Docker image. Agents with the feature level 0 refuse that.
 	AsRoot bool
+	// CheckOrigin is the value of local.CheckOriginLabel; empty for none.
+	CheckOrigin string
 }
 
 // App describes a task of an app.
@@ -88,6 +90,7 @@ func (b *Builder) App(l Launch) *mesos.TaskInfo {
 		admission.Confine(info)
 	}
 	l.pinImage(info)
+	l.setCheckOrigin(info)
 	listHostPorts(def, info, ports, l.Resources)
 	listPortAccess(def, info, definition.PortsOf(def), ports)
 	version.Require(info, l.AgentLevel)
