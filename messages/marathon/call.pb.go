@@ -762,7 +762,12 @@ type Rollout struct {
 	// The address of a new instance that should get the requests for a domain, but refuses connections.
 	ClosedPort string `protobuf:"bytes,90,opt,name=closed_port,json=closedPort" json:"closed_port,omitempty"`
 	// An instance has finished without passing its health check.
-	NeverHealthy  bool `protobuf:"varint,3,opt,name=never_healthy,json=neverHealthy" json:"never_healthy,omitempty"`
+	NeverHealthy bool `protobuf:"varint,3,opt,name=never_healthy,json=neverHealthy" json:"never_healthy,omitempty"`
+	// See RolloutRecord.
+	Phase         RolloutRecord_Phase  `protobuf:"varint,4,opt,name=phase,enum=troupe.marathon.RolloutRecord_Phase" json:"phase,omitempty"`
+	Reason        RolloutRecord_Reason `protobuf:"varint,5,opt,name=reason,enum=troupe.marathon.RolloutRecord_Reason" json:"reason,omitempty"`
+	StableVersion string               `protobuf:"bytes,6,opt,name=stable_version,json=stableVersion" json:"stable_version,omitempty"`
+	Held          []*Slots             `protobuf:"bytes,7,rep,name=held" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -858,6 +863,34 @@ func (x *Rollout) GetNeverHealthy() bool {
 		return x.NeverHealthy
 	}
 	return false
+}
+
+func (x *Rollout) GetPhase() RolloutRecord_Phase {
+	if x != nil {
+		return x.Phase
+	}
+	return RolloutRecord_UNKNOWN
+}
+
+func (x *Rollout) GetReason() RolloutRecord_Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return RolloutRecord_NONE
+}
+
+func (x *Rollout) GetStableVersion() string {
+	if x != nil {
+		return x.StableVersion
+	}
+	return ""
+}
+
+func (x *Rollout) GetHeld() []*Slots {
+	if x != nil {
+		return x.Held
+	}
+	return nil
 }
 
 type Pull struct {
@@ -2906,9 +2939,11 @@ func (x *RenewalsStarted) GetDomains() []*DomainStatus {
 
 // An app's launch delay is over.
 type LaunchDue struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	AppId         string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
-	Pause         uint64                 `protobuf:"varint,2,opt,name=pause" json:"pause,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	AppId string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	Pause uint64                 `protobuf:"varint,2,opt,name=pause" json:"pause,omitempty"`
+	// Set for the queue of slots that keep a former configuration.
+	Configuration string `protobuf:"bytes,3,opt,name=configuration" json:"configuration,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2955,6 +2990,13 @@ func (x *LaunchDue) GetPause() uint64 {
 		return x.Pause
 	}
 	return 0
+}
+
+func (x *LaunchDue) GetConfiguration() string {
+	if x != nil {
+		return x.Configuration
+	}
+	return ""
 }
 
 // Retry a call that didn't reach the master.
@@ -3450,7 +3492,7 @@ var File_marathon_call_proto protoreflect.FileDescriptor
 
 const file_marathon_call_proto_rawDesc = "" +
 	"\n" +
-	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x14marathon/route.proto\x1a\x12marathon/run.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\xa5\x01\n" +
+	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x16marathon/rollout.proto\x1a\x14marathon/route.proto\x1a\x12marathon/run.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\xa5\x01\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x122\n" +
@@ -3502,7 +3544,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\fServiceNames\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x16\n" +
-	"\x06groups\x18\x03 \x03(\tR\x06groups\"\xec\x02\n" +
+	"\x06groups\x18\x03 \x03(\tR\x06groups\"\xba\x04\n" +
 	"\aRollout\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\x05R\x05ready\x12\x1a\n" +
 	"\bfailures\x18\x02 \x01(\x05R\bfailures\x120\n" +
@@ -3513,7 +3555,11 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x05pulls\x18\x18 \x03(\v2\x15.troupe.marathon.PullR\x05pulls\x12\x1f\n" +
 	"\vclosed_port\x18Z \x01(\tR\n" +
 	"closedPort\x12#\n" +
-	"\rnever_healthy\x18\x03 \x01(\bR\fneverHealthy\"I\n" +
+	"\rnever_healthy\x18\x03 \x01(\bR\fneverHealthy\x12:\n" +
+	"\x05phase\x18\x04 \x01(\x0e2$.troupe.marathon.RolloutRecord.PhaseR\x05phase\x12=\n" +
+	"\x06reason\x18\x05 \x01(\x0e2%.troupe.marathon.RolloutRecord.ReasonR\x06reason\x12%\n" +
+	"\x0estable_version\x18\x06 \x01(\tR\rstableVersion\x12*\n" +
+	"\x04held\x18\a \x03(\v2\x16.troupe.marathon.SlotsR\x04held\"I\n" +
 	"\x04Pull\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x17\n" +
@@ -3699,10 +3745,11 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"J\n" +
 	"\x0fRenewalsStarted\x127\n" +
-	"\adomains\x18\x01 \x03(\v2\x1d.troupe.marathon.DomainStatusR\adomains\"8\n" +
+	"\adomains\x18\x01 \x03(\v2\x1d.troupe.marathon.DomainStatusR\adomains\"^\n" +
 	"\tLaunchDue\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x14\n" +
-	"\x05pause\x18\x02 \x01(\x04R\x05pause\"\b\n" +
+	"\x05pause\x18\x02 \x01(\x04R\x05pause\x12$\n" +
+	"\rconfiguration\x18\x03 \x01(\tR\rconfiguration\"\b\n" +
 	"\x06AskDue\"\r\n" +
 	"\vTroublesDue\"(\n" +
 	"\rMinRunningDue\x12\x17\n" +
@@ -3816,10 +3863,13 @@ var file_marathon_call_proto_goTypes = []any{
 	(*DomainStatus)(nil),         // 63: troupe.marathon.DomainStatus
 	(*Run)(nil),                  // 64: troupe.marathon.Run
 	(*Abort)(nil),                // 65: troupe.marathon.Abort
-	(*VersionTraffic)(nil),       // 66: troupe.marathon.VersionTraffic
-	(*durationpb.Duration)(nil),  // 67: google.protobuf.Duration
-	(*Deployment)(nil),           // 68: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 69: mesos.v1.Offer
+	(RolloutRecord_Phase)(0),     // 66: troupe.marathon.RolloutRecord.Phase
+	(RolloutRecord_Reason)(0),    // 67: troupe.marathon.RolloutRecord.Reason
+	(*Slots)(nil),                // 68: troupe.marathon.Slots
+	(*VersionTraffic)(nil),       // 69: troupe.marathon.VersionTraffic
+	(*durationpb.Duration)(nil),  // 70: google.protobuf.Duration
+	(*Deployment)(nil),           // 71: troupe.marathon.Deployment
+	(*v1.Offer)(nil),             // 72: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	3,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
@@ -3841,52 +3891,55 @@ var file_marathon_call_proto_depIdxs = []int32{
 	12, // 16: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
 	65, // 17: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
 	10, // 18: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
-	66, // 19: troupe.marathon.CanaryStatus.traffic:type_name -> troupe.marathon.VersionTraffic
-	56, // 20: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	57, // 21: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	52, // 22: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	53, // 23: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
-	16, // 24: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	67, // 25: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	56, // 26: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	57, // 27: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
-	0,  // 28: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	20, // 29: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	18, // 30: troupe.marathon.AppsPlanned.unlisted:type_name -> troupe.marathon.UnlistedApp
-	19, // 31: troupe.marathon.UnlistedApp.successors:type_name -> troupe.marathon.Successor
-	1,  // 32: troupe.marathon.Successor.resource:type_name -> troupe.marathon.Successor.Resource
-	57, // 33: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	57, // 34: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	21, // 35: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
-	21, // 36: troupe.marathon.PlannedChange.warnings:type_name -> troupe.marathon.VolumeEffect
-	6,  // 37: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	56, // 38: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	58, // 39: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	62, // 40: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	56, // 41: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	68, // 42: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	65, // 43: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
-	56, // 44: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
-	67, // 45: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	56, // 46: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	56, // 47: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	32, // 48: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	57, // 49: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	34, // 50: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	33, // 51: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	69, // 52: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	56, // 53: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	56, // 54: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
-	63, // 55: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
-	56, // 56: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	54, // 57: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	55, // 58: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	7,  // 59: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	66, // 19: troupe.marathon.Rollout.phase:type_name -> troupe.marathon.RolloutRecord.Phase
+	67, // 20: troupe.marathon.Rollout.reason:type_name -> troupe.marathon.RolloutRecord.Reason
+	68, // 21: troupe.marathon.Rollout.held:type_name -> troupe.marathon.Slots
+	69, // 22: troupe.marathon.CanaryStatus.traffic:type_name -> troupe.marathon.VersionTraffic
+	56, // 23: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	57, // 24: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	52, // 25: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	53, // 26: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
+	16, // 27: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	70, // 28: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	56, // 29: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	57, // 30: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	0,  // 31: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
+	20, // 32: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	18, // 33: troupe.marathon.AppsPlanned.unlisted:type_name -> troupe.marathon.UnlistedApp
+	19, // 34: troupe.marathon.UnlistedApp.successors:type_name -> troupe.marathon.Successor
+	1,  // 35: troupe.marathon.Successor.resource:type_name -> troupe.marathon.Successor.Resource
+	57, // 36: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	57, // 37: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	21, // 38: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
+	21, // 39: troupe.marathon.PlannedChange.warnings:type_name -> troupe.marathon.VolumeEffect
+	6,  // 40: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	56, // 41: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	58, // 42: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	62, // 43: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	56, // 44: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	71, // 45: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	65, // 46: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
+	56, // 47: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
+	70, // 48: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	56, // 49: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	56, // 50: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	32, // 51: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	57, // 52: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	34, // 53: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	33, // 54: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	72, // 55: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	56, // 56: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	56, // 57: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
+	63, // 58: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
+	56, // 59: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	54, // 60: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	55, // 61: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	7,  // 62: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }
@@ -3897,6 +3950,7 @@ func file_marathon_call_proto_init() {
 	file_marathon_app_proto_init()
 	file_marathon_deployment_proto_init()
 	file_marathon_scaling_proto_init()
+	file_marathon_rollout_proto_init()
 	file_marathon_route_proto_init()
 	file_marathon_run_proto_init()
 	file_marathon_task_proto_init()

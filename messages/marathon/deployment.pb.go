@@ -550,8 +550,10 @@ type AppRecord struct {
 	Finished *int32 `protobuf:"varint,24,opt,name=finished" json:"finished,omitempty"`
 	// One of these instances has never passed its health check.
 	NeverHealthy *bool `protobuf:"varint,25,opt,name=never_healthy,json=neverHealthy" json:"never_healthy,omitempty"`
-	// With members: the progress of the last update.
-	MemberUpdate  *MemberUpdate `protobuf:"bytes,75,opt,name=member_update,json=memberUpdate" json:"member_update,omitempty"`
+	// Absent until the first deployment has reached the app, and in records up to version 0.3.0.
+	Rollout *RolloutRecord `protobuf:"bytes,76,opt,name=rollout" json:"rollout,omitempty"`
+	// An operation has requested the latest configuration, so its rollout holds slots.
+	ByOperation   *bool `protobuf:"varint,77,opt,name=by_operation,json=byOperation" json:"by_operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -712,75 +714,18 @@ func (x *AppRecord) GetNeverHealthy() bool {
 	return false
 }
 
-func (x *AppRecord) GetMemberUpdate() *MemberUpdate {
+func (x *AppRecord) GetRollout() *RolloutRecord {
 	if x != nil {
-		return x.MemberUpdate
+		return x.Rollout
 	}
 	return nil
 }
 
-// The progress of an update of members.
-type MemberUpdate struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The target, as VersionInfo.last_config_change_at.
-	Configuration *string `protobuf:"bytes,1,opt,name=configuration" json:"configuration,omitempty"`
-	// The IDs of the tasks that weren't ready when the update began.
-	Broken []string `protobuf:"bytes,2,rep,name=broken" json:"broken,omitempty"`
-	// By member number: the version of a member that the update hasn't asked to stop yet; empty for all others.
-	Unreached     []string `protobuf:"bytes,3,rep,name=unreached" json:"unreached,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *MemberUpdate) Reset() {
-	*x = MemberUpdate{}
-	mi := &file_marathon_deployment_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *MemberUpdate) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*MemberUpdate) ProtoMessage() {}
-
-func (x *MemberUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
+func (x *AppRecord) GetByOperation() bool {
+	if x != nil && x.ByOperation != nil {
+		return *x.ByOperation
 	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use MemberUpdate.ProtoReflect.Descriptor instead.
-func (*MemberUpdate) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{8}
-}
-
-func (x *MemberUpdate) GetConfiguration() string {
-	if x != nil && x.Configuration != nil {
-		return *x.Configuration
-	}
-	return ""
-}
-
-func (x *MemberUpdate) GetBroken() []string {
-	if x != nil {
-		return x.Broken
-	}
-	return nil
-}
-
-func (x *MemberUpdate) GetUnreached() []string {
-	if x != nil {
-		return x.Unreached
-	}
-	return nil
+	return false
 }
 
 // The image to which a name refers in one configuration of an app.
@@ -798,7 +743,7 @@ type ImageRecord struct {
 
 func (x *ImageRecord) Reset() {
 	*x = ImageRecord{}
-	mi := &file_marathon_deployment_proto_msgTypes[9]
+	mi := &file_marathon_deployment_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +755,7 @@ func (x *ImageRecord) String() string {
 func (*ImageRecord) ProtoMessage() {}
 
 func (x *ImageRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[9]
+	mi := &file_marathon_deployment_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +768,7 @@ func (x *ImageRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageRecord.ProtoReflect.Descriptor instead.
 func (*ImageRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{9}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ImageRecord) GetConfiguration() string {
@@ -858,7 +803,7 @@ var File_marathon_deployment_proto protoreflect.FileDescriptor
 
 const file_marathon_deployment_proto_rawDesc = "" +
 	"\n" +
-	"\x19marathon/deployment.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12marathon/app.proto\x1a\x16marathon/scaling.proto\x1a\x13marathon/task.proto\"\xb3\x02\n" +
+	"\x19marathon/deployment.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12marathon/app.proto\x1a\x16marathon/rollout.proto\x1a\x16marathon/scaling.proto\x1a\x13marathon/task.proto\"\xb3\x02\n" +
 	"\n" +
 	"Deployment\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
@@ -902,7 +847,7 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\ttimestamp\x18\x05 \x01(\tR\ttimestamp\"Q\n" +
 	"\vRebalancing\x12\x14\n" +
 	"\x05moves\x18\x01 \x01(\x05R\x05moves\x12,\n" +
-	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\xf3\x06\n" +
+	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\x92\a\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12A\n" +
@@ -921,15 +866,12 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x06images\x18\x17 \x03(\v2\x1c.troupe.marathon.ImageRecordR\x06images\x12%\n" +
 	"\x0ecomplete_since\x18J \x01(\tR\rcompleteSince\x12\x1a\n" +
 	"\bfinished\x18\x18 \x01(\x05R\bfinished\x12#\n" +
-	"\rnever_healthy\x18\x19 \x01(\bR\fneverHealthy\x12B\n" +
-	"\rmember_update\x18K \x01(\v2\x1d.troupe.marathon.MemberUpdateR\fmemberUpdate\x1a:\n" +
+	"\rnever_healthy\x18\x19 \x01(\bR\fneverHealthy\x128\n" +
+	"\arollout\x18L \x01(\v2\x1e.troupe.marathon.RolloutRecordR\arollout\x12!\n" +
+	"\fby_operation\x18M \x01(\bR\vbyOperation\x1a:\n" +
 	"\fAuthorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"j\n" +
-	"\fMemberUpdate\x12$\n" +
-	"\rconfiguration\x18\x01 \x01(\tR\rconfiguration\x12\x16\n" +
-	"\x06broken\x18\x02 \x03(\tR\x06broken\x12\x1c\n" +
-	"\tunreached\x18\x03 \x03(\tR\tunreached\"{\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\bK\x10L\"{\n" +
 	"\vImageRecord\x12$\n" +
 	"\rconfiguration\x18\x01 \x01(\tR\rconfiguration\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -948,7 +890,7 @@ func file_marathon_deployment_proto_rawDescGZIP() []byte {
 	return file_marathon_deployment_proto_rawDescData
 }
 
-var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_marathon_deployment_proto_goTypes = []any{
 	(*Deployment)(nil),           // 0: troupe.marathon.Deployment
 	(*Step)(nil),                 // 1: troupe.marathon.Step
@@ -958,35 +900,35 @@ var file_marathon_deployment_proto_goTypes = []any{
 	(*Abort)(nil),                // 5: troupe.marathon.Abort
 	(*Rebalancing)(nil),          // 6: troupe.marathon.Rebalancing
 	(*AppRecord)(nil),            // 7: troupe.marathon.AppRecord
-	(*MemberUpdate)(nil),         // 8: troupe.marathon.MemberUpdate
-	(*ImageRecord)(nil),          // 9: troupe.marathon.ImageRecord
-	nil,                          // 10: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
-	nil,                          // 11: troupe.marathon.AppRecord.AuthorsEntry
-	(*ReadinessCheckResult)(nil), // 12: troupe.marathon.ReadinessCheckResult
-	(*App)(nil),                  // 13: troupe.marathon.App
-	(*Leaving)(nil),              // 14: troupe.marathon.Leaving
-	(*TaskFailure)(nil),          // 15: troupe.marathon.TaskFailure
-	(*Preemption)(nil),           // 16: troupe.marathon.Preemption
+	(*ImageRecord)(nil),          // 8: troupe.marathon.ImageRecord
+	nil,                          // 9: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	nil,                          // 10: troupe.marathon.AppRecord.AuthorsEntry
+	(*ReadinessCheckResult)(nil), // 11: troupe.marathon.ReadinessCheckResult
+	(*App)(nil),                  // 12: troupe.marathon.App
+	(*Leaving)(nil),              // 13: troupe.marathon.Leaving
+	(*TaskFailure)(nil),          // 14: troupe.marathon.TaskFailure
+	(*Preemption)(nil),           // 15: troupe.marathon.Preemption
+	(*RolloutRecord)(nil),        // 16: troupe.marathon.RolloutRecord
 	(*durationpb.Duration)(nil),  // 17: google.protobuf.Duration
 }
 var file_marathon_deployment_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.Deployment.steps:type_name -> troupe.marathon.Step
 	2,  // 1: troupe.marathon.Deployment.current_actions:type_name -> troupe.marathon.Action
 	2,  // 2: troupe.marathon.Step.actions:type_name -> troupe.marathon.Action
-	12, // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
+	11, // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
 	0,  // 4: troupe.marathon.DeploymentRecord.deployment:type_name -> troupe.marathon.Deployment
-	13, // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
-	10, // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	12, // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
+	9,  // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
 	4,  // 7: troupe.marathon.DeploymentRecord.replacements:type_name -> troupe.marathon.Replacement
-	14, // 8: troupe.marathon.Rebalancing.mark:type_name -> troupe.marathon.Leaving
-	13, // 9: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
-	11, // 10: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
-	15, // 11: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
-	16, // 12: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
+	13, // 8: troupe.marathon.Rebalancing.mark:type_name -> troupe.marathon.Leaving
+	12, // 9: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
+	10, // 10: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
+	14, // 11: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
+	15, // 12: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
 	5,  // 13: troupe.marathon.AppRecord.abort:type_name -> troupe.marathon.Abort
 	6,  // 14: troupe.marathon.AppRecord.rebalancing:type_name -> troupe.marathon.Rebalancing
-	9,  // 15: troupe.marathon.AppRecord.images:type_name -> troupe.marathon.ImageRecord
-	8,  // 16: troupe.marathon.AppRecord.member_update:type_name -> troupe.marathon.MemberUpdate
+	8,  // 15: troupe.marathon.AppRecord.images:type_name -> troupe.marathon.ImageRecord
+	16, // 16: troupe.marathon.AppRecord.rollout:type_name -> troupe.marathon.RolloutRecord
 	17, // 17: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
 	18, // [18:18] is the sub-list for method output_type
 	18, // [18:18] is the sub-list for method input_type
@@ -1001,6 +943,7 @@ func file_marathon_deployment_proto_init() {
 		return
 	}
 	file_marathon_app_proto_init()
+	file_marathon_rollout_proto_init()
 	file_marathon_scaling_proto_init()
 	file_marathon_task_proto_init()
 	type x struct{}
@@ -1009,7 +952,7 @@ func file_marathon_deployment_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_deployment_proto_rawDesc), len(file_marathon_deployment_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

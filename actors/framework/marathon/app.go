@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -20,6 +21,7 @@ type app struct {
 	tally     tally       // counts of the instances, valid unless recount is set
 	recount   bool
 	queue     *demand    // for its instances
+	former    []*demand  // for those with former configurations; see formerqueue.go
 	coverage  *coverage  // only with everyAgent
 	scaler    *scaler    // only with autoscale
 	set       *memberSet // only with members
@@ -66,7 +68,7 @@ func (a *app) at(version string) *pb.App {
 	return definition.At(a.record, version)
 }
 
-// current returns the definition for new tasks; nil if there must not be any.
+// current returns the definition for new tasks outside held slots; nil if there must not be any.
 func (a *app) current() *pb.App { return definition.Current(a.record) }
 
 // define adds a definition and removes the oldest unused ones.
@@ -82,7 +84,7 @@ func (a *app) define(definition *pb.App) {
 }
 
 func (a *app) uses(version string) bool {
-	return version == a.record.GetRunning() || version == a.definition().GetVersion() ||
+	return version == a.record.GetRunning() || version == a.definition().GetVersion() || slices.Contains(rollout.Versions(a.record.Rollout), version) ||
 		slices.ContainsFunc(a.instances, func(i *instance) bool { return i.made.version == version })
 }
 

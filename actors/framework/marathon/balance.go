@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -14,6 +15,8 @@ import (
 // balance launches or kills instances of an app to reach its target state.
 func (m *Marathon) balance(s *framework.Session, a *app) {
 	m.notifySharers(a)
+	a.followMembers()
+	m.adoptRollout(a)
 	if a.leaving != nil {
 		a.updateLeaving()
 	}
@@ -22,6 +25,7 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 	}
 	if a.record.GetDeleted() {
 		m.withdraw(&a.canaries)
+		m.queueFormer(s, a, nil)
 		m.stopRunsOf(s, a)
 		m.stopPulls(s, a)
 		for _, i := range slices.Clone(a.instances) {
@@ -37,20 +41,19 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 		}
 	}
 	m.forgetFailures(a)
-	regular := a.instances
 	if a.hasCanaries {
-		regular = m.balanceCanaries(s, a)
+		m.balanceCanaries(s, a)
 	}
 	var launch int
-	if a.followMembers(); a.set != nil {
+	if a.set != nil {
 		launch = m.balanceMembers(s, a)
 	} else {
-		launch = m.balanceInstances(s, a, regular)
+		launch = m.balanceInstances(s, a)
 	}
 	if launch > 0 && m.portTaker(a, a.current()) != "" { // It continues at its own step, without the port.
 		launch = 0
 	}
-	if launch > 0 && m.awaitNetwork(a) {
+	if launch > 0 && m.awaitNetwork(a, a.current()) {
 		launch = 0
 	}
 	a.queue.want(s, launch)
@@ -58,16 +61,52 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 	m.queued.Set(a.id(), true)
 }
 
-// balanceInstances kills those of an app's regular instances that should stop now, and returns the number to launch.
-func (m *Marathon) balanceInstances(s *framework.Session, a *app, regular []*instance) int {
-	launch, kill := compare(a.target(), regular, m.isDeploying(a.id()))
+// balanceInstances kills those of an app's regular instances that should stop now, and returns how many of the target to launch.
+func (m *Marathon) balanceInstances(s *framework.Session, a *app) int {
+	described := m.describe(a)
 	if a.coverage != nil {
-		launch, kill = m.coverAgents(s, a)
+		described.Names, described.Chosen = m.coverAgents(s, a)
 	}
-	for _, i := range m.awaitPulls(s, a, kill) {
-		m.decommission(s, i)
+	plan, hasAdvanced := m.nextPlan(a, described), false
+	if a.coverage != nil { // They could not be replaced.
+		plan.Replace = slices.DeleteFunc(plan.Replace, func(i *instance) bool { return m.isDeactivated(i.slot()) })
 	}
-	return launch
+	for _, i := range m.awaitPulls(s, a, slices.Concat(plan.Stop, plan.Replace)) {
+		if slices.Contains(plan.Replace, i) {
+			hasAdvanced = m.replace(s, i) || hasAdvanced
+		} else {
+			m.decommission(s, i)
+		}
+	}
+	if hasAdvanced {
+		return m.balanceInstances(s, a)
+	}
+	if launch := m.queueFormer(s, a, plan.Launch); !m.yieldRoom(s, a) {
+		return launch
+	}
+	return 0
+}
+
+// nextPlan advances the empty slots whose turn it is, and returns what to launch and stop then. An empty slot whose version may not be
+// launched doesn't wait for its turn. It stays empty if the rollout has failed.
+func (m *Marathon) nextPlan(a *app, described rolloutApp) rolloutPlan {
+	m.observe(a, described)
+	for {
+		plan, hasAdvanced := rollout.Next(a.record.Rollout, described), false
+		plan.Launch = slices.DeleteFunc(plan.Launch, func(launch rollout.Launch) bool {
+			isBarred := launch.Version != a.record.GetRunning() && !m.mayLaunch(a, a.at(launch.Version))
+			if isBarred && len(plan.Advance) == 0 {
+				plan.Advance = []rollout.Advanced{{Slot: launch.Slot, Configuration: definition.ConfigurationOf(a.at(launch.Version))}}
+			}
+			return isBarred
+		})
+		for _, event := range plan.Advance {
+			hasAdvanced = m.handle(a, event) || hasAdvanced
+		}
+		if !hasAdvanced {
+			return plan
+		}
+	}
 }
 
 // active returns the instances that count: all except those that have been replaced and those that wait for their next
@@ -78,65 +117,31 @@ func active(instances []*instance) []*instance {
 
 func (i *instance) isInactive() bool { return i.record.GetInactive() || i.awaitsVolumes() }
 
-// compare returns how many instances to launch now, and which ones to kill, to reach the target state of an app. While a
-// deployment replaces instances with an outdated configuration, it keeps the minimum healthy capacity and the maximum
-// capacity of the app's upgradeStrategy. Without a deployment, outdated instances keep running, for example after a
-// deployment was canceled. Leaving instances are always replaced, within the same limits.
-func compare(current *pb.App, instances []*instance, replace bool) (launch int, kill []*instance) {
-	wanted, strategy := int(current.GetInstances()), current.GetUpgradeStrategy()
-	if definition.Exclusive(current) {
-		strategy = &pb.UpgradeStrategy{MinimumHealthCapacity: strategy.MinimumHealthCapacity, MaximumOverCapacity: new(0.0)}
+// strategy implements rollout.Strategy with the upgradeStrategy and the killSelection of an app.
+type strategy struct{ app *app }
+
+func (s strategy) Limits(version string, wanted int) rollout.Limits {
+	def := s.app.at(version)
+	over := def.GetUpgradeStrategy().GetMaximumOverCapacity()
+	if definition.Exclusive(def) {
+		over = 0
 	}
-	minimum := int(math.Ceil(float64(wanted) * strategy.GetMinimumHealthCapacity()))
-	maximum := int(math.Floor(float64(wanted) * (1 + strategy.GetMaximumOverCapacity())))
+	minimum := int(math.Ceil(float64(wanted) * def.GetUpgradeStrategy().GetMinimumHealthCapacity()))
+	maximum := int(math.Floor(float64(wanted) * (1 + over)))
 	switch { // Otherwise no instance could ever be replaced.
 	case maximum > minimum:
-	case definition.Resident(current), definition.Exclusive(current):
+	case definition.Resident(def), definition.Exclusive(def):
 		minimum = maximum - 1 // The next task needs the volumes of the previous one.
 	default:
 		maximum = minimum + 1
 	}
+	return rollout.Limits{Minimum: minimum, Maximum: maximum, Strict: over == 0}
+}
 
-	var stale, fresh []*instance
-	ready, bounded := 0, strategy.GetMaximumOverCapacity() == 0
-	for _, i := range instances {
-		replaced := replace && i.stale(current) || i.record.GetLeaving() != nil
-		// This also applies while the last replaced instance is terminating, since it still uses resources.
-		bounded = bounded || replaced
-		switch {
-		// An outdated instance must not count again if its agent returns after the deployment.
-		case i.record.GetKilling() && !i.record.GetRestarts(), i.record.GetInactive() && !replaced, i.awaitsVolumes():
-			continue
-		case replaced:
-			stale = append(stale, i)
-		default:
-			fresh = append(fresh, i)
-		}
-		if i.ready() {
-			ready++
-		}
-	}
-	sortByKillOrder(stale, current)
-	surplus, fresh := splitSurplus(fresh, wanted, current)
-	expend := func(i *instance) {
-		kill = append(kill, i)
-		if i.ready() {
-			ready--
-		}
-	}
-	for _, i := range surplus {
-		expend(i)
-	}
-	for _, i := range stale {
-		if !i.ready() || ready > minimum {
-			expend(i)
-		}
-	}
-	launch = max(0, wanted-len(fresh))
-	if bounded {
-		launch = min(launch, max(0, maximum-len(active(instances))))
-	}
-	return launch, kill
+func (s strategy) Sort(instances []*instance) { sortByKillOrder(instances, s.app.current()) }
+
+func (s strategy) Split(instances []*instance, wanted int) (surplus, kept []*instance) {
+	return splitSurplus(instances, wanted, s.app.current())
 }
 
 // splitSurplus returns the instances that are killed to leave the wanted number, and the others. It modifies the list.

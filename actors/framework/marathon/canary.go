@@ -53,18 +53,18 @@ func (i *instance) isCanaryOf(definition *pb.App) bool {
 	return i.record.GetCanary() && i.made.version == definition.GetVersion()
 }
 
-// balanceCanaries launches or kills the canaries of an app, and returns its other instances.
-func (m *Marathon) balanceCanaries(s *framework.Session, a *app) []*instance {
+// balanceCanaries launches or kills the canaries of an app.
+func (m *Marathon) balanceCanaries(s *framework.Session, a *app) {
 	d, missing := m.canaryDeployment(a.id()), 0
 	if d != nil {
 		missing = int(canariesOf(a.definition()))
 		m.dirtyDeployments.Set(d.id(), true)
 	}
-	var regular []*instance
+	regular := 0
 	for _, i := range slices.Clone(a.instances) {
 		switch wanted := d != nil && i.isCanaryOf(a.definition()); {
 		case !i.record.GetCanary():
-			regular = append(regular, i)
+			regular++
 		case wanted && i.hasFailedCheck():
 			d.failCanary(i, "became unhealthy: "+i.whyNotHealthy())
 		case i.record.GetKilling():
@@ -74,14 +74,13 @@ func (m *Marathon) balanceCanaries(s *framework.Session, a *app) []*instance {
 			m.decommission(s, i)
 		}
 	}
-	a.hasCanaries = d != nil || len(regular) < len(a.instances)
+	a.hasCanaries = d != nil || regular < len(a.instances)
 	if a.canaries == nil || a.canaries.missing != missing || a.canaries.version.GetVersion() != a.definition().GetVersion() || missing == 0 {
 		m.withdraw(&a.canaries)
 		if missing > 0 {
 			a.canaries = m.request(s, &demand{purpose: forCanaries, key: a.id(), app: a, version: a.definition()}, missing)
 		}
 	}
-	return regular
 }
 
 // hasFailedCheck reports whether a health check fails that has succeeded before, or has failed so often that the instance

@@ -20,6 +20,9 @@ type demand struct {
 	version *pb.App // nil for the queue of an app, whose instances have its current version
 	key     string  // in role.extras, or the ID of a member; empty for the queue of an app
 	number  int32   // of a member
+	// isFormer marks a queue in app.former. starved means that it has waited for room longer than usual.
+	isFormer, starved bool
+	failures          int // consecutive ones in held slots
 	// moving is the instance that a move would replace, while offers are compared.
 	moving *instance
 	// home is the ID of the agent that the next instance prefers; see noteHome.
@@ -97,7 +100,7 @@ func (d *demand) awaiting() int {
 	if d.purpose != forInstances {
 		return 0
 	}
-	return d.app.awaiting()
+	return len(d.resumable())
 }
 
 // ready reports whether the demand can use offers.
@@ -138,6 +141,8 @@ func (m *Marathon) placeExtras(s *framework.Session, to *role, offers []*placeme
 			m.moveToEmptierAgent(s, d.app, offers)
 		case forPull:
 			m.placePulls(s, d.app, offers)
+		case forInstances:
+			m.placeInstances(s, d, placement.NewOffers(offers))
 		default:
 			m.placeExtra(s, d, offers)
 		}
@@ -168,11 +173,11 @@ func (m *Marathon) placeExtra(s *framework.Session, d *demand, offers []*placeme
 	}
 }
 
-// waitingExtras returns the demands of the releases and canaries that wait for offers.
+// waitingExtras returns the demands of the held slots, releases and canaries that wait for offers.
 func (m *Marathon) waitingExtras() (waiting []*demand) {
 	for to := range m.roles.Values() {
 		for d := range to.extras.Values() {
-			if d.purpose == forCanaries || d.purpose == forRun && d.run.isRelease() {
+			if d.isFormer || d.purpose == forCanaries || d.purpose == forRun && d.run.isRelease() {
 				waiting = append(waiting, d)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -180,13 +181,14 @@ func (m *Marathon) apply(s *framework.Session, c definition.Change, version stri
 	// The deployment of a failing version may have succeeded, since it is complete as soon as the tasks have started.
 	if a.fails() || a.isBetweenCrashes(s) {
 		m.noteFailed(a)
+		m.handle(a, rollout.Rejected{})
 	}
 	a.queue.crashed = false
 	if c.After == nil {
 		if c.Before != nil {
 			a.define(&pb.App{Id: new(c.ID), Version: &version})
 		}
-		a.record.Deleted = new(true)
+		a.record.Deleted, a.record.Rollout = new(true), nil
 		return
 	}
 	info := proto.CloneOf(m.versionInfo(c))
@@ -200,6 +202,9 @@ func (m *Marathon) apply(s *framework.Session, c definition.Change, version stri
 	}
 	info.AppliedInstances = c.AppliedInstances()
 	c.After.Version, c.After.VersionInfo = &version, info
+	if definition.ConfigurationOf(c.After) != definition.ConfigurationOf(c.Before) {
+		a.record.ByOperation = new(c.ByOperation)
+	}
 	if c.Before == nil {
 		a.record.Running = nil
 	}
@@ -273,12 +278,12 @@ func (m *Marathon) begin(s *framework.Session, of *deployment, step int) {
 	m.updateStep(of)
 }
 
-// makeCurrent makes new tasks of an app use its latest definition.
+// makeCurrent makes the latest definition of an app the target of its rollout.
 func (m *Marathon) makeCurrent(s *framework.Session, a *app) {
 	if a == nil || a.definition() == nil {
 		return
 	}
-	before, next := a.current(), a.definition()
+	before, next, had := a.current(), a.definition(), a.wanted()
 	if definition.ConfigurationOf(before) != definition.ConfigurationOf(next) { // It has changed, or a restart was requested.
 		a.vacant, a.record.Failures = nil, nil
 		m.resumeQueue(a)
@@ -297,6 +302,9 @@ func (m *Marathon) makeCurrent(s *framework.Session, a *app) {
 	if a.hasCanaries {
 		m.keepCanaries(a)
 	}
+	a.followMembers()
+	m.followEveryAgent(s, a)
+	m.beginRollout(a, had)
 	m.keep(a)
 	m.markDirty(a.id())
 }
@@ -343,20 +351,14 @@ func (m *Marathon) isIncomplete(d *deployment, action *pb.Action) bool {
 		return true
 	case d.continued[a.id()]:
 		return !a.hasStarted()
-	}
-	current := a.target()
-	count := active(a.instances)
-	switch {
-	case current.GetEveryAgent():
-		return !m.covers(a)
-	case slices.ContainsFunc(count, func(i *instance) bool { return i.stale(current) }) || a.awaitsStaleMember():
+	case a.holdsSlots():
 		return true
-	case action.GetAction() == scaleApplication && m.precedesGate(d, action): // Its earlier definition is already scaled.
-		return isScaling(count, current, 0)
-	case action.GetAction() == scaleApplication:
-		return isScaling(count, current, d.had[a.id()])
+	case action.GetAction() != scaleApplication || a.current().GetEveryAgent() || a.hasOldInstances():
+		return !m.isUpdated(a)
+	case m.precedesGate(d, action): // Its earlier definition is already scaled.
+		return isScaling(active(a.instances), a.target(), 0)
 	}
-	return len(count) != int(current.GetInstances()) || slices.ContainsFunc(count, func(i *instance) bool { return !i.ready() })
+	return isScaling(active(a.instances), a.target(), d.had[a.id()])
 }
 
 // isScaling reports whether surplus instances are still running, or added ones are not ready. had is the number of

@@ -10,6 +10,7 @@
 //	part                  job                                                 called in
 //	effects               warnings of a plan about apps that it replaces      declare.go
 //	operation             an apply, restart or rollback of several apps       operations.go
+//	internal/rollout      the phase of an update, and the versions of slots   slots.go, balance.go
 //	internal/ingress      routes, certificates and load balancers             domain.go
 //	internal/storage      named volumes, with their restores and moves        storage.go, volumeeffects.go
 //	internal/placement    constraints, spreading, offers, ports and victims   offers.go, preempt.go
@@ -25,7 +26,9 @@
 //	a field is validated            internal/definition/validation.go Validate
 //	  against other apps            change.go                         check
 //	a change replaces tasks or not  internal/definition/compare.go    SameConfiguration
-//	instances start or stop         balance.go                        balance
+//	an update fails or completes    internal/rollout/event.go         Handle
+//	instances start or stop         internal/rollout/plan.go          Next
+//	the next member is chosen       memberset.go                      nextMember
 //	a host is suitable for a task   internal/placement/fit.go         Fit
 //	a host is chosen for a task     internal/placement/spread.go      Choose
 //	a host is chosen for a volume   internal/storage/offer.go         placeVolume
@@ -41,7 +44,7 @@
 //	requests               change.go, group.go, declare.go, access.go, limits.go
 //	deployments            plan.go, deployment.go, rollout.go, canary.go, release.go, abort.go
 //	numbers of instances   balance.go, memberset.go, everyagent.go, autoscale.go
-//	waiting tasks          demand.go, queue.go, role.go, volumewait.go
+//	waiting tasks          demand.go, queue.go, formerqueue.go, role.go, volumewait.go
 //	running tasks          health.go, readiness.go, visitor.go, unreachable.go, move.go, run.go
 //	images                 image.go, pull.go
 //	volumes without names  reservation.go, resumption.go, orphanedvolume.go
@@ -54,8 +57,8 @@
 // accordingly. Deployments check whether their step is finished. The result is therefore the same whether a task
 // failed, an app was scaled, or the process restarted.
 //
-// An app has several versions of its definition. The last one is the target that clients requested. Deployments
-// determine the version of new tasks, and update the apps in steps.
+// An app has several versions of its definition. The last one is what clients have requested. A deployment updates
+// apps in steps. At the step of an app, that version becomes the current one, which is the target of the app's rollout.
 //
 // Effects of a change wait until the change is durable (journal). Clients are never notified of an app, and no task is
 // launched, that would be unknown after a restart.

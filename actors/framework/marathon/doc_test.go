@@ -20,7 +20,7 @@ func TestMapIsCurrent(t *testing.T) {
 		file, function := place[1], place[2]
 		if source, err := os.ReadFile(file); err != nil {
 			t.Error(err)
-		} else if function != "" && !regexp.MustCompile(`(?m)^func (\(.*?\) )?`+function+`\(`).Match(source) {
+		} else if function != "" && !regexp.MustCompile(`(?m)^func (\(.*?\) )?`+function+`[([]`).Match(source) {
 			t.Errorf("%s has no function %s", file, function)
 		}
 	}

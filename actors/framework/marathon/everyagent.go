@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -39,47 +41,60 @@ func (m *Marathon) followEveryAgent(s *framework.Session, a *app) {
 	}
 }
 
-// coverAgents is the equivalent of compare for an app with everyAgent. It also updates the app's number of instances.
-func (m *Marathon) coverAgents(s *framework.Session, a *app) (launch int, kill []*instance) {
-	current, replace := a.current(), m.isDeploying(a.id())
-	occupied, reachable, served := map[string]bool{}, map[string]bool{}, map[string]bool{}
-	var outdated []*instance
-	stable := m.inventory.complete && !a.queue.paused
+// coverAgents returns the slots of an app with everyAgent, and the one whose turn it is. It also updates the app's number of instances.
+func (m *Marathon) coverAgents(s *framework.Session, a *app) (names, chosen []string) {
+	current, occupied, reachable := a.current(), map[string]bool{}, map[string]bool{}
+	var unready, healthy string // the first agents with such an old instance
+	isSettled := m.inventory.complete && !a.queue.paused
 	for _, i := range a.instances {
 		agent := i.agent.id.GetValue()
-		occupied[agent] = true // The agent of an unreachable instance can be offered before the instance is reported.
-		if i.state != mesos.TaskState_TASK_UNREACHABLE {
-			reachable[agent], stable = true, stable && (i.ready() || m.isDeactivated(agent))
+		if !occupied[agent] { // The agent of an unreachable instance can be offered before the instance is reported.
+			occupied[agent], names = true, append(names, agent)
 		}
-		switch stale := i.stale(current); {
-		case i.record.GetKilling():
-		case stale && m.isDeactivated(agent): // It could not be replaced.
-		case stale && replace && i.ready():
-			outdated = append(outdated, i)
-		case stale && replace, !stale && served[agent]:
-			kill = append(kill, i)
-		case !stale:
-			served[agent] = true
+		if i.state == mesos.TaskState_TASK_UNREACHABLE {
+			continue
+		}
+		switch reachable[agent] = true; {
+		case m.isDeactivated(agent):
+		case i.ready() && i.stale(current):
+			healthy = cmp.Or(healthy, agent)
+		case i.ready():
+		case !i.record.GetKilling() && a.versionOfSlot(agent) != current:
+			unready = cmp.Or(unready, agent)
+		default:
+			isSettled = false
 		}
 	}
 	m.findUncovered(a, occupied)
-	if stable && !m.awaitsUpdatingAgent(a) {
-		kill = append(kill, m.updateNextAgent(a, outdated)...)
+	for agent := range a.coverage.uncovered.All() {
+		names = append(names, agent)
 	}
-	launch = a.coverage.uncovered.Len()
-	if instances := int32(len(reachable) + launch); m.inventory.complete || instances > current.GetInstances() {
+	if isSettled && !m.awaitsUpdatingAgent(a) && !rollout.IsFrozen(a.record.Rollout) {
+		next := values.IfText(m.isDeploying(a.id()), cmp.Or(unready, healthy))
+		if chosen = []string{next}; next != a.record.GetUpdatingAgent() {
+			a.record.UpdatingAgent = values.TextOf(next)
+			m.keep(a)
+		}
+	}
+	if instances := int32(len(reachable) + a.coverage.uncovered.Len()); m.inventory.complete || instances > current.GetInstances() {
 		m.resize(s, a, instances, "the agents have changed")
 	}
-	return launch, kill
+	return names, chosen
 }
 
-// findUncovered lists the selected agents that are not occupied by an instance.
+// findUncovered lists the agents without an instance that the versions of their slots select.
 func (m *Marathon) findUncovered(a *app, occupied map[string]bool) {
-	current, before := a.current(), a.coverage.uncovered
-	constraints := definition.ConstraintsOf(current)
+	selecting, before := a.current(), a.coverage.uncovered
+	constraints := definition.ConstraintsOf(selecting)
 	a.coverage.uncovered = ordered.Map[string, string]{}
 	for id, agent := range m.inventory.agents.All() {
-		if occupied[id] || agent.absent || !placement.AllowedBy(constraints, agent.Location, nil, 0) || !m.placer.SelectsRegion(constraints, agent.Location) {
+		if occupied[id] || agent.absent {
+			continue
+		}
+		if def := a.versionOfSlot(id); def != selecting {
+			selecting, constraints = def, definition.ConstraintsOf(def)
+		}
+		if !placement.AllowedBy(constraints, agent.Location, nil, 0) || !m.placer.SelectsRegion(constraints, agent.Location) {
 			continue
 		}
 		a.coverage.uncovered.Set(id, agent.Host)
@@ -101,19 +116,6 @@ func (m *Marathon) isDeactivated(agent string) bool {
 	return found
 }
 
-// updateNextAgent selects the agent of the first outdated instance, and returns the outdated instances there.
-func (m *Marathon) updateNextAgent(a *app, outdated []*instance) []*instance {
-	next := ""
-	if len(outdated) > 0 {
-		next = outdated[0].agent.id.GetValue()
-	}
-	if next != a.record.GetUpdatingAgent() {
-		a.record.UpdatingAgent = values.TextOf(next)
-		m.keep(a)
-	}
-	return slices.DeleteFunc(outdated, func(i *instance) bool { return i.agent.id.GetValue() != next })
-}
-
 // covers reports whether the deployment of an app with everyAgent is complete. Full and lost agents don't delay it.
 func (m *Marathon) covers(a *app) bool {
 	if a.coverage == nil || !m.inventory.complete || m.awaitsUpdatingAgent(a) {
@@ -127,16 +129,17 @@ func (m *Marathon) covers(a *app) bool {
 }
 
 // placeOnEveryAgent launches instances on the offers of uncovered agents.
-func (m *Marathon) placeOnEveryAgent(s *framework.Session, a *app, left *placement.Offers) {
+func (m *Marathon) placeOnEveryAgent(s *framework.Session, q *demand, left *placement.Offers) {
+	a := q.app
 	for _, one := range slices.Clone(left.List) {
 		agent := one.Offer.GetAgentId().GetValue()
-		if !a.coverage.uncovered.Has(agent) {
+		if !a.coverage.uncovered.Has(agent) || !q.ready() || definition.ConfigurationOf(a.versionOfSlot(agent)) != definition.ConfigurationOf(q.definition()) {
 			continue
 		}
-		found, why := m.fit(s, a.queue, one)
-		a.queue.offers.Count(s.Now(), one.Offer, why)
+		found, why := m.fit(s, q, one)
+		q.offers.Count(s.Now(), one.Offer, why)
 		if why == placement.Suits {
-			m.launchOn(s, a, one, found)
+			m.launchOn(s, q, one, found)
 			a.coverage.uncovered.Delete(agent)
 			left.Used(one, one.Launched == m.config.LaunchesPerOffer)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -80,10 +81,10 @@ func (m *Marathon) trim(limit int, records ...*pb.AppRecord) {
 	}
 }
 
-// neededVersions returns the latest version, that of new tasks, and one for each configuration of the instances. a is nil
-// for a deleted app.
+// neededVersions returns the latest version, the stable one, those of the slots, and one for each configuration of the instances.
+// a is nil for a deleted app.
 func neededVersions(record *pb.AppRecord, a *app) []string {
-	needed := []string{record.GetRunning()}
+	needed := append(rollout.Versions(record.Rollout), record.GetRunning())
 	if n := len(record.Versions); n > 0 {
 		needed = append(needed, record.Versions[n-1].GetVersion())
 	}

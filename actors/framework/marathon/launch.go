@@ -14,11 +14,11 @@ import (
 )
 
 // launch creates and launches a task of an app.
-func (m *Marathon) launch(s *framework.Session, a *app, offer *mesos.Offer, taken resources.Resources, ports []int32) *mesos.TaskInfo {
-	i := m.nextTask(s, a, offer, ports)
-	m.add(a, i)
+func (m *Marathon) launch(s *framework.Session, q *demand, offer *mesos.Offer, taken resources.Resources, ports []int32) *mesos.TaskInfo {
+	i := m.nextTask(s, q, offer, ports)
+	m.add(q.app, i)
 	m.keepInstance(i)
-	return m.taskOf(a.queue, i, offer, taken, ports)
+	return m.taskOf(q, i, offer, taken, ports)
 }
 
 // taskOf describes a task of a demand.
@@ -44,13 +44,14 @@ func (m *Marathon) launchOf(d *demand, i *instance, offer *mesos.Offer, taken re
 const instanceInfix = ".instance-"
 
 // nextTask continues an instance whose last task has ended by itself, or creates a new one.
-func (m *Marathon) nextTask(s *framework.Session, a *app, offer *mesos.Offer, ports []int32) *instance {
-	if len(a.vacant) == 0 {
-		return m.newInstance(s, a.queue, offer, ports, taskSuffix)
+func (m *Marathon) nextTask(s *framework.Session, q *demand, offer *mesos.Offer, ports []int32) *instance {
+	a := q.app
+	if len(a.vacant) == 0 || q.isFormer {
+		return m.newInstance(s, q, offer, ports, taskSuffix)
 	}
 	next := a.vacant[0]
 	a.vacant = a.vacant[1:]
-	return m.instanceOf(s, a.queue, offer, ports, next)
+	return m.instanceOf(s, q, offer, ports, next)
 }
 
 // continues reports whether the app's next task can belong to the same instance. Instances with volumes and members are
@@ -102,6 +103,9 @@ func (m *Marathon) instanceOf(s *framework.Session, d *demand, offer *mesos.Offe
 	}
 	if len(visitedDomains(def)) > 0 {
 		i.change().ClosedPort = new("")
+	}
+	if d.isFormer { // The request for offers may end, and the target may be retried.
+		m.markDirty(d.appID())
 	}
 	m.awaitMinRunningTime(i)
 	m.sendInstanceEvent(s, i, provisioned)

@@ -148,6 +148,9 @@ func (a *app) noteHome(ended *instance) {
 	if len(definition.ComposePorts(current)) > 0 && current.GetInstances() <= 1 && ended.started != 0 && ended.record.GetLeaving() == nil {
 		a.queue.home = ended.agent.id.GetValue()
 	}
+	if q := a.formerQueue(ended.made.configuration); q != nil {
+		q.home = a.queue.home
+	}
 }
 
 // awaitHome pauses an app once if the best offer is not from its home. The ports there may not have been offered yet.

@@ -5,11 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -27,7 +26,7 @@ type memberSet struct {
 }
 
 // isMember reports whether the demand is for the instance of one member.
-func (d *demand) isMember() bool { return d.purpose == forInstances && d.version != nil }
+func (d *demand) isMember() bool { return d.purpose == forInstances && d.version != nil && !d.isFormer }
 
 // demands returns the demands that placement compares with offers: the app's queue, or the queues of its waiting members.
 func (a *app) demands() []*demand {
@@ -51,7 +50,7 @@ func (i *instance) queue() *demand {
 	if number, isMember := i.member(); isMember && i.app.set != nil && int(number) < len(i.app.set.queues) {
 		return i.app.set.queues[number]
 	}
-	return i.app.queue
+	return cmp.Or(i.app.formerQueue(i.made.configuration), i.app.queue)
 }
 
 // resumeMembers ends the launch delays of the selected members.
@@ -88,71 +87,31 @@ func (a *app) followMembers() {
 // balanceMembers is balanceInstances for an app with members. It returns the number of members to launch.
 func (m *Marathon) balanceMembers(s *framework.Session, a *app) (launch int) {
 	current := a.current()
-	members := make([]*instance, current.GetInstances()) // by number; nil if it has no instance
 	for _, i := range slices.Clone(a.instances) {
-		if number, isMember := i.member(); isMember && int(number) < len(members) {
-			members[number] = i
-		} else {
+		if number, isMember := i.member(); !isMember || number >= current.GetInstances() {
 			m.decommission(s, i)
 		}
 	}
 	m.volumeTurn(s).FollowMembers(a.forStorage())
-	m.updateMembers(s, a, members)
+	m.queueFormer(s, a, nil)
+	plan := m.planMembers(a)
+	m.updateMembers(s, a, plan.Replace)
 
 	awaitsOthers := m.restartsTogether(a) && slices.ContainsFunc(a.instances, func(i *instance) bool { return i.stale(current) && !i.isUnreachable() })
-	for n, q := range a.set.queues {
-		if next := m.nextVersion(a, q.number); next.GetVersion() != q.version.GetVersion() {
+	for _, q := range a.set.queues {
+		slot := memberSlot(q.number)
+		if next := cmp.Or(a.versionOfSlot(slot), current); next.GetVersion() != q.version.GetVersion() {
 			q.version = definition.ForMember(next, q.number)
 		}
 		wasMissing := q.missing > 0
-		q.want(s, values.CountTrue(n < len(members) && members[n] == nil && !awaitsOthers))
+		isMissing := slices.ContainsFunc(plan.Launch, func(launch rollout.Launch) bool { return launch.Slot == slot })
+		q.want(s, values.CountTrue(isMissing && !awaitsOthers))
 		if launch += q.missing; q.missing > 0 && !wasMissing { // The offer of its host may have been declined earlier.
 			m.role(current.GetRole()).more = true
 		}
 	}
 	a.queue.paused = launch > 0 && len(a.demands()) == 0
 	return launch
-}
-
-// nextVersion returns the definition for a member's next task, which is usually the current one. The exception is a member that ends
-// before the update has reached it, while another member isn't ready. That member restarts with its former version, because a faulty
-// version could otherwise reach a majority.
-func (m *Marathon) nextVersion(a *app, number int32) *pb.App {
-	current, former := a.current(), a.at(a.unreachedVersion(number))
-	if former == nil || !m.isDeploying(a.id()) || a.record.MemberUpdate.GetConfiguration() != definition.ConfigurationOf(current) || ready(a) >= int(current.GetMembers())-1 ||
-		former.GetRole() != current.GetRole() || former.GetConfined() != current.GetConfined() {
-		return current
-	}
-	return former
-}
-
-// unreachedVersion returns the version of a member that the last update hasn't asked to stop; empty for other members.
-func (a *app) unreachedVersion(number int32) string {
-	if versions := a.record.GetMemberUpdate().GetUnreached(); int(number) < len(versions) {
-		return versions[number]
-	}
-	return ""
-}
-
-func (a *app) setUnreachedVersion(number int32, version string) {
-	update := a.record.MemberUpdate
-	for len(update.Unreached) <= int(number) {
-		update.Unreached = append(update.Unreached, "")
-	}
-	update.Unreached[number] = version
-}
-
-// resumeMemberUpdate continues an update that version 0.3.0 has begun without storing its progress. No member counts as broken, because
-// the update may be the cause of its failure.
-func (m *Marathon) resumeMemberUpdate(a *app) {
-	if a.record.MemberUpdate == nil && definition.HasMembers(a.current()) && m.isDeploying(a.id()) {
-		a.record.MemberUpdate = &pb.MemberUpdate{Configuration: new(definition.ConfigurationOf(a.current()))}
-	}
-}
-
-// awaitsStaleMember reports whether a member is about to return with its former version. The deployment must still update it.
-func (a *app) awaitsStaleMember() bool {
-	return a.set != nil && slices.ContainsFunc(a.set.queues, func(q *demand) bool { return q.missing > 0 && q.isStale() })
 }
 
 // correctsMembers reports whether a change replaces the current configuration while a member isn't ready with it, or waits to be launched
@@ -181,83 +140,75 @@ func (m *Marathon) restartsTogether(a *app) bool {
 const stopNotice = 30 * time.Second
 
 // updateMembers requests the stops that an update or the move of a volume needs now, and withdraws all others.
-func (m *Marathon) updateMembers(s *framework.Session, a *app, members []*instance) {
-	var next []*instance
-	stored := proto.CloneOf(a.record.MemberUpdate)
-	switch current := a.current(); {
-	case m.restartsTogether(a):
-		next = slices.DeleteFunc(slices.Clone(a.instances), func(i *instance) bool { return !i.stale(current) })
-	case m.isDeploying(a.id()):
-		next = a.nextToUpdate(members)
-	}
+func (m *Marathon) updateMembers(s *framework.Session, a *app, next []*instance) {
 	next = m.awaitPulls(s, a, next)
 	for _, i := range slices.Clone(a.instances) {
 		switch {
 		case !slices.Contains(next, i) && !m.isHeldByMove(i):
 			s.CancelStop(i.taskID)
 		case m.restartsTogether(a) && slices.Contains(next, i):
-			m.decommission(s, i)
+			m.replace(s, i)
 		default:
 			s.StopMember(i.taskID, framework.StopOptions{Notice: stopNotice})
-			if slices.Contains(next, i) {
-				a.setUnreachedVersion(i.record.GetMember(), "")
-			}
 			if !i.record.GetStopRequested() {
 				i.record.StopRequested = new(true)
 				m.keepInstance(i)
 			}
 		}
 	}
-	if !proto.Equal(stored, a.record.MemberUpdate) {
-		m.keep(a)
-	}
 }
 
-// nextToUpdate returns the outdated members that should stop now.
+// planMembers is nextPlan for an app with members.
+func (m *Marathon) planMembers(a *app) rolloutPlan {
+	described := m.describe(a)
+	for number := range a.current().GetInstances() {
+		described.Names = append(described.Names, memberSlot(number))
+	}
+	if described.Chosen = described.Names; !m.restartsTogether(a) {
+		described.Chosen = []string{a.nextMember()}
+	}
+	return m.nextPlan(a, described)
+}
+
+// nextMember returns the slot whose turn it is; empty if the update must wait.
 //
-// Members that were broken before the update stop at once, because they may only be able to recover together. The other members wait until
+// Members that were broken before the update need no turn, because they may only be able to recover together. The other members wait until
 // the updated ones are ready. This also applies to a member that fails during the update, because the new version may be the cause.
-func (a *app) nextToUpdate(members []*instance) (next []*instance) {
-	current, update := a.current(), a.record.MemberUpdate
-	isOutdated := func(i *instance) bool { return i != nil && i.stale(current) && !i.record.GetKilling() }
-	if update == nil || update.GetConfiguration() != definition.ConfigurationOf(current) {
-		update = &pb.MemberUpdate{Configuration: new(definition.ConfigurationOf(current))}
-		a.record.MemberUpdate = update
-		for _, i := range members {
-			if isOutdated(i) && !i.ready() {
-				update.Broken = append(update.Broken, i.taskID)
-			}
-		}
+func (a *app) nextMember() string {
+	current := a.current()
+	if len(a.instances) > int(current.GetInstances()) || slices.ContainsFunc(a.record.Rollout.Held, func(slot *pb.Slots) bool {
+		return slot.Broken > 0 && slices.ContainsFunc(a.instances, func(i *instance) bool { return i.slot() == slot.Name })
+	}) {
+		return ""
 	}
 	var unready, healthy *instance
-	isSettled := len(a.instances) == len(members)
-	for n, i := range members {
-		if i != nil && !i.stale(current) {
-			a.setUnreachedVersion(int32(n), "")
-		}
-		switch {
-		case !isOutdated(i):
-			isSettled = isSettled && i != nil && i.ready()
+	for number := range current.GetInstances() {
+		switch i := ordered.First(a.instances, func(i *instance) bool { return i.slot() == memberSlot(number) }); {
+		case i == nil && ready(a) == int(current.GetInstances())-1: // Its restart can be its update.
+			return memberSlot(number)
+		case i == nil, i.record.GetKilling(), !i.ready() && a.versionOfSlot(i.slot()) == current:
+			return ""
+		case !i.stale(current):
 		case i.ready():
 			healthy = i
-			a.setUnreachedVersion(int32(n), i.made.version)
-		case slices.Contains(update.Broken, i.taskID):
-			next = append(next, i)
 		default:
 			unready = i
-			a.setUnreachedVersion(int32(n), i.made.version)
 		}
 	}
-	if one := cmp.Or(unready, healthy); len(next) == 0 && isSettled && one != nil {
-		next = append(next, one)
+	if next := cmp.Or(unready, healthy); next != nil {
+		return next.slot()
 	}
-	return next
+	return ""
 }
 
 // StopChanged kills a member whose stop the master has granted.
 func (m *Marathon) StopChanged(s *framework.Session, taskID string, status framework.StopStatus) {
 	if i := m.instances[taskID]; i != nil && status.Granted {
-		m.decommission(s, i)
+		if a := i.app; a.set != nil && !a.isPulling() && slices.Contains(m.planMembers(a).Replace, i) {
+			m.replace(s, i)
+		} else { // The stop is for a move, or the update has withdrawn it too late.
+			m.decommission(s, i)
+		}
 		m.markDirty(i.app.id())
 		m.settle(s)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-project/troupe/messages/version"
 )
 
-// An instance moves by getting the mark "leaving". compare then replaces it like an outdated instance, within the limits
+// An instance moves by getting the mark "leaving". The rollout then replaces it like an outdated instance, within the limits
 // of the app's upgradeStrategy. The replacement prefers other agents; only deactivating an agent excludes it.
 
 // canMove reports whether the instances of an app can be replaced on other agents. An instance with an unshared file
@@ -160,7 +160,7 @@ const (
 
 // shownMove describes whether and how an instance leaves its agent.
 func (i *instance) shownMove(s *framework.Session) *pb.Move {
-	a := i.app
+	a, q := i.app, i.queue()
 	move := &pb.Move{TaskId: i.taskID, AppId: a.id(), AgentId: i.agent.id.GetValue(), Host: i.agent.Host, State: "moving"}
 	patience := blockedAfter
 	if a.current().GetPriority() > 0 {
@@ -178,10 +178,12 @@ func (i *instance) shownMove(s *framework.Session) *pb.Move {
 		}
 	case i.record.GetLeaving() == nil:
 		move.State = "movable"
-	case a.record.GetFailures() >= blockingFailures:
+	case a.record.GetFailures() >= blockingFailures && !q.isFormer:
 		move.State, move.Reason = "blocked", fmt.Sprintf("its replacement has failed %d times: %s", a.record.GetFailures(), a.record.GetLastFailure().GetMessage())
-	case a.queue.ready() && s.Now().Sub(a.queue.since) >= patience && s.Now().Sub(a.queue.until) >= patience:
-		move.State, move.Reason = "blocked", "its replacement can't start: "+a.queue.waitReason()
+	case q.isFormer && q.failures >= blockingFailures:
+		move.State, move.Reason = "blocked", fmt.Sprintf("its replacement with the former version has failed %d times", q.failures)
+	case q.ready() && s.Now().Sub(q.since) >= patience && s.Now().Sub(q.until) >= patience:
+		move.State, move.Reason = "blocked", "its replacement can't start: "+q.waitReason()
 	default:
 		move.Reason = "its replacement isn't ready yet"
 	}

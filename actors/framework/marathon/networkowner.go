@@ -28,9 +28,9 @@ func (a *app) hasNetwork() bool {
 	return slices.ContainsFunc(a.instances, func(i *instance) bool { return i.runs() && !i.record.GetKilling() })
 }
 
-// awaitNetwork reports whether the launches of an app must wait for its owner. The app is balanced again when that changes.
-func (m *Marathon) awaitNetwork(a *app) bool {
-	owner := m.networkOwner(a.current())
+// awaitNetwork reports whether the launches of a definition must wait for its owner. The app is balanced again when that changes.
+func (m *Marathon) awaitNetwork(a *app, def *pb.App) bool {
+	owner := m.networkOwner(def)
 	if owner == nil {
 		return false
 	}

@@ -46,41 +46,45 @@ func (m *Marathon) place(s *framework.Session, to *role, list []*placement.Offer
 		if m.takePorts(s, a) {
 			continue
 		}
-		if a.coverage != nil {
-			m.placeOnEveryAgent(s, a, left)
-			continue
-		}
-		if a.set != nil {
-			m.placeMembers(s, a, left)
-			continue
-		}
-		around := m.spreadOf(s, a.queue)
-		for a.queue.ready() {
-			best, found := m.choose(s, a.queue, around, left)
-			if best == nil || m.awaitBetterOffer(s, a.queue, around) || a.awaitHome(s, best) {
+		m.placeInstances(s, a.queue, left)
+	}
+}
+
+// placeInstances launches the waiting instances of an app's queue, or of one of its former queues.
+func (m *Marathon) placeInstances(s *framework.Session, q *demand, left *placement.Offers) {
+	switch a := q.app; {
+	case a.coverage != nil:
+		m.placeOnEveryAgent(s, q, left)
+	case a.set != nil:
+		m.placeMembers(s, a, left)
+	default:
+		around := m.spreadOf(s, q)
+		for q.ready() {
+			best, found := m.choose(s, q, around, left)
+			if best == nil || !q.isFormer && (m.awaitBetterOffer(s, q, around) || a.awaitHome(s, best)) {
 				break
 			}
-			a.queue.offers.Count(s.Now(), best.Offer, placement.Suits)
-			m.launchOn(s, a, best, found)
+			q.offers.Count(s.Now(), best.Offer, placement.Suits)
+			m.launchOn(s, q, best, found)
 			around.Add(best.Offer.GetAgentId().GetValue(), placement.LocationOf(best.Offer))
-			left.Used(best, best.Launched == m.config.LaunchesPerOffer)
+			left.Used(best, best.Launched >= m.config.LaunchesPerOffer)
 		}
 	}
 }
 
 // launchOn launches one instance on an offer.
-func (m *Marathon) launchOn(s *framework.Session, a *app, on *placement.Offer, found placement.Share) {
+func (m *Marathon) launchOn(s *framework.Session, q *demand, on *placement.Offer, found placement.Share) {
 	on.Take(found)
-	a.queue.missing--
+	q.missing--
 	on.Launched++
-	m.useClaim(on.Offer.GetAgentId().GetValue(), a.queue)
+	m.useClaim(on.Offer.GetAgentId().GetValue(), q)
 	switch {
-	case definition.Resident(a.current()):
-		on.Operations = append(on.Operations, m.launchResident(s, a, on.Offer, found)...)
-	case definition.IsPod(a.current()):
-		on.Operations = append(on.Operations, m.launchPod(s, a, on.Offer, found))
+	case definition.Resident(q.definition()):
+		on.Operations = append(on.Operations, m.launchResident(s, q, on.Offer, found)...)
+	case definition.IsPod(q.definition()):
+		on.Operations = append(on.Operations, m.launchPod(s, q, on.Offer, found))
 	default:
-		on.Tasks = append(on.Tasks, m.launch(s, a, on.Offer, found.Taken, found.Ports))
+		on.Tasks = append(on.Tasks, m.launch(s, q, on.Offer, found.Taken, found.Ports))
 	}
 }
 

@@ -37,7 +37,7 @@ type operations struct {
 	timer       actors.Timer
 	due         time.Time // of the timer
 	newest      time.Time // when the last operation was started or loaded
-	isUrgent    bool      // A deployment has ended in this turn.
+	isUrgent    bool      // A deployment has ended or a rollout has failed in this turn.
 }
 
 func (o *operations) get(id string) *pb.Operation { return cmp.Or(o.open.Get(id), o.ended.Get(id)) }
@@ -134,6 +134,13 @@ func (m *Marathon) advanceOperation(s *framework.Session, op *pb.Operation) bool
 	m.caller = op.Request.Caller
 	changed := operation.Advance(op, appsView{m, s}, func(step operation.Step) (*pb.AppsChanged, *pb.Refused) { return m.takeStep(s, step) })
 	m.caller = caller
+	for _, part := range op.Parts {
+		id := part.Failure.GetAppId()
+		if a := m.apps.Get(id); a != nil && operation.IsOpen(part) && part.Failure.Kind == pb.Failure_STALLED &&
+			slices.ContainsFunc(part.Targets, func(t *pb.Target) bool { return t.Id == id && t.Version == a.record.GetRunning() }) {
+			m.timeOut(a)
+		}
+	}
 	return changed
 }
 
@@ -173,6 +180,9 @@ func (m *Marathon) deployStep(s *framework.Session, step operation.Step) (*pb.Ap
 	}
 	if refused != nil {
 		return nil, refused
+	}
+	for n := range changes {
+		changes[n].ByOperation = true
 	}
 	m.sendChangeEvents(s, changes, msg.ClientIp, msg.Uri)
 	d := m.deploy(s, changes, groupOf(msg.Changes), msg.MinRunningTime)

@@ -14,19 +14,19 @@ import (
 )
 
 // launchPod creates and launches an instance of a pod.
-func (m *Marathon) launchPod(s *framework.Session, a *app, offer *mesos.Offer, found placement.Share) *mesos.Offer_Operation {
-	i := m.newInstance(s, a.queue, offer, found.Ports, "")
-	operation := m.groupOf(s, a, i, offer, found.Taken, found.Ports, 1)
-	m.add(a, i)
+func (m *Marathon) launchPod(s *framework.Session, q *demand, offer *mesos.Offer, found placement.Share) *mesos.Offer_Operation {
+	i := m.newInstance(s, q, offer, found.Ports, "")
+	operation := m.groupOf(s, q, i, offer, found.Taken, found.Ports, 1)
+	m.add(q.app, i)
 	m.keepInstance(i)
 	return operation
 }
 
 // groupOf returns the launch of the nth run of a pod instance's tasks, and adds them to its record.
 func (m *Marathon) groupOf(
-	s *framework.Session, a *app, i *instance, offer *mesos.Offer, taken resources.Resources, ports []int32, n int,
+	s *framework.Session, q *demand, i *instance, offer *mesos.Offer, taken resources.Resources, ports []int32, n int,
 ) *mesos.Offer_Operation {
-	group, record := m.tasks.Pod(m.launchOf(a.queue, i, offer, taken, ports), n), i.change()
+	group, record := m.tasks.Pod(m.launchOf(q, i, offer, taken, ports), n), i.change()
 	group.Executor.FrameworkId = s.FrameworkID()
 	for _, task := range group.TaskGroup.Tasks {
 		record.Containers = append(record.Containers, &pb.ContainerRecord{

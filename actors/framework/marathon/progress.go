@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
@@ -20,6 +22,10 @@ func (m *Marathon) rollout(s *framework.Session, a *app) *pb.Rollout {
 	rollout := &pb.Rollout{Ready: a.readyInstances() + a.record.GetFinished(), Failures: a.record.GetFailures(), Abort: a.record.Abort, Pulls: a.unfinishedPulls()}
 	rollout.NeverHealthy = a.record.GetNeverHealthy()
 	rollout.ClosedPort = a.closedPort()
+	state := proto.CloneOf(a.record.Rollout)
+	if rollout.Phase, rollout.StableVersion, rollout.Held = a.phase(), state.GetStable().GetVersion(), state.GetHeld(); rollout.Phase == pb.RolloutRecord_FAILED {
+		rollout.Reason = state.Reason
+	}
 	d := m.locks[a.id()]
 	if d == nil {
 		return rollout

@@ -309,7 +309,7 @@ func (a *app) notePullFailure(i *instance, status *mesos.TaskStatus) {
 
 // coldCost returns the part of the placementCost that prefers agents with the app's new images, and those with few failed pulls.
 func (d *demand) coldCost(agent string) (cost int) {
-	if d.purpose != forInstances {
+	if d.purpose != forInstances || d.isFormer {
 		return 0
 	}
 	if failures := d.app.pullFailures; failures.configuration == definition.ConfigurationOf(d.definition()) {
@@ -320,7 +320,7 @@ func (d *demand) coldCost(agent string) (cost int) {
 
 // avoids reports whether an agent has no room for the version to which an app is being updated.
 func (d *demand) avoids(agent string) bool {
-	return d.purpose == forInstances && d.app.pulls != nil && d.app.pulls.full[agent]
+	return d.purpose == forInstances && !d.isFormer && d.app.pulls != nil && d.app.pulls.full[agent]
 }
 
 // hasRoom reports whether an offer has the CPUs and memory for a new instance after the app's old ones there have stopped.

@@ -67,8 +67,12 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 	if status.GetState() == mesos.TaskState_TASK_KILLED && status.Healthy != nil && !status.GetHealthy() {
 		m.countFailure(s, i) // The executor killed the task because it was unhealthy.
 	}
-	if definition == nil || i.stale(definition) || status.GetState() == mesos.TaskState_TASK_KILLED {
-		return // The task had an outdated configuration, or was killed on request.
+	if definition == nil || status.GetState() == mesos.TaskState_TASK_KILLED {
+		return // The task was killed on request.
+	}
+	if i.stale(definition) {
+		m.formerFailed(s, i, status)
+		return
 	}
 	if i.wasNotLaunched(status) || a.noteRefusal(s, i, status) {
 		m.pauseQueue(s, i.queue(), max(a.queue.delay, nextDelay(definition, 0)))
@@ -129,6 +133,11 @@ func (m *Marathon) pauseQueue(s *framework.Session, q *demand, delay time.Durati
 	if delay == 0 {
 		return
 	}
+	if q.isFormer {
+		q.pause, q.paused, q.until = q.pause+1, true, s.Now().Add(delay)
+		s.After(delay, q.due())
+		return
+	}
 	a := q.app
 	a.queue.pause++
 	a.queue.until = s.Now().Add(delay)
@@ -148,6 +157,10 @@ func nextDelay(of *pb.App, last time.Duration) time.Duration {
 func (m *Marathon) launchDue(msg *pb.LaunchDue) {
 	a := m.apps.Get(msg.AppId)
 	if a == nil {
+		return
+	}
+	if msg.Configuration != "" {
+		m.formerDue(a, msg)
 		return
 	}
 	if a.queue.pause == msg.Pause {
@@ -170,6 +183,10 @@ func (m *Marathon) resetDelay(s *framework.Session, msg *pb.ResetDelay) {
 // resumeQueue ends the delay and resets the failures.
 func (m *Marathon) resumeQueue(a *app) {
 	a.queue.paused, a.queue.delay = false, 0
+	for _, q := range a.former {
+		q.paused, q.delay = false, 0
+		m.markDirty(a.id())
+	}
 	m.resumeMembers(a, func(*demand) bool { return true })
 	m.queued.Set(a.id(), true)
 }

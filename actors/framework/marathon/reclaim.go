@@ -18,7 +18,7 @@ import (
 func (m *Marathon) reclaimers(yield func(*demand) bool) {
 	for r := range m.roles.Values() {
 		for d := range r.extras.Values() {
-			if (d.purpose == forCanaries || d.purpose == forRun) && !yield(d) {
+			if (d.isFormer || d.purpose == forCanaries || d.purpose == forRun) && !yield(d) {
 				return
 			}
 		}
@@ -91,5 +91,5 @@ func (d *demand) isAdditional() bool {
 	for _, i := range d.peers() {
 		running += values.CountTrue(i.state == mesos.TaskState_TASK_RUNNING)
 	}
-	return !d.isOneOff() && !d.isMember() && running > 0 && running >= int(d.definition().GetInstances())
+	return !d.isOneOff() && !d.isMember() && !d.isFormer && running > 0 && running >= int(d.definition().GetInstances())
 }

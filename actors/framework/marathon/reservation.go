@@ -64,22 +64,22 @@ func (m *Marathon) reservationFor(s *framework.Session, i *instance) *mesos.Reso
 }
 
 // launchResident reserves the resources of a new instance, creates its volumes, and launches its first task.
-func (m *Marathon) launchResident(s *framework.Session, a *app, offer *mesos.Offer, found placement.Share) []*mesos.Offer_Operation {
+func (m *Marathon) launchResident(s *framework.Session, q *demand, offer *mesos.Offer, found placement.Share) []*mesos.Offer_Operation {
 	suffix := taskSuffix
-	if definition.IsPod(a.current()) {
+	if definition.IsPod(q.definition()) {
 		suffix = ""
 	}
-	i := m.newInstance(s, a.queue, offer, found.Ports, suffix)
-	for n, volume := range definition.PersistentVolumes(a.current()) {
+	i := m.newInstance(s, q, offer, found.Ports, suffix)
+	for n, volume := range definition.PersistentVolumes(q.definition()) {
 		uuid := s.NewID()
-		id := definition.FlatID(a.id()) + "#" + sandboxPath(volume.GetContainerPath(), n) + "#" + uuid
+		id := definition.FlatID(q.appID()) + "#" + sandboxPath(volume.GetContainerPath(), n) + "#" + uuid
 		i.changeTask().LocalVolumes = append(i.volumes(), &pb.LocalVolume{
-			ContainerPath: volume.ContainerPath, PersistenceId: &id, RunSpecId: new(a.id()), Uuid: &uuid,
+			ContainerPath: volume.ContainerPath, PersistenceId: &id, RunSpecId: new(q.appID()), Uuid: &uuid,
 		})
 	}
 	operations, task := m.createVolumes(s, i, found.Taken, found.Disks)
-	operations = append(operations, m.operationFor(s, a, i, offer, task, found.Ports, 1))
-	m.add(a, i)
+	operations = append(operations, m.operationFor(s, q, i, offer, task, found.Ports, 1))
+	m.add(q.app, i)
 	m.keepInstance(i)
 	return operations
 }
@@ -111,12 +111,12 @@ func (m *Marathon) createVolumes(s *framework.Session, i *instance, taken resour
 
 // operationFor returns the launch operation for the nth task of an instance with persistent volumes.
 func (m *Marathon) operationFor(
-	s *framework.Session, a *app, i *instance, offer *mesos.Offer, taken resources.Resources, ports []int32, n int,
+	s *framework.Session, q *demand, i *instance, offer *mesos.Offer, taken resources.Resources, ports []int32, n int,
 ) *mesos.Offer_Operation {
-	if definition.IsPod(a.current()) {
-		return m.groupOf(s, a, i, offer, taken, ports, n)
+	if definition.IsPod(q.definition()) {
+		return m.groupOf(s, q, i, offer, taken, ports, n)
 	}
-	return launchOperation(m.taskOf(a.queue, i, offer, taken, ports))
+	return launchOperation(m.taskOf(q, i, offer, taken, ports))
 }
 
 func launchOperation(tasks ...*mesos.TaskInfo) *mesos.Offer_Operation {
@@ -160,33 +160,32 @@ func (m *Marathon) useReservations(s *framework.Session, offer *mesos.Offer, all
 			}
 			continue
 		}
-		if a := i.app; i.awaitsVolumes() && a.queue.ready() && slices.Contains(a.dueInstances(), i) {
-			more, left, why := m.relaunch(s, i, offer, reserved, room)
-			a.queue.offers.Count(s.Now(), offer, why)
+		if q := i.dueIn(); q != nil && q.ready() {
+			more, left, why := m.relaunch(s, q, i, offer, reserved, room)
+			q.offers.Count(s.Now(), offer, why)
 			operations, room = append(operations, more...), left
 		}
 	}
 	return operations, room
 }
 
-// relaunch launches the next task of an instance on its reservation, and adjusts the reservation to the app's current
-// definition. It returns what remains of room, or the reason why the task has to wait.
-func (m *Marathon) relaunch(s *framework.Session, i *instance, offer *mesos.Offer, reserved, room resources.Resources) ([]*mesos.Offer_Operation, resources.Resources, placement.Reason) {
-	a := i.app
+// relaunch launches the next task of an instance on its reservation, and adjusts the reservation to the definition of
+// its queue. It returns what remains of room, or the reason why the task has to wait.
+func (m *Marathon) relaunch(s *framework.Session, q *demand, i *instance, offer *mesos.Offer, reserved, room resources.Resources) ([]*mesos.Offer_Operation, resources.Resources, placement.Reason) {
 	recreate := i.record.GetUnconfirmed() && reserved.IsEmpty()
 	operations, reserved := m.repeatCreation(s, i, reserved)
 	switch {
-	case m.isOutdated(s, a.queue, offer):
+	case m.isOutdated(s, q, offer):
 		return nil, room, placement.OutdatedAgent
-	case m.isHeld(a.current()), m.volumeView().LaterVolume(a.id()) != nil, !recreate && !m.complete(a, i, reserved):
+	case m.isHeld(q.definition()), m.volumeView().LaterVolume(q.appID()) != nil, !recreate && !m.complete(q, i, reserved):
 		return nil, room, placement.NoReservation
 	}
-	need, unreserved := resources.New(m.settings.Needs(a.current())...), room.Filter(resources.Unreserved)
+	need, unreserved := resources.New(m.settings.Needs(q.definition())...), room.Filter(resources.Unreserved)
 	var missing, surplus resources.Resources
 	switch {
 	case recreate:
 		missing = need
-	case !definition.IsPod(a.current()):
+	case !definition.IsPod(q.definition()):
 		missing, surplus = placement.Adjustment(need, reserved)
 	}
 	if why := placement.Lacking(missing, unreserved); why != placement.Suits {
@@ -196,15 +195,15 @@ func (m *Marathon) relaunch(s *framework.Session, i *instance, offer *mesos.Offe
 	if recreate {
 		available = unreserved
 	}
-	named := placement.NamedPorts(a.current(), offer)
-	ports, more, enough := m.placer.RelaunchPorts(a.current(), i.ports, reserved, available, named)
-	if !enough || m.lacksPorts(s, a.queue, offer, named) {
+	named := placement.NamedPorts(q.definition(), offer)
+	ports, more, enough := m.placer.RelaunchPorts(q.definition(), i.ports, reserved, available, named)
+	if !enough || m.lacksPorts(s, q, offer, named) {
 		return nil, room, placement.InsufficientPorts
 	}
 	left, taken := room.Subtract(more).Subtract(missing), reserved.Subtract(surplus)
 	if recreate {
 		others := resources.New(offer.GetResources()...).Unallocate().Filter(func(r *resources.Resource) bool { return r.Disk() != nil })
-		disks, enough := placement.DisksFor(a.current(), left.Add(others))
+		disks, enough := placement.DisksFor(q.definition(), left.Add(others))
 		if !enough {
 			return nil, room, placement.InsufficientDisk
 		}
@@ -222,9 +221,9 @@ func (m *Marathon) relaunch(s *framework.Session, i *instance, offer *mesos.Offe
 			operations = append(operations, placement.Release(surplus)...)
 		}
 	}
-	a.queue.missing--
-	m.queued.Set(a.id(), true)
-	return append(operations, m.resume(s, a, i, offer, taken, ports)), left, placement.Suits
+	q.missing--
+	m.queued.Set(q.appID(), true)
+	return append(operations, m.resume(s, q, i, offer, taken, ports)), left, placement.Suits
 }
 
 // repeatCreation creates the volumes of an unconfirmed instance whose agent has stored only its reservation. It returns the
@@ -247,30 +246,30 @@ func (m *Marathon) repeatCreation(s *framework.Session, i *instance, reserved re
 
 // complete reports whether an offer contains everything that is reserved for an instance. The resources of a pod's
 // tasks are offered before those of its executor.
-func (m *Marathon) complete(a *app, i *instance, reserved resources.Resources) bool {
+func (m *Marathon) complete(q *demand, i *instance, reserved resources.Resources) bool {
 	volumes := reserved.Filter(resources.PersistentVolumes)
 	if len(volumes.Protos()) < len(i.volumes()) {
 		return false
 	}
-	_, enough := reserved.Subtract(volumes).Find(resources.New(m.settings.Needs(a.current())...))
-	return enough || !definition.IsPod(a.current())
+	_, enough := reserved.Subtract(volumes).Find(resources.New(m.settings.Needs(q.definition())...))
+	return enough || !definition.IsPod(q.definition())
 }
 
 // resume launches the next task of an instance. The task ID contains its number.
 func (m *Marathon) resume(
-	s *framework.Session, a *app, i *instance, offer *mesos.Offer, taken resources.Resources, ports []int32,
+	s *framework.Session, q *demand, i *instance, offer *mesos.Offer, taken resources.Resources, ports []int32,
 ) *mesos.Offer_Operation {
 	if !i.record.GetSuspended() {
 		i.forgetTasks(s)
 	}
 	id, last := i.id(), i.number()
 	next := id
-	if !definition.IsPod(a.current()) {
+	if !definition.IsPod(q.definition()) {
 		next += taskOfApp + strconv.Itoa(last+1)
 	}
 	m.unregister(i)
 	m.journal.Forget(keyInstance + i.taskID)
-	again := m.instanceOf(s, a.queue, offer, ports, next)
+	again := m.instanceOf(s, q, offer, ports, next)
 	again.changeTask().LocalVolumes, again.record.Reservation = i.volumes(), values.TextOf(i.record.GetReservation())
 	again.record.FirstStaged = new(int64(i.born()))
 	if i.record.GetUnconfirmed() && i.started == 0 {
@@ -285,7 +284,7 @@ func (m *Marathon) resume(
 	}
 	again.reach, again.removal = i.reach, i.removal
 	*i = *again
-	launch := m.operationFor(s, a, i, offer, taken, ports, last+1)
+	launch := m.operationFor(s, q, i, offer, taken, ports, last+1)
 	m.register(i)
 	m.keepInstance(i)
 	return launch

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/storage"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/messages/codec"
@@ -38,7 +39,6 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 		a.ready = a.readyInstances()
 		m.keepLevel(a) // An earlier version may have stored a higher one than necessary.
 		m.resumeShortfall(s, a)
-		m.resumeMemberUpdate(a)
 		m.indexServicePorts(a)
 		m.watchPublishedPorts(a)
 		for _, i := range a.instances {
@@ -79,6 +79,9 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 		a := newApp(&pb.AppRecord{})
 		if !decodes(a.record) {
 			return err
+		}
+		if format := a.record.Rollout.GetFormat(); format > rollout.Format {
+			return fmt.Errorf("its rollout has the format %d of a newer version; upgrade this instance", format)
 		}
 		m.apps.Add(a)
 		m.markDirty(a.id())

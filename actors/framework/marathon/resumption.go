@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -54,10 +55,38 @@ func (a *app) resumable() []*instance {
 	return waiting
 }
 
+// resumable returns those of the app's resumable instances that belong to one of its queues. A former queue takes as many as it needs,
+// but none whose volumes a later configuration has used. The others belong to the queue of the target.
+func (d *demand) resumable() []*instance {
+	if d.app.awaiting() == 0 {
+		return nil
+	}
+	waiting := d.app.resumable()
+	for _, q := range d.app.former {
+		var taken []*instance
+		waiting = slices.DeleteFunc(waiting, func(i *instance) bool {
+			takes := len(taken) < q.missing && i.made.configuration <= definition.ConfigurationOf(q.version) && i.stale(d.app.current())
+			if takes {
+				taken = append(taken, i)
+			}
+			return takes
+		})
+		if q == d {
+			return taken
+		}
+	}
+	return waiting
+}
+
 // dueInstances returns the instances that get a task as soon as their volumes are offered.
-func (a *app) dueInstances() []*instance {
-	waiting := a.resumable()
-	return waiting[:min(len(waiting), a.queue.missing)]
+func (d *demand) dueInstances() []*instance {
+	waiting := d.resumable()
+	return waiting[:min(len(waiting), d.missing)]
+}
+
+// dueIn returns the queue that has an instance among its dueInstances; nil if there is none.
+func (i *instance) dueIn() *demand {
+	return ordered.First(append([]*demand{i.app.queue}, i.app.former...), func(q *demand) bool { return slices.Contains(q.dueInstances(), i) })
 }
 
 // scalingEffects warns if an app is scaled down, and continues with the data of only some instances.
@@ -70,7 +99,7 @@ func (m *Marathon) scalingEffects(c definition.Change) []*pb.VolumeEffect {
 		return len(i.volumes()) == 0 || i.awaitsVolumes() || i.record.GetKilling() && !i.record.GetRestarts()
 	})
 	left, kept := splitSurplus(kept, wanted, c.After)
-	due := a.dueInstances()
+	due := a.queue.dueInstances()
 	resumed := min(len(due), wanted-len(kept))
 	if kept, left = append(kept, due[:resumed]...), append(left, due[resumed:]...); len(left) == 0 {
 		return nil
@@ -90,7 +119,7 @@ func (m *Marathon) scalingEffects(c definition.Change) []*pb.VolumeEffect {
 // instances; empty otherwise.
 func (m *Marathon) resumptionProblem(a *app) string {
 	isKnown := m.volumes.KnowsAll()
-	for _, i := range a.dueInstances() {
+	for _, i := range a.queue.dueInstances() {
 		if !isKnown || i.record.GetUnconfirmed() || !m.lacksVolumes(i) { // Unconfirmed volumes are created again.
 			continue
 		}
@@ -101,7 +130,7 @@ func (m *Marathon) resumptionProblem(a *app) string {
 		return fmt.Sprintf("no connected agent has the volumes of its instance on %s. If that host is down, bring it back. "+
 			"If the volumes were deleted, `%s` gives up the instance and its data", i.agent.Host, wipe)
 	}
-	waiting := a.resumable()
+	waiting := a.queue.resumable()
 	if len(waiting) <= a.queue.missing {
 		return ""
 	}

@@ -110,6 +110,7 @@ func (m *Marathon) countFailure(s *framework.Session, i *instance) {
 	}
 	a.record.Failures, a.queue.crashed = new(a.record.GetFailures()+1), !i.ranFor(s, provenTime)
 	m.keep(a)
+	m.handle(a, a.failure(i.taskID))
 }
 
 // fails reports whether instances of the current version have failed, and none is ready.

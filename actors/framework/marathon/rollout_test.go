@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -28,6 +30,9 @@ import (
 //	move N...             marks these tasks as leaving
 //	command N             prints the command of the Nth task
 //	steps                 prints the remaining steps of all deployments
+//	slots APP             prints the app's stored rollout, with the commands of its versions
+//	unroll APP            removes the app's stored rollout, which version 0.3.0 didn't write
+//	sample FILE           replaces the stored state with an app's record in testdata/former
 func (w *world) rollOut(t *testing.T, d *datadriven.TestData) {
 	var tasks []string
 	var first *mesos.TaskInfo
@@ -54,6 +59,8 @@ func (w *world) rollOut(t *testing.T, d *datadriven.TestData) {
 				w.showSteps(found.Deployments)
 			}
 		}
+	case "slots", "unroll", "sample":
+		w.storedRollout(t, d.Cmd, d.CmdArgs[0].Key)
 	case "command":
 		fmt.Fprintln(&w.out, first.GetCommand().GetValue())
 	case "rejected":
@@ -133,5 +140,29 @@ func TestStoredRollouts(t *testing.T) {
 		if !strings.Contains(w.out.String(), want) {
 			t.Errorf("got:\n%s\nwant %q", &w.out, want)
 		}
+	}
+}
+
+func (w *world) storedRollout(t *testing.T, command, argument string) {
+	record, stored := &pb.AppRecord{}, w.kept["marathon/app"+argument]
+	if command == "sample" {
+		stored, _ = os.ReadFile("testdata/former/" + argument)
+	}
+	if err := proto.Unmarshal(stored, record); err != nil || record.Id == nil {
+		t.Fatalf("no record for %s: %v", argument, err)
+	}
+	switch r := record.Rollout; command {
+	case "sample":
+		w.kept = map[string][]byte{"marathon/app" + record.GetId(): stored}
+	case "unroll":
+		record.Rollout, record.ByOperation = nil, nil
+		w.kept["marathon/app"+argument], _ = proto.Marshal(record)
+	default:
+		name := func(version string) string { return cmp.Or(definition.At(record, version).GetCmd(), "none") }
+		fmt.Fprintf(&w.out, "%s, stable %s, target %s", strings.TrimSuffix(fmt.Sprint(r.Phase, r.Reason), " NONE"), name(r.Stable.GetVersion()), name(r.Target.Version))
+		for _, slots := range r.Held {
+			fmt.Fprintf(&w.out, ", holds %s: %s", cmp.Or(slots.Name, fmt.Sprint(slots.Count)), name(slots.Version))
+		}
+		fmt.Fprintln(&w.out)
 	}
 }

@@ -104,6 +104,9 @@ func (v storageApps) Users() map[string][]storage.App {
 				names = append(names, definition.VolumeNames(a.at(version))...)
 			}
 		}
+		for _, slots := range a.record.Rollout.GetHeld() {
+			names = append(names, definition.VolumeNames(a.at(slots.Version))...)
+		}
 		slices.Sort(names)
 		for _, name := range slices.Compact(names) {
 			users[name] = append(users[name], a.forStorage())

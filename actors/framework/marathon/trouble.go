@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/internal/orphans"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -105,6 +106,11 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	m.troubles.followClock(momentOf(s.Now()))
 	for d := range m.deployments.Values() {
 		m.measureProgress(s, d)
+		for _, id := range values.SortedKeys(d.open) {
+			if a := m.apps.Get(id); a != nil && m.connected && m.stuckTrouble(s, a) != nil {
+				m.timeOut(a)
+			}
+		}
 	}
 	found := m.appTroubles(s)
 	m.troubles.followRecoveries(found)
@@ -142,6 +148,9 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 		}
 		if m.isHeld(a.current()) {
 			one = heldTrouble(a)
+		} else if a.phase() == pb.RolloutRecord_FAILED && a.holdsSlots() {
+			one.Severity = max(one.Severity, trouble.Severity_WARNING)
+			one.Text += fmt.Sprintf("; its update has failed, and the former version stays in %d of its instances", rollout.Count(a.record.Rollout.Held))
 		} else if d := m.locks[a.id()]; d != nil && d.open[a.id()] && one.Kind != "deployment_stuck" {
 			one.Text += "; its deployment is waiting"
 		}
@@ -240,7 +249,7 @@ func (f *failures) trouble(s *framework.Session, a *app) *trouble.Trouble {
 	}
 	one.Quote(cmp.Or(last.GetMessage(), last.GetState()), end.Summary(last.GetMessage()))
 	if slices.ContainsFunc(a.instances, func(i *instance) bool {
-		return i.serves() && (i.started.time().Before(f.first) || i.started.time().Before(f.last) && i.ranFor(s, wellAgain))
+		return i.serves() && (i.made.configuration != f.configuration && a.holdsSlots() || i.started.time().Before(f.first) || i.started.time().Before(f.last) && i.ranFor(s, wellAgain))
 	}) {
 		one.Severity = trouble.Severity_WARNING
 	}

@@ -79,7 +79,7 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 	case first == nil && (d.missing == 0 || d.awaiting() < d.missing):
 		return "", ""
 	case first == nil && (why == placement.InsufficientCpus || why == placement.InsufficientMemory):
-		host := d.app.dueInstances()[0].agent.Host
+		host := d.dueInstances()[0].agent.Host
 		return fmt.Sprintf("%s has its volumes, but not enough free %s; free some there, or roll back with `troupe app rollback %s`", host, lacks, d.appID()), lacks
 	case first == nil && why == placement.Suits:
 		return m.resumptionProblem(d.app), ""

@@ -75,6 +75,12 @@ func isFailing(app *pb.AppStatus) bool {
 	return rollout.GetAbort() != nil && slices.Contains(app.Deployments, rollout.Abort.GetDeploymentId()) || rollout.GetFailures() > 0 && !isAtGate(rollout)
 }
 
+// isStuck reports whether the app's rollout has failed or stalled, or isFailing.
+func isStuck(app *pb.AppStatus) bool {
+	phase := app.GetRollout().GetPhase()
+	return isFailing(app) || (phase == pb.RolloutRecord_FAILED || phase == pb.RolloutRecord_STALLED) && !isAtGate(app.Rollout)
+}
+
 // isAtGate reports whether a deployment waits for a release or canaries. The rollout's Ready and Failures then count old instances.
 func isAtGate(r *pb.Rollout) bool { return len(r.GetReleases())+len(r.GetCanaries()) > 0 }
 

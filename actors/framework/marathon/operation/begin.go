@@ -198,7 +198,7 @@ func (o *operation) conflictingDeployments(changed []string) (blocking, replaced
 	return blocking, replaced
 }
 
-// replaces reports whether the operation may replace a deployment without force. It may if the deployment waits for failing instances of
+// replaces reports whether the operation may replace a deployment without force. It may if the deployment waits for a stuck rollout of
 // one of the operation's apps, and no other app would be left half updated. APPLY also may if it removes all apps of the deployment.
 func (o *operation) replaces(d *pb.Deployment) bool {
 	targets := map[string]*pb.Target{}
@@ -207,11 +207,15 @@ func (o *operation) replaces(d *pb.Deployment) bool {
 			targets[t.Id] = t
 		}
 	}
+	isReplaceable := isStuck
+	if o.Request.Kind == pb.StartOperation_RESTART { // It corrects no definition, and the instances may only be slow.
+		isReplaceable = isFailing
+	}
 	removesAll, hasAll, fails := true, true, false
 	for _, id := range affected(d) {
 		t := targets[id]
 		removesAll, hasAll = removesAll && isRemoved(t), hasAll && t != nil
-		fails = fails || t != nil && isFailing(o.cluster.App(id))
+		fails = fails || t != nil && isReplaceable(o.cluster.App(id))
 	}
 	switch o.Request.Kind {
 	case pb.StartOperation_APPLY: // Marathon continues the changes of the other apps.

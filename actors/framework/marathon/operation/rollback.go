@@ -327,7 +327,7 @@ func (o *operation) planRestore() *pb.Refused {
 	if at := h.index(version); at >= 0 { // Otherwise Marathon refuses the change.
 		o.addPortPartners(part, app.App, h.Versions[at])
 	}
-	if !isFailing(app) || isAtGate(app.Rollout) {
+	if !isStuck(app) || isAtGate(app.Rollout) {
 		return nil
 	}
 	planned := setOf(Apps(o.Operation))

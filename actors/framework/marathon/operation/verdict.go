@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -14,7 +15,7 @@ import (
 
 const (
 	// Tolerated is the number of consecutive failures of new tasks after which a part has failed.
-	Tolerated = 3
+	Tolerated = rollout.Tolerated
 	// FirstMoments is how long the tasks of a new app without checks must run before the app counts as deployed. Marathon's minimum
 	// running time doesn't cover this case, because it applies only if there are old instances.
 	FirstMoments = 3 * time.Second
@@ -39,7 +40,8 @@ func (o *operation) judge(part *pb.Part) {
 			o.fail(part, failure)
 			return
 		}
-		if ready, old := app.GetRollout().GetReady(), countRunning(app, t.Version, false); ready != t.Ready || old != t.Old || endsByItself(app.GetRollout()) {
+		old := max(countRunning(app, t.Version, false), int32(rollout.Count(app.GetRollout().GetHeld()))) // Restarts in held slots are no progress.
+		if ready := app.GetRollout().GetReady(); ready != t.Ready || old != t.Old || endsByItself(app.GetRollout()) {
 			t.Ready, t.Old, part.Since, part.Hold, part.Failure = ready, old, o.now(), nil, nil
 		}
 		if lost := app.GetLastFailure().GetTimestamp(); o.Request.Rollback && endedWithHost(app) && lost > part.Since && lost <= o.now() {
@@ -118,7 +120,7 @@ func (o *operation) outcome(t *pb.Target, app *pb.AppStatus) (done bool, failure
 		return false, &pb.Failure{Kind: pb.Failure_DELETED}
 	case !t.Pod || isAtGate(app.Rollout):
 		return o.outcomeOfApp(t, app)
-	case len(app.Deployments) > 0 && app.Rollout.GetFailures() >= Tolerated:
+	case len(app.Deployments) > 0 && hasFailed(app.Rollout, app.Rollout.GetFailures()):
 		return false, crashOf(app, app.Rollout.GetFailures())
 	}
 	return len(app.Deployments) == 0, nil
@@ -150,12 +152,24 @@ func (o *operation) outcomeOfApp(t *pb.Target, app *pb.AppStatus) (done bool, fa
 		return false, crashOf(app, failures)
 	case !deploying && t.Repeated && app.LastFailure.GetVersion() != t.Version, !deploying && !t.Repeated && !isNew:
 		return true, nil
-	case failures >= Tolerated, hasCrashed && (isNew || t.Repeated && !deploying):
+	case hasFailed(app.Rollout, failures), hasCrashed && (isNew || t.Repeated && !deploying):
 		return false, crashOf(app, failures)
 	case deploying:
 		return false, nil
 	}
 	return o.hasSettled(t, app), nil
+}
+
+// hasFailed reports whether the failures since a change end it. A rollout in progress has the verdict. They are counted only for a change
+// without one, such as scaling, and for an earlier Marathon.
+func hasFailed(r *pb.Rollout, failures int32) bool {
+	switch r.GetPhase() {
+	case pb.RolloutRecord_PROGRESSING, pb.RolloutRecord_STALLED:
+		return false
+	case pb.RolloutRecord_FAILED: // The operation has its own timeout.
+		return failures > 0 && r.Reason != pb.RolloutRecord_NOT_READY
+	}
+	return failures >= Tolerated
 }
 
 // launchesNothing reports whether a change only stops instances, so that no failure counts against it.

@@ -25,6 +25,8 @@ type Change struct {
 	Removed   []string
 	// Resumes means that instances of an earlier configuration are replaced, even if the definition stays the same.
 	Resumes bool
+	// ByOperation means that the change is a step of an operation, and not a request to one of Marathon's own routes.
+	ByOperation bool
 }
 
 // Unchanged reports whether the requested definition equals the existing one. It then gets no new version and no

@@ -1,0 +1,187 @@
+package rollout
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// Event is one of the types in this file.
+type Event interface{ apply(r *pb.RolloutRecord) }
+
+// Handle applies an event to the state, and reports whether the state has changed. The first event is Begun or Adopted.
+func Handle(r *pb.RolloutRecord, event Event) (changed bool) {
+	before := proto.CloneOf(r)
+	event.apply(r)
+	r.Held = slices.DeleteFunc(r.Held, func(slots *pb.Slots) bool { return slots.Count <= 0 })
+	return !proto.Equal(before, r)
+}
+
+// Begun means that an app has a new target. If the target only scales the app, the rollout continues in its phase.
+type Begun[I Instance] struct {
+	App    App[I]
+	Target *pb.AppVersion
+	Eager  bool
+	// Had is the number of instances that the app has wanted until now.
+	Had int
+}
+
+func (e Begun[I]) apply(r *pb.RolloutRecord) {
+	previous := r.Target
+	if r.Format, r.Target = Format, e.Target; r.Stable != nil && r.Stable.Configuration == e.Target.Configuration {
+		r.Stable = proto.CloneOf(e.Target)
+	}
+	if previous != nil && previous.Configuration == e.Target.Configuration {
+		return
+	}
+	enter(r, pb.RolloutRecord_PROGRESSING)
+	r.Eager, r.Advanced, r.Size = e.Eager, nil, 0
+	r.Held = slices.DeleteFunc(r.Held, func(slots *pb.Slots) bool { return e.Eager || e.App.Named != (slots.Name != "") })
+	if e.Eager {
+		return
+	}
+	holdOccupied(r, e.App)
+	if empty := e.Had - Count(r.Held); empty > 0 && previous != nil && !e.App.Named {
+		hold(r, "", previous, empty)
+	}
+	ready, _ := countReady(r, e.App.Instances)
+	for _, slots := range r.Held {
+		switch slots.Configuration {
+		case r.Target.Configuration:
+			slots.Count = 0
+		case r.Stable.GetConfiguration():
+			slots.Broken = max(0, slots.Count-ready[slots])
+		default: // Another version is worth keeping only where it works.
+			slots.Count, slots.Broken = min(slots.Count, ready[slots]), 0
+		}
+	}
+}
+
+// Adopted is the first event for an app that was stored without a rollout. No slot counts as broken, because an update in progress may be
+// the cause of its failure.
+type Adopted[I Instance] struct {
+	App App[I]
+	// Stable is nil if no version has worked.
+	Stable, Target *pb.AppVersion
+	Eager          bool
+}
+
+func (e Adopted[I]) apply(r *pb.RolloutRecord) {
+	r.Format, r.Stable, r.Target, r.Eager = Format, e.Stable, e.Target, e.Eager
+	if !e.Eager {
+		holdOccupied(r, e.App)
+		r.Held = slices.DeleteFunc(r.Held, func(slots *pb.Slots) bool { return slots.Configuration == r.Target.Configuration })
+	}
+	if enter(r, pb.RolloutRecord_COMPLETE); e.App.Deploying || len(r.Held) > 0 {
+		enter(r, pb.RolloutRecord_PROGRESSING)
+	}
+}
+
+// Observed means that the instances or the size of an app may have changed.
+type Observed[I Instance] struct {
+	App App[I]
+	// Updated means that the app has all its instances, and that they are ready with the target.
+	Updated bool
+	// Fixed means that the stable version can't have more instances than it had, because of its volumes.
+	Fixed bool
+}
+
+func (e Observed[I]) apply(r *pb.RolloutRecord) {
+	app := e.App
+	held, ready := countReady(r, app.Instances)
+	working, isStopped := ready+app.Finished, app.Wanted == 0 && !app.Elastic
+	if r.Phase != pb.RolloutRecord_COMPLETE {
+		if working > int(r.Ready) || e.Updated && working > 0 && !app.Elastic {
+			enter(r, pb.RolloutRecord_PROGRESSING)
+		}
+		switch {
+		case r.Eager, isStopped:
+		case app.Named:
+			followNames(r, app)
+		default:
+			if added := app.Wanted - int(r.Size); added > 0 && addsStable(r) && !e.Fixed {
+				hold(r, "", r.Stable, added)
+			}
+			r.Size = int32(app.Wanted)
+			shrink(r, max(0, app.Wanted-ready), held)
+		}
+		for _, slots := range r.Held {
+			slots.Broken = min(slots.Broken, max(0, slots.Count-held[slots]))
+		}
+	}
+	// Slots can still be held here if their hosts are lost, or if the app is stopped.
+	if (e.Updated || isStopped) && (Count(r.Held) == 0 || r.Phase != pb.RolloutRecord_FAILED && (working > 0 || isStopped)) {
+		enter(r, pb.RolloutRecord_COMPLETE)
+		if r.Held, r.Advanced, r.Size = nil, nil, 0; e.Updated && working > 0 {
+			r.Stable = proto.CloneOf(r.Target)
+		}
+	}
+}
+
+// Advanced means that one held slot gets the target, because its instance is being stopped, or it has none.
+type Advanced struct {
+	Slot, Configuration string
+	// Finished means that the old instance has done its work. It must not run again, even if the rollout has failed.
+	Finished bool
+}
+
+func (e Advanced) apply(r *pb.RolloutRecord) {
+	switch slots := find(r.Held, e.Slot, e.Configuration); {
+	case slots == nil:
+	case e.Finished:
+		advance(r, slots)
+	case !IsFrozen(r):
+		advance(r, slots)
+		enter(r, pb.RolloutRecord_PROGRESSING)
+	}
+}
+
+// Failed means that an instance or a pull of the target has failed.
+type Failed struct {
+	Reason pb.RolloutRecord_Reason
+	// Failures is the number of consecutive failures. Ready counts the ready and the finished instances of the target.
+	Failures, Ready int32
+}
+
+func (e Failed) apply(r *pb.RolloutRecord) {
+	switch {
+	case r.Phase == pb.RolloutRecord_COMPLETE, e.Failures < Tolerated:
+	case r.Phase != pb.RolloutRecord_FAILED:
+		r.Phase, r.Reason, r.Ready = pb.RolloutRecord_FAILED, e.Reason, e.Ready
+	case e.Reason == pb.RolloutRecord_CRASHED:
+		r.Reason = e.Reason
+	}
+}
+
+// TimedOut means that the rollout has made no progress for too long.
+type TimedOut struct {
+	// AwaitsTarget means that an instance of the target isn't ready, or finds no room.
+	AwaitsTarget bool
+	// Ready is as in Failed.
+	Ready int32
+}
+
+func (e TimedOut) apply(r *pb.RolloutRecord) {
+	switch {
+	case r.Phase == pb.RolloutRecord_COMPLETE, r.Phase == pb.RolloutRecord_FAILED:
+	case e.AwaitsTarget:
+		r.Phase, r.Reason, r.Ready = pb.RolloutRecord_FAILED, pb.RolloutRecord_NOT_READY, e.Ready
+	default:
+		r.Phase, r.Ready = pb.RolloutRecord_STALLED, e.Ready
+	}
+}
+
+// Rejected means that a user replaces the target while all its instances fail. It isn't stable then, even if it has completed.
+type Rejected struct{}
+
+func (Rejected) apply(r *pb.RolloutRecord) {
+	if r.Stable.GetConfiguration() == r.Target.Configuration {
+		r.Stable = nil
+	}
+}
+
+func enter(r *pb.RolloutRecord, phase pb.RolloutRecord_Phase) {
+	r.Phase, r.Reason, r.Ready = phase, pb.RolloutRecord_NONE, 0
+}

@@ -1,0 +1,151 @@
+// Package rollout decides how the instances of an app get from its stable version to its target. The state is a RolloutRecord, which
+// Marathon stores with the app. Only Handle changes it, and Next says what to launch and stop:
+//
+//	rollout.Handle(state, rollout.Observed[*instance]{App: app})
+//	plan := rollout.Next(state, app)
+//
+// A slot is the place of one instance. Members and the agents of everyAgent are slots with names; other slots are only counted. A slot is
+// held while it has a former version, and has advanced when it has the target. These rules apply:
+//
+//   - A slot keeps its version until the rollout advances it, also while it has no instance.
+//   - If the new instance starts first, the slot advances when that instance is ready. Otherwise, it advances when the old one stops. It
+//     never returns by itself, because the target may have changed its files.
+//   - A failed rollout advances no slot, and added slots get the stable version. It continues when one more instance of the target is ready.
+//   - A slot is broken if it has had no ready instance since the rollout began. It doesn't wait for its turn, because the update may be
+//     its repair.
+//
+// An eager rollout holds no slots, as in the original Marathon. Old instances stop in the same order, but each new task has the target.
+package rollout
+
+import (
+	"slices"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+const (
+	// Format is the number of the format of stored rollouts.
+	Format = 1
+	// Tolerated is the number of consecutive failures after which a rollout has failed.
+	Tolerated = 3
+)
+
+// Instance is an instance of an app.
+type Instance interface{ Facts() Facts }
+
+// Facts describe an instance.
+type Facts struct {
+	// Slot is empty if the slots are counted.
+	Slot, Version, Configuration string
+	Running, Ready               bool
+	// Stopping means that it ends permanently. Leaving means that it must be replaced on another agent.
+	Stopping, Leaving bool
+	// Inactive means that it has been unreachable for too long. Suspended means that only its volumes are left.
+	Inactive, Suspended bool
+}
+
+func (f Facts) isActive() bool { return !f.Inactive && !f.Suspended }
+
+// App describes an app at one moment.
+type App[I Instance] struct {
+	// Instances doesn't contain canaries.
+	Instances []I
+	// Wanted is the number of instances that should run. Finished counts the others, which have done their work.
+	Wanted, Finished int
+	// Deploying means that a deployment is updating the app. Pulling means that it waits for the target's images.
+	Deploying, Pulling bool
+
+	// Named means that the slots have names, and Names lists those that should have an instance.
+	Named bool
+	Names []string
+	// Elastic means that Names lacks the slots whose hosts are down.
+	Elastic bool
+	// Chosen contains the names of the slots whose turn it is.
+	Chosen []string
+
+	// Strategy is for counted slots.
+	Strategy Strategy[I]
+}
+
+// Strategy contains the rules of a rolling update.
+type Strategy[I Instance] interface {
+	// Limits returns the capacity for a number of instances of a version.
+	Limits(version string, wanted int) Limits
+	// Sort orders instances so that the first one is the first to stop.
+	Sort(instances []I)
+	// Split returns the instances that stop to leave the wanted number, and the others. It may modify the list.
+	Split(instances []I, wanted int) (surplus, kept []I)
+}
+
+// Limits is the capacity of an app while instances are replaced.
+type Limits struct {
+	// At least Minimum instances stay ready, and at most Maximum exist.
+	Minimum, Maximum int
+	// Strict means that Maximum also applies at other times.
+	Strict bool
+}
+
+// IsFrozen reports whether a failure keeps the slots from advancing. A missing image doesn't, because the pull itself holds them back.
+func IsFrozen(r *pb.RolloutRecord) bool {
+	return r.GetPhase() == pb.RolloutRecord_FAILED && r.Reason != pb.RolloutRecord_NO_IMAGE && !r.Eager
+}
+
+// Versions returns the former versions that the rollout may still launch.
+func Versions(r *pb.RolloutRecord) (versions []string) {
+	if r.GetStable() != nil {
+		versions = append(versions, r.Stable.Version)
+	}
+	for _, slots := range r.GetHeld() {
+		versions = append(versions, slots.Version)
+	}
+	return versions
+}
+
+// VersionOf returns the version of the slot with a name, or the version that it would get if it were added.
+func VersionOf(r *pb.RolloutRecord, name string) string {
+	switch slot := find(r.GetHeld(), name, ""); {
+	case slot != nil:
+		return slot.Version
+	case addsStable(r) && !slices.Contains(r.Advanced, name):
+		return r.Stable.Version
+	}
+	return r.GetTarget().GetVersion()
+}
+
+// Count returns the number of slots in a list.
+func Count(list []*pb.Slots) (count int) {
+	for _, slots := range list {
+		count += int(slots.Count)
+	}
+	return count
+}
+
+// addsStable reports whether added slots get the stable version instead of the target.
+func addsStable(r *pb.RolloutRecord) bool {
+	return r.GetPhase() == pb.RolloutRecord_FAILED && !r.Eager && r.Stable != nil && r.Stable.Configuration != r.Target.Configuration
+}
+
+// find returns the slot with a name or, if the name is empty, the counted slots of a configuration; nil if there are none.
+func find(list []*pb.Slots, name, configuration string) *pb.Slots {
+	for _, slots := range list {
+		if slots.Name == name && (name != "" || slots.Configuration == configuration) {
+			return slots
+		}
+	}
+	return nil
+}
+
+// countReady returns the number of ready instances in each entry of the held slots, and that of the target.
+func countReady[I Instance](r *pb.RolloutRecord, instances []I) (held map[*pb.Slots]int32, target int) {
+	held = map[*pb.Slots]int32{}
+	for _, i := range instances {
+		switch f := i.Facts(); {
+		case !f.Ready:
+		case f.Configuration != r.Target.Configuration:
+			held[find(r.Held, f.Slot, f.Configuration)]++
+		case !f.Leaving: // It would count twice with its replacement.
+			target++
+		}
+	}
+	return held, target
+}

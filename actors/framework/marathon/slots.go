@@ -1,0 +1,192 @@
+package marathon
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+)
+
+// This file describes apps to package rollout, and sends it their events. balance.go carries out its plans.
+
+type (
+	rolloutApp  = rollout.App[*instance]
+	rolloutPlan = rollout.Plan[*instance]
+)
+
+// Facts implements rollout.Instance.
+func (i *instance) Facts() rollout.Facts {
+	return rollout.Facts{
+		Slot: i.slot(), Version: i.made.version, Configuration: i.made.configuration, Running: i.runs(), Ready: i.ready(),
+		Stopping: i.record.GetKilling() && !i.record.GetRestarts(), Leaving: i.record.GetLeaving() != nil,
+		Inactive: i.record.GetInactive(), Suspended: i.awaitsVolumes(),
+	}
+}
+
+// slot returns the name of the instance's slot; empty if its app only counts them.
+func (i *instance) slot() string {
+	if i.app.coverage != nil {
+		return i.agent.id.GetValue()
+	}
+	if number, isMember := i.member(); isMember && i.app.set != nil {
+		return memberSlot(number)
+	}
+	return ""
+}
+
+func memberSlot(number int32) string { return strconv.Itoa(int(number)) }
+
+// versionOfSlot returns the definition for the next task in the slot with a name.
+func (a *app) versionOfSlot(name string) *pb.App {
+	return a.at(rollout.VersionOf(a.record.Rollout, name))
+}
+
+func versionOf(def *pb.App) *pb.AppVersion {
+	return &pb.AppVersion{Version: def.GetVersion(), Configuration: definition.ConfigurationOf(def)}
+}
+
+// describe returns an app without the names of its slots.
+func (m *Marathon) describe(a *app) rolloutApp {
+	regular := a.instances
+	if a.hasCanaries {
+		regular = slices.DeleteFunc(slices.Clone(regular), func(i *instance) bool { return i.record.GetCanary() })
+	}
+	return rolloutApp{
+		Instances: regular, Wanted: a.wanted(), Finished: int(a.record.GetFinished()), Deploying: m.isDeploying(a.id()), Pulling: a.isPulling(),
+		Named: a.set != nil || a.coverage != nil, Elastic: a.coverage != nil, Strategy: strategy{a},
+	}
+}
+
+// isPulling reports whether the update of an app waits for images.
+func (a *app) isPulling() bool {
+	return a.pulls != nil && !a.pulls.forMove && a.pulls.configuration == definition.ConfigurationOf(a.current()) && len(a.unfinishedPulls()) > 0
+}
+
+// handle sends an event to the rollout of an app, if it has one, and reports whether the rollout has changed.
+func (m *Marathon) handle(a *app, event rollout.Event) bool {
+	before := a.record.Rollout.GetPhase()
+	if a.record.Rollout == nil || !rollout.Handle(a.record.Rollout, event) {
+		return false
+	}
+	if phase := a.record.Rollout.Phase; phase != before && phase == pb.RolloutRecord_FAILED {
+		m.operations.isUrgent = true
+	}
+	m.keep(a)
+	m.markDirty(a.id())
+	return true
+}
+
+// beginRollout makes the current version of an app the target. had is the number of instances that it wanted before.
+func (m *Marathon) beginRollout(a *app, had int) {
+	if a.record.Rollout == nil {
+		a.record.Rollout = &pb.RolloutRecord{}
+	}
+	m.handle(a, rollout.Begun[*instance]{App: m.describe(a), Target: versionOf(a.current()), Had: had, Eager: !a.record.GetByOperation() && a.set == nil})
+}
+
+// adoptRollout derives the rollout of an app whose current version comes from Marathon 0.3.0 or earlier.
+func (m *Marathon) adoptRollout(a *app) {
+	current := a.current()
+	if current == nil {
+		a.record.Rollout = nil
+	}
+	if a.record.Rollout.GetTarget().GetVersion() == current.GetVersion() {
+		return
+	}
+	adopted := rollout.Adopted[*instance]{App: m.describe(a), Target: versionOf(current), Eager: m.locks[a.id()] == nil && a.set == nil}
+	isUnproven, h := adopted.App.Deploying || a.fails() || a.hasOldInstances(), m.historyOf(a)
+	for n, def := range h.Versions {
+		if def.GetVersion() <= current.GetVersion() && (def != current || !isUnproven) && h.IsComplete(n) && def.GetInstances() > 0 {
+			adopted.Stable = versionOf(def)
+			break
+		}
+	}
+	a.record.Rollout = &pb.RolloutRecord{}
+	rollout.Handle(a.record.Rollout, adopted)
+	rollout.Handle(a.record.Rollout, a.failure(a.record.LastFailure.GetTaskId()))
+	if a.record.Rollout.Phase != pb.RolloutRecord_COMPLETE { // A complete one can be derived again, so an upgrade needn't write all apps.
+		m.keep(a)
+	}
+}
+
+// observe tells the rollout of an app about its instances.
+func (m *Marathon) observe(a *app, described rolloutApp) {
+	r := a.record.Rollout
+	if r.GetPhase() == pb.RolloutRecord_COMPLETE && r.Stable.GetVersion() == r.Target.Version {
+		return
+	}
+	m.handle(a, rollout.Observed[*instance]{App: described, Updated: m.isUpdated(a), Fixed: definition.Exclusive(a.at(r.GetStable().GetVersion()))})
+}
+
+// isUpdated reports whether an app has exactly the instances of its current definition, and all are ready.
+func (m *Marathon) isUpdated(a *app) bool {
+	current, count := a.target(), 0
+	if current.GetEveryAgent() {
+		return m.covers(a)
+	}
+	for _, i := range a.instances {
+		if i.isInactive() {
+			continue
+		}
+		if count++; i.stale(current) || !i.ready() {
+			return false
+		}
+	}
+	return count == int(current.GetInstances())
+}
+
+func (a *app) hasOldInstances() bool {
+	current := a.current()
+	return slices.ContainsFunc(a.instances, func(i *instance) bool { return !i.isInactive() && i.stale(current) })
+}
+
+// holdsSlots reports whether some slots that should have an instance have a former version.
+func (a *app) holdsSlots() bool {
+	return len(a.record.Rollout.GetHeld()) > 0 && (a.wanted() > 0 || a.current().GetEveryAgent())
+}
+
+// replace stops an old instance, and gives its slot the target. It reports whether the slot was held.
+func (m *Marathon) replace(s *framework.Session, i *instance) bool {
+	m.decommission(s, i)
+	return m.handle(i.app, rollout.Advanced{Slot: i.slot(), Configuration: i.made.configuration})
+}
+
+// failure returns the event for the counted failures of an app, given the last failed task.
+func (a *app) failure(taskID string) rollout.Failed {
+	failed := rollout.Failed{Reason: pb.RolloutRecord_CRASHED, Failures: a.record.GetFailures(), Ready: a.readyInstances() + a.record.GetFinished()}
+	if !strings.Contains(taskID, instanceInfix) { // It is the task of a pull.
+		failed.Reason = pb.RolloutRecord_NO_IMAGE
+	}
+	return failed
+}
+
+// timeOut tells the rollout of an app that its deployment has made no progress for too long.
+func (m *Marathon) timeOut(a *app) {
+	if !m.isDeploying(a.id()) {
+		return
+	}
+	current, isMissing := a.current(), a.queue.missing > 0
+	switch {
+	case a.coverage != nil:
+		isMissing = m.awaitsUpdatingAgent(a)
+	case a.set != nil:
+		isMissing = slices.ContainsFunc(a.set.queues, func(q *demand) bool { return q.missing > 0 && !q.isStale() })
+	}
+	isStarting := slices.ContainsFunc(a.instances, func(i *instance) bool {
+		return !i.stale(current) && !i.ready() && !i.isInactive() && i.state != mesos.TaskState_TASK_UNREACHABLE
+	})
+	m.handle(a, rollout.TimedOut{AwaitsTarget: isStarting || isMissing && !a.isPulling(), Ready: a.readyInstances() + a.record.GetFinished()})
+}
+
+// phase returns the phase of an app's latest definition.
+func (a *app) phase() pb.RolloutRecord_Phase {
+	if a.record.Rollout.GetTarget().GetConfiguration() != definition.ConfigurationOf(a.definition()) {
+		return pb.RolloutRecord_PENDING
+	}
+	return a.record.Rollout.GetPhase()
+}
