@@ -107,21 +107,25 @@ func TestOperationsSurviveFaults(t *testing.T) {
 	}
 }
 
-// A bug can also violate other checks, so seeds in which those fail first are skipped.
 func TestInjectedOperationBugsAreDetected(t *testing.T) {
 	hosttest.Slow(t, "simulation")
-	for _, b := range operationBugs {
+	findBugs(t, operationBugs, 10*seeds, runOperations)
+}
+
+// findBugs tries seeds until the check of each bug fails. A bug can also violate other checks, so seeds in which those fail first are skipped.
+func findBugs(t *testing.T, bugs []*bug, limit uint64, run func(*testing.T, uint64, func() mistake) error) {
+	for _, b := range bugs {
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
-			for seed := uint64(1); seed <= 10*seeds; seed++ {
-				if err := runOperations(t, seed, b.plant); err != nil && strings.HasPrefix(err.Error(), b.checker+": ") && strings.Contains(err.Error(), b.says) {
+			for seed := uint64(1); seed <= limit; seed++ {
+				if err := run(t, seed, b.plant); err != nil && strings.HasPrefix(err.Error(), b.checker+": ") && strings.Contains(err.Error(), b.says) {
 					t.Logf("seed %d: %v", seed, err)
-					if err := runOperations(t, seed, noMistake); err != nil {
+					if err := run(t, seed, noMistake); err != nil {
 						t.Fatalf("seed %d also fails without the bug: %v", seed, err)
 					}
 					return
 				}
 			}
-			t.Fatalf("not found in %d seeds", 10*seeds)
+			t.Fatalf("not found in %d seeds", limit)
 		})
 	}
 }

@@ -35,6 +35,7 @@ type Cluster struct {
 	apps         *apps.Client       // nil without Marathon
 	jobs         *jobs.Client       // nil without Chronos
 	volumes      *volumeWorkload    // nil without Options.Volumes
+	rollouts     *rolloutWorkload   // nil without Options.Rollouts
 	alerts       *alertWorkload     // nil without Options.Alerts
 	operations   *operationWorkload // nil without Options.Operations
 	snapshotter  *snapshotWorkload  // nil without Options.Snapshotter
@@ -66,6 +67,10 @@ func New(options Options) (*Cluster, error) {
 	if options.Members {
 		c.memberApp = newMemberWorkload(c)
 		options.Recorders = append(options.Recorders, c.memberApp)
+	}
+	if options.Rollouts {
+		c.rollouts = newRolloutWorkload(c)
+		options.Recorders = append(options.Recorders, c.rollouts)
 	}
 	network := &networkChecker{cluster: c, removed: map[string]bool{}}
 	ports := &portChecker{cluster: c, terms: map[actors.PID]*portTerm{}}
@@ -127,6 +132,9 @@ func New(options Options) (*Cluster, error) {
 	}
 	if c.memberApp != nil {
 		c.memberApp.start()
+	}
+	if c.rollouts != nil {
+		c.rollouts.start()
 	}
 	if len(options.NamedVolumes) > 0 {
 		c.requireMarathon()

@@ -46,6 +46,9 @@ type Options struct {
 	// Members adds Marathon with an operator of an app with members, and Chronos with a job that tries to write to one of their
 	// volumes. The cluster has no other frameworks.
 	Members bool
+	// Rollouts adds Marathon with an operator whose updates of an app fail. Marathon also fails at their steps. The cluster has its own
+	// checks, and no other frameworks. The calm ends as soon as the checks pass.
+	Rollouts bool
 	// Secrets contains the names of the secrets that exist, such as lab/token. A task fails if it uses another one.
 	Secrets []string
 	// NamedVolumes contains the names of volumes, such as lab/data, that an operator creates on the host agent-0. It adds Marathon
@@ -122,6 +125,9 @@ func (o Options) validateSizes() error {
 		return errors.New("the checks of members require at least four agents, and no other frameworks")
 	case len(o.NamedVolumes) > 0 && (o.Agents == 0 || o.Marathon || o.Volumes || o.Alerts != nil || o.Operations || o.Snapshotter || o.Members):
 		return errors.New("named volumes require at least one agent, and can't be combined with another workload of Marathon or the snapshotter")
+	case o.Rollouts && (o.Agents < 3 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Operations || o.Sets || o.Snapshotter ||
+		o.Members || len(o.NamedVolumes) > 0 || o.Frameworks > 0):
+		return errors.New("the checks of rollouts require at least three agents, and no other frameworks")
 	case o.Snapshots && !o.Volumes:
 		return errors.New("snapshots require the operator of volumes")
 	case o.Frameworks > 0 && o.Agents == 0:

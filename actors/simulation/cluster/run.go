@@ -59,6 +59,9 @@ func (c *Cluster) Run(ctx context.Context, tell func(Progress)) error {
 		return err
 	}
 	c.storm.calm()
+	if c.rollouts != nil {
+		return c.rollouts.finish(ctx, tell)
+	}
 	if c.apps != nil {
 		c.apps.Rest()
 	}

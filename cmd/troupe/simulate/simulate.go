@@ -34,6 +34,7 @@ type simulateFlags struct {
 	network, volumes, snapshots *bool
 	alerts, operations, sets    *bool
 	snapshotter, members        *bool
+	rollouts                    *bool
 }
 
 func NewCommand() *cobra.Command {
@@ -64,6 +65,7 @@ status 1, the reason, and a recording of the run (see "troupe trace").`,
 		sets:        set.Bool("sets", false, "include frameworks that update the members of sets, with more drains and failovers"),
 		snapshotter: set.Bool("snapshotter", false, "check which snapshots are removed from a failing repository; requires --frameworks=0"),
 		members:     set.Bool("members", false, "check an app with members under a random operator; requires --frameworks=0"),
+		rollouts:    set.Bool("rollouts", false, "check that failed updates leave an app its stable version; requires --frameworks=0"),
 		hours:       set.Float64("hours", 0.5, "duration of fault injection, in hours of virtual time"),
 		calm:        set.Duration("calm", cluster.DefaultCalm, "time after the last fault within which the cluster must recover"),
 		pause:       set.Duration("pause", cluster.DefaultPause, "average time between faults"),
@@ -91,7 +93,7 @@ func (f *simulateFlags) options() (cluster.Options, error) {
 		Masters: int(*f.masters), Agents: int(*f.agents), Frameworks: int(*f.frameworks),
 		Storm: time.Duration(*f.hours * float64(time.Hour)), Calm: *f.calm, Pause: *f.pause, Encode: *f.encode,
 		Quorum: *f.quorum, Marathon: *f.marathon, Chronos: *f.chronos, Network: *f.network, Volumes: *f.volumes, Snapshots: *f.snapshots,
-		Operations: *f.operations, Sets: *f.sets, Snapshotter: *f.snapshotter, Members: *f.members,
+		Operations: *f.operations, Sets: *f.sets, Snapshotter: *f.snapshotter, Members: *f.members, Rollouts: *f.rollouts,
 	}
 	if *f.alerts {
 		options.Alerts = newProblemLister
