@@ -31,7 +31,7 @@ func TestFailedUpdates(t *testing.T) {
 
 	began := time.Now()
 	app(6, "web: failed 3 times: Command exited with status 1\n  > starting\n  > config.yaml: no such file\n"+
-		"The 3 old instances still serve. An old instance that stops, as in a reboot, is replaced by the failed version.",
+		"The 3 old instances still serve. Fix it",
 		"update", "web", "--command=echo starting; echo config.yaml: no such file >&2; exit 1")
 	if took := time.Since(began); took > 15*time.Second {
 		t.Errorf("the command took %v to notice", took)
@@ -49,6 +49,7 @@ func TestFailedUpdates(t *testing.T) {
 		}
 	}
 	serving("after a bad update")
+	app(0, "rollout: failed, because new instances keep failing; version ", "show", "web")
 	app(6, "Restored version", "update", "web", "--command=exit 2", "--rollback")
 	serving("after a rollback")
 	if after := settled(t, marathon, "/web", 3); !slices.Equal(after.taskIDs(), before) {
@@ -56,13 +57,13 @@ func TestFailedUpdates(t *testing.T) {
 	}
 
 	// The advice also works after a timeout. No agent has this much memory.
-	app(6, "update again with --force, or go back: troupe app rollback --force /web", "update", "web", "--mem=99999999", "--timeout=1s")
+	app(6, "update again, or go back: troupe app rollback /web", "update", "web", "--mem=99999999", "--timeout=1s")
 	file := filepath.Join(t.TempDir(), "web.json")
 	write(t, file, `{"id": "/web", "cmd": "exec sleep 1000", "instances": 3, "cpus": 0.1, "mem": 88888888}`)
-	if got := troupe(t, []string{"MESOS_MASTER=" + master.address}, "apply", "--force", "--timeout=1s", file); got.status != 6 {
+	if got := troupe(t, []string{"MESOS_MASTER=" + master.address}, "apply", "--timeout=1s", file); got.status != 6 {
 		t.Errorf("apply after a timeout: %v", got)
 	}
-	app(0, "", "rollback", "--force", "web")
+	app(0, "", "rollback", "web")
 	serving("after a timeout")
 
 	app(6, "still serve", "update", "web", "--command=exit 3")

@@ -11,7 +11,7 @@ import {table} from './table.js';
  * @typedef {{id: string, appId: string, deploymentId: string, cmd: string, args?: string[], state: string, message: string, taskId: string, agentId: string,
  *   host: string, createdAt: string}} Run
  * @typedef {{releases?: Run[], canaries?: {appId: string, instances: number, ready: number, traffic?: any[]}[],
- *   promotionAt?: string, abort?: {reason: string, timestamp: string}}} Rollout
+ *   promotionAt?: string, abort?: {reason: string, timestamp: string}, phase?: string, reason?: string, held?: {count: number}[]}} Rollout
  */
 
 /** @param {string} id of a deployment */
@@ -30,8 +30,13 @@ const abort = (id) => ask({
 export const canaryButtons = ({id, currentActions}) => currentActions[0]?.action !== 'CanaryApplication' ? null :
   [button('Promote…', () => promote(id)), button('Abort…', () => abort(id), true)];
 
-/** Describes what the deployment of an app waits for, or why the last one was aborted. @param {Rollout} rollout */
-export const gates = ({releases = [], canaries = [], promotionAt, abort: aborted}) => [
+/** @type {Record<string, string>} */
+const reasons = {CRASHED: 'New instances keep failing.', NOT_READY: 'A new instance wasn\'t ready in time.', NO_IMAGE: 'Its image can\'t be pulled.'};
+
+/** Describes what the deployment of an app waits for, or why it has failed. @param {Rollout} rollout */
+export const gates = ({releases = [], canaries = [], promotionAt, abort: aborted, phase, reason = '', held = []}) => [
+  (phase === 'FAILED' || phase === 'STALLED') && notice(h('strong', null, `The rollout has ${phase.toLowerCase()}. `), reasons[reason] ?? '',
+    held.length > 0 && ` The former version stays in ${number(held.reduce((sum, {count}) => sum + count, 0))} of the instances.`),
   aborted && notice(h('strong', null, 'The last deployment was aborted '), ago(seconds(aborted.timestamp)), `: ${aborted.reason}`),
   releases.map(({appId, state, message, host}) => h('p', {class: 'notice hint'}, badge('release', 'warn'), ` The release of ${appId} is ${state}${host ? ` on ${host}.` : `: ${message}.`}`)),
   canaries.map(({appId, instances, ready, traffic = []}) => h('p', {class: 'notice hint'}, badge('canary', 'warn'), ` ${number(ready)} of ${number(instances)} canaries of ${appId} ready. `,

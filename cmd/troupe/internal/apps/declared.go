@@ -96,7 +96,11 @@ func (d Declared) Apply(ctx context.Context, out io.Writer, request Request, def
 // CheckBegin returns the error of Apply for deployments in progress, without changing anything. changed are the IDs of the
 // definitions that differ from the existing ones.
 func (d Declared) CheckBegin(ctx context.Context, definitions []Definition, changed []string) error {
-	request := &pb.StartOperation{Settings: &pb.ChangeApps{Force: *d.force}}
+	return d.checkBegin(ctx, &pb.StartOperation{}, definitions, changed)
+}
+
+func (d Declared) checkBegin(ctx context.Context, request *pb.StartOperation, definitions []Definition, changed []string) error {
+	request.Settings = &pb.ChangeApps{Force: *d.force}
 	// If the state can't be read, the check passes, and Marathon decides later.
 	if refused := operation.Check(request, d.readCluster(ctx), changed, idsOf(definitions)); refused != nil {
 		return explainConflict(ctx, d.api, builtin.RefusalOf(refused))

@@ -348,7 +348,7 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 	default:
 		state = fmt.Sprintf("The %d old instances still serve.", serving)
 	}
-	if before > 0 && serving > 0 {
+	if before > 0 && serving > 0 && len(app.Rollout.Held) == 0 { // Marathon up to version 0.3.0 holds no slots.
 		state += " An old instance that stops, as in a reboot, is replaced by the failed version."
 	}
 	if c.request.Secrets != nil && c.request.Kind == "restart" { // The caller adds how to restore the secret.
@@ -359,7 +359,7 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 	if d, _ := c.Deployment(ctx, t.DeploymentId); t.Repeated && len(c.op.Parts) > 1 && len(d.AffectedApps) > 1 {
 		id = strings.TrimSpace(id + " " + version)
 	}
-	if part.Failure.GetKind() == pb.Failure_STALLED { // The deployment may only be slow, so Marathon still protects it.
+	if part.Failure.GetKind() == pb.Failure_STALLED && app.Rollout.Verdict() == "" { // Without a verdict, Marathon still protects the deployment.
 		return state + " Fix it and update again with --force, or go back: troupe app rollback --force " + id
 	}
 	return state + " Fix it and update again, or go back: troupe app rollback " + id

@@ -45,8 +45,11 @@ func haltAdvice(id string) string {
 		"Apply a corrected definition. To give up the new restrictions instead, such as a password: troupe app cancel " + cli.Printable(id)
 }
 
-// printRollout prints the last abort of an app, and its runs, canaries and leaving instances.
+// printRollout prints the verdict and the last abort of an app, and its runs, canaries and leaving instances.
 func (a shownApp) printRollout(out io.Writer) {
+	if verdict := a.Rollout.Verdict(); verdict != "" {
+		fmt.Fprintln(out, "rollout:", cli.Printable(verdict))
+	}
 	if abort := a.Rollout.Abort; abort != nil {
 		fmt.Fprintf(out, "last deployment aborted at %s: %s\n", abort.Timestamp, cli.Printable(text.FirstLine(abort.Reason)))
 	}

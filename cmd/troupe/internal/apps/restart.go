@@ -30,6 +30,11 @@ func (d Declared) IsFinished(ctx context.Context, s Definition) bool {
 	return err == nil && app.TasksFinished >= app.Instances && len(app.Deployments) == 0
 }
 
+// CheckRestart returns the error of Restart for deployments in progress, without changing anything.
+func CheckRestart(ctx context.Context, d Declared, secret string, all []Definition) error {
+	return d.checkBegin(ctx, &pb.StartOperation{Kind: pb.StartOperation_RESTART, Secrets: []string{secret}}, all, idsOf(all))
+}
+
 // Restart replaces all instances of the apps and pods that use a changed secret, one after the other, and calls restarted for each. Their
 // definitions and images stay the same. If the new instances of an app fail, Restart returns an error with the status cli.StatusNotRunning,
 // and skips the remaining apps.

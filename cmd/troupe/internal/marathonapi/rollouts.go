@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
+	"strings"
 )
 
 // Rollout is the progress of an app's update. It includes the releases and canaries for which the deployment waits, which can belong to
@@ -19,6 +21,31 @@ type Rollout struct {
 	PromotionAt     string
 	ClosedPort      string
 	Abort           *Abort
+	// Phase and Reason are the names of values in RolloutRecord. They are empty up to version 0.3.0.
+	Phase, Reason string
+	// Held contains the instances that keep a former version, even if they restart.
+	Held []struct {
+		Version string
+		Count   int
+	}
+}
+
+// Verdict describes an update that has failed or stalled; empty for others.
+func (r Rollout) Verdict() string {
+	if r.Phase != "FAILED" && r.Phase != "STALLED" {
+		return ""
+	}
+	verdict := strings.ToLower(r.Phase) + map[string]string{
+		"CRASHED": ", because new instances keep failing", "NOT_READY": ", because a new instance wasn't ready in time", "NO_IMAGE": ", because its image can't be pulled",
+	}[r.Reason]
+	counts := map[string]int{}
+	for _, slots := range r.Held {
+		counts[slots.Version] += slots.Count
+	}
+	for _, version := range slices.Sorted(maps.Keys(counts)) {
+		verdict += fmt.Sprintf("; version %s stays in %d of the instances", version, counts[version])
+	}
+	return verdict
 }
 
 // IsAtGate reports whether the deployment waits for a release or canaries. Ready and Failures then refer to old instances.

@@ -145,13 +145,12 @@ func IsRejected(ctx context.Context, marathon apps.Declared, secret *local.Secre
 func checkDecided(ctx context.Context, marathon apps.Declared, name string) error {
 	definitions, _ := (&services{marathon: marathon}).apps(ctx, name) // The restart reports errors.
 	var users []apps.Definition
-	var ids []string
 	for _, one := range definitions {
 		if refersTo(one, name) && apps.HasInstances(one) {
-			users, ids = append(users, one), append(ids, one.ID)
+			users = append(users, one)
 		}
 	}
-	if err := marathon.CheckBegin(ctx, users, ids); err != nil {
+	if err := apps.CheckRestart(ctx, marathon, name, users); err != nil {
 		return fmt.Errorf("the secret was not changed: %w", err)
 	}
 	return nil
