@@ -5,7 +5,7 @@
 //	host, err := dialer.Dial(ctx, "ann@203.0.113.1")
 //	output, err := host.Change(ctx, `printf %s "$token" | troupe join "$master" --token=-`, remote.Values{"master": master, "token": token})
 //
-// The arguments of ssh are constant, except for the destination. Scripts, values and the password for sudo are sent as the input of ssh.
+// The command that ssh runs is constant. Scripts, values and the password for sudo are sent as the input of ssh.
 // Each step runs in a unit of systemd, so it completes even if the connection breaks. The steps on a host run one at a time.
 package remote
 
@@ -22,10 +22,11 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"time"
 	"unicode"
 
 	"golang.org/x/term"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/openssh"
 )
 
 // ErrConnection means that ssh couldn't connect, or has lost its connection. A step that has begun continues.
@@ -64,8 +65,8 @@ echo "$(uname -s) $(uname -m) $format $init $root"`
 
 // Dial checks that a destination can run steps.
 func (d *Dialer) Dial(ctx context.Context, destination string) (*Host, error) {
-	if destination == "" || destination[0] == '-' || strings.ContainsFunc(destination, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }) {
-		return nil, fmt.Errorf("invalid SSH destination %q; expected [USER@]HOST or ssh://[USER@]HOST[:PORT]", destination)
+	if err := openssh.CheckDestination(destination); err != nil {
+		return nil, err
 	}
 	h := &Host{Destination: destination}
 	output, err := h.call(ctx, survey, nil, nil)
@@ -187,13 +188,19 @@ const (
 	beginning = "troupe-output-begins"
 )
 
+// request returns the input with which sudo and the interpreter run a script.
+func (h *Host) request(script string, values Values) (string, error) {
+	text, err := program("echo "+beginning+"\n"+script, values)
+	return h.password + base64.StdEncoding.EncodeToString([]byte(text)) + "\n", err
+}
+
 // call runs a script directly, so the script stops if the connection breaks. data is the input of the script, and can be nil.
 func (h *Host) call(ctx context.Context, script string, values Values, data io.Reader) (string, error) {
-	text, err := program("echo "+beginning+"\n"+script, values)
+	request, err := h.request(script, values)
 	if err != nil {
 		return "", err
 	}
-	var input io.Reader = strings.NewReader(h.password + base64.StdEncoding.EncodeToString([]byte(text)) + "\n")
+	var input io.Reader = strings.NewReader(request)
 	if data != nil {
 		input = io.MultiReader(input, data)
 	}
@@ -205,25 +212,45 @@ func (h *Host) call(ctx context.Context, script string, values Values, data io.R
 	return output, err
 }
 
-// sshFailed is the exit status of ssh for its own errors.
-const sshFailed = 255
+// command returns ssh with a command for the user's login shell.
+func (h *Host) command(ctx context.Context, command string) (*exec.Cmd, error) {
+	ssh, err := openssh.Command(ctx, h.Destination, openssh.Patient, command)
+	if ctx.Err() != nil {
+		return nil, fmt.Errorf("%s: %w", h.Destination, context.Cause(ctx))
+	} else if err != nil {
+		return nil, fmt.Errorf("%s: %w: %s", h.Destination, ErrConnection, readable(err.Error()))
+	}
+	return ssh, nil
+}
+
+// runUntil runs ssh, and kills it if ctx ends first.
+func runUntil(ctx context.Context, ssh *exec.Cmd) error {
+	if err := ssh.Start(); err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { ssh.Process.Kill() })()
+	if err := ssh.Wait(); !errors.Is(err, exec.ErrWaitDelay) {
+		return err
+	}
+	return nil
+}
 
 // ssh runs a command in the user's login shell.
 func (h *Host) ssh(ctx context.Context, command string, input io.Reader) (string, error) {
 	var output, complaints bytes.Buffer
-	ssh := exec.CommandContext(ctx, "ssh", "-T", "-o", "ConnectTimeout=15", "-o", "ServerAliveInterval=10", "--", h.Destination, command)
+	ssh, err := h.command(ctx, command)
+	if err != nil {
+		return "", err
+	}
 	ssh.Stdin, ssh.Stdout, ssh.Stderr = input, &output, &complaints
-	ssh.WaitDelay = time.Second // A shared connection (ControlPersist) can keep the pipes open.
-	err := ssh.Run()
+	err = runUntil(ctx, ssh)
 	switch reason := readable(cmp.Or(complaints.String(), output.String())); {
-	case err == nil || errors.Is(err, exec.ErrWaitDelay):
+	case err == nil:
 		return output.String(), nil
 	case ctx.Err() != nil:
 		err = context.Cause(ctx)
-	case ssh.ProcessState == nil:
-		err = fmt.Errorf("%w; install the client of OpenSSH", err)
-	case ssh.ProcessState.ExitCode() == sshFailed:
-		err = fmt.Errorf("%w: %s", ErrConnection, readable(complaints.String()))
+	case ssh.ProcessState.ExitCode() == openssh.Failed:
+		err = fmt.Errorf("%w: %s", ErrConnection, cmp.Or(readable(complaints.String()), "the connection has ended"))
 	case reason != "":
 		err = errors.New(reason)
 	}
@@ -244,11 +271,9 @@ func readable(output string) string {
 
 // Hostname returns the name or address to which ssh connects, according to its configuration.
 func (h *Host) Hostname(ctx context.Context) (string, error) {
-	output, err := exec.CommandContext(ctx, "ssh", "-G", "--", h.Destination).Output()
-	for line := range strings.Lines(string(output)) {
-		if name, found := strings.CutPrefix(line, "hostname "); found {
-			return strings.TrimSpace(name), nil
-		}
+	settings, err := openssh.Settings(ctx, h.Destination)
+	if err != nil {
+		return "", fmt.Errorf("%s: read the configuration of ssh: %w", h.Destination, err)
 	}
-	return "", fmt.Errorf("%s: read the configuration of ssh: %w", h.Destination, cmp.Or(err, errors.New("it has no hostname")))
+	return settings["hostname"], nil
 }

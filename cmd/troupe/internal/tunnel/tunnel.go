@@ -18,7 +18,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +25,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/yamux"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/openssh"
 )
 
 // Tunnel connects through one of several hosts, and continues with the next one when that fails.
@@ -145,16 +146,12 @@ func (t *Tunnel) logIn(result *login) {
 
 // startRelay runs Relay on a host. ctx limits only the login.
 func startRelay(ctx context.Context, destination string) (*yamux.Session, error) {
-	if _, err := exec.LookPath("ssh"); err != nil {
-		return nil, errors.New("the program ssh is not installed")
+	ssh, err := openssh.Command(ctx, destination, openssh.Quick, "troupe "+Command)
+	if err != nil {
+		return nil, explain(err, err.Error())
 	}
-	line := []string{"ssh", "-T", "-oConnectTimeout=5", "-oServerAliveInterval=3", "-oServerAliveCountMax=3", "--", destination, "troupe", Command}
-	if runtime.GOOS != "windows" { // ssh must ignore Ctrl-C, because the interrupted command needs the connection to clean up.
-		line = append([]string{"sh", "-c", `trap '' INT; exec "$@"`, "sh"}, line...)
-	}
-	ssh := exec.Command(line[0], line[1:]...)
 	var messages strings.Builder
-	ssh.Stderr, ssh.WaitDelay = &messages, time.Second // A shared connection of ssh can keep the output open.
+	ssh.Stderr = &messages
 	input, err := ssh.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -166,7 +163,7 @@ func startRelay(ctx context.Context, destination string) (*yamux.Session, error)
 	if err := ssh.Start(); err != nil {
 		return nil, err
 	}
-	defer context.AfterFunc(ctx, func() { ssh.Process.Kill() })()
+	defer context.AfterFunc(ctx, func() { ssh.Process.Kill(); pipe.Close() })() // A shared connection keeps the pipe open.
 	output := bufio.NewReader(pipe)
 	for line := ""; !strings.HasSuffix(line, greeting); { // The user's shell may print something first.
 		if line, err = output.ReadString('\n'); err != nil {
@@ -189,8 +186,8 @@ func startRelay(ctx context.Context, destination string) (*yamux.Session, error)
 func explain(exit error, messages string) error {
 	last := strings.TrimSpace(messages)
 	last = last[strings.LastIndexByte(last, '\n')+1:]
-	// ssh itself fails with 255, and otherwise returns the status of the remote command.
-	if status, ok := errors.AsType[*exec.ExitError](exit); ok && status.ExitCode() > 0 && status.ExitCode() != 255 {
+	// Unless ssh itself has failed, it returns the status of the remote command.
+	if status, ok := errors.AsType[*exec.ExitError](exit); ok && status.ExitCode() > 0 && status.ExitCode() != openssh.Failed {
 		return fmt.Errorf("the host needs Troupe 0.3.0 or later (%s)", last)
 	}
 	if last == "" {
