@@ -75,6 +75,8 @@ type MasterConfig struct {
 	IsRevoked func(hostname string) bool
 	// JoinedAt returns the name of the host that has joined with an IP address, or an empty string; optional.
 	JoinedAt func(ip string) string
+	// Joined returns the records of the hosts and clients that have joined; optional.
+	Joined func() []*local.JoinedHost
 	// Services records connected services; nil: they aren't recorded.
 	Services *operator.Services
 	// ForgetService durably removes the missing services of a type on a host from Services, and reports whether there were

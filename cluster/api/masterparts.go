@@ -46,7 +46,7 @@ func (m *Master) connectParts() {
 		Store: c.Secrets, View: m.view, Messenger: c.Messenger, Actor: c.Actor, Agents: m.toAgents, Inputs: m.workloads, Versions: m.versions,
 		Access: c.Access, Principal: c.Principal, ServicePrincipals: c.ServicePrincipals, Log: c.Log,
 	}
-	m.grants = &grantapi.Server{Store: c.Grants, Access: c.Access, View: m.view, Versions: m.versions, Inputs: m.workloads.ServeInputs, Now: c.Now}
+	m.grants = &grantapi.Server{Store: c.Grants, Access: c.Access, View: m.view, Versions: m.versions, Inputs: m.workloads.ServeInputs, Now: c.Now, Joined: c.Joined}
 	m.snapshots = snapshotapi.New(snapshotapi.Config{
 		View: m.view, Messenger: c.Messenger, Snapshotter: c.Snapshotter, Agents: m.toAgents, Services: m.services, Secrets: m.secrets, Images: c.Images,
 		CopyState: m.copyState, Versions: m.versions, Principal: c.Principal,

@@ -103,6 +103,7 @@ func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*op
 		Secrets: secrets, Images: f.images, Observer: f.node.observer,
 		Alerter: runtime.PID(alerter.Kind), Snapshotter: runtime.PID(snapshotter.Kind), Egress: f.egressPolicy,
 		IsRevoked: func(hostname string) bool { return f.hosts.isRevoked(hostname) && !f.runsMaster(hostname) },
+		Joined:    f.hosts.records,
 		JoinedAt:  f.hosts.nameAt,
 		Silent:    func() map[string]time.Time { return f.node.transport.Silent(unusualSilence) },
 	}

@@ -191,6 +191,14 @@ func (h *joinedHosts) isRevoked(hostname string) (revoked bool) {
 	return revoked
 }
 
+// records returns all hosts and clients. h can be nil.
+func (h *joinedHosts) records() []*local.JoinedHost {
+	if h == nil || h.all.Load() == nil {
+		return nil
+	}
+	return *h.all.Load()
+}
+
 // nameAt returns the name of the host that has last joined from an IP address, or an empty string.
 func (h *joinedHosts) nameAt(ip string) string {
 	if h == nil || h.all.Load() == nil {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,8 @@ type Server struct {
 	// Inputs handles gateway.InputsPath, which is below /access.
 	Inputs http.HandlerFunc
 	Now    func() time.Time
+	// Joined returns the hosts and clients that have joined. It can be nil.
+	Joined func() []*local.JoinedHost
 }
 
 // ServeGrants handles /access. Viewers of a group see its grants, so that they can plan its file.
@@ -51,7 +54,26 @@ func (s *Server) ServeGrants(w http.ResponseWriter, r *http.Request) {
 	for _, grantee := range grantees {
 		grants = append(grants, visibleGrants(access.Rights(r), grantee)...)
 	}
+	if web.Query(r).Get("clients") == "true" && s.Joined != nil && access.Rights(r).Level("/") == rights.Admin {
+		grants = append(grants, clientLevels(s.Joined(), grantees)...)
+	}
 	web.Value(w, http.StatusOK, map[string]any{"enforced": enforced, "grants": grants})
+}
+
+// clientLevels describes the permissions that clients such as laptops have without a grant.
+func clientLevels(joined []*local.JoinedHost, grantees []*local.Grantee) (levels []access.Grant) {
+	for _, client := range joined {
+		level := access.Grant{Principal: "root@" + client.Name + ".troupe", Level: rights.Admin, Group: "/"}
+		if client.Kind == local.JoinedHost_READ_ONLY_CLIENT {
+			level.Principal, level.Level = "reader@"+client.Name+".troupe", rights.Viewer
+		} else if client.Kind != local.JoinedHost_CLIENT {
+			continue
+		}
+		if client.Joined > client.Revoked && !slices.ContainsFunc(grantees, func(g *local.Grantee) bool { return g.Principal == level.Principal }) {
+			levels = append(levels, level)
+		}
+	}
+	return levels
 }
 
 // serveNodes handles the requests of standbys and services below /access.

@@ -29,8 +29,12 @@ func Commands() []*cobra.Command { return []*cobra.Command{newAccessCommand(), n
 
 // List returns the grants in the user's groups, sorted by group and principal.
 func List(ctx context.Context, leader cli.Endpoint) ([]access.Grant, error) {
+	return list(ctx, leader, "/access")
+}
+
+func list(ctx context.Context, leader cli.Endpoint, path string) ([]access.Grant, error) {
 	var answer struct{ Grants []access.Grant }
-	err := leader.Get(ctx, "/access", &answer)
+	err := leader.Get(ctx, path, &answer)
 	slices.SortFunc(answer.Grants, func(a, b access.Grant) int {
 		return cmp.Or(cli.Natural(a.Group, b.Group), cli.Natural(a.Principal, b.Principal))
 	})
@@ -110,10 +114,12 @@ func newListCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "list [GROUP]",
 		Short: "List the grants in your groups, or those that apply within one",
-		Args:  cli.Arguments(0, 1, ""),
+		Long: "List the grants in your groups, or those that apply within one. Admins of / also see the laptops and other clients, as " +
+			"root@NAME.troupe or reader@NAME.troupe. `troupe revoke NAME` ends their access.",
+		Args: cli.Arguments(0, 1, ""),
 	}
 	defineList(command, func(ctx context.Context, leader cli.Endpoint, args []string) (cli.Listed, error) {
-		all, err := List(ctx, leader)
+		all, err := list(ctx, leader, "/access?clients=true")
 		if len(args) > 0 {
 			group := appid.Absolute(args[0])
 			all = slices.DeleteFunc(all, func(grant access.Grant) bool {
@@ -205,6 +211,9 @@ func newRevokeCommand() *cobra.Command {
 		}
 		exists := slices.ContainsFunc(all, func(grant access.Grant) bool { return grant.Principal == principal && grant.Group == group })
 		remaining := higherGrants(all, access.Grant{Principal: principal, Group: group})
+		if _, domain, _ := strings.Cut(principal, "@"); strings.HasSuffix(domain, ".troupe") {
+			remaining += "; `troupe revoke " + strings.TrimSuffix(domain, ".troupe") + "` ends its credential"
+		}
 		if !exists { // A misspelled name must not look like a success.
 			return cli.NotFound(fmt.Errorf("%s has no grant for %s%s; see `troupe access list`", principal, group, remaining))
 		}
