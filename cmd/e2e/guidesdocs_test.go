@@ -141,10 +141,10 @@ const shopProject = `mkdir -p /srv/image/bin; printf '#!/bin/sh\necho "$1: done"
 const firstInvitation = `./busybox ip address add 10.0.0.1/24 dev lo && troupe invite --advertise_ip=10.0.0.1 > /dev/null || exit
 	until troupe app list && troupe job list; do sleep 0.1; done`
 
-// storeLogin takes the place of the reader, who stores the output of `sudo troupe invite` in a variable of the pipeline. The pipeline
-// has its own contexts, which sudo doesn't see.
-const storeLogin = `export XDG_CONFIG_HOME=/root/pipeline
-	sudo() { command sudo "$@" > login && cat login; }; [ ! -e login ] || TROUPE_LOGIN=$(cat login)
+// storeLogin takes the place of the reader, who stores the output of `troupe invite` in a variable of the pipeline.
+const storeLogin = `troupe() {
+		if [ $1 = invite ]; then command troupe "$@" > login && cat login; else TROUPE_LOGIN=$(cat login) command troupe "$@"; fi
+	}
 `
 
 // shipperImage follows imageArchives. Its program fails unless it can read its configuration and the output of an app, and save its position.

@@ -13,8 +13,8 @@ import (
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
-// A team starts with servers that have only sshd. On a laptop, it types the file and the commands of the README, the further commands of
-// docs/guide/start.md, and then those of docs/guide/hosts.md.
+// A team starts with servers behind NAT that have only sshd, and a user who needs sudo. On a laptop, it types the file and the commands of the
+// README, the further commands of docs/guide/start.md, and then those of ci.md, hosts.md and restore.md.
 func TestApplicationFromLaptop(t *testing.T) {
 	hosttest.Slow(t, "hosts")
 	a := &application{site: newSite(t)}
@@ -24,12 +24,16 @@ func TestApplicationFromLaptop(t *testing.T) {
 	a.client = newClient(a.site, a.acme.Roots)
 	chat := a.serveChat()
 	l := a.addLaptop()
+	l.leaveNetwork()
 	a.followReadme(l)
 	a.step("run the job, test the alerts and deploy a new version", noneFails, func() { a.followStart(l, chat) })
+	a.step("deploy from a pipeline", noneFails, func() { a.deployFromPipeline(l) })
 	a.step("upgrade to another build", noneFails, func() { a.upgradeHosts(l) })
 	a.step("reboot all hosts", storageFails, func() { l.interrupt(20*time.Second, "troupe host reboot") })
 	a.step("add a fourth host", noneFails, func() { a.addFourthHost(l) })
 	a.step("remove the host of the database", storageFails, func() { a.removeDatabaseHost(l) })
+	a.step("deploy through SSH without the first host", noneFails, func() { a.deployThroughSSH(l) })
+	a.step("lose all hosts, and restore from the kit", anyFails, func() { a.restoreFromLaptop(l) })
 }
 
 const (
@@ -39,19 +43,19 @@ const (
 
 // firstCommands lead from empty servers to a running application. The guide shows all of them, and the README two.
 var firstCommands = []string{
-	"troupe host add root@10.0.0.1 root@10.0.0.2 root@10.0.0.3",
+	"troupe host add root@10.0.0.1 root@10.0.0.2 root@10.0.0.3 --name=production",
 	`echo "DB_PASSWORD=$(openssl rand -hex 16)" >> .env`,
 	"troupe apply compose.yaml",
 	"troupe alert add team --slack=https://chat.example.com/hooks/TOKEN",
-	"ssh root@10.0.0.1 troupe snapshot setup --to=s3:https://s3.example.com/shop --env_file=/dev/stdin --kit=recovery.kit < ~/s3.env",
-	"scp root@10.0.0.1:recovery.kit ~",
+	"troupe snapshot setup --to=s3:https://s3.example.com/shop --env_file=$HOME/s3.env --kit=$HOME/recovery.kit",
 	"troupe trouble",
 }
 
 // atSite replaces the services on the internet by those of the test.
 var atSite = strings.NewReplacer(
-	"root@10.0.0.3", "root@10.0.0.3 --set=agent.docker_registry=http://10.0.0.254:5000"+
-		" --set=marathon.acme_directory=https://"+authorityAddress+"/dir --set=marathon.acme_ca_file=/etc/troupe/acme.pem",
+	"root@10.0.0.", "eve@203.0.113.",
+	"--name=", "--set=agent.docker_registry=http://10.0.0.254:5000"+
+		" --set=marathon.acme_directory=https://"+authorityAddress+"/dir --set=marathon.acme_ca_file=/etc/troupe/acme.pem --name=",
 	"https://chat.example.com", "http://"+chatAddress,
 	"s3:https://s3.example.com/shop", repository,
 )
@@ -99,6 +103,7 @@ func (s *site) serveChat() <-chan string {
 // addPreparedServer adds a server that trusts the authority. It gets restic from the test, because it has no mirror of Debian.
 func (a *application) addPreparedServer() *host {
 	h := a.addServer()
+	h.MustRun(`sed -i -e 's|^AuthorizedKeysFile|& .ssh/authorized_keys|' -e '$a PermitRootLogin no' /etc/ssh/sshd_config; systemctl restart ssh`)
 	a.acme.introduce(h)
 	restic, _ := exec.LookPath("restic") // serveRepository has found it.
 	h.Put(restic, "/usr/bin/restic")
@@ -134,6 +139,7 @@ func (a *application) followReadme(l laptop) {
 	l.must("grep AWS_SECRET_ACCESS_KEY=sesame recovery.kit && troupe snapshot list | grep /shop/data")
 	l.wantHosts("host1* host2* host3*")
 	for _, h := range a.hosts {
+		h.wantNoKit(l)
 		a.acme.awaitCertificate(h)
 		a.client.addEntry(h.address)
 	}
@@ -176,7 +182,7 @@ func (a *application) upgradeHosts(l laptop) {
 
 func (a *application) addFourthHost(l laptop) {
 	h := a.addPreparedServer()
-	l.interrupt(4*time.Second, shown(a.t, hostsPage, "troupe host add eve@10.0.0.4"))
+	l.interrupt(4*time.Second, strings.Replace(shown(a.t, hostsPage, "troupe host add eve@10.0.0.4"), "10.0.0.", "203.0.113.", 1))
 	l.wantHosts("host1* host2* host3* host4")
 	a.acme.awaitCertificate(h)
 	a.client.addEntry(h.address)

@@ -61,7 +61,7 @@ func (a *application) scheduleSnapshots() string {
 	for _, h := range a.hosts {
 		h.installRestic()
 	}
-	setup := shown(a.t, "backups", "sudo troupe snapshot setup --to=s3:https://s3.example.com/shop --env_file=s3.env --kit=recovery.kit")
+	setup := "sudo " + shown(a.t, "backups", "troupe snapshot setup --to=s3:https://s3.example.com/shop --env_file=s3.env --kit=recovery.kit")
 	h.MustRun(asUser(strings.Replace(setup, "s3:https://s3.example.com/shop --env_file=s3.env", repository+" --schedule='* * * * *'", 1)))
 	pause(100 * time.Second) // Nothing is scheduled in the first two minutes.
 	h.Await("test $(troupe snapshot list prod/data | grep -c automatic) -ge 2")
@@ -93,7 +93,7 @@ func (a *application) installCluster(hosts int, kit string) {
 func (a *application) rehearse(kit string) {
 	a.installCluster(1, kit)
 	h := a.hosts[3]
-	a.t.Log(h.enter("restore", "sudo troupe restore --kit=recovery.kit --drill"))
+	a.t.Log(h.do("sudo troupe restore --kit=recovery.kit --drill"))
 	h.do(inProd(a.t, "restore", "troupe app restart shop/db"))
 	h.Await("troupe exec prod/db -- psql --username=postgres --tuples-only --command='SELECT count(*) > 0 FROM rows' | grep -w t")
 	if tasks := strings.Fields(h.MustRun("troupe tasks -o name")); len(tasks) != 1 {

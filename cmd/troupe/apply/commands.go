@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
 // Commands returns the commands of this package.
@@ -155,6 +156,9 @@ func newPlanCommand() *cobra.Command {
 	file := set.Text("save", "", "file for the plan, which troupe apply accepts unless an app has changed meanwhile")
 	detailed := set.Bool("detailed-exitcode", false, "exit with status 2 if there are changes other than the number of instances")
 	command.RunE = func(command *cobra.Command, args []string) error {
+		if !common.withoutCluster {
+			defer target.Announce(command.ErrOrStderr())()
+		}
 		changes, err := common.changes(command, set, args)
 		if err == nil && *file != "" {
 			err = save(*file, changes, common.force)
@@ -199,6 +203,7 @@ A definition describes an app completely: fields that are missing in the file ge
 		return nil
 	}
 	command.RunE = func(command *cobra.Command, args []string) error {
+		defer target.Announce(command.ErrOrStderr())()
 		var saved *savedPlan
 		if len(args) > 0 {
 			var err error

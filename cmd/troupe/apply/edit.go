@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/desktop"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -100,7 +101,7 @@ func (p planner) confirm(command *cobra.Command, changes []change, yes bool) err
 		return err
 	}
 	if !yes {
-		fmt.Fprint(command.ErrOrStderr(), "Make these changes? [y/N] ")
+		fmt.Fprint(command.ErrOrStderr(), target.Describe()+"Make these changes? [y/N] ")
 		answer, _ := bufio.NewReader(command.InOrStdin()).ReadString('\n')
 		if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
 			return errors.New("nothing was changed")

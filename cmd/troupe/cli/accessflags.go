@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/clienttoken"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/tunnel"
 )
 
@@ -64,7 +65,8 @@ func (f AccessFlags) Access() (Access, error) {
 		return Access{}, UsageError{Err: err}
 	}
 	scheme, files := "https", &transport.TLS{Cert: *f.certFile, Key: *f.keyFile, CA: *f.caFile}
-	if !*f.enabled && *files == (transport.TLS{}) {
+	authority := annotation(f.set, authorityKey)
+	if !*f.enabled && authority == "" && *files == (transport.TLS{}) {
 		scheme, files = "http", nil
 	}
 	if files != nil {
@@ -82,6 +84,11 @@ func (f AccessFlags) Access() (Access, error) {
 			return Access{}, err
 		}
 	}
+	if direct, ok := client.Transport.(*http.Transport); ok && authority != "" && *f.caFile == "" {
+		if err := f.trustOnly(direct, authority); err != nil {
+			return Access{}, err
+		}
+	}
 	credential, err := f.credential.Read()
 	if err != nil {
 		return Access{}, UsageError{Err: err}
@@ -92,7 +99,7 @@ func (f AccessFlags) Access() (Access, error) {
 	return Access{scheme, WithCredential(client, credential)}, nil
 }
 
-// route makes a transport connect through SSH, or else through the proxy in the environment.
+// route makes a transport connect through SSH, or to public addresses, or else through the proxy in the environment.
 func (f AccessFlags) route(direct *http.Transport) error {
 	if destinations := SplitList(*f.ssh); len(destinations) > 0 {
 		through, err := tunnel.To(destinations)
@@ -100,6 +107,12 @@ func (f AccessFlags) route(direct *http.Transport) error {
 			return withStatus(StatusUnreachable, err)
 		}
 		direct.DialContext = through.Dial
+	} else if pairs := annotation(f.set, publicSetting); pairs != "" {
+		public, err := clienttoken.ParsePublicAddresses(pairs)
+		if err != nil {
+			return fmt.Errorf("setting --public of the context or login: %w", err)
+		}
+		direct.DialContext = (&natDialer{public: public}).dial
 	} else if direct.DialTLSContext == nil {
 		direct.Proxy = http.ProxyFromEnvironment
 	}

@@ -30,12 +30,18 @@ type contextsFile struct {
 	Contexts map[string]map[string]string
 }
 
-// sshFlag names the flag with the comma-separated SSH destinations of a context. The file stores its values in a separate section with the
-// same name, because version 0.2.0 refuses unknown settings inside a context.
-const sshFlag = "ssh"
+const (
+	// sshFlag names the flag with the comma-separated SSH destinations of a context.
+	sshFlag = "ssh"
+	// publicSetting names the setting with the public addresses of hosts behind NAT.
+	publicSetting = "public"
+)
+
+// sections are the settings that the file stores outside of the contexts, where earlier versions would refuse them.
+var sections = []string{sshFlag, publicSetting}
 
 // ContextFlags are the flags that a context can set.
-var ContextFlags = []string{"master", "credential", "ssl_enabled", "ssl_ca_file", "ssl_cert_file", "ssl_key_file", "marathon", "chronos", sshFlag}
+var ContextFlags = []string{"master", "credential", "ssl_enabled", "ssl_ca_file", "ssl_cert_file", "ssl_key_file", "marathon", "chronos", sshFlag, publicSetting}
 
 // ReadContexts reads the user's file. If it doesn't exist, there are no contexts.
 func ReadContexts() (*Contexts, error) {
@@ -52,16 +58,18 @@ func ReadContexts() (*Contexts, error) {
 	if err == nil {
 		err = yaml.Unmarshal([]byte(content), &c.file)
 	}
-	var tunnels struct{ SSH map[string]string }
+	var routes struct{ SSH, Public map[string]string }
 	if err == nil && len(c.file.Content) > 0 {
-		err = cmp.Or(c.file.Decode(&c.contextsFile), c.file.Decode(&tunnels))
+		err = cmp.Or(c.file.Decode(&c.contextsFile), c.file.Decode(&routes))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %s", c.path, withoutValues(err))
 	}
 	for name, values := range c.Contexts {
-		if destinations := tunnels.SSH[name]; destinations != "" && values != nil {
-			values[sshFlag] = destinations
+		for setting, value := range map[string]string{sshFlag: routes.SSH[name], publicSetting: routes.Public[name]} {
+			if value != "" && values != nil {
+				values[setting] = value
+			}
 		}
 		for flag := range values {
 			if !slices.Contains(ContextFlags, flag) {
@@ -106,11 +114,11 @@ func (c *Contexts) Use(name string) error {
 // Set adds a context, or replaces it.
 func (c *Contexts) Set(name string, values map[string]string) error {
 	settings := maps.Clone(values)
-	delete(settings, sshFlag)
+	maps.DeleteFunc(settings, func(setting, _ string) bool { return slices.Contains(sections, setting) })
 	if err := member(member(c.root(), "contexts"), name).Encode(settings); err != nil {
 		return err
 	}
-	c.setDestinations(name, values[sshFlag])
+	c.setSections(name, values)
 	if c.Contexts == nil {
 		c.Contexts = map[string]map[string]string{}
 	}
@@ -118,14 +126,16 @@ func (c *Contexts) Set(name string, values map[string]string) error {
 	return c.write()
 }
 
-func (c *Contexts) setDestinations(name, destinations string) {
-	section := member(c.root(), sshFlag)
-	removeMember(section, name)
-	if destinations != "" {
-		member(section, name).SetString(destinations)
-	}
-	if len(section.Content) == 0 {
-		removeMember(c.root(), sshFlag)
+func (c *Contexts) setSections(name string, values map[string]string) {
+	for _, setting := range sections {
+		section := member(c.root(), setting)
+		removeMember(section, name)
+		if values[setting] != "" {
+			member(section, name).SetString(values[setting])
+		}
+		if len(section.Content) == 0 {
+			removeMember(c.root(), setting)
+		}
 	}
 }
 
@@ -136,7 +146,7 @@ func (c *Contexts) Remove(name string) error {
 	}
 	delete(c.Contexts, name)
 	removeMember(member(c.root(), "contexts"), name)
-	c.setDestinations(name, "")
+	c.setSections(name, nil)
 	if c.Current == name {
 		removeMember(c.root(), "current")
 	}

@@ -44,7 +44,7 @@ func defineCredentialFlag(set *flags.Set) CredentialFlag {
 //  3. the one in the address of MESOS_MASTER
 //  4. the file of MESOS_CREDENTIAL
 //  5. MESOS_PRINCIPAL and MESOS_SECRET
-//  6. a default: that of the context, of Mesos' configuration, or of this host
+//  6. a default: that of TROUPE_LOGIN, of the context, of Mesos' configuration, or of this host
 //
 // A default usually has all permissions, so it never replaces a credential that is rejected, incomplete or empty. Code that
 // has a default calls needsDefault first.

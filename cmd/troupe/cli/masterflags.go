@@ -19,6 +19,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -62,6 +63,15 @@ func DefineMasterFlags(set *flags.Set) MasterFlags {
 
 // Find sets the default of the flag if necessary. It returns the source of the value; empty if the user specified it.
 func (p MasterFlags) Find() (origin string, err error) {
+	if origin, err = p.find(); err == nil {
+		name := annotation(p.set, nameKey)
+		target.FromUserSettings.Store(name != "")
+		target.Select(target.Cluster, Printable(cmp.Or(name, WithoutLogin(*p.Value))))
+	}
+	return origin, err
+}
+
+func (p MasterFlags) find() (origin string, err error) {
 	named := cmp.Or(*p.context, os.Getenv(contextVariable))
 	if p.set.Changed("master") {
 		if *p.Value == "" {
@@ -84,6 +94,9 @@ func (p MasterFlags) Find() (origin string, err error) {
 			return "", UsageError{Err: fmt.Errorf("environment variable %s: %w", masterVariable, err)}
 		}
 		return "from " + masterVariable, nil
+	}
+	if line, isSet := os.LookupEnv(loginVariable); isSet && named == "" {
+		return "from " + loginVariable, p.inLogin(line)
 	}
 	if found, err := p.inContext(named); err != nil || found != "" {
 		return "from context " + found, err
@@ -136,6 +149,7 @@ func (p MasterFlags) inContext(name string) (string, error) {
 		return "", fmt.Errorf("context %s: %w", name, err)
 	}
 	*p.context = "" // It is now in --master.
+	p.annotate(nameKey, name)
 	return name, nil
 }
 
@@ -151,9 +165,10 @@ func (p MasterFlags) apply(values map[string]string) (err error) {
 			delete(values, "credential")
 		}
 	}
+	p.annotate(publicSetting, values[publicSetting])
 	for flag, value := range values {
 		known := p.set.Lookup(flag)
-		if known == nil || flag != "master" && known.Value.String() != "" && known.Value.String() != "false" {
+		if known == nil || flag == publicSetting || flag != "master" && known.Value.String() != "" && known.Value.String() != "false" {
 			continue
 		}
 		if err := p.set.Set(flag, value); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/version"
 )
@@ -105,7 +106,9 @@ func (s Service) Name() string {
 // Send sends JSON and returns the response, or a *ServiceError for an error response. If a failover interrupts a command
 // that has already used the service, it waits for the next leader.
 func (s Service) Send(ctx context.Context, method, path string, body any) ([]byte, error) {
-	s = s.Configured()
+	if s = s.Configured(); s.Address != "" && s.flag != nil {
+		target.Select(s.Flag, Printable(s.Name()))
+	}
 	if err := s.checkFields(ctx, body); err != nil {
 		return nil, err
 	}

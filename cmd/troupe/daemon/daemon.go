@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/node"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/clients"
 	"github.com/troupe-project/troupe/isolation/checkpoint"
 	"github.com/troupe-project/troupe/isolation/image"
 	"github.com/troupe-project/troupe/isolation/isolators"
@@ -256,9 +257,9 @@ func Commands(line []string) []*cobra.Command {
 		newBalancerCommand(line),
 		newInitWrapperCommand(),
 		newConfigCommand(),
-		newInviteCommand(),
+		clients.ThroughContext(newInviteCommand()),
 		newJoinCommand(),
-		newRevokeCommand(),
+		clients.ThroughContext(newRevokeCommand()),
 	}
 }
 

@@ -15,64 +15,65 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/clients"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/clienttoken"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/pattern"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
 // clientFlags are the flags with which `troupe invite` invites a laptop instead of a host.
 type clientFlags struct {
-	set      *flags.Set
-	name     *string
-	readOnly *bool
-	levels   grants.LevelFlags
+	set *flags.Set
+	clients.Flags
 }
 
 func defineClientFlags(command *cobra.Command, set *flags.Set) clientFlags {
-	return clientFlags{
-		set:      set,
-		name:     set.Text("client", "", "name of a person or laptop; print the command that sets up troupe there, instead of the one for hosts"),
-		readOnly: set.Bool("read_only", false, "give the client a credential that can only read"),
-		levels:   grants.DefineLevelFlags(command, "client"),
-	}
+	return clientFlags{set, clients.DefineFlags(command, set)}
 }
 
 func (f clientFlags) isSet() bool { return f.set.Changed("client") }
 
-// plainName matches names that need no quotes in any shell, and can be part of a principal.
-var plainName = pattern.Of(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+// sshDestinations matches the value of --client_ssh.
+var sshDestinations = pattern.Of(`^(\w[\w.@:\[\]-]*(,|$))+$`)
 
 func (f clientFlags) check(asMaster bool) error {
 	switch {
-	case !f.isSet() && *f.readOnly:
+	case !f.isSet() && *f.ReadOnly:
 		return errors.New("flag --read_only requires --client")
-	case !f.isSet() && f.levels.IsSet():
+	case !f.isSet() && f.Levels.IsSet():
 		return errors.New("flags --user, --viewer, --deployer and --admin require --client")
+	case !f.isSet() && (f.set.Changed("client_ssh") || f.set.Changed("ssh_user")):
+		return errors.New("flags --ssh_user and --client_ssh require --client")
 	case !f.isSet():
 		return nil
+	case f.set.Changed("ssh_user"):
+		return errors.New("flag --ssh_user requires a context from `troupe host add`; on a host, list the destinations in --client_ssh")
+	case f.set.Changed("client_ssh") && !sshDestinations().MatchString(*f.SSH):
+		return fmt.Errorf("invalid SSH destinations %q; expected a comma-separated list of USER@HOST[:PORT]", *f.SSH)
 	case asMaster:
 		return errors.New("flags --client and --master can't be used together")
-	case !plainName().MatchString(*f.name):
-		return fmt.Errorf("flag --client=%s: expected a name of up to 63 letters, digits, dots, hyphens and underscores", cli.Printable(*f.name))
-	case *f.name == hostname("localhost"):
-		return fmt.Errorf("flag --client=%s: this host has that name; choose another one", *f.name)
-	case !f.levels.IsSet():
+	case !clienttoken.PlainName().MatchString(*f.Name):
+		return fmt.Errorf("flag --client=%s: expected a name of up to 63 letters, digits, dots, hyphens and underscores", cli.Printable(*f.Name))
+	case *f.Name == hostname("localhost"):
+		return fmt.Errorf("flag --client=%s: this host has that name; choose another one", *f.Name)
+	case !f.Levels.IsSet():
 		return nil
-	case *f.readOnly:
+	case *f.ReadOnly:
 		return errors.New("flag --read_only can't be used with --viewer, --deployer or --admin")
-	case *f.name != strings.ToLower(*f.name):
-		return fmt.Errorf("flag --client=%s: the name of a limited client is that of its token, and must be in lowercase", *f.name)
+	case *f.Name != strings.ToLower(*f.Name):
+		return fmt.Errorf("flag --client=%s: the name of a limited client is that of its token, and must be in lowercase", *f.Name)
 	}
-	_, err := f.levels.Grants(*f.name)
+	_, err := f.Levels.Grants(*f.Name)
 	return err
 }
 
 func (f clientFlags) kind() local.JoinedHost_Kind {
 	switch {
-	case f.levels.IsSet():
+	case f.Levels.IsSet():
 		return local.JoinedHost_LIMITED_CLIENT
-	case *f.readOnly:
+	case *f.ReadOnly:
 		return local.JoinedHost_READ_ONLY_CLIENT
 	}
 	return local.JoinedHost_CLIENT
@@ -91,29 +92,29 @@ func (f clientFlags) admit(ctx context.Context, warnings io.Writer) (credential 
 	if err != nil {
 		return nil, err
 	}
-	earlier := slices.DeleteFunc(known, func(host *local.JoinedHost) bool { return host.Name != *f.name })
+	earlier := slices.DeleteFunc(known, func(host *local.JoinedHost) bool { return host.Name != *f.Name })
 	revoked, kept, err := revokeTokens(ctx, earlier)
 	if err != nil {
 		return nil, err
 	} else if revoked {
-		fmt.Fprintf(warnings, "# The earlier token of %s is revoked.\n", *f.name)
+		fmt.Fprintf(warnings, "# The earlier token of %s is revoked.\n", *f.Name)
 	}
 	leader, err := hostClusterLeader(ctx)
 	if err != nil {
 		return nil, err
 	}
 	secret := ""
-	if f.levels.IsSet() { // The token comes first: if it is refused, the client keeps what it has.
-		levels, _ := f.levels.Grants(*f.name) // check has validated them.
-		token, err := grants.CreateToken(ctx, leader, *f.name, levels, 0)
+	if f.Levels.IsSet() { // The token comes first: if it is refused, the client keeps what it has.
+		levels, _ := f.Levels.Grants(*f.Name) // check has validated them.
+		token, err := grants.CreateToken(ctx, leader, *f.Name, levels, 0)
 		if err != nil {
 			return nil, err
 		}
 		credential, secret = []byte(token.Principal+" "+token.Secret+"\n"), token.Secret
 	}
-	outcome, err := master.InviteClient(ctx, *f.name, f.kind(), secret)
+	outcome, err := master.InviteClient(ctx, *f.Name, f.kind(), secret)
 	if err != nil && credential != nil {
-		err = errors.Join(err, grants.RevokeToken(ctx, leader, *f.name))
+		err = errors.Join(err, grants.RevokeToken(ctx, leader, *f.Name))
 	}
 	if err != nil {
 		return nil, err
@@ -134,8 +135,8 @@ func (f clientFlags) admit(ctx context.Context, warnings io.Writer) (credential 
 	if master, err = ownMaster(); err != nil { // A revocation has changed the secrets.
 		return nil, err
 	}
-	credential, reader := master.Hosts.Credentials(*f.name)
-	if *f.readOnly {
+	credential, reader := master.Hosts.Credentials(*f.Name)
+	if *f.ReadOnly {
 		return reader, nil
 	}
 	return credential, nil
@@ -150,12 +151,16 @@ func (f clientFlags) invite(command *cobra.Command, ip net.IP) error {
 	}
 	var notes strings.Builder
 	defer func() { fmt.Fprint(command.ErrOrStderr(), notes.String()) }()
+	route, err := f.route(&notes)
+	if err != nil {
+		return err
+	}
 	credential, err := f.admit(command.Context(), &notes)
 	if err != nil {
 		return err
 	}
 	if f.kind() == local.JoinedHost_CLIENT {
-		fmt.Fprintf(&notes, "# This gives %s all permissions, like root on every host. To limit them, add --viewer, --deployer or --admin with a group.\n", *f.name)
+		fmt.Fprintf(&notes, "# This gives %s all permissions, like root on every host. To limit them, add --viewer, --deployer or --admin with a group.\n", *f.Name)
 	}
 	authority, err := os.ReadFile(filepath.Join(sslDir, "ca.crt"))
 	if err != nil {
@@ -166,9 +171,31 @@ func (f clientFlags) invite(command *cobra.Command, ip net.IP) error {
 		return err
 	}
 	names := []string{serviceMaster().Lookup("cluster").Value.String(), hostname(""), "cluster"}
-	name := names[slices.IndexFunc(names, plainName().MatchString)]
-	_, err = fmt.Fprintf(command.OutOrStdout(), "troupe context set %s --master=%s --token=%s\n", name, strings.Join(masters, ","), token)
+	name := names[slices.IndexFunc(names, clienttoken.PlainName().MatchString)]
+	_, err = fmt.Fprintf(command.OutOrStdout(), "troupe context set %s --master=%s --token=%s%s\n", name, strings.Join(masters, ","), token, route)
 	return err
+}
+
+// route returns the flags with which a client outside of the cluster's network connects.
+func (f clientFlags) route(notes io.Writer) (string, error) {
+	if *f.SSH != "" {
+		return " --ssh=" + text.ShellLine(*f.SSH), nil
+	}
+	content, err := os.ReadFile(clienttoken.PublicAddressesFile)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return "", err
+	}
+	public, err := clienttoken.ParsePublicAddresses(string(content))
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", clienttoken.PublicAddressesFile, err)
+	}
+	if len(public) > 0 {
+		return " --public=" + public.String(), nil
+	}
+	if localMaster() != masterAt(allAddresses) {
+		fmt.Fprintln(notes, "# The cluster listens only on its private network. For a client outside of it, see docs/guide/ci.md#connect-through-ssh")
+	}
+	return "", nil
 }
 
 // masterAddresses returns the addresses of the members of the quorum or, without one, that of this host's master.

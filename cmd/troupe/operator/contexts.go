@@ -10,14 +10,15 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/clienttoken"
 )
 
 func newContextCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "context",
 		Short: "List and select named clusters",
-		Long: `List the named clusters and show the current one, which all commands use unless --master, --context or MESOS_MASTER is set. Contexts are
-stored in troupe/config.yaml in the user's configuration directory, usually ~/.config.`,
+		Long: `List the named clusters and show the current one, which all commands use unless --master, --context, MESOS_MASTER or TROUPE_LOGIN
+is set. Contexts are stored in troupe/config.yaml in the user's configuration directory, usually ~/.config.`,
 	}
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		contexts, err := cli.ReadContexts()
@@ -36,6 +37,7 @@ stored in troupe/config.yaml in the user's configuration directory, usually ~/.c
 		contextCommand("use", "Set the current context", (*cli.Contexts).Use),
 		contextCommand("remove", "Remove a context; the cluster is not affected", removeContext),
 		newContextSetCommand(),
+		newContextRenameCommand(),
 	)
 	return command
 }
@@ -54,11 +56,25 @@ func contextCommand(name, short string, do func(*cli.Contexts, string) error) *c
 	}
 }
 
+func newContextRenameCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "rename NAME NEW", Short: "Rename a context; the cluster is not affected",
+		Args: cli.Arguments(2, 2, "the name of a context, and its new name"), ValidArgsFunction: completeContexts,
+		RunE: func(_ *cobra.Command, args []string) error {
+			contexts, err := cli.ReadContexts()
+			if err != nil {
+				return err
+			}
+			return cli.ForScripts(renameContext(contexts, args[0], args[1]))
+		},
+	}
+}
+
 func newContextSetCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:     "set NAME --master=MASTER",
 		Short:   "Add or replace a context",
-		Long:    "Add or replace a context. For a laptop, `sudo troupe invite --client=NAME` on the host of a master prints this command with all its flags.",
+		Long:    "Add or replace a context. `troupe invite --client=NAME` prints this command with all its flags.",
 		Example: "  troupe context set prod --master=zk://zk1:2181,zk2:2181/mesos --credential=/home/me/prod.json",
 		Args:    cli.Arguments(1, 1, "a context name"), ValidArgsFunction: completeContexts,
 	}
@@ -69,6 +85,7 @@ func newContextSetCommand() *cobra.Command {
 			"ssl_ca_file": "CA certificates (PEM) to verify the cluster with", "ssl_cert_file": "client certificate chain (PEM)",
 			"ssl_key_file": "private key (PEM) of the client certificate",
 			"ssh":          "connect through SSH to one of these hosts with Troupe, such as root@203.0.113.1,root@203.0.113.2",
+			"public":       "public addresses of hosts behind 1:1 NAT, such as 10.0.0.1=203.0.113.1,10.0.0.2=203.0.113.2",
 			"marathon":     "Marathon address (default: that of the cluster's framework)",
 			"chronos":      "Chronos address (default: that of the cluster's framework)",
 		}[name]
@@ -88,6 +105,9 @@ func newContextSetCommand() *cobra.Command {
 		}
 		if values["master"] == "" {
 			return cli.UsageError{Err: fmt.Errorf("flag --master is required")}
+		}
+		if _, err := clienttoken.ParsePublicAddresses(values["public"]); err != nil {
+			return cli.UsageError{Err: fmt.Errorf("flag --public: %w", err)}
 		}
 		if set.Changed("token") {
 			if err := storeToken(contexts, args[0], *token, command.InOrStdin(), values); err != nil {

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
+	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/clienttoken"
@@ -50,12 +52,53 @@ func storeToken(contexts *cli.Contexts, name, text string, input io.Reader, valu
 	return nil
 }
 
-// removeContext removes a context and the files of its token.
+// contextFiles maps the kinds of files that are named after a context to the settings that refer to them.
+var contextFiles = map[string]string{"credential": "credential", "login": "credential", "authority": "ssl_ca_file"}
+
+// renameContext also moves the files of a context, which a later context with the former name would overwrite. It removes the former context
+// last, so an interruption loses nothing.
+func renameContext(contexts *cli.Contexts, name, newName string) error {
+	values, err := contexts.Get(name)
+	if err != nil {
+		return err
+	}
+	if newName == "" {
+		return cli.UsageError{Err: errors.New("the new name is empty")}
+	}
+	for other := range contexts.Contexts {
+		if strings.EqualFold(other, newName) { // On macOS and Windows, both names would share their files.
+			return cli.Refused(fmt.Errorf("context %s already exists; choose another name", cli.Printable(other)))
+		}
+	}
+	values = maps.Clone(values)
+	for kind, setting := range contextFiles {
+		if path, err := userfile.OfContext(kind, name); err != nil || path != values[setting] {
+			continue
+		}
+		content, err := os.ReadFile(values[setting])
+		if err != nil {
+			return err
+		}
+		values[setting], _ = userfile.OfContext(kind, newName) // It has succeeded above.
+		if err := userfile.Replace(values[setting], content); err != nil {
+			return err
+		}
+	}
+	if err = contexts.Set(newName, values); err == nil && contexts.Current == name {
+		err = contexts.Use(newName)
+	}
+	if err != nil {
+		return err
+	}
+	return removeContext(contexts, name)
+}
+
+// removeContext removes a context and its files.
 func removeContext(contexts *cli.Contexts, name string) error {
 	if err := contexts.Remove(name); err != nil {
 		return err
 	}
-	for setting, kind := range tokenFiles {
+	for kind, setting := range contextFiles {
 		path, err := userfile.OfContext(kind, name)
 		if err != nil {
 			return err

@@ -97,3 +97,29 @@ func TestEveryDamageOfTokenIsDetected(t *testing.T) {
 		}
 	}
 }
+
+// A renamed context keeps its credential and its route, even after another cluster has taken the former name.
+func TestRenameContext(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	token, text := newToken(t)
+	_, other := newToken(t)
+	for _, line := range []string{
+		"set host1 --master=a:5050 --ssh=root@a --public=10.0.0.1=203.0.113.1 --token=" + text, "rename host1 production", "set host1 --master=b:5050 --token=" + other,
+	} {
+		if err := runContext("", strings.Fields(line)...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := runContext("", "rename", "host1", "production"); cli.StatusOf(err) != cli.StatusRefused {
+		t.Errorf("a rename to an existing name returns %v", err)
+	}
+	contexts, err := cli.ReadContexts()
+	if err != nil {
+		t.Fatal(err)
+	}
+	values := contexts.Contexts["production"]
+	authority, _ := os.ReadFile(values["ssl_ca_file"])
+	if contexts.Current != "production" || !bytes.Equal(authority, token.Authority) || values["ssh"] != "root@a" || values["public"] == "" {
+		t.Errorf("the current context is %s, and production has %v", contexts.Current, values)
+	}
+}

@@ -44,9 +44,9 @@ func newRestoreCommand() *cobra.Command {
 			"A file that --force replaces is kept next to the new one, with the suffix .replaced. A state in ZooKeeper is saved as a backup " +
 			"next to FILE. The command first names the tokens and grants that were revoked since the backup, and that it brings back.\n\n" +
 			"With --kit, restore apps, jobs, secrets, certificates, grants and volumes on a new, empty cluster. The command shows its plan first, " +
-			"and continues if it is repeated after an interruption.",
+			"and continues if it is repeated after an interruption. On a laptop, it requires --context.",
 		Example: "  troupe restore state.backup --masters=a:5050,b:5050,c:5050\n  troupe restore state.backup --work_dir=/var/lib/troupe/master\n" +
-			"  sudo troupe restore --kit=recovery.kit",
+			"  troupe restore --kit=recovery.kit --context=restored",
 	}
 	set := flags.On(command.Flags())
 	r := restore{

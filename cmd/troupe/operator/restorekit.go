@@ -15,8 +15,10 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/masterhost"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/recovery"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/units"
 )
@@ -64,7 +66,6 @@ func (k kitRestore) checkUsage(command *cobra.Command, args []string) error {
 }
 
 func (k kitRestore) run(command *cobra.Command, r restore) error {
-	ctx, out := command.Context(), command.OutOrStdout()
 	options := recovery.Options{Drill: *k.drill, WaitFor: cli.SplitList(*k.waitFor), Force: *r.force, DryRun: *r.dryRun}
 	kit, err := snapshot.ReadKit(*k.kit)
 	if err == nil && k.set.Changed("at") {
@@ -73,6 +74,22 @@ func (k kitRestore) run(command *cobra.Command, r restore) error {
 	if err != nil {
 		return cli.UsageError{Err: err}
 	}
+	named := k.set.Lookup("context").Value.String()
+	if _, err := k.master.Find(); err != nil {
+		return err
+	}
+	if named == "" && target.FromUserSettings.Load() {
+		return cli.UsageError{Err: errors.New("a restore replaces a cluster, so name that cluster with --context; `troupe context` lists the names")}
+	}
+	defer remindOfContext(command, named)
+	if route := masterhost.RouteOf(command.Flags()); route.Exists() {
+		return k.onHost(command, route, kit, options.At, options.DryRun)
+	}
+	return k.restore(command.Context(), command.OutOrStdout(), r, kit, options)
+}
+
+// restore reads the repository on this computer.
+func (k kitRestore) restore(ctx context.Context, out io.Writer, r restore, kit *snapshot.Kit, options recovery.Options) error {
 	target, err := k.awaitTarget(ctx)
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/service"
 )
@@ -74,7 +75,7 @@ func confirm(frameworks []*framework) bool {
 		fmt.Fprintf(os.Stderr, "%s (%s) uses %s CPUs and %s of memory\n", cli.Printable(f.GetFrameworkInfo().GetName()), frameworkID(f),
 			cli.Number(cli.Scalar(f.GetAllocatedResources(), "cpus")), cli.Megabytes(cli.Scalar(f.GetAllocatedResources(), "mem")))
 	}
-	fmt.Fprint(os.Stderr, "Remove it and kill all its tasks? [y/N] ")
+	fmt.Fprint(os.Stderr, target.Describe()+"Remove it and kill all its tasks? [y/N] ")
 	answer, _ := bufio.NewReader(os.Stdin).ReadString('\n')
 	return strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y")
 }

@@ -4,11 +4,13 @@ import (
 	"errors"
 
 	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/clients"
 )
 
 // daemonPlaceholders returns the commands that replace those of package daemon on macOS and Windows.
 func daemonPlaceholders() []*cobra.Command {
-	return []*cobra.Command{
+	return append(clients.Commands(),
 		needsLinux("master"),
 		needsLinux("agent", "slave"),
 		needsLinux("local"),
@@ -19,10 +21,8 @@ func daemonPlaceholders() []*cobra.Command {
 		needsLinux("lb"),
 		needsLinux("init-wrapper"),
 		needsLinux("config"),
-		needsLinux("invite"),
 		needsLinux("join"),
-		needsLinux("revoke"),
-	}
+	)
 }
 
 // needsLinux returns a command that fails with any arguments and explains why.

@@ -17,6 +17,9 @@ func TestDaemonPlaceholders(t *testing.T) {
 		t.Errorf("%d daemon commands have %d placeholders", len(daemons), len(root.Commands()))
 	}
 	for _, command := range daemons {
+		if command.Name() == "invite" || command.Name() == "revoke" { // They work through a context.
+			continue
+		}
 		for _, name := range slices.Concat([]string{command.Name()}, command.Aliases) {
 			root.SetArgs([]string{name, "--work_dir=/tmp", "argument"})
 			if err := root.Execute(); err == nil || !strings.Contains(err.Error(), "needs Linux") {

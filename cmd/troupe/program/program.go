@@ -31,6 +31,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/slurm"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
 	"github.com/troupe-project/troupe/cmd/troupe/simulate"
@@ -95,6 +96,7 @@ func newRootCommand(line []string) *cobra.Command {
 		}
 		return command.Help()
 	}
+	root.PersistentPreRun = func(command *cobra.Command, _ []string) { target.OnlyReads.Store(onlyReads(command)) }
 	root.SetUsageFunc(printUsage)
 	root.SetHelpFunc(printHelp)
 	root.SetFlagErrorFunc(func(command *cobra.Command, err error) error {

@@ -38,7 +38,7 @@ func (t Token) Encode() (string, error) {
 func Parse(text string) (Token, error) {
 	encoded, found := strings.CutPrefix(strings.Join(strings.Fields(text), ""), prefix)
 	if !found {
-		return Token{}, errors.New("not a token for clients of this version; `sudo troupe invite --client=NAME` on a master's host prints one")
+		return Token{}, errors.New("not a token for clients of this version; `troupe invite --client=NAME` prints one")
 	}
 	content, err := base64.RawURLEncoding.Strict().DecodeString(encoded)
 	end := len(content) - crc32.Size

@@ -27,7 +27,7 @@ If one of the servers belongs to a cluster, the others join that one. Otherwise 
 context, or with --new, they form a new cluster. If this computer has no context for the cluster, it gets one that connects through SSH.
 
 On a server that is a host already, only --set changes something. Later hosts get the settings that you gave the hosts of the masters.`,
-		Example: `  troupe host add root@203.0.113.1 root@203.0.113.2 root@203.0.113.3
+		Example: `  troupe host add --name=production root@203.0.113.1 root@203.0.113.2 root@203.0.113.3
   troupe host add ann@host4 --package=troupe.deb --set=agent.gc_delay=2days`,
 		Args: cli.Arguments(1, cli.Any, "SSH destinations, such as root@203.0.113.1"),
 	}
@@ -35,6 +35,7 @@ On a server that is a host already, only --set changes something. Later hosts ge
 	file := set.Text("package", "", remote.PackageUsage)
 	texts := set.StringArray("set", nil, "setting for the hosts, as DAEMON.FLAG=VALUE; can be repeated")
 	isNew := set.Bool("new", false, "create a new cluster instead of using that of the current context")
+	name := set.Text("name", "", "name of the cluster and its context; with a new name, empty servers form a new cluster")
 	network := set.Text("network", "", "network in which the hosts reach each other, such as 10.0.0.0/24 (default: a private one, if they share it)")
 	atCluster(command, func(ctx context.Context, c *cluster, args []string) (err error) {
 		a := &addition{cluster: c, file: *file}
@@ -46,6 +47,11 @@ On a server that is a host already, only --set changes something. Later hosts ge
 		}
 		if *isNew && len(c.selection) > 0 {
 			return cli.UsageError{Err: errors.New("flag --new can't be used with flags that select a cluster")}
+		}
+		if c.name = *name; set.Changed("name") {
+			if err := a.checkName(); err != nil {
+				return cli.UsageError{Err: err}
+			}
 		}
 		if err := a.prepare(ctx, args, *isNew); err != nil {
 			return fmt.Errorf("%w\nNo host was changed", err)
@@ -80,6 +86,10 @@ type addition struct {
 func (a *addition) prepare(ctx context.Context, destinations []string, isNew bool) error {
 	if err := a.inspectAll(ctx, destinations); err != nil {
 		return err
+	}
+	isNew, invalid := a.selectByName(isNew)
+	if invalid != nil {
+		return invalid
 	}
 	if err := a.findCluster(ctx, isNew); err != nil {
 		return err
@@ -149,7 +159,7 @@ func (a *addition) findCluster(ctx context.Context, isNew bool) (err error) {
 	switch isSelected := len(a.selection) > 0; {
 	case len(members) == 0 && (isNew || !a.isConfigured()), len(members) > 0 && members[0].authority == "" && !isSelected:
 		return nil
-	case len(members) > 0 && !isSelected:
+	case len(members) > 0 && (!isSelected || a.namedContext() != ""):
 		err = a.selectContext(ctx, members)
 	}
 	if err == nil {
@@ -220,6 +230,9 @@ func (a *addition) run(ctx context.Context) error {
 		return err
 	}
 	if err := a.awaitHosts(ctx, a.machines); err != nil {
+		return err
+	}
+	if err := a.publishAddresses(ctx); err != nil {
 		return err
 	}
 	return a.summarize()

@@ -24,6 +24,8 @@ import (
 type cluster struct {
 	// selection contains the flags that select the cluster, such as --context=prod.
 	selection []string
+	// name is the name that the user wants for the cluster and its context. It can be empty.
+	name string
 	// out receives the progress and the result. notes receives the warnings.
 	out, notes io.Writer
 	dialer     remote.Dialer

@@ -7,11 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/clienttoken"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
@@ -38,23 +41,60 @@ func (c *cluster) useContext(ctx context.Context, name string) error {
 	return err
 }
 
-// selectContext selects a working context for the cluster that the machines belong to. If there is none, it creates one.
+// namedContext returns the value of --context, if no other flag selects the cluster.
+func (c *cluster) namedContext() string {
+	if len(c.selection) != 1 || !strings.HasPrefix(c.selection[0], "--context=") || c.selection[0] == "--context="+cli.HostClusterFile {
+		return ""
+	}
+	return strings.TrimPrefix(c.selection[0], "--context=")
+}
+
+// selectContext selects a working context for the cluster that the machines belong to. If there is none, it renews a revoked credential,
+// or creates a context.
 func (c *cluster) selectContext(ctx context.Context, members []*machine) error {
 	contexts, err := cli.ReadContexts()
 	if err != nil {
 		return err
 	}
+	candidates := contextsOf(contexts, members[0].authority)
+	if wanted := cmp.Or(c.namedContext(), c.name); slices.Contains(candidates, wanted) {
+		candidates = []string{wanted}
+	} else if c.namedContext() != "" {
+		return nil // The caller refuses hosts of another cluster.
+	}
+	isFixed := c.namedContext() != "" || contexts.Contexts[c.name] != nil
 	var failure error
-	for _, name := range contextsOf(contexts, members[0].authority) {
+	revoked := ""
+	for _, name := range candidates {
 		if failure = c.useContext(ctx, name); failure == nil {
-			return nil
+			return c.renameContext(ctx, name)
+		} else if rest.StatusOf(failure) == http.StatusUnauthorized {
+			revoked = cmp.Or(revoked, name)
 		}
 	}
 	i := slices.IndexFunc(members, func(m *machine) bool { return m.runsMaster })
-	if i < 0 {
+	switch {
+	case i < 0 && revoked != "":
+		return cli.Refused(fmt.Errorf("the credential of the context %s is no longer valid; to renew it, also name the host of a master", cli.Printable(revoked)))
+	case revoked != "":
+		return c.renewContext(ctx, revoked, contexts.Contexts[revoked], members[i])
+	case i < 0 || isFixed:
 		return cmp.Or(failure, cli.Refused(fmt.Errorf("%s belongs to a cluster for which this computer has no context; also name the host of one of its masters", members[0].Destination)))
 	}
 	return c.createContext(ctx, contexts, members[i])
+}
+
+// renameContext gives the selected context the name that the user wants, if any.
+func (c *cluster) renameContext(ctx context.Context, name string) error {
+	if c.name == "" || c.name == name {
+		return nil
+	}
+	c.selection = nil
+	if err := c.troupe(ctx, "context", "rename", "--", name, c.name); err != nil {
+		return err
+	}
+	c.report("renamed the context %s to %s", cli.Printable(name), c.name)
+	return c.useContext(ctx, c.name)
 }
 
 var notInName = pattern.Of(`[^a-z0-9]+`)
@@ -67,33 +107,67 @@ func clientName() string {
 	return fmt.Sprintf("%.40s-%s", cmp.Or(name, "client"), strings.ToLower(rand.Text()[:6]))
 }
 
-// createContext invites this computer at the host of a master, and selects the new context.
-func (c *cluster) createContext(ctx context.Context, contexts *cli.Contexts, master *machine) error {
-	client := clientName()
+// inviteClient returns a new login for this computer, and the name with which it can be revoked.
+func inviteClient(ctx context.Context, master *machine) (login clienttoken.Login, client string, err error) {
+	client = clientName()
 	output, err := master.Run(ctx, `troupe invite --client="$client"`, remote.Values{"client": client})
 	if err != nil {
-		return fmt.Errorf("create a credential on %w", err)
+		return login, "", fmt.Errorf("create a credential on %w", err)
 	}
-	var proposed, masters, token string
-	if _, err := fmt.Sscanf(output, "troupe context set %s --master=%s --token=%s", &proposed, &masters, &token); err != nil {
-		return fmt.Errorf("%s: unexpected output of `troupe invite --client`: %w", master.Destination, err)
+	if login, err = clienttoken.ParseLogin(output); err != nil {
+		return login, "", fmt.Errorf("%s: unexpected output: %w", master.Destination, err)
 	}
-	name := proposed
-	for number := 2; contexts.Contexts[name] != nil; number++ {
-		name = fmt.Sprint(proposed, "-", number)
+	return login, client, nil
+}
+
+// setContext stores and selects a context. The token replaces the credential and the CA certificate of the settings.
+func (c *cluster) setContext(ctx context.Context, name string, token clienttoken.Token, settings map[string]string) error {
+	encoded, err := token.Encode()
+	if err != nil {
+		return err
 	}
-	set := func(more ...string) error {
-		c.selection = nil
-		if err := c.quiet().troupe(ctx, slices.Concat([]string{"context", "set", "--master=" + masters, "--token=" + token}, more, []string{"--", name})...); err != nil {
-			return err
+	line := []string{"context", "set", "--token=" + encoded}
+	for setting, value := range settings {
+		if setting != "credential" && setting != "ssl_ca_file" {
+			line = append(line, "--"+setting+"="+value)
 		}
-		return c.useContext(ctx, name)
 	}
-	if err := set("--" + sshSetting + "=" + master.Destination); err != nil && set() != nil { // Hosts with version 0.2.0 have no relay, so try a direct connection.
+	c.selection = nil
+	if err := c.quiet().troupe(ctx, append(line, "--", name)...); err != nil {
+		return err
+	}
+	return c.useContext(ctx, name)
+}
+
+// renewContext gives a context a new credential, and selects it.
+func (c *cluster) renewContext(ctx context.Context, name string, settings map[string]string, master *machine) error {
+	login, client, err := inviteClient(ctx, master)
+	if err == nil {
+		err = c.setContext(ctx, name, login.Token, settings)
+	}
+	if err != nil {
+		return err
+	}
+	c.report("renewed the credential of the context %s; `troupe revoke %s` ends its access", cli.Printable(name), client)
+	return c.renameContext(ctx, name)
+}
+
+// createContext invites this computer at the host of a master, and selects the new context.
+func (c *cluster) createContext(ctx context.Context, contexts *cli.Contexts, master *machine) error {
+	login, client, err := inviteClient(ctx, master)
+	if err != nil {
+		return err
+	}
+	name := cmp.Or(c.name, login.Name)
+	for number := 2; contexts.Contexts[name] != nil; number++ {
+		name = fmt.Sprint(login.Name, "-", number)
+	}
+	err = c.setContext(ctx, name, login.Token, map[string]string{"master": login.Settings["master"], sshSetting: master.Destination})
+	if err != nil && c.setContext(ctx, name, login.Token, login.Settings) != nil { // Hosts with version 0.2.0 have no relay, so try a direct connection.
 		c.selection = nil
 		return errors.Join(err, c.quiet().troupe(ctx, "context", "remove", "--", name))
 	}
-	c.report("created the context %s; to end its access, run `sudo troupe revoke %s` on the host of a master", cli.Printable(name), client)
+	c.report("created the context %s; `troupe revoke %s` ends its access", cli.Printable(name), client)
 	return nil
 }
 

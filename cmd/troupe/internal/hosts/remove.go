@@ -345,7 +345,7 @@ fi
 rm -rf "$cache" /var/lib/troupe-lb
 cd /etc/troupe
 rm -f credential reader lb-credential cluster.yaml
-for file in host.crt host.key host.pem hosts joined revoked invitations ca.key ca.crt; do rm -f "ssl/$file"; done
+for file in host.crt host.key host.pem hosts joined revoked invitations public-addresses ca.key ca.crt; do rm -f "ssl/$file"; done
 for file in *.yaml; do
 	[ ! -f "$file" ] || sed -i -e '/^# Access from other hosts/,/^# End of the access/d' -e "/$mark\$/d" "$file"
 done

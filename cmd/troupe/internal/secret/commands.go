@@ -28,7 +28,8 @@ func Commands() []*cobra.Command {
 		Long: `Manage secrets, which the masters store in encrypted form. The secret shop/db is for the apps, pods and jobs in the group /shop and its
 subgroups. No command shows a value.`,
 	}
-	parent.AddCommand(newSetCommand(), newListCommand(), newRollbackCommand(), newDeleteCommand(), newExportKeyCommand(), newImportKeyCommand(), newResetKeyCommand())
+	parent.AddCommand(newSetCommand(), newListCommand(), newRollbackCommand(), newDeleteCommand(), newExportKeyCommand(), newImportKeyCommand(), newResetKeyCommand(),
+		newPrintKeyCommand())
 	return []*cobra.Command{parent}
 }
 

@@ -1,6 +1,7 @@
 package secret
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/masterhost"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/durable"
@@ -23,7 +25,8 @@ func newExportKeyCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "export-key FILE",
 		Short: "Write the key that decrypts the secrets in backups",
-		Long: `Write the data key, which encrypts all secrets, to a new file. Run the command as root on the host of a master.
+		Long: `Write the data key, which encrypts all secrets, to a new file. Run the command with a context from "troupe host add", or as
+root on the host of a master.
 
 Keep the file for as long as your backups, but not in the same place: new masters need both to restore the secrets. The key never changes,
 so one export is enough. It can't issue certificates, and gives no access to the cluster.`,
@@ -33,7 +36,7 @@ so one export is enough. It can't issue certificates, and gives no access to the
 	set := flags.On(command.Flags())
 	own := set.Path("secrets_key", "", "the masters' key on this host, if its path differs from that on the leading master")
 	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		key, err := DataKey(command.Context(), leader, *own)
+		key, err := DataKey(command, leader, *own)
 		if err != nil {
 			return err
 		}
@@ -49,8 +52,40 @@ so one export is enough. It can't issue certificates, and gives no access to the
 	return command
 }
 
-// DataKey decrypts the masters' data key with a file on this host; if own is empty, with the one that the leader names.
-func DataKey(ctx context.Context, leader cli.Endpoint, own string) (*secretstore.Key, error) {
+// newPrintKeyCommand returns the part of DataKey that runs on a host. The key doesn't count as exported until the caller has stored it.
+func newPrintKeyCommand() *cobra.Command {
+	command := &cobra.Command{Use: "print-key", Short: "Print the data key for a command that connects through SSH", Hidden: true, Args: cli.NoArguments}
+	set := flags.On(command.Flags())
+	own := set.Path("secrets_key", "", "the masters' key on this host")
+	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) error {
+		key, err := unwrapKey(command.Context(), leader, *own)
+		if err == nil {
+			_, err = command.OutOrStdout().Write(key.Marshal())
+		}
+		return err
+	})
+	return command
+}
+
+// DataKey returns the masters' data key. If the command connects through SSH, the host of a master decrypts it.
+func DataKey(command *cobra.Command, leader cli.Endpoint, own string) (*secretstore.Key, error) {
+	ctx, route := command.Context(), masterhost.RouteOf(command.Flags())
+	if !route.Exists() || own != "" {
+		return unwrapKey(ctx, leader, own)
+	}
+	host, err := route.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var key bytes.Buffer
+	if err := host.Troupe(ctx, "", &key, command.ErrOrStderr(), "secret", "print-key", masterhost.OwnCluster); err != nil {
+		return nil, fmt.Errorf("read the data key through SSH, which requires hosts with version 0.4.0 or later: %v", err)
+	}
+	return secretstore.ParseKey(key.Bytes())
+}
+
+// unwrapKey decrypts the masters' data key with a file on this host; if own is empty, with the one that the leader names.
+func unwrapKey(ctx context.Context, leader cli.Endpoint, own string) (*secretstore.Key, error) {
 	wrapped := &local.WrappedDataKey{}
 	answer, err := send(ctx, leader, http.MethodPost, secretstore.KeyPath, nil)
 	if err == nil {

@@ -62,16 +62,18 @@ func ReadKit(path string) (*Kit, error) {
 	}}, nil
 }
 
-func (k *Kit) write(path string) error {
-	content, err := json.MarshalIndent(kitFile{
+// Marshal returns the content of the kit's file.
+func (k *Kit) Marshal() []byte {
+	content, _ := json.MarshalIndent(kitFile{ // Strings can always be encoded.
 		Format: kitFormat, About: "Recovery kit of a Troupe cluster. It gives access to all its data and secrets; keep it outside the cluster.",
 		Repository: k.Target.Repository, Password: k.Target.Password, Environment: k.Target.Environment, SSHKey: k.Target.SshKey,
 		SSHKnownHosts: k.Target.SshKnownHosts, DataKey: string(k.DataKey.Marshal()),
 	}, "", "  ")
-	if err == nil {
-		err = durable.WriteFile(path, append(content, '\n'), 0o600)
-	}
-	if err != nil {
+	return append(content, '\n')
+}
+
+func (k *Kit) write(path string) error {
+	if err := durable.WriteFile(path, k.Marshal(), 0o600); err != nil {
 		return fmt.Errorf("write the kit: %w", err)
 	}
 	return nil

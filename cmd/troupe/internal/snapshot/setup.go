@@ -22,7 +22,7 @@ import (
 
 // DataKeys gives the setup access to the masters' data key.
 type DataKeys struct {
-	Read         func(ctx context.Context, leader cli.Endpoint, file string) (*secretstore.Key, error)
+	Read         func(command *cobra.Command, leader cli.Endpoint, file string) (*secretstore.Key, error)
 	MarkExported func(context.Context, cli.Endpoint, *secretstore.Key) error
 }
 
@@ -30,12 +30,12 @@ func newSetupCommand(keys DataKeys) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "setup --to=REPOSITORY --kit=FILE",
 		Short: "Choose where snapshots are stored, and take the first ones",
-		Long: `Create a repository of restic, check that all hosts reach it, and take the first snapshots. Run the command as root on the host
-of a master. Repeat it with all its flags to change one of them.
+		Long: `Create a repository of restic, check that all hosts reach it, and take the first snapshots. Run the command with a context
+from "troupe host add", or as root on the host of a master. Repeat it with all its flags to change one of them.
 
 The kit contains the repository, its credentials and the keys. Keep it outside the cluster: without it, nobody can read the
 snapshots after the masters are lost.`,
-		Example: "  sudo troupe snapshot setup --to=s3:https://s3.example.com/shop --env_file=s3.env --kit=recovery.kit",
+		Example: "  troupe snapshot setup --to=s3:https://s3.example.com/shop --env_file=s3.env --kit=recovery.kit",
 		Args:    cli.NoArguments,
 	}
 	set := flags.On(command.Flags())
@@ -61,7 +61,7 @@ snapshots after the masters are lost.`,
 			return cli.UsageError{Err: err}
 		}
 		next := &Kit{Target: target}
-		if next.DataKey, err = keys.Read(command.Context(), leader, *own); err != nil {
+		if next.DataKey, err = keys.Read(command, leader, *own); err != nil {
 			return err
 		}
 		target.Password = passwordOf(next.DataKey)

@@ -8,17 +8,19 @@ import (
 	"strings"
 
 	"github.com/mattn/go-isatty"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
 // IsAttended reports whether a user at a terminal can answer questions.
 func IsAttended() bool { return isatty.IsTerminal(os.Stdin.Fd()) && isatty.IsTerminal(os.Stderr.Fd()) }
 
-// Confirm asks a question on a terminal, and returns an error unless the user agrees. Scripts need no confirmation.
+// Confirm names the cluster, asks a question on a terminal, and returns an error unless the user agrees. Scripts need no confirmation.
 func Confirm(question string) error {
 	if !IsAttended() {
 		return nil
 	}
-	fmt.Fprint(os.Stderr, question+" [y/N] ")
+	fmt.Fprint(os.Stderr, target.Describe()+question+" [y/N] ")
 	answer, _ := bufio.NewReader(os.Stdin).ReadString('\n')
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
 		return errors.New("nothing was changed")
