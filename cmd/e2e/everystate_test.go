@@ -86,7 +86,7 @@ func TestChangesInEveryState(t *testing.T) {
 						return
 					}
 					eventually(t, "Marathon has the change", func() error {
-						if err := marathon.get("/v2/apps"+id, &after); err != nil || after.App.Version == before.App.Version {
+						if err := marathon.get("/v2/apps"+id+"?embed=app.rollout", &after); err != nil || after.App.Version == before.App.Version {
 							return fmt.Errorf("it has version %s: %v", after.App.Version, err)
 						}
 						return nil

@@ -39,7 +39,7 @@ func (g *Gateway) apps(w http.ResponseWriter, r *http.Request, path []string) {
 		g.versions(w, r, &pb.FindVersions{Id: *join(id[:len(id)-1])}, last)
 	case last == "*" && (r.Method == http.MethodGet || r.Method == http.MethodHead):
 		if found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{Group: *join(id)}); ok {
-			g.sendApps(w, "*", found.Apps, embeds{deployments: true, counts: true, tasks: true})
+			g.sendApps(w, "*", found.Apps, embeds{deployments: true, counts: true, tasks: true, exact: !wantsExtensions(r)})
 		}
 	default:
 		g.oneApp(w, r, join(path))
@@ -179,7 +179,7 @@ func (g *Gateway) change(w http.ResponseWriter, r *http.Request, whenCreated int
 	if r.Method == http.MethodPost && changed.Created {
 		w.Header().Set("Location", "/v2/apps"+changed.Apps[0].App.GetId())
 		w.Header().Set(deploymentHeader, changed.DeploymentId)
-		web.Value(w, status, g.appText(changed.Apps[0], embeds{tasks: true, counts: true, deployments: true}))
+		web.Value(w, status, g.appText(changed.Apps[0], embeds{tasks: true, counts: true, deployments: true, exact: !wantsExtensions(r)}))
 		return
 	}
 	sendDeployment(w, status, changed)
@@ -229,7 +229,7 @@ func (g *Gateway) versions(w http.ResponseWriter, r *http.Request, of *pb.FindVe
 	names := make([]string, len(found.Versions))
 	for i, definition := range found.Versions {
 		if names[i] = definition.GetVersion(); names[i] == version {
-			web.Value(w, http.StatusOK, show(definition))
+			sendAs(w, r, http.StatusOK, strings.ToLower(kind), show(definition))
 			return
 		}
 	}
@@ -274,12 +274,14 @@ type embeds struct {
 	series                                                             *traffic.Series // the result for traffic
 	statsAt                                                            time.Time       // time for task statistics; zero: not requested
 	stateAt                                                            time.Time       // time for the state; zero: not requested
+
+	exact bool // send only the fields in fieldTable
 }
 
 func (e embeds) wantsTasks() bool { return e.tasks || !e.statsAt.IsZero() }
 
 func (g *Gateway) embedsOf(r *http.Request) embeds {
-	e := embeds{counts: true, deployments: true}
+	e := embeds{counts: true, deployments: true, exact: !wantsExtensions(r)}
 	for _, name := range r.URL.Query()["embed"] {
 		switch name[strings.LastIndexByte(name, '.')+1:] {
 		case "tasks":

@@ -49,12 +49,13 @@ func (g *Gateway) appText(status *pb.AppStatus, e embeds) json.RawMessage {
 // appendApp appends the JSON of an app with its fields in alphabetical order. Most of it is cached, because a list can
 // contain ten thousand apps that have not changed since the last request.
 func (g *Gateway) appendApp(text []byte, status *pb.AppStatus, e embeds) []byte {
-	definition := g.definitions.of(status.App)
-	text = append(text, definition[:len(definition)-1]...)
-	rare := func(name string, value any) {
-		text = append(append(append(text, `,"`...), name...), `":`...)
-		text = append(text, web.PlainJSON(value)...)
+	definitions, allowed := &g.definitions, filter(nil)
+	if e.exact {
+		definitions, allowed = &g.exactDefinitions, filters()["app"]
 	}
+	definition := definitions.of(status.App)
+	text = append(text, definition[:len(definition)-1]...)
+	rare := func(name string, value any) { text = allowed.appendField(text, name, web.PlainJSON(value)) }
 	if e.deployments {
 		text = append(text, `,"deployments":[`...)
 		for i, id := range status.Deployments {

@@ -69,8 +69,16 @@ func clientIP(r *http.Request) string {
 
 // events handles /v2/events, which sends all events as server-sent events.
 func (g *Gateway) events(w http.ResponseWriter, r *http.Request, _ []string) {
-	who := access.Rights(r)
-	g.sendEvents(w, r, func(event *pb.Event) []byte { return g.frames.of(variables.HideFrom(who, event)) })
+	who, frames, allowsAnyType := access.Rights(r), &g.exactFrames, r.URL.Query().Has("event_type")
+	if wantsExtensions(r) {
+		frames, allowsAnyType = &g.frames, true
+	}
+	g.sendEvents(w, r, func(event *pb.Event) []byte {
+		if _, listed := eventTable[event.GetEventType()]; !listed && !allowsAnyType {
+			return nil
+		}
+		return frames.of(variables.HideFrom(who, event))
+	})
 }
 
 // sendEvents sends the events that the client may see, in the form that encode returns.
@@ -127,7 +135,7 @@ func (g *Gateway) sendEvents(w http.ResponseWriter, r *http.Request, encode func
 	}
 }
 
-func frame(event *pb.Event) []byte {
+func frame(event *pb.Event, allowed filter) []byte {
 	var always []string
 	if event.GetEventType() == "status_update_event" {
 		always = []string{"ports", "ipAddresses"}
@@ -137,5 +145,5 @@ func frame(event *pb.Event) []byte {
 		shown["appDefinition"] = definitionJSON(event.AppDefinition)
 	}
 	data, _ := json.Marshal(shown) // valid, because it was created from JSON
-	return fmt.Appendf(nil, "event: %s\r\ndata: %s\r\n\r\n", event.GetEventType(), data)
+	return fmt.Appendf(nil, "event: %s\r\ndata: %s\r\n\r\n", event.GetEventType(), allowed.apply(data))
 }

@@ -29,6 +29,8 @@ type Config struct {
 	Version string
 	// Flags are shown by /v2/info. They must not contain secrets.
 	Flags map[string]any
+	// ExactInfo limits /v2/info to the keys of Marathon, unless the client knows Troupe.
+	ExactInfo bool
 	// Origins are the origins of web pages that may use this API; "*": all.
 	Origins []string
 	// Abdicate makes another instance the leader; nil: there are no other instances.
@@ -49,6 +51,9 @@ type Gateway struct {
 	definitions texts[pb.App]
 	frames      texts[pb.Event]
 	traffic     traffic.History
+	// These contain the same texts for clients of Marathon.
+	exactDefinitions texts[pb.App]
+	exactFrames      texts[pb.Event]
 }
 
 // New returns the API of a scheduler, which it accesses through the messenger.
@@ -60,7 +65,10 @@ func New(config Config, messenger actors.Messenger, scheduler actors.PID) *Gatew
 		API:    &gateway.API{Config: config.Config, Messenger: messenger, Scheduler: scheduler, Routes: access.MarathonEndpoints, SendError: sendFailure},
 		config: config, began: time.Now(),
 		definitions: texts[pb.App]{limit: 20_000, encode: func(app *pb.App) []byte { return web.PlainJSON(definitionJSON(app)) }},
-		frames:      texts[pb.Event]{limit: outstanding, encode: frame},
+		frames:      texts[pb.Event]{limit: outstanding, encode: func(event *pb.Event) []byte { return frame(event, nil) }},
+
+		exactDefinitions: texts[pb.App]{limit: 20_000, encode: func(app *pb.App) []byte { return filters()["app"].apply(web.PlainJSON(definitionJSON(app))) }},
+		exactFrames:      texts[pb.Event]{limit: outstanding, encode: func(event *pb.Event) []byte { return frame(event, filters()[event.GetEventType()]) }},
 	}
 }
 

@@ -54,7 +54,7 @@ func (g *Gateway) groups(w http.ResponseWriter, r *http.Request, path []string) 
 	}
 	if call.DryRun = r.Method == http.MethodPut && flag(r, "dryRun", false); call.DryRun {
 		if planned, ok := gateway.Ask[*pb.DeploymentsFound](g.API, w, r, call); ok {
-			web.Value(w, http.StatusOK, object{"steps": stepsJSON(planned.Deployments[0])})
+			sendAs(w, r, http.StatusOK, "plan", object{"steps": stepsJSON(planned.Deployments[0])})
 		}
 		return
 	}
@@ -162,7 +162,13 @@ func (g *Gateway) showGroup(w http.ResponseWriter, r *http.Request, id, version 
 		sendError(w, http.StatusNotFound, "Group '"+id+"' does not exist")
 		return
 	}
-	web.Value(w, http.StatusOK, tree[id])
+	kind := "group"
+	if id == "/" {
+		kind = "rootGroup"
+	} else if appid.Parent(id) == "/" {
+		kind = "topGroup"
+	}
+	sendAs(w, r, http.StatusOK, kind, tree[id])
 }
 
 // groupJSON is a group with its content.

@@ -101,7 +101,11 @@ func (g *Gateway) info(w http.ResponseWriter, r *http.Request, _ []string) {
 	if cluster := g.ClusterName(); cluster != "" {
 		info["cluster"] = cluster
 	}
-	web.Value(w, http.StatusOK, gateway.WithLevels(r, info))
+	if info = gateway.WithLevels(r, info); g.config.ExactInfo {
+		sendAs(w, r, http.StatusOK, "info", info)
+		return
+	}
+	web.Value(w, http.StatusOK, info)
 }
 
 func (g *Gateway) ping(w http.ResponseWriter, r *http.Request, _ []string) {

@@ -45,7 +45,7 @@ func (g *Gateway) allPods(w http.ResponseWriter, r *http.Request) {
 		g.changePod(w, r, "", pb.AppChange_CREATE)
 	case g.Allowed(w, r, http.MethodGet, http.MethodPost):
 		if found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{Pods: true, WithoutTasks: true}); ok {
-			web.Value(w, http.StatusOK, web.Convert(found.Apps, func(status *pb.AppStatus) object { return podJSON(status.App) }))
+			sendAs(w, r, http.StatusOK, "pod", web.Convert(found.Apps, func(status *pb.AppStatus) object { return podJSON(status.App) }))
 		}
 	}
 }
@@ -65,7 +65,7 @@ func (g *Gateway) onePod(w http.ResponseWriter, r *http.Request, id string) {
 			return
 		}
 		if found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{Id: id, Pods: true}); ok {
-			web.Value(w, http.StatusOK, podJSON(found.Apps[0].App))
+			sendAs(w, r, http.StatusOK, "pod", podJSON(found.Apps[0].App))
 		}
 	}
 }
@@ -91,7 +91,7 @@ func (g *Gateway) changePod(w http.ResponseWriter, r *http.Request, id string, k
 		status = http.StatusCreated
 		w.Header().Set("Location", "/v2/pods"+changed.Apps[0].App.GetId())
 	}
-	web.Value(w, status, podJSON(changed.Apps[0].App))
+	sendAs(w, r, status, "pod", podJSON(changed.Apps[0].App))
 }
 
 func podJSON(app *pb.App) object {

@@ -30,10 +30,10 @@ func (g *Gateway) podStatus(w http.ResponseWriter, r *http.Request, id string) {
 		if notes := found.Apps[0].Scaling; g.embedsOf(r).scaling && len(notes) > 0 {
 			all[0]["scaling"] = objectsOf(notes)
 		}
-		web.Value(w, http.StatusOK, all[0])
+		sendAs(w, r, http.StatusOK, "podStatus", all[0])
 		return
 	}
-	web.Value(w, http.StatusOK, all)
+	sendAs(w, r, http.StatusOK, "podStatus", all)
 }
 
 // olderDefinitions returns previous definitions that instances of a pod may still use, by version.

@@ -39,7 +39,7 @@ func (g *Gateway) queue(w http.ResponseWriter, r *http.Request, path []string) {
 			items[i]["lastUnusedOffers"] = unusedJSON(item.LastUnused)
 		}
 	}
-	web.Value(w, http.StatusOK, object{"queue": items})
+	sendAs(w, r, http.StatusOK, "queue", object{"queue": items})
 }
 
 func itemJSON(item *pb.QueueItem) object {
@@ -140,7 +140,7 @@ func (g *Gateway) deployments(w http.ResponseWriter, r *http.Request, path []str
 			for i, deployment := range found.Deployments {
 				shown[i]["steps"] = stepsJSON(deployment)
 			}
-			web.Value(w, http.StatusOK, shown)
+			sendAs(w, r, http.StatusOK, "deployment", shown)
 		}
 		return
 	}

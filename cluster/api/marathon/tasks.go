@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/gateway"
-	"github.com/troupe-project/troupe/cluster/api/web"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -60,7 +59,7 @@ func (g *Gateway) sendTasks(w http.ResponseWriter, r *http.Request, of *pb.FindA
 			}
 		}
 	}
-	web.Value(w, http.StatusOK, object{"tasks": tasksJSON(tasks)})
+	sendAs(w, r, http.StatusOK, "tasks", object{"tasks": tasksJSON(tasks)})
 }
 
 func (g *Gateway) killListed(w http.ResponseWriter, r *http.Request) {
@@ -87,8 +86,11 @@ func (g *Gateway) killListed(w http.ResponseWriter, r *http.Request) {
 // appTasks handles /v2/apps/ID/tasks.
 func (g *Gateway) appTasks(w http.ResponseWriter, r *http.Request, id []string) {
 	if r.Method == http.MethodDelete {
-		g.kill(w, r, &pb.KillTasks{AppId: *join(id), Host: r.URL.Query().Get("host")},
-			func(killed []*pb.Task) any { return object{"tasks": tasksJSON(killed)} })
+		host := r.URL.Query().Get("host")
+		if host == "*" {
+			host = ""
+		}
+		g.kill(w, r, &pb.KillTasks{AppId: *join(id), Host: host}, func(killed []*pb.Task) any { return object{"tasks": tasksJSON(killed)} })
 		return
 	}
 	if !g.Allowed(w, r, http.MethodGet, http.MethodDelete) {
@@ -136,7 +138,7 @@ func (g *Gateway) kill(w http.ResponseWriter, r *http.Request, call *pb.KillTask
 		return
 	}
 	if body := show(killed.Tasks); body != nil {
-		web.Value(w, http.StatusOK, body)
+		sendAs(w, r, http.StatusOK, "tasks", body)
 		return
 	}
 	sendError(w, http.StatusNotFound, "Task '"+strings.Join(call.TaskIds, ", ")+"' does not exist")

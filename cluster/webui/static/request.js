@@ -52,8 +52,9 @@ export const logIn = () => location.assign(`${at('/ui/login.html')}?${new URLSea
  * @param {string} path @param {RequestInit} [init] @param {boolean} [isHarmless]
  */
 export async function request(path, init, isHarmless = (init?.method ?? 'GET') === 'GET') {
-  // With this header, the browser doesn't ask for a password itself.
-  const attempt = () => fetch(at(path), hasLogin ? {...init, headers: {...init?.headers, 'Troupe-Page': '1'}} : init);
+  // With Troupe-Page, the browser doesn't ask for a password itself. With Troupe-Code, Marathon sends all fields.
+  const headers = {...init?.headers, ...(hasLogin && {'Troupe-Page': '1'}), ...(path.includes('/v2/') && {'Troupe-Code': '?'})};
+  const attempt = () => fetch(at(path), {...init, headers});
   const response = await (isHarmless ? attempt().catch(attempt) : attempt()).catch((error) => {
     throw init?.signal?.aborted ? error : new Error('No response. Check that the daemon is running and that this browser can reach it.');
   });

@@ -16,12 +16,12 @@ import (
 func TestNormalForm(t *testing.T) {
 	const (
 		noPorts  = `"portDefinitions": null`
-		onePort  = `{"containerPort": 0, "servicePort": 10000, "protocol": "tcp", "name": "default", "labels": {}, "networkNames": []}`
-		mapped   = `{"containerPort": 0, "hostPort": 0, "servicePort": 10000, "protocol": "tcp", "name": "default", "labels": {}, "networkNames": []}`
-		another  = `{"containerPort": 0, "hostPort": 0, "servicePort": 10001, "protocol": "tcp", "labels": {}, "networkNames": []}`
-		http80   = `{"containerPort": 80, "hostPort": 0, "servicePort": 10000, "protocol": "tcp", "labels": {}, "networkNames": []}`
-		hostPort = `"portDefinitions": [{"port": 10000, "protocol": "tcp", "name": "default", "labels": {}}]`
-		image    = `"docker": {"image": "i", "forcePullImage": false, "privileged": false, "parameters": [], "portMappings": []}`
+		onePort  = `{"containerPort": 0, "servicePort": 10000, "protocol": "tcp", "name": "default", "labels": {}}`
+		mapped   = `{"containerPort": 0, "hostPort": 0, "servicePort": 10000, "protocol": "tcp", "name": "default", "labels": {}}`
+		another  = `{"containerPort": 0, "hostPort": 0, "servicePort": 10001, "protocol": "tcp", "labels": {}}`
+		http80   = `{"containerPort": 80, "hostPort": 0, "servicePort": 10000, "protocol": "tcp", "labels": {}}`
+		hostPort = `"portDefinitions": [{"port": 10000, "protocol": "tcp", "name": "default"}]`
+		image    = `"docker": {"image": "i", "forcePullImage": false, "privileged": false, "parameters": []}`
 	)
 	bare := func(mappings string) string {
 		return `"container": {"type": "MESOS", "volumes": [], "portMappings": [` + mappings + `]}`
@@ -41,7 +41,7 @@ func TestNormalForm(t *testing.T) {
 		{"an address and no container", `"cmd": "a1", "ipAddress": {"networkName": "blue", "labels": {"a": "b"}}`, `"networks": [{"mode": "container", "name": "blue", "labels": {"a": "b"}}], ` + bare(onePort)},
 		{"an address on the bridge", `"cmd": "a1", "ipAddress": {"networkName": "mesos-bridge"}`, `"networks": [{"mode": "container/bridge"}], ` + bare(mapped)},
 		{"ports to discover", `"cmd": "a1", "ipAddress": {"networkName": "blue", "discovery": {"ports": [{"number": 34, "name": "http", "protocol": "udp", "labels": {"VIP_0": "/web:34"}}]}}`,
-			bare(`{"containerPort": 34, "servicePort": 10000, "protocol": "udp", "name": "http", "labels": {"VIP_0": "/web:34"}, "networkNames": []}`)},
+			bare(`{"containerPort": 34, "servicePort": 10000, "protocol": "udp", "name": "http", "labels": {"VIP_0": "/web:34"}}`)},
 
 		{"mappings on the host", `"container": {"docker": {"image": "i"}, "portMappings": [{"containerPort": 80}]}`, hostPort + `, ` + docker("")},
 		{"mappings on the host, as it was said", `"container": {"docker": {"image": "i", "network": "HOST", "portMappings": [{"containerPort": 80}]}}`, hostPort + `, ` + docker("")},
@@ -59,7 +59,7 @@ func TestNormalForm(t *testing.T) {
 		{"no uris beside fetch", `"cmd": "a1", "uris": [], "fetch": [{"uri": "a.tgz"}]`, `"fetch": [{"uri": "a.tgz", "extract": true, "executable": false, "cache": false}]`},
 		{"uris", `"cmd": "a1", "uris": ["a.tgz", "b"], "fetch": []`, `"uris": null, "fetch": [{"uri": "a.tgz", "extract": true, "executable": false, "cache": false}, {"uri": "b", "extract": false, "executable": false, "cache": false}]`},
 		{"the same ports twice", `"cmd": "a1", "ports": [10080, 0], "portDefinitions": [{"port": 10080, "name": "a"}, {"port": 0}]`,
-			`"ports": null, "portDefinitions": [{"port": 10080, "protocol": "tcp", "name": "a", "labels": {}}, {"port": 10000, "protocol": "tcp", "labels": {}}]`},
+			`"ports": null, "portDefinitions": [{"port": 10080, "protocol": "tcp", "name": "a"}, {"port": 10000, "protocol": "tcp"}]`},
 
 		{"a key given twice", `"cmd": "b", "env": {"A": "1", "B": "1"}, "cmd": "a1", "env": {"A": "2", "A": "3"}`, `"cmd": "a1", "env": {"A": "3"}`},
 		{"null for a missing field", `"cmd": "a1", "storeUrls": null, "unreachableStrategy": null, "container": {"docker": {"image": "i", "credential": null}, "volumes": null}`,

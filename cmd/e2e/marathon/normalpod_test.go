@@ -10,11 +10,11 @@ import (
 func TestNormalFormOfPods(t *testing.T) {
 	for _, c := range []struct{ name, in, networks, endpoints string }{
 		{"on the host", `"networks": [], "containers": [{"name": "a", "exec": {"command": {"shell": "s"}}, "endpoints": [{"name": "http"}]}]`,
-			`[{"mode": "host"}]`, `[{"name": "http", "hostPort": 0, "protocol": ["tcp"], "labels": {}, "networkNames": []}]`},
+			`[{"mode": "host"}]`, `[{"name": "http", "hostPort": 0, "protocol": ["tcp"]}]`},
 		{"on a bridge", `"networks": [{"mode": "container/bridge"}], "containers": [{"name": "a", "exec": {"command": {"shell": "s"}}, "endpoints": [{"name": "http", "containerPort": 80}]}]`,
-			`[{"mode": "container/bridge"}]`, `[{"name": "http", "containerPort": 80, "hostPort": 0, "protocol": ["tcp"], "labels": {}, "networkNames": []}]`},
+			`[{"mode": "container/bridge"}]`, `[{"name": "http", "containerPort": 80, "hostPort": 0, "protocol": ["tcp"]}]`},
 		{"in a network", `"networks": [{"name": "blue"}], "containers": [{"name": "a", "exec": {"command": {"shell": "s"}}, "endpoints": [{"name": "http", "containerPort": 80}]}]`,
-			`[{"mode": "container", "name": "blue"}]`, `[{"name": "http", "containerPort": 80, "protocol": ["tcp"], "labels": {}, "networkNames": []}]`},
+			`[{"mode": "container", "name": "blue"}]`, `[{"name": "http", "containerPort": 80, "protocol": ["tcp"]}]`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			h := newHouse()

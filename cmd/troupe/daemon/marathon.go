@@ -47,6 +47,7 @@ type marathonFlags struct {
 	draining            uint   // in seconds
 	origins             string // comma-separated
 	newGroups           string // off or top
+	exactInfo           bool
 }
 
 func newMarathonCommand(line []string) *cobra.Command {
@@ -132,6 +133,7 @@ func newMarathonFlags(set *flags.Set) *marathonFlags {
 	set.Section("API")
 	set.UintVar(&f.mostRequests, "http_max_concurrent_requests", "maximum number of concurrent API requests, beyond which clients get status 503; 0: unlimited")
 	set.TextVar(&f.origins, "access_control_allow_origin", "web origins that may read from the API (CORS), comma-separated, such as http://ui:80; *: all")
+	set.BoolVar(&f.exactInfo, "exact_info", "limit /v2/info to the keys of Marathon 1.11, for clients that reject others")
 
 	f.acme.define(set)
 	f.defineUnused(unusedByMarathon)
@@ -188,7 +190,7 @@ func (f *marathonFlags) start(ctx context.Context, log zerolog.Logger, tell func
 
 	f.derive()
 	origins := strings.FieldsFunc(f.origins, func(c rune) bool { return c == ',' || c == ' ' })
-	api := marathonapi.Config{Config: s.api, Secure: s.secure, Version: marathonVersion, Flags: f.shown(), Origins: origins}
+	api := marathonapi.Config{Config: s.api, Secure: s.secure, Version: marathonVersion, Flags: f.shown(), Origins: origins, ExactInfo: f.exactInfo}
 	if s.instance != nil {
 		api.Abdicate = s.instance.Abdicate
 	}
