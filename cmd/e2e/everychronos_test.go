@@ -98,6 +98,9 @@ func TestChronosPaths(t *testing.T) {
 			}
 		}
 	}
+	if _, text := ask("reader", "other", "GET", "/metrics", ""); !strings.Contains(text, `"jobs.run.failure.b"`) {
+		t.Errorf("the metrics lack the jobs: %s", text)
+	}
 	for target, part := range map[string]string{"/ping": "pong", "/metrics": `"chronos.jobs.gauge"`, "/metrics/prometheus": "chronos_jobs_gauge 2"} {
 		if got, text := ask("ops", "secret", "GET", target, ""); got != http.StatusOK || !strings.Contains(text, part) {
 			t.Errorf("%s: %d %s", target, got, text)

@@ -119,8 +119,13 @@ func (g *Gateway) change(w http.ResponseWriter, r *http.Request, call proto.Mess
 }
 
 func (g *Gateway) metrics(w http.ResponseWriter, r *http.Request, text bool) {
-	if found, ok := gateway.Find[*pb.MetricsFound](g.API, w, r, &pb.FindMetrics{}); ok {
-		gateway.Metrics{Prefix: "chronos.", Gauges: found.Gauges, Counters: found.Counters}.Send(w, r, text)
+	found, ok := gateway.Find[*pb.MetricsFound](g.API, w, r, &pb.FindMetrics{})
+	var visible *pb.JobsFound
+	if ok && !text {
+		visible, ok = gateway.Ask[*pb.JobsFound](g.API, w, r, &pb.FindJobs{})
+	}
+	if ok {
+		gateway.Metrics{Prefix: "chronos.", Gauges: found.Gauges, Counters: found.Counters, OnlyInJSON: jobMetrics(visible.GetJobs())}.Send(w, r, text)
 	}
 }
 

@@ -15,34 +15,60 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-// shares are the percentiles of the histogram, by their names in the API.
-var shares = []struct {
-	name  string
-	share float64
-}{{"75thPercentile", .75}, {"95thPercentile", .95}, {"98thPercentile", .98}, {"99thPercentile", .99}, {"median", .5}}
+// The percentiles of a histogram have different names in the statistics and in the metrics.
+var (
+	statsPercentiles  = map[string]float64{"median": .5, "75thPercentile": .75, "95thPercentile": .95, "98thPercentile": .98, "99thPercentile": .99}
+	metricPercentiles = map[string]float64{"min": 0, "p50": .5, "p75": .75, "p95": .95, "p98": .98, "p99": .99, "p999": .999, "max": 1}
+)
 
-// histogram returns the durations of the stored successful runs in milliseconds.
-func histogram(status *pb.JobStatus) map[string]float64 {
-	var took []float64
-	sum := 0.0
+// runTimes returns the sorted durations of the stored successful runs in milliseconds.
+func runTimes(status *pb.JobStatus) (times []float64) {
 	for _, run := range status.Past {
 		if succeeded(run) {
-			took = append(took, float64(run.Ended-run.Launched))
-			sum += float64(run.Ended - run.Launched)
+			times = append(times, float64(run.Ended-run.Launched))
 		}
 	}
-	slices.Sort(took)
-	numbers := map[string]float64{"mean": 0, "count": float64(len(took))}
-	for _, part := range shares {
-		numbers[part.name] = 0
-		if len(took) > 0 {
-			numbers[part.name] = took[int(math.Ceil(part.share*float64(len(took))))-1]
-		}
+	slices.Sort(times)
+	return times
+}
+
+func mean(values []float64) float64 {
+	sum := 0.0
+	for _, value := range values {
+		sum += value
 	}
-	if len(took) > 0 {
-		numbers["mean"] = sum / float64(len(took))
+	return sum / float64(max(len(values), 1))
+}
+
+// summarize returns the number, the mean and the percentiles of sorted values.
+func summarize(values []float64, percentiles map[string]float64) map[string]float64 {
+	numbers := map[string]float64{"mean": mean(values), "count": float64(len(values))}
+	for name, share := range percentiles {
+		numbers[name] = 0
+		if len(values) > 0 {
+			numbers[name] = values[max(int(math.Ceil(share*float64(len(values)))), 1)-1]
+		}
 	}
 	return numbers
+}
+
+func histogram(status *pb.JobStatus) map[string]float64 {
+	return summarize(runTimes(status), statsPercentiles)
+}
+
+// jobMetrics returns the counters and the histogram that Chronos has for each job.
+func jobMetrics(jobs []*pb.JobStatus) map[string]object {
+	counters, histograms := object{}, object{}
+	for _, status := range jobs {
+		job, times := status.Job, runTimes(status)
+		counters["jobs.run.success."+job.Name] = object{"count": job.SuccessCount}
+		counters["jobs.run.failure."+job.Name] = object{"count": job.ErrorCount}
+		numbers := summarize(times, metricPercentiles)
+		squares := web.Convert(times, func(t float64) float64 { return (t - numbers["mean"]) * (t - numbers["mean"]) })
+		numbers["stddev"] = math.Sqrt(mean(squares))
+		histograms["jobs.run.time."+job.Name] = numbers
+	}
+	return map[string]object{"counters": counters, "histograms": histograms}
 }
 
 func succeeded(run *pb.Run) bool { return run.State == mesos.TaskState_TASK_FINISHED.String() }

@@ -194,6 +194,8 @@ func AskStarted(ctx context.Context, messenger actors.Messenger, scheduler actor
 type Metrics struct {
 	Prefix           string
 	Gauges, Counters map[string]int64
+	// OnlyInJSON contains further metrics by their section, such as "histograms", and their complete name.
+	OnlyInJSON map[string]Object
 }
 
 // Send sends the metrics in the JSON format of JVM programs, or as text for Prometheus.
@@ -212,10 +214,13 @@ func (m Metrics) Send(w http.ResponseWriter, r *http.Request, text bool) {
 	for name, value := range m.Counters {
 		counters[m.Prefix+name] = object{"count": value}
 	}
+	response := object{"version": "4.0.0"}
+	for name, section := range map[string]object{"gauges": gauges, "counters": counters, "histograms": {}, "meters": {}, "timers": {}} {
+		maps.Copy(section, m.OnlyInJSON[name])
+		response[name] = section
+	}
 	w.Header().Set("Content-Type", "application/json")
-	json.NewEncoder(w).Encode(object{
-		"version": "4.0.0", "gauges": gauges, "counters": counters, "histograms": object{}, "meters": object{}, "timers": object{},
-	})
+	json.NewEncoder(w).Encode(response)
 }
 
 // wantsPrometheus recognizes a Prometheus server by its Accept header.
