@@ -139,6 +139,13 @@ func TestStreamsOfContainers(t *testing.T) {
 			if got, err := hear(media, session); got != "hello" || err != nil {
 				t.Errorf("output of the session: %q, %v", got, err)
 			}
+			// The input may arrive after the session has finished, but its root container must exist.
+			for root, want := range map[string]int{c.container: http.StatusOK, strings.Repeat("x", len(c.container)): http.StatusNotFound} {
+				late := bytes.NewReader(bytes.ReplaceAll(input, []byte(c.container), []byte(root)))
+				if response := c.stream(t, late, "Content-Type", "application/recordio", "Message-Content-Type", media); response.StatusCode != want {
+					t.Errorf("input for a finished session in %s: %s", root, response.Status)
+				}
+			}
 			if got, err := hear(media, session); err != io.EOF {
 				t.Errorf("the session continues: %q, %v", got, err)
 			}

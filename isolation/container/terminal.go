@@ -132,6 +132,9 @@ func (ct *container) sendTerminalInput(io *agentv1.ProcessIO) error {
 	if shim == 0 {
 		return fmt.Errorf("container %s has no terminal; its input is /dev/null", ct.key)
 	}
+	if data := io.GetData(); data.GetType() == agentv1.ProcessIO_Data_STDIN && len(data.GetData()) == 0 {
+		return nil // A client ends its input when it detaches. As in Mesos, the terminal stays open for the next one.
+	}
 	screen, err := screenOf(shim)
 	if err != nil {
 		return fmt.Errorf("open the terminal of container %s: %w", ct.key, err)

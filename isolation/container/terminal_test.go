@@ -40,6 +40,7 @@ func TestRecoverTerminal(t *testing.T) {
 	order.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), TtyInfo: terminalOf(20, 70)}
 	task := h.run(order)
 	fifo := filepath.Join(order.GetSandbox(), "fifo")
+	h.sendTerminalInput(order.ContainerId, "") // A client detaches.
 	h.sendTerminalInput(order.ContainerId, "one\n")
 	awaitLines(t, fifo, 1)
 
@@ -72,7 +73,7 @@ func TestRecoverTerminal(t *testing.T) {
 		default:
 		}
 	}
-	h.sendTerminalInput(order.ContainerId, "") // end of input
+	h.sendTerminalInput(order.ContainerId, "\x04") // Ctrl-D
 	if end := receive(t, ended, "the end"); syscall.WaitStatus(end.GetWaitStatus()).ExitStatus() != 4 {
 		t.Errorf("result %v", end)
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
@@ -166,7 +167,7 @@ func (a *Agent) attachInput(w http.ResponseWriter, r *http.Request, next func() 
 		refusal.Send(w)
 		return
 	}
-	if _, err := a.Containers.Status(r.Context(), id); err != nil {
+	if _, err := a.Containers.Status(r.Context(), view.RootOf(id)); err != nil {
 		notFound(id).Send(w)
 		return
 	}
@@ -188,11 +189,18 @@ func (a *Agent) attachInput(w http.ResponseWriter, r *http.Request, next func() 
 			web.Refuse(http.StatusForbidden, "The permission has ended").Send(w)
 			return
 		}
-		if err := a.Containers.Input(id, input.GetProcessIo()); err != nil {
+		if err := a.Containers.Input(id, input.GetProcessIo()); err != nil && !a.isFinishedSession(r.Context(), id) {
 			web.BadRequest("Failed to attach to the input of the container: %v", err).Send(w)
 			return
 		}
 	}
+}
+
+// isFinishedSession reports whether a nested container doesn't run. A short command exits before its client attaches the input, which is
+// then discarded like any input that the command doesn't read.
+func (a *Agent) isFinishedSession(ctx context.Context, id *mesos.ContainerID) bool {
+	_, err := a.Containers.Status(ctx, id)
+	return err != nil && id.GetParent() != nil
 }
 
 // leaveWith handles an error while reading a record. If the client has disconnected, it aborts the request without a
