@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -44,6 +45,22 @@ func (g *Grants) Lead(store *Store) {
 		store.learned = g.learn
 	}
 	g.store.Store(store)
+}
+
+// IsGranted reports whether a grant names a group, one of its subgroups, or a parent other than /. Only the leading master knows that.
+func (g *Grants) IsGranted(ctx context.Context, group string) (bool, error) {
+	table, err := g.store.Load().table(ctx)
+	if err != nil {
+		return false, err
+	}
+	for _, grantee := range table.grantees {
+		for _, grant := range grantee.Grants {
+			if strings.HasPrefix(grant.Group+"/", group+"/") || strings.HasPrefix(group, grant.Group+"/") {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
 }
 
 // limits are the grants of a limited principal.

@@ -238,6 +238,11 @@ func (m *Master) rights(w http.ResponseWriter, r *http.Request) {
 	if who.IsLimited() {
 		body = append(state.Field(body, "grants"), web.PlainJSON(who.Grants())...)
 	}
+	if group := query.Get("group"); len(group) > 1 && who.IsLimited() { // sbatch ignores an account that is not a group.
+		if granted, err := m.config.Access.Grants.IsGranted(r.Context(), group); err == nil && !granted && !m.view.HasTasksIn(group) {
+			body = append(body, `,"unknown_group":true`...)
+		}
+	}
 	if users := who.HostUsers(); len(users) > 0 {
 		body = append(state.Field(body, "users"), web.PlainJSON(users)...)
 	}

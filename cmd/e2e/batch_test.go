@@ -83,14 +83,17 @@ func TestSlurmCommands(t *testing.T) {
 		printf '%s\n' '#!/bin/sh' '#SBATCH -J "a b" --array=4,3-4 # comment' '#SBATCH -o ignored' 'echo $SLURM_JOB_NAME $1' 'exit $((SLURM_ARRAY_TASK_ID % 4))' > job
 		sbatch -W -o %A-%2a job -x; echo $?; cat 1-03; sacct -P -o JobID,State,ExitCode -j 1`,
 		"Submitted batch job 1\n3\na b -x\nJobID|State|ExitCode\n1_3|FAILED|3:0\n1_4|COMPLETED|0:0")
+	// The failed item stands for the array.
+	sh(`for id in 1 1111111111; do sacct -nP -o JobIDRaw,State -j $id; done`, "1|FAILED\n1111111112|COMPLETED\n1111111111|FAILED")
 	sh(`scancel 1_3 1_99 999; scancel -Q 1_99; echo $?`, "scancel: warning: no job 1_99, 999\n0")
 	sh(`sbatch --parsable -W -N2 --wrap='WORD=step srun sh -c "echo \$WORD \$SLURM_PROCID \$TROUPE_BATCH_NODE \$SLURM_TASKS_PER_NODE"'; sort slurm-2.out`,
 		"2\nstep 0 0 1(x2)\nstep 1 1 1(x2)")
 	sh(`sbatch --parsable --wrap='sleep 1000'; sbatch --parsable -d afterok:3 --wrap=true; squeue -h -j 4 -o '%.3i %t %R'
 		scancel 3; troupe batch wait 4 2> /dev/null; squeue -h; sacct -n -j 3,4 -o State`, "3\n4\n  4 PD (Dependency)\n CANCELLED \n CANCELLED ")
-	sh(`printf '#!/bin/sh\n#SBATCH --hold\n' | sbatch -C a; srun -w other true; srun --mpi=pmix true; printf '\357\273\277#!/bin/sh\n' | sbatch`,
-		`…line 2 of the script: the option --hold is not supported…--constraint…no agent has the host name "other"…with mpirun…byte order mark…`)
-	sh(`sbatch -Q -A lab --wrap=true; sacctmgr -n -s list user "$(id -un)" format=account%20 | xargs`, "lab")
+	sh(`printf '#!/bin/sh\n#SBATCH --hold\n' | sbatch -L a; srun -w other true; srun --mpi=pmix true; printf '\357\273\277#!/bin/sh\n' | sbatch`,
+		`…line 2 of the script: the option --hold is not supported…--licenses…no agent has the host name "other"…with mpirun…byte order mark…`)
+	sh(`sshare -U --format Account%256 --noheader | wc -l; sshare -o State`, "0\n…--format=State is not supported…")
+	sh(`sbatch -Q -A lab --wrap=true; sacctmgr -n -s list user "$(id -un)" format=account%20 | xargs; sshare -nP -o Account`, "lab\nlab")
 	sh(`srun -Q -D missing true; echo $?`, "…has no accessible directory…\n1")
 	// The job of a killed srun ends.
 	sh(`srun -Q sh -c 'touch began; exec sleep 1000' > /dev/null 2>&1 & until test -e began; do sleep 0.1; done; kill -9 $!; troupe batch wait 7`, "…1 failed…")
@@ -128,6 +131,13 @@ func TestSlurmCommands(t *testing.T) {
 		srun --jobid=$number printenv SLURM_ARRAY_TASK_ID; scancel $number; troupe batch wait $number 2>&1 | grep -o '1 canceled'
 		sacct -nP -j $number.batch,${array}_2.0 -o JobIDRaw,State; squeue -h -p gpu -j $array -o '%A %K'; scancel $array`,
 		"1111111114\nslurm-…_2.out\n2\n1 canceled\n1111111114|CANCELLED\n1111111113 1")
+	sh(`array=$(sbatch --parsable -W -a 1-2 --wrap=true); sacct -nP -j $array -o JobIDRaw | sed "s/^$array$/array/"`, "1111111115\narray")
+	// The ID of the job is enough for a step. Without it, srun submits another job.
+	sh(`printf '%s\n' '#!/bin/bash' 'id=$SLURM_JOB_ID; unset ${!SLURM_@}' 'env $1=$id srun -Q printenv SLURM_JOB_NAME' > bare
+		sbatch -Q -W -N2 -o kept bare SLURM_JOB_ID; sbatch -Q -W -o removed bare OTHER; cat kept removed`, "bare\nbare\nprintenv")
+	// The names of another site are ignored in a job, but not in a filter.
+	sh(`sbatch -W -A Project_7 -C fast -M other --wrap='test -z "$SLURM_JOB_ACCOUNT"' && sacct -n -A Project_7 && scancel -M other`,
+		"sbatch: warning: job … ignores --constraint …; --clusters …; --account=Project_7 (the cluster has no such group)\nSubmitted batch job …\nscancel: error: …")
 	sh(`sacct -o ALL`, "…the field ALL is not supported…")
 	sh(`troupe batch show $(sbatch --parsable -W -o missing/%j --wrap=true)`, "…can't write to missing/%j on 127.0.0.1…")
 	sh(`troupe batch retry 4 3 && scancel 3`, "job 3: …job 4: 1 waiting")

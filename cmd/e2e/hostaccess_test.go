@@ -184,6 +184,28 @@ func TestInputsOfWaitingBatchJobsAreProtected(t *testing.T) {
 	c.must(t, "ann", "secret", "set", "tools/host", value)
 }
 
+// sbatch ignores the account of another site, but never a group that has grants or tasks.
+func TestAccountsOfDeployers(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startShared(t)
+	c.startQueue(t)
+	c.must(t, "ops", "access", "grant", "ann", "deployer", "/tools", "--user=ann-of-tools")
+	c.must(t, "ops", "access", "grant", "bob", "deployer", "/lab/one")
+	env := []string{"MESOS_MASTER=" + c.master.address, "MESOS_CREDENTIAL=" + c.dir + "/ann"}
+	for _, test := range []struct{ account, want string }{
+		{"lab", "Not authorized"}, {"lab/one", "Not authorized"}, {"lab/one/new", "Not authorized"}, {"shop", "Not authorized"},
+		{"project7", "job 1 ignores --account=project7"}, {"tools/new", "Submitted batch job 2"},
+	} {
+		if got := troupe(t, env, "batch", "sbatch", "--mem=32", "--wrap=true", "--account="+test.account); !strings.Contains(got.String(), test.want) {
+			t.Errorf("%s: %v\nwant %q", test.account, got, test.want)
+		}
+	}
+	if got := troupe(t, env, "batch", "sacct", "-nP", "-j1,2", "-oAccount"); got.stdout != "tools\ntools/new\n" {
+		t.Errorf("the accounts are %v", got)
+	}
+}
+
 func (c *shared) startQueue(t *testing.T) {
 	startAt(t, "http", &http.Client{Transport: user{"ops", "secret"}}, "batch-queue", "--master="+c.master.address, "--work_dir="+c.dir+"/batch.d",
 		"--mesos_authentication_principal=service", "--mesos_authentication_secret=secret", "--http_master_credentials")

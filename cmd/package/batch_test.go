@@ -24,7 +24,7 @@ func TestBatchOnThreeHosts(t *testing.T) {
 	// The package adds the configuration on a host that has joined with an earlier version.
 	third.MustRun("mv /etc/troupe/batch.yaml /tmp/ && /var/lib/dpkg/info/troupe.postinst configure && cmp /etc/troupe/batch.yaml /tmp/batch.yaml")
 	second.Await(`troupe agents -o json | jq -e 'map(select(.active)) | length == 3'`)
-	second.MustRun(`su - ada -c 'eval "$(troupe batch env)"; sbatch --wait -N3 --wrap="srun touch step"'`)
+	second.MustRun(`su - ada -c 'eval "$(troupe batch env)"; printf "#!/bin/bash -l\nsrun touch step\n" | sbatch --wait -N3'`)
 	for _, h := range s.hosts {
 		h.MustRun("stat --format=%U /home/ada/step | grep -x ada")
 	}

@@ -70,6 +70,8 @@ contents:
   - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/sinfo}
   - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/squeue}
   - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/srun}
+  - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/sshare}
+  - {src: cmd/package/files/profile, dst: /etc/profile.d/troupe-batch.sh, type: config|noreplace}
 
   # The program names of Mesos.
   - {type: symlink, src: troupe, dst: /usr/bin/mesos}

@@ -188,3 +188,17 @@ func (n *frameworkNode) executorOwner(executor string) rights.Owner {
 	}
 	return rights.Owner{User: n.fact.Framework.GetUser(), Group: rights.GroupOf(executor, nil)}
 }
+
+// HasTasksIn reports whether a group or one of its subgroups has active tasks.
+func (v *OfMaster) HasTasksIn(group string) bool {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	for node := range v.frameworks.Read {
+		for task := range node.tasks[local.TaskChanged_ACTIVE].Read {
+			if strings.HasPrefix(rights.GroupOf(task.TaskId.GetValue(), task.Labels)+"/", group+"/") {
+				return true
+			}
+		}
+	}
+	return false
+}

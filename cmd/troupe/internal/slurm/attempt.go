@@ -36,6 +36,41 @@ const nodeVariable = "TROUPE_BATCH_NODE"
 // attemptVariables identify the attempt to which a process belongs.
 var attemptVariables = []string{"TROUPE_BATCH_FRAMEWORK", "TROUPE_BATCH_JOB", "TROUPE_BATCH_INDEX", "TROUPE_BATCH_ATTEMPT"}
 
+// allocationVariables describe a job's resources, unlike the variables that are defaults for its steps. They have the prefix SLURM_, and
+// copies with savedPrefix.
+var allocationVariables = []string{
+	"JOB_ID", "JOB_NAME", "JOB_USER", "JOB_ACCOUNT", "JOB_PARTITION", "JOB_NODELIST", "NODELIST", "JOB_NUM_NODES", "JOB_CPUS_PER_NODE",
+	"CPUS_ON_NODE", "GPUS_ON_NODE", "MEM_PER_NODE",
+}
+
+const savedPrefix = "TROUPE_BATCH_SAVED_"
+
+func saveAllocation(env map[string]string) {
+	for _, name := range allocationVariables {
+		if value := env["SLURM_"+name]; value != "" {
+			env[savedPrefix+name] = value
+		}
+	}
+}
+
+// restoreAllocation sets the variables again that a job has removed, if it has kept its ID. Slurm's srun would ask the controller, but a
+// step on the first host needs neither the queue nor a credential.
+func restoreAllocation() {
+	if os.Getenv("SLURM_JOB_NODELIST") != "" || cmp.Or(os.Getenv("SLURM_JOB_ID"), os.Getenv("SLURM_JOBID")) != os.Getenv(savedPrefix+"JOB_ID") {
+		return
+	}
+	for _, name := range allocationVariables {
+		if value := os.Getenv(savedPrefix + name); value != "" {
+			os.Setenv("SLURM_"+name, value)
+		}
+	}
+}
+
+// describesJob reports whether a variable is one of Slurm, or a copy of one.
+func describesJob(name string) bool {
+	return strings.HasPrefix(name, "SLURM_") || strings.HasPrefix(name, savedPrefix)
+}
+
 const (
 	pollInterval = 50 * time.Millisecond
 	// startTimeout is how long a command waits for a task that has been launched, and for its agent and a leading master. A job that
@@ -133,14 +168,14 @@ func (a attempt) join(call invocation) error {
 		return err
 	}
 	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "SLURM_") || name == nodeVariable || name == stepSignalVariable {
+		if name, _, _ := strings.Cut(variable, "="); describesJob(name) || name == nodeVariable || name == stepSignalVariable {
 			os.Unsetenv(name)
 		}
 	}
 	for variable := range strings.SplitSeq(variables, "\x00") {
 		name, value, _ := strings.Cut(variable, "=")
 		isOfTask := slices.Contains([]string{"SLURM_PROCID", "SLURM_LOCALID", "SLURM_NODEID", "SLURM_GTIDS"}, name)
-		if strings.HasPrefix(name, "SLURM_") && !isOfTask || slices.Contains(attemptVariables, name) {
+		if describesJob(name) && !isOfTask || slices.Contains(attemptVariables, name) {
 			err = cmp.Or(err, os.Setenv(name, value))
 		}
 	}

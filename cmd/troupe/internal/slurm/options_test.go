@@ -205,9 +205,13 @@ func TestOptions(t *testing.T) {
 		{"-p all --mail-type=NONE", "", "no warning"},
 		{"-p gpu --mail-type=END\n#SBATCH --mail-user a@b --mail-type=FAIL", "",
 			"sbatch: warning: job 7 ignores --partition (all hosts are in one partition); --mail-user, --mail-type (Troupe sends no mail)\n"},
-		{"-C fast\n#SBATCH --unknown value\n#SBATCH -t soon -y", "--hold", "5 options are refused:\nline 2 of the script: the option --constraint is not supported" +
+		{"-L matlab\n#SBATCH --unknown value\n#SBATCH -t soon -y", "--hold", "5 options are refused:\nline 2 of the script: the option --licenses is not supported" +
 			"…\nline 3…--unknown…\nline 4…--time=soon: expected…\nline 4…-y…\nthe option --hold…unsupported: true"},
-		{"--mail x", "", "can stand for --mail-type, --mail-user"},
+		{"--ntask 2", "", "can stand for --ntasks, --ntasks-per-node"},
+		{"--cpus=2 --node=3 --mem-per=10 --gpus-per=1 --mail=NONE", "", "3 nodes, 2 CPUs, 20 MB, 1 GPUs…no warning"},
+		{"-C fast --cluster=other", "", "ignores --constraint (…); --clusters (jobs run in the current cluster)\n"},
+		{"-M troupe -m block", "", "no warning"},
+		{"-m cyclic", "", "--distribution is not supported"},
 		{"-t soon", "", "unsupported: false"},
 
 		{"-t <time> --gres=mps:1 -C fast --mem=1G -p gpu", "--time=1 --gres=gpu:1 --constraint= --mem-per-cpu=10 -pall", "10 MB, 1 GPUs…no warning"},

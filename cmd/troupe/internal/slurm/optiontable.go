@@ -1,5 +1,7 @@
 package slurm
 
+import "strings"
+
 // class is the treatment of an option of sbatch, srun and salloc.
 type class int
 
@@ -14,8 +16,8 @@ const (
 // optionTable contains all options in Slurm's manual for these commands. docs/reference/slurm-options.md is generated from it.
 //
 // An entry has the form [LETTER/]NAME[=|[=]][@COMMANDS][:VALUES]. The value is required with =, and optional with [=]. COMMANDS has b
-// for sbatch, r for srun and a for salloc; the default is all. The VALUES of an ignored option describe what Troupe does anyway, so they
-// cause no warning.
+// for sbatch, r for srun and a for salloc; the default is all. The VALUES of an ignored or refused option describe what Troupe does
+// anyway, so they are accepted without a warning.
 var optionTable = []struct {
 	class   class
 	note    string
@@ -32,6 +34,8 @@ var optionTable = []struct {
 	{honored, "the command itself", `h/help usage V/version Q/quiet ignore-pbs@b parsable@b W/wait@b`},
 
 	{ignored, "all hosts are in one partition", `p/partition=:all`},
+	{ignored, "hosts have no features, so select them with --nodelist or --exclude", `C/constraint= batch=@b cluster-constraint=`},
+	{ignored, "jobs run in the current cluster", `M/clusters=:all,troupe`},
 	{ignored, "jobs start by fair share and age", `q/qos= nice[=] priority= s/oversubscribe time-min= use-min-nodes`},
 	{ignored, "Troupe sends no mail", `mail-type=:none mail-user=`},
 	{ignored, "tasks aren't bound to processors or devices", `accel-bind=@r cpu-bind=@r:none,no,quiet,q gpu-bind=:none gres-flags= hint= mem-bind=:none,no
@@ -42,12 +46,11 @@ var optionTable = []struct {
 	{ignored, "Troupe has no such setting", `acctg-freq= bell@a X/disable-status@r msg-timeout=@r no-bell@a profile= slurmd-debug=@r
 		T/threads=@r v/verbose wait-all-nodes=@ba`},
 
-	{refused, "hosts have no features; select them with --nodelist or --exclude", `C/constraint= batch=@b cluster-constraint=`},
 	{refused, "jobs start as soon as they can; use --dependency to delay one", `b/begin=@br begin=@a deadline= H/hold I/immediate[=]@ra reservation=`},
-	{refused, "tasks are placed in blocks; use --nodes, --ntasks-per-node and --cpus-per-task", `m/distribution= S/core-spec= het-group=@r mincpus=
+	{refused, "tasks are placed in blocks; use --nodes, --ntasks-per-node and --cpus-per-task", `m/distribution=:block S/core-spec= het-group=@r mincpus=
 		ntasks-per-socket= O/overcommit r/relative=@r spread-job thread-spec=`},
 	{refused, "the queue manages only CPUs, memory and GPUs", `bb= bbf= L/licenses= network= resv-ports[=]@r tmp=`},
-	{refused, "jobs run as your user in the current cluster", `M/clusters= gid= mcs-label= uid=`},
+	{refused, "jobs run as your user", `gid= mcs-label= uid=`},
 	{refused, "use `troupe batch submit --image`", `container=`},
 	{refused, "do this in the script or the task", `bcast[=]@r bcast-exclude=@r compress[=]@r epilog=@r export-file=@b i/input=@b multi-prog@r
 		E/preserve-env@r prolog=@r propagate[=]@br send-libs[=]@r task-epilog=@r task-prolog=@r`},
@@ -58,6 +61,17 @@ var optionTable = []struct {
 // aliases contains names that Slurm accepts in addition to those in its manual.
 var aliases = map[string]string{
 	"cpu_bind": "cpu-bind", "mem_bind": "mem-bind", "tasks-per-node": "ntasks-per-node", "fields": "format", "users": "user",
+	"cluster": "clusters",
+}
+
+// preferredOptions returns the options that a command had in version 0.2.0. An abbreviation that matches only one of them stands for it.
+func preferredOptions(command string) []string {
+	const launch = " error export open-mode output"
+	return strings.Fields(`account chdir comment cpus-per-task dependency exclusive gpus gpus-per-node gres job-name mail-type mem mem-per-cpu
+		nodes ntasks ntasks-per-node partition quiet time version wckey ` + map[string]string{
+		"sbatch": "array kill-on-invalid-dep no-requeue parsable requeue signal wait wrap" + launch,
+		"srun":   "cpu-bind exact exclude input jobid kill-on-bad-exit label mpi nodelist overlap pty unbuffered" + launch,
+	}[command])
 }
 
 // alternatives lists the groups of options that exclude each other. An option from a later source, such as the command line, replaces the

@@ -86,6 +86,7 @@ func (r *request) submit(call invocation) (batchjobs.Client, *pb.Status, error) 
 	if err = cmp.Or(err, batchjobs.AsCaller(r.job)); err != nil {
 		return c, nil, err
 	}
+	r.dropForeignAccount(ctx, c)
 	r.resolveHosts(ctx, c)
 	var hosts []host
 	r.deriveTasks()
@@ -101,6 +102,8 @@ func (r *request) submit(call invocation) (batchjobs.Client, *pb.Status, error) 
 	if err := cmp.Or(r.allocate(hosts), r.describe(), r.addDependencies(ctx, c)); err != nil {
 		return c, nil, err
 	}
+	saveAllocation(r.job.Env)
+	saveAllocation(r.job.PatternEnv)
 	status, err := c.Submit(ctx, r.job)
 	if err == nil {
 		r.warn(call, fmt.Sprint("job ", status.Id))

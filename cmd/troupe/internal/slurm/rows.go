@@ -19,6 +19,8 @@ type row struct {
 	item *pb.Item
 	// spans contains the first and last indexes of the ranges of a row for several items.
 	spans [][2]uint32
+	// standsForArray gives an item the ID of its array as its number.
+	standsForArray bool
 }
 
 // stateCodes contains the short forms of Slurm's states.
@@ -40,6 +42,8 @@ func (r row) id() string {
 // number returns the value of SLURM_JOB_ID. As in Slurm, a row for several items has the ID of their array.
 func (r row) number() string {
 	switch {
+	case r.standsForArray:
+		return fmt.Sprint(r.Id)
 	case r.FirstNumber == 0:
 		return r.id()
 	case r.spans != nil:

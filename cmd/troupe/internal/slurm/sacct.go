@@ -17,6 +17,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
 
@@ -103,10 +104,37 @@ func defineSacct(set *pflag.FlagSet) func(invocation) error {
 		if err != nil {
 			return err
 		}
+		markResults(rows, f.ids)
 		return table.write(call.OutOrStdout(), slices.DeleteFunc(rows, func(r row) bool {
 			return math.Floor(r.Submitted) > until || r.State.Ended() && r.Progress.GetEnded() < from
 		}))
 	}
+}
+
+// markResults lets one item of each ended array stand for it, unless ids select that item by its number. In Slurm, the last item has the
+// ID of its array. Snakemake waits for that row, and takes its state for all items.
+func markResults(rows []row, ids []string) {
+	var status *pb.Status
+	var result *pb.Item
+	for i, r := range rows {
+		if r.Job.GetArray() == "" || !r.State.Ended() {
+			continue
+		}
+		if r.Status != status {
+			status, result = r.Status, resultOf(r.Status)
+		}
+		rows[i].standsForArray = r.item.Index == result.Index && !slices.Contains(ids, r.number())
+	}
+}
+
+// resultOf returns the last unsuccessful item of a job, or else its last one.
+func resultOf(status *pb.Status) (result *pb.Item) {
+	for item := range status.AllItems() {
+		if result == nil || result.State == pb.State_SUCCEEDED || item.State != pb.State_SUCCEEDED {
+			result = item
+		}
+	}
+	return result
 }
 
 // accountTable is the output of sacct.

@@ -76,7 +76,7 @@ func (s *submission) read(set *pflag.FlagSet, call invocation) error {
 	if err := cmp.Or(s.apply(set, append(scanDirectives(job.Script), call.settings...)), scriptErr); err != nil {
 		return err
 	}
-	if err := checkLines(job.Script, s.ignorePBS); err != nil {
+	if err := s.checkLines(); err != nil {
 		return err
 	}
 	output := "slurm-%j.out"
@@ -88,19 +88,24 @@ func (s *submission) read(set *pflag.FlagSet, call invocation) error {
 	return s.addSignal()
 }
 
-// checkLines refuses a script that would behave differently under Slurm. Slurm refuses DOS line breaks, and also reads the directives of
-// PBS and LSF.
-func checkLines(script string, ignorePBS bool) error {
-	number, isHeader := 0, true
-	for line := range strings.Lines(script) {
+// checkLines refuses a script that would give a wrong result: one whose commands end with a carriage return, or whose only directives are
+// those of PBS or LSF, which Slurm reads.
+func (s *submission) checkLines() error {
+	number, isHeader, ignorePBS := 0, true, s.ignorePBS
+	for line := range strings.Lines(s.job.Script) {
 		number++
 		trimmed := strings.TrimSpace(line)
-		isHeader = isHeader && (trimmed == "" || trimmed[0] == '#')
+		isComment := strings.HasPrefix(trimmed, "#")
+		isHeader = isHeader && (trimmed == "" || isComment)
 		switch word, _, _ := strings.Cut(strings.ReplaceAll(line, "\t", " "), " "); {
-		case strings.HasSuffix(line, "\r\n"):
+		case strings.HasSuffix(line, "\r\n") && (number == 1 || !isComment):
 			return fmt.Errorf(`line %d: the script has DOS line breaks (\r\n); convert it with dos2unix`, number)
-		case isHeader && !ignorePBS && (word == "#PBS" || word == "#BSUB"):
+		case !isHeader || ignorePBS || word != "#PBS" && word != "#BSUB":
+		case len(scanDirectives(s.job.Script)) == 0:
 			return fmt.Errorf("line %d of the script: %s lines are not supported; write #SBATCH lines, or add --ignore-pbs", number, word)
+		default:
+			s.ignore(word+" lines", "only #SBATCH lines are read")
+			ignorePBS = true
 		}
 	}
 	return nil

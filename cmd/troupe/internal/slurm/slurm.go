@@ -38,6 +38,7 @@ func programs() []program {
 		{"squeue", "List waiting and running jobs", defineSqueue},
 		{"sacct", "List jobs with their results", defineSacct},
 		{"sacctmgr", "List your accounts", defineSacctmgr},
+		{"sshare", "List your accounts, without shares", defineSshare},
 		{"scancel", "Cancel or signal jobs", defineScancel},
 		{"sinfo", "Show the state of the hosts", defineSinfo},
 		{"scontrol", "Show jobs, hosts and settings, or requeue a job", defineScontrol},

@@ -56,6 +56,7 @@ func defineSrun(set *pflag.FlagSet) func(invocation) error {
 			return errors.New("expected a command")
 		}
 		*s.openMode = cmp.Or(*s.openMode, os.Getenv("SLURM_OPEN_MODE"))
+		restoreAllocation()
 		inJob := currentAttempt().job != 0 && os.Getenv("SLURM_JOB_NODELIST") != ""
 		if !inJob && s.jobID == "" {
 			return s.hold(call, func() (int, error) {
