@@ -2,15 +2,12 @@ package e2e
 
 import (
 	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
-	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
-// A program that uses marathon-python, a client library for Marathon, works without changes. It manages apps and groups,
-// and follows the addresses of tasks as a load balancer does.
+// A program that calls every method of marathon-python, a client library for Marathon, works without changes.
 func TestMarathonPython(t *testing.T) {
 	t.Parallel()
 	const python = "/usr/bin/python3" // Other installations don't find Debian's packages.
@@ -18,8 +15,24 @@ func TestMarathonPython(t *testing.T) {
 		hosttest.Need(t, "the package python3-marathon (`task setup`)")
 	}
 	master, _ := cluster(t, 1)
-	marathon := start(t, "marathon", "--master="+master.address, "--work_dir="+filepath.Join(processtest.TempDir(t), "marathon"))
-	if got := run(t, python, nil, "testdata/marathonclient.py", "http://"+marathon.address); got.status != 0 || got.stdout != "all is well\n" {
+	useMarathonPython(t, python, startMarathon(t, master, "--exact_info"), "single")
+}
+
+// The same works with the release from PyPI, through a standby.
+func TestMarathonPythonWithStandby(t *testing.T) {
+	hosttest.Slow(t, "clients")
+	python := clientFile(t, "bin/python")
+	master, _ := cluster(t, 1)
+	instances := startMarathons(t, 2, master, "--exact_info")
+	standby := instances[0]
+	if standby == instances.leader(t) {
+		standby = instances[1]
+	}
+	useMarathonPython(t, python, standby, "standby")
+}
+
+func useMarathonPython(t *testing.T, python string, marathon *daemon, role string) {
+	if got := run(t, python, nil, "testdata/marathonclient.py", "http://"+marathon.address, role); got.status != 0 || got.stdout != "all is well\n" {
 		t.Errorf("%v\nlog of Marathon:\n%s", got, marathon.log)
 	}
 }

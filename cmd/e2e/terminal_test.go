@@ -26,6 +26,12 @@ type person struct {
 // sitDown starts a troupe command in a terminal with 40 lines and 100 columns.
 func sitDown(t *testing.T, args ...string) *person {
 	t.Helper()
+	return sitDownAt(t, binary, args...)
+}
+
+// sitDownAt is like sitDown for another program.
+func sitDownAt(t *testing.T, program string, args ...string) *person {
+	t.Helper()
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -49,7 +55,7 @@ func sitDown(t *testing.T, args ...string) *person {
 		t.Fatal(err)
 	}
 	defer terminal.Close()
-	p := &person{t: t, screen: screen, command: exec.Command(binary, args...)}
+	p := &person{t: t, screen: screen, command: exec.Command(program, args...)}
 	p.command.Stdin, p.command.Stdout, p.command.Stderr = terminal, terminal, terminal
 	p.command.Env = append(os.Environ(), "TERM=xterm")
 	p.command.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}

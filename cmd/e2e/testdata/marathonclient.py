@@ -1,9 +1,9 @@
-"""Performs typical operations with the client library marathon-python, and exits at the first unexpected result.
+"""Calls every method of the client library marathon-python, and exits at the first unexpected result.
 
-The only argument is the URL of Marathon.
+The arguments are the URL of Marathon, and "single" or "standby".
 """
 
-import json
+import collections.abc
 import queue
 import sys
 import threading
@@ -11,15 +11,28 @@ import time
 
 import requests
 from marathon import MarathonApp, MarathonClient, NotFoundError
+from marathon.exceptions import MarathonHttpError
 from marathon.models import MarathonGroup
+from marathon.models.events import EventFactory
+
+collections.Iterable = collections.abc.Iterable  # The release on PyPI uses this name, which Python 3.10 has removed.
 
 PATIENCE = 120  # seconds
 WEB = "client/web"
 
 events, subscribed = queue.Queue(), threading.Event()
 stream = requests.Session()
-stream.hooks["response"].append(lambda *_, **__: subscribed.set())
-client = MarathonClient(sys.argv[1], timeout=PATIENCE, sse_session=stream)
+stream.hooks["response"].append(lambda response, **_: None if response.is_redirect else subscribed.set())
+unused = {name for name in vars(MarathonClient) if not name.startswith("_")}
+
+
+class CountingClient(MarathonClient):
+    def __getattribute__(self, name):
+        unused.discard(name)
+        return super().__getattribute__(name)
+
+
+client = CountingClient(sys.argv[1], timeout=PATIENCE, sse_session=stream)
 
 
 def expect(what, got, want):
@@ -35,14 +48,20 @@ def eventually(what, check):
         time.sleep(0.05)
 
 
-def get_json(path):
-    """Reads a response that the library rejects, because it doesn't know some fields of groups and settings."""
-    return client.session.get(sys.argv[1] + path, timeout=PATIENCE).json()
+def expect_error(kind, text, method, *args, **options):
+    try:
+        method(*args, **options)
+    except kind as error:
+        expect(f"{text!r} is in {error}", text in str(error), True)
+    else:
+        sys.exit(f"{method.__name__} has succeeded, want {text!r}")
 
 
 def follow_events():
-    for event in client.event_stream(raw=True, event_types=["status_update_event", "deployment_success"]):
-        events.put(json.loads(event))
+    """Parses all events but those of a deployment's steps. The library needs plan.original, which Marathon 1.11 doesn't send either."""
+    kinds = [kind for kind, model in EventFactory.event_to_class.items() if "plan" not in model.KNOWN_ATTRIBUTES]
+    for event in client.event_stream(event_types=kinds):
+        events.put(event.json_repr())
 
 
 def await_event(**fields):
@@ -89,16 +108,57 @@ expect("instances after the rollback", found.instances, 2)
 expect("variables", found.env, {"COLOR": "green"})
 await_deployment(client.restart_app(WEB))
 
-await_deployment(client.create_group(MarathonGroup(id="/client/shop", apps=[MarathonApp(id="/client/shop/sql", **sleeper)])))
+expect("instances of a version", client.get_version(WEB, versions[0]).instances, 3)
+expect("empty queue", client.list_queue(), [])
+expect("endpoints", len(client.list_endpoints()), 2)
+first, second = client.list_tasks(WEB)
+await_deployment(client.kill_task(WEB, first.id, scale=True))
+expect("tasks on any host", [task.id for task in client.kill_tasks(WEB, host="*")], [second.id])
+await_event(eventType="status_update_event", taskId=second.id, taskStatus="TASK_KILLED")
+
+# A port mapping, a failed task, and a deployment that doesn't end.
+container = {"type": "DOCKER", "docker": {"image": "127.0.0.1:1/web"}, "portMappings": [{"containerPort": 80}]}
+await_deployment(client.update_apps([MarathonApp(id="/client/mapped", instances=0, networks=[{"mode": "container/bridge"}], container=container)]))
+expect("mapped port", client.list_apps(app_id="mapped")[0].container.port_mappings[0].container_port, 80)
+await_deployment(client.delete_app("client/mapped"))
+client.create_app("/client/failing", MarathonApp(cmd="exit 3", cpus=0.1, mem=32, backoff_seconds=300))
+eventually("a task has failed", lambda: client.get_app("client/failing").last_task_failure)
+client.reset_delay("client/failing")
+await_deployment(client.scale_app("client/failing", instances=0, force=True))
+waiting = client.update_app("client/large", MarathonApp(cmd="true", cpus=1000))
+expect("apps in deployments", [one.affected_apps for one in client.list_deployments()], [["/client/large"]])
+expect("apps", len(client.list_apps(embed_tasks=True, embed_counts=True, embed_deployments=True, embed_readiness=True, embed_failures=True)), 3)
+
+# These calls fail with Marathon 1.11 too. The library doesn't know three of its fields,
+expect_error(TypeError, "'role'", client.list_queue)
+expect_error(TypeError, "'enforce_role'", client.list_groups)
+expect_error(TypeError, "'enforce_role'", client.get_group, "client")
+expect_error(TypeError, "'tasks_stats'", client.get_app, WEB, embed_task_stats=True)
+# it uses callbacks, which Marathon has removed,
+expect_error(NotFoundError, "404", client.list_event_subscriptions)
+expect_error(NotFoundError, "404", client.create_event_subscription, sys.argv[1])
+expect_error(NotFoundError, "404", client.delete_event_subscription, sys.argv[1])
+# and it sends PUT without a body to the path of a version, which is only for GET.
+expect_error(MarathonHttpError, "400", client.rollback_group, "client", versions[0])
+await_deployment(client.delete_deployment(waiting["deploymentId"]))
+
+shop = MarathonGroup(id="/client/shop", apps=[MarathonApp(id="/client/shop/sql", **sleeper)])
+await_deployment(client.create_group(shop))
 expect("running tasks in the group", client.get_app("client/shop/sql").tasks_running, 1)
-expect("groups", [group["id"] for group in get_json("/v2/groups")["groups"]], ["/client"])
-client.list_queue()
-expect("leader", client.get_leader()["leader"], get_json("/v2/info")["leader"])
-try:
-    client.get_app("nothing")
-    sys.exit("a missing app was found")
-except NotFoundError as error:
-    expect("error for a missing app", error.error_message, "App '/nothing' does not exist")
+shop.apps[0].labels = {"tier": "data"}
+await_deployment(client.update_group("client/shop", shop))
+await_deployment(client.scale_group("client/shop", 2))
+expect("group", [(app.instances, app.labels) for app in client.get_group("client/shop").apps], [(2, {"tier": "data"})])
 await_deployment(client.delete_group("client", force=True))
-expect("apps after the deletion", client.list_apps(), [])
+expect("apps and groups after the deletion", client.list_apps() + client.list_groups(), [])
+expect_error(NotFoundError, "App '/nothing' does not exist", client.get_app, "nothing")
+
+expect("ping", b"pong" in client.ping(), True)
+expect("metric", client.get_metrics()["gauges"]["marathon.apps.active.gauge"], {"value": 0})
+expect("leader", client.get_leader()["leader"], client.get_info().leader)
+if sys.argv[2] == "single":
+    expect_error(NotFoundError, "no other instance", client.delete_leader)
+else:
+    expect("abdication", client.delete_leader(), {"message": "Leadership abdicated"})
+expect("unused methods", unused, set())
 print("all is well")
