@@ -253,6 +253,8 @@ func (a *Agent) Receive(ctx actors.Context, msg actors.Message) {
 		a.drainAgent(ctx, msg)
 	case *wire.ShutdownAgent:
 		a.shutdownAgent(ctx, msg)
+	case *local.HostRemoved:
+		a.hostRemoved(ctx, msg)
 	case *local.LeaveCluster:
 		a.leaveCluster(ctx, msg)
 	case *local.StopNode:

@@ -10,7 +10,7 @@ import (
 
 // Shutdown of an agent. Its last message is local.AgentEnded, after which its node exits the process.
 //
-//	ShutdownAgent (from the master), LeaveCluster (SIGUSR1), --recover=cleanup: executors and their containers are stopped first,
+//	ShutdownAgent and HostRemoved (from the master), LeaveCluster (SIGUSR1), --recover=cleanup: executors and their containers are stopped first,
 //	and the agent's ID becomes invalid, so that the next agent in this work directory gets a new one; with --stay_gone,
 //	the successors of a retired agent only remove its remaining containers, and end
 //	StopNode (SIGTERM): immediately; executors with checkpoints continue and are recovered, others are stopped within their grace period
@@ -23,7 +23,21 @@ func (a *Agent) shutdownAgent(ctx actors.Context, msg *wire.ShutdownAgent) {
 		return
 	}
 	ctx.Log().Info().Str("why", msg.GetMessage()).Msg("asked by the master to shut down")
-	if msg.GetRetired() && a.config.GetStayGone() {
+	a.shutDown(ctx, msg.GetRetired())
+}
+
+// hostRemoved stops the tasks, which have been replaced on other hosts. Their files stay. The master can't send ShutdownAgent, because
+// the removal has revoked this host's credentials.
+func (a *Agent) hostRemoved(ctx actors.Context, msg *local.HostRemoved) {
+	if master := a.registration.master; a.phase != disconnected || master.IsZero() || msg.GetMaster() != master.Address {
+		return
+	}
+	ctx.Log().Warn().Msg("this host was removed from the cluster; stopping all tasks")
+	a.shutDown(ctx, true)
+}
+
+func (a *Agent) shutDown(ctx actors.Context, retired bool) {
+	if retired && a.config.GetStayGone() {
 		a.retired = true
 		if a.frameworks.Len() > 0 { // The host can restart before the executors have exited.
 			ctx.Send(a.checkpoint, &local.StoreDeparture{Retired: true, Correlation: a.whenStored(logOnly{})})

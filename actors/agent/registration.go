@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -151,7 +152,7 @@ func (a *Agent) registrationDue(ctx actors.Context) {
 	ctx.Watch(a.registration.master)
 	if a.id() == "" {
 		ctx.Send(a.registration.master, &wire.RegisterAgent{
-			Agent:                 a.info,
+			Agent:                 a.namedInfo(),
 			Version:               &a.config.Version,
 			CheckpointedResources: a.checkpointedResources().Protos(),
 			AgentCapabilities:     a.config.GetCapabilities(),
@@ -169,6 +170,18 @@ func (a *Agent) registrationDue(ctx actors.Context) {
 		ctx.Send(a.registration.master, a.reregisterAgent())
 	}
 	a.retryRegistration(ctx)
+}
+
+// namedInfo returns the agent's info for the master. The host's name isn't part of the stored info, so it can change.
+func (a *Agent) namedInfo() *mesos.AgentInfo {
+	if a.config.GetDisplayName() == "" {
+		return a.info
+	}
+	info := proto.CloneOf(a.info)
+	info.Attributes = append(info.Attributes, &mesos.Attribute{
+		Name: new(routing.NameAttribute), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &a.config.DisplayName},
+	})
+	return info
 }
 
 // ifTrue returns nil instead of false, like agents that don't have a field.
@@ -190,7 +203,7 @@ func (a *Agent) troupeVersion() *string {
 // reregisterAgent returns a message with all running tasks, so that the master needs no other data.
 func (a *Agent) reregisterAgent() *wire.ReregisterAgent {
 	msg := &wire.ReregisterAgent{
-		Agent:                 a.info,
+		Agent:                 a.namedInfo(),
 		Version:               &a.config.Version,
 		CheckpointedResources: a.checkpointedResources().Protos(),
 		AgentCapabilities:     a.config.GetCapabilities(),

@@ -24,6 +24,8 @@ type Wire struct {
 	Demanded []string
 	// IsRevoked reports whether a valid certificate is no longer accepted; nil: all are.
 	IsRevoked func(*x509.Certificate) bool
+	// IsRemoved reports whether a revoked certificate is that of a host that was removed from the cluster; nil: none is.
+	IsRemoved func(*x509.Certificate) bool
 	// Timeout limits the time for a connecting node to authenticate, and Backoff the time that this node waits for the
 	// result of its own authentication. 0: the timeout of the whole handshake.
 	Timeout time.Duration

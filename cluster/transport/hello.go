@@ -60,7 +60,9 @@ func receiveHello(stream *stream) (peer Peer, authentication string, err error) 
 	if err := proto.Unmarshal(in.hello, hello); err != nil {
 		return Peer{}, "", fmt.Errorf("%w: hello: %w", errMalformed, err)
 	}
-	peer, err = parseHello(hello)
+	if peer, err = parseHello(hello); err == nil && hello.GetRemoved() {
+		err = errRemoved
+	}
 	return peer, hello.GetAuthentication(), err
 }
 
@@ -107,6 +109,10 @@ func (t *Transport) open(ctx context.Context, address string, greet func(*stream
 			stream = callGRPC(ctx, address, conn)
 		}
 		peer, err := greet(stream)
+		if errors.Is(err, errRemoved) && t.config.Removed != nil && isSecure && len(secure.ConnectionState().VerifiedChains) > 0 {
+			peer.Address = address
+			t.config.Removed(peer)
+		}
 		if !errors.Is(err, errNoFrames) {
 			return stream, peer, err
 		}

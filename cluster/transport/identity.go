@@ -20,12 +20,16 @@ import (
 
 // greeting returns the first frame of a stream.
 func (t *Transport) greeting(authentication string) ([]byte, error) {
-	hello := &wire.Hello{
-		Address: &t.self.Address, Incarnation: &t.self.Incarnation, Kind: &t.self.Kind, Version: proto.Uint32(version),
-	}
+	hello := &wire.Hello{}
 	if authentication != "" {
 		hello.Authentication = &authentication
 	}
+	return t.helloFrame(hello)
+}
+
+// helloFrame adds the description of this node to a hello, and encodes it.
+func (t *Transport) helloFrame(hello *wire.Hello) ([]byte, error) {
+	hello.Address, hello.Incarnation, hello.Kind, hello.Version = &t.self.Address, &t.self.Incarnation, &t.self.Kind, proto.Uint32(version)
 	encoded, err := proto.Marshal(hello)
 	return appendFrameHead(nil, frame{hello: encoded}), err
 }
@@ -39,6 +43,10 @@ func (t *Transport) admit(ctx context.Context, stream *stream, conn net.Conn, pe
 		}
 	}
 	if t.isRevoked(*peer) {
+		if guard.IsRemoved != nil && guard.IsRemoved(peer.Certificate) {
+			hello, err := t.helloFrame(&wire.Hello{Removed: new(true)})
+			return errors.Join(t.refuse(*peer, errRemoved.Error()), err, stream.send(hello, nil))
+		}
 		return t.refuse(*peer, errRevoked.Error())
 	}
 	if guard.Authenticator == nil || words == "" {
@@ -98,7 +106,10 @@ func (t *Transport) certified(conn net.Conn, peer *Peer) bool {
 	return name != ""
 }
 
-var errRevoked = errors.New("its certificate was revoked")
+var (
+	errRevoked = errors.New("its certificate was revoked")
+	errRemoved = errors.New("the host was removed from the cluster")
+)
 
 func (t *Transport) isRevoked(peer Peer) bool {
 	isRevoked := t.config.Access.IsRevoked

@@ -1,6 +1,8 @@
 package transport_test
 
 import (
+	"crypto/x509"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -113,4 +115,25 @@ func TestInvalidAuthentications(t *testing.T) {
 	f.greet()
 	f.Send(&wire.Frame{Authentication: proto.String("c=biws,r=nonce,p=")})
 	f.AwaitEnd()
+}
+
+// Only a peer with a verified certificate can tell a node that its host was removed. A revocation doesn't.
+func TestRefusalOfRemovedHost(t *testing.T) {
+	authority := found(t)
+	for _, test := range []struct{ isRemoved, isVerified bool }{{true, true}, {true, false}, {false, true}} {
+		var told atomic.Bool
+		own := authority.certify()
+		own.Unverified = !test.isVerified
+		caller := begin(t, secured(own), func(s *setting) { s.Removed = func(transport.Peer) { told.Store(true) } })
+		callee := begin(t, secured(authority.certify()), func(s *setting) {
+			s.Access = &access.Wire{IsRevoked: func(*x509.Certificate) bool { return true }, IsRemoved: func(*x509.Certificate) bool { return test.isRemoved }}
+		})
+		to := callee.configured("echo")
+		caller.messenger.Watch(to)
+		caller.expectDisconnected(to)
+		callee.expectCount("transport/authentications_refused", 1)
+		if told.Load() != (test.isRemoved && test.isVerified) {
+			t.Errorf("%+v: the node was notified: %t", test, told.Load())
+		}
+	}
 }

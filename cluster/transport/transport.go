@@ -52,6 +52,8 @@ type Config struct {
 	// Pace calls deliver when it is the peer's turn, in the order of the calls to Pace. An error is a violation. Nil:
 	// messages are delivered immediately.
 	Pace func(from Peer, deliver func()) error
+	// Removed is called when a peer with a verified certificate refuses this node because its host was removed from the cluster; optional.
+	Removed func(by Peer)
 	// Log receives the transport's log messages.
 	Log zerolog.Logger
 }

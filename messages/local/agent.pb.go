@@ -99,7 +99,9 @@ type AgentConfig struct {
 	// Reported to the master: tasks can name ports outside the agent's resources.
 	NamedPorts bool `protobuf:"varint,80,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
 	// After ShutdownAgent.retired, no agent with this work directory registers until the operator allows it.
-	StayGone      bool `protobuf:"varint,81,opt,name=stay_gone,json=stayGone" json:"stay_gone,omitempty"`
+	StayGone bool `protobuf:"varint,81,opt,name=stay_gone,json=stayGone" json:"stay_gone,omitempty"`
+	// The name that the host has got when it joined the cluster; optional. See routing.NameAttribute.
+	DisplayName   string `protobuf:"bytes,117,opt,name=display_name,json=displayName" json:"display_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -460,6 +462,13 @@ func (x *AgentConfig) GetStayGone() bool {
 	return false
 }
 
+func (x *AgentConfig) GetDisplayName() string {
+	if x != nil {
+		return x.DisplayName
+	}
+	return ""
+}
+
 // Load averages of the host, or thresholds for them.
 type LoadAverages struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -629,6 +638,52 @@ func (x *LeaveCluster) GetReason() string {
 	return ""
 }
 
+// A master with a verified certificate has refused this node, because an operator has removed its host from the cluster.
+type HostRemoved struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// host:port of the master.
+	Master        string `protobuf:"bytes,1,opt,name=master" json:"master,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostRemoved) Reset() {
+	*x = HostRemoved{}
+	mi := &file_local_agent_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostRemoved) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostRemoved) ProtoMessage() {}
+
+func (x *HostRemoved) ProtoReflect() protoreflect.Message {
+	mi := &file_local_agent_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostRemoved.ProtoReflect.Descriptor instead.
+func (*HostRemoved) Descriptor() ([]byte, []int) {
+	return file_local_agent_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *HostRemoved) GetMaster() string {
+	if x != nil {
+		return x.Master
+	}
+	return ""
+}
+
 // Send the next registration attempt to the master.
 type RegistrationDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -638,7 +693,7 @@ type RegistrationDue struct {
 
 func (x *RegistrationDue) Reset() {
 	*x = RegistrationDue{}
-	mi := &file_local_agent_proto_msgTypes[4]
+	mi := &file_local_agent_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -650,7 +705,7 @@ func (x *RegistrationDue) String() string {
 func (*RegistrationDue) ProtoMessage() {}
 
 func (x *RegistrationDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[4]
+	mi := &file_local_agent_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -663,7 +718,7 @@ func (x *RegistrationDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistrationDue.ProtoReflect.Descriptor instead.
 func (*RegistrationDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{4}
+	return file_local_agent_proto_rawDescGZIP(), []int{5}
 }
 
 // No ping arrived within the timeout, so the master may have marked this agent unreachable.
@@ -675,7 +730,7 @@ type PingTimeoutDue struct {
 
 func (x *PingTimeoutDue) Reset() {
 	*x = PingTimeoutDue{}
-	mi := &file_local_agent_proto_msgTypes[5]
+	mi := &file_local_agent_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -687,7 +742,7 @@ func (x *PingTimeoutDue) String() string {
 func (*PingTimeoutDue) ProtoMessage() {}
 
 func (x *PingTimeoutDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[5]
+	mi := &file_local_agent_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -700,7 +755,7 @@ func (x *PingTimeoutDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingTimeoutDue.ProtoReflect.Descriptor instead.
 func (*PingTimeoutDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{5}
+	return file_local_agent_proto_rawDescGZIP(), []int{6}
 }
 
 // The agent has had no master for so long that it must stop the tasks on the hosts' file system.
@@ -712,7 +767,7 @@ type HostTasksStopDue struct {
 
 func (x *HostTasksStopDue) Reset() {
 	*x = HostTasksStopDue{}
-	mi := &file_local_agent_proto_msgTypes[6]
+	mi := &file_local_agent_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -724,7 +779,7 @@ func (x *HostTasksStopDue) String() string {
 func (*HostTasksStopDue) ProtoMessage() {}
 
 func (x *HostTasksStopDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[6]
+	mi := &file_local_agent_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -737,7 +792,7 @@ func (x *HostTasksStopDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostTasksStopDue.ProtoReflect.Descriptor instead.
 func (*HostTasksStopDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{6}
+	return file_local_agent_proto_rawDescGZIP(), []int{7}
 }
 
 // Stop waiting for executors that have not reconnected after an agent restart.
@@ -749,7 +804,7 @@ type ExecutorReregistrationDue struct {
 
 func (x *ExecutorReregistrationDue) Reset() {
 	*x = ExecutorReregistrationDue{}
-	mi := &file_local_agent_proto_msgTypes[7]
+	mi := &file_local_agent_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +816,7 @@ func (x *ExecutorReregistrationDue) String() string {
 func (*ExecutorReregistrationDue) ProtoMessage() {}
 
 func (x *ExecutorReregistrationDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[7]
+	mi := &file_local_agent_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -774,7 +829,7 @@ func (x *ExecutorReregistrationDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorReregistrationDue.ProtoReflect.Descriptor instead.
 func (*ExecutorReregistrationDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{7}
+	return file_local_agent_proto_rawDescGZIP(), []int{8}
 }
 
 // The registration timeout of the executor in this container expired.
@@ -787,7 +842,7 @@ type ExecutorRegistrationDue struct {
 
 func (x *ExecutorRegistrationDue) Reset() {
 	*x = ExecutorRegistrationDue{}
-	mi := &file_local_agent_proto_msgTypes[8]
+	mi := &file_local_agent_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +854,7 @@ func (x *ExecutorRegistrationDue) String() string {
 func (*ExecutorRegistrationDue) ProtoMessage() {}
 
 func (x *ExecutorRegistrationDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[8]
+	mi := &file_local_agent_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +867,7 @@ func (x *ExecutorRegistrationDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorRegistrationDue.ProtoReflect.Descriptor instead.
 func (*ExecutorRegistrationDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{8}
+	return file_local_agent_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ExecutorRegistrationDue) GetContainerId() string {
@@ -832,7 +887,7 @@ type ExecutorShutdownDue struct {
 
 func (x *ExecutorShutdownDue) Reset() {
 	*x = ExecutorShutdownDue{}
-	mi := &file_local_agent_proto_msgTypes[9]
+	mi := &file_local_agent_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +899,7 @@ func (x *ExecutorShutdownDue) String() string {
 func (*ExecutorShutdownDue) ProtoMessage() {}
 
 func (x *ExecutorShutdownDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[9]
+	mi := &file_local_agent_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +912,7 @@ func (x *ExecutorShutdownDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorShutdownDue.ProtoReflect.Descriptor instead.
 func (*ExecutorShutdownDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{9}
+	return file_local_agent_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExecutorShutdownDue) GetContainerId() string {
@@ -876,7 +931,7 @@ type ExecutorHeartbeatDue struct {
 
 func (x *ExecutorHeartbeatDue) Reset() {
 	*x = ExecutorHeartbeatDue{}
-	mi := &file_local_agent_proto_msgTypes[10]
+	mi := &file_local_agent_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +943,7 @@ func (x *ExecutorHeartbeatDue) String() string {
 func (*ExecutorHeartbeatDue) ProtoMessage() {}
 
 func (x *ExecutorHeartbeatDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[10]
+	mi := &file_local_agent_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +956,7 @@ func (x *ExecutorHeartbeatDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorHeartbeatDue.ProtoReflect.Descriptor instead.
 func (*ExecutorHeartbeatDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{10}
+	return file_local_agent_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExecutorHeartbeatDue) GetContainerId() string {
@@ -922,7 +977,7 @@ type StatusUpdateRetryDue struct {
 
 func (x *StatusUpdateRetryDue) Reset() {
 	*x = StatusUpdateRetryDue{}
-	mi := &file_local_agent_proto_msgTypes[11]
+	mi := &file_local_agent_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +989,7 @@ func (x *StatusUpdateRetryDue) String() string {
 func (*StatusUpdateRetryDue) ProtoMessage() {}
 
 func (x *StatusUpdateRetryDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[11]
+	mi := &file_local_agent_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +1002,7 @@ func (x *StatusUpdateRetryDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusUpdateRetryDue.ProtoReflect.Descriptor instead.
 func (*StatusUpdateRetryDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{11}
+	return file_local_agent_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StatusUpdateRetryDue) GetFrameworkId() string {
@@ -974,7 +1029,7 @@ type StoreRetryDue struct {
 
 func (x *StoreRetryDue) Reset() {
 	*x = StoreRetryDue{}
-	mi := &file_local_agent_proto_msgTypes[12]
+	mi := &file_local_agent_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -986,7 +1041,7 @@ func (x *StoreRetryDue) String() string {
 func (*StoreRetryDue) ProtoMessage() {}
 
 func (x *StoreRetryDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[12]
+	mi := &file_local_agent_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -999,7 +1054,7 @@ func (x *StoreRetryDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreRetryDue.ProtoReflect.Descriptor instead.
 func (*StoreRetryDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{12}
+	return file_local_agent_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StoreRetryDue) GetRetry() uint64 {
@@ -1018,7 +1073,7 @@ type OperationUpdateRetryDue struct {
 
 func (x *OperationUpdateRetryDue) Reset() {
 	*x = OperationUpdateRetryDue{}
-	mi := &file_local_agent_proto_msgTypes[13]
+	mi := &file_local_agent_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1030,7 +1085,7 @@ func (x *OperationUpdateRetryDue) String() string {
 func (*OperationUpdateRetryDue) ProtoMessage() {}
 
 func (x *OperationUpdateRetryDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[13]
+	mi := &file_local_agent_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1043,7 +1098,7 @@ func (x *OperationUpdateRetryDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationUpdateRetryDue.ProtoReflect.Descriptor instead.
 func (*OperationUpdateRetryDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{13}
+	return file_local_agent_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OperationUpdateRetryDue) GetOperationUuid() []byte {
@@ -1062,7 +1117,7 @@ type DiskWatchDue struct {
 
 func (x *DiskWatchDue) Reset() {
 	*x = DiskWatchDue{}
-	mi := &file_local_agent_proto_msgTypes[14]
+	mi := &file_local_agent_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1074,7 +1129,7 @@ func (x *DiskWatchDue) String() string {
 func (*DiskWatchDue) ProtoMessage() {}
 
 func (x *DiskWatchDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[14]
+	mi := &file_local_agent_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1087,7 +1142,7 @@ func (x *DiskWatchDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskWatchDue.ProtoReflect.Descriptor instead.
 func (*DiskWatchDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{14}
+	return file_local_agent_proto_rawDescGZIP(), []int{15}
 }
 
 // Remove the oldest directory scheduled for garbage collection.
@@ -1099,7 +1154,7 @@ type GarbageCollectionDue struct {
 
 func (x *GarbageCollectionDue) Reset() {
 	*x = GarbageCollectionDue{}
-	mi := &file_local_agent_proto_msgTypes[15]
+	mi := &file_local_agent_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1111,7 +1166,7 @@ func (x *GarbageCollectionDue) String() string {
 func (*GarbageCollectionDue) ProtoMessage() {}
 
 func (x *GarbageCollectionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[15]
+	mi := &file_local_agent_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1124,7 +1179,7 @@ func (x *GarbageCollectionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GarbageCollectionDue.ProtoReflect.Descriptor instead.
 func (*GarbageCollectionDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{15}
+	return file_local_agent_proto_rawDescGZIP(), []int{16}
 }
 
 // Update the oversubscribed resources.
@@ -1136,7 +1191,7 @@ type OversubscriptionDue struct {
 
 func (x *OversubscriptionDue) Reset() {
 	*x = OversubscriptionDue{}
-	mi := &file_local_agent_proto_msgTypes[16]
+	mi := &file_local_agent_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1148,7 +1203,7 @@ func (x *OversubscriptionDue) String() string {
 func (*OversubscriptionDue) ProtoMessage() {}
 
 func (x *OversubscriptionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[16]
+	mi := &file_local_agent_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1161,7 +1216,7 @@ func (x *OversubscriptionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OversubscriptionDue.ProtoReflect.Descriptor instead.
 func (*OversubscriptionDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{16}
+	return file_local_agent_proto_rawDescGZIP(), []int{17}
 }
 
 // Check whether revocable executors must be killed.
@@ -1173,7 +1228,7 @@ type CorrectionDue struct {
 
 func (x *CorrectionDue) Reset() {
 	*x = CorrectionDue{}
-	mi := &file_local_agent_proto_msgTypes[17]
+	mi := &file_local_agent_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1185,7 +1240,7 @@ func (x *CorrectionDue) String() string {
 func (*CorrectionDue) ProtoMessage() {}
 
 func (x *CorrectionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[17]
+	mi := &file_local_agent_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1198,7 +1253,7 @@ func (x *CorrectionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorrectionDue.ProtoReflect.Descriptor instead.
 func (*CorrectionDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{17}
+	return file_local_agent_proto_rawDescGZIP(), []int{18}
 }
 
 // Request to the node for the load of the host. Response: LoadMeasured.
@@ -1210,7 +1265,7 @@ type MeasureLoad struct {
 
 func (x *MeasureLoad) Reset() {
 	*x = MeasureLoad{}
-	mi := &file_local_agent_proto_msgTypes[18]
+	mi := &file_local_agent_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1222,7 +1277,7 @@ func (x *MeasureLoad) String() string {
 func (*MeasureLoad) ProtoMessage() {}
 
 func (x *MeasureLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[18]
+	mi := &file_local_agent_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1235,7 +1290,7 @@ func (x *MeasureLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureLoad.ProtoReflect.Descriptor instead.
 func (*MeasureLoad) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{18}
+	return file_local_agent_proto_rawDescGZIP(), []int{19}
 }
 
 type LoadMeasured struct {
@@ -1247,7 +1302,7 @@ type LoadMeasured struct {
 
 func (x *LoadMeasured) Reset() {
 	*x = LoadMeasured{}
-	mi := &file_local_agent_proto_msgTypes[19]
+	mi := &file_local_agent_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1259,7 +1314,7 @@ func (x *LoadMeasured) String() string {
 func (*LoadMeasured) ProtoMessage() {}
 
 func (x *LoadMeasured) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[19]
+	mi := &file_local_agent_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1272,7 +1327,7 @@ func (x *LoadMeasured) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadMeasured.ProtoReflect.Descriptor instead.
 func (*LoadMeasured) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{19}
+	return file_local_agent_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LoadMeasured) GetLoad() *LoadAverages {
@@ -1292,7 +1347,7 @@ type ProblemsFound struct {
 
 func (x *ProblemsFound) Reset() {
 	*x = ProblemsFound{}
-	mi := &file_local_agent_proto_msgTypes[20]
+	mi := &file_local_agent_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1304,7 +1359,7 @@ func (x *ProblemsFound) String() string {
 func (*ProblemsFound) ProtoMessage() {}
 
 func (x *ProblemsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[20]
+	mi := &file_local_agent_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1317,7 +1372,7 @@ func (x *ProblemsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemsFound.ProtoReflect.Descriptor instead.
 func (*ProblemsFound) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{20}
+	return file_local_agent_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ProblemsFound) GetTroubles() []*trouble.Trouble {
@@ -1331,7 +1386,7 @@ var File_local_agent_proto protoreflect.FileDescriptor
 
 const file_local_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"\xa5\x14\n" +
+	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"\xc8\x14\n" +
 	"\vAgentConfig\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x12B\n" +
 	"\fcapabilities\x18\x02 \x03(\v2\x1e.mesos.v1.AgentInfo.CapabilityR\fcapabilities\x12\x18\n" +
@@ -1384,7 +1439,8 @@ const file_local_agent_proto_rawDesc = "" +
 	"\tguard_pid\x189 \x01(\tR\bguardPid\x12\x1f\n" +
 	"\vnamed_ports\x18P \x01(\bR\n" +
 	"namedPorts\x12\x1b\n" +
-	"\tstay_gone\x18Q \x01(\bR\bstayGone\x1aO\n" +
+	"\tstay_gone\x18Q \x01(\bR\bstayGone\x12!\n" +
+	"\fdisplay_name\x18u \x01(\tR\vdisplayName\x1aO\n" +
 	"!ExecutorEnvironmentVariablesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +
@@ -1399,7 +1455,9 @@ const file_local_agent_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
 	"\aretired\x18\x03 \x01(\bR\aretired\"&\n" +
 	"\fLeaveCluster\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\tR\x06reason\"\x11\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\"%\n" +
+	"\vHostRemoved\x12\x16\n" +
+	"\x06master\x18\x01 \x01(\tR\x06master\"\x11\n" +
 	"\x0fRegistrationDue\"\x10\n" +
 	"\x0ePingTimeoutDue\"\x12\n" +
 	"\x10HostTasksStopDue\"\x1b\n" +
@@ -1439,47 +1497,48 @@ func file_local_agent_proto_rawDescGZIP() []byte {
 	return file_local_agent_proto_rawDescData
 }
 
-var file_local_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_local_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_local_agent_proto_goTypes = []any{
 	(*AgentConfig)(nil),               // 0: troupe.local.AgentConfig
 	(*LoadAverages)(nil),              // 1: troupe.local.LoadAverages
 	(*AgentEnded)(nil),                // 2: troupe.local.AgentEnded
 	(*LeaveCluster)(nil),              // 3: troupe.local.LeaveCluster
-	(*RegistrationDue)(nil),           // 4: troupe.local.RegistrationDue
-	(*PingTimeoutDue)(nil),            // 5: troupe.local.PingTimeoutDue
-	(*HostTasksStopDue)(nil),          // 6: troupe.local.HostTasksStopDue
-	(*ExecutorReregistrationDue)(nil), // 7: troupe.local.ExecutorReregistrationDue
-	(*ExecutorRegistrationDue)(nil),   // 8: troupe.local.ExecutorRegistrationDue
-	(*ExecutorShutdownDue)(nil),       // 9: troupe.local.ExecutorShutdownDue
-	(*ExecutorHeartbeatDue)(nil),      // 10: troupe.local.ExecutorHeartbeatDue
-	(*StatusUpdateRetryDue)(nil),      // 11: troupe.local.StatusUpdateRetryDue
-	(*StoreRetryDue)(nil),             // 12: troupe.local.StoreRetryDue
-	(*OperationUpdateRetryDue)(nil),   // 13: troupe.local.OperationUpdateRetryDue
-	(*DiskWatchDue)(nil),              // 14: troupe.local.DiskWatchDue
-	(*GarbageCollectionDue)(nil),      // 15: troupe.local.GarbageCollectionDue
-	(*OversubscriptionDue)(nil),       // 16: troupe.local.OversubscriptionDue
-	(*CorrectionDue)(nil),             // 17: troupe.local.CorrectionDue
-	(*MeasureLoad)(nil),               // 18: troupe.local.MeasureLoad
-	(*LoadMeasured)(nil),              // 19: troupe.local.LoadMeasured
-	(*ProblemsFound)(nil),             // 20: troupe.local.ProblemsFound
-	nil,                               // 21: troupe.local.AgentConfig.ExecutorEnvironmentVariablesEntry
-	(*v1.AgentInfo)(nil),              // 22: mesos.v1.AgentInfo
-	(*v1.AgentInfo_Capability)(nil),   // 23: mesos.v1.AgentInfo.Capability
-	(*v1.ContainerInfo)(nil),          // 24: mesos.v1.ContainerInfo
-	(*v1.Resource)(nil),               // 25: mesos.v1.Resource
-	(*wire.SecretAccess)(nil),         // 26: troupe.wire.SecretAccess
-	(*trouble.Trouble)(nil),           // 27: troupe.trouble.Trouble
+	(*HostRemoved)(nil),               // 4: troupe.local.HostRemoved
+	(*RegistrationDue)(nil),           // 5: troupe.local.RegistrationDue
+	(*PingTimeoutDue)(nil),            // 6: troupe.local.PingTimeoutDue
+	(*HostTasksStopDue)(nil),          // 7: troupe.local.HostTasksStopDue
+	(*ExecutorReregistrationDue)(nil), // 8: troupe.local.ExecutorReregistrationDue
+	(*ExecutorRegistrationDue)(nil),   // 9: troupe.local.ExecutorRegistrationDue
+	(*ExecutorShutdownDue)(nil),       // 10: troupe.local.ExecutorShutdownDue
+	(*ExecutorHeartbeatDue)(nil),      // 11: troupe.local.ExecutorHeartbeatDue
+	(*StatusUpdateRetryDue)(nil),      // 12: troupe.local.StatusUpdateRetryDue
+	(*StoreRetryDue)(nil),             // 13: troupe.local.StoreRetryDue
+	(*OperationUpdateRetryDue)(nil),   // 14: troupe.local.OperationUpdateRetryDue
+	(*DiskWatchDue)(nil),              // 15: troupe.local.DiskWatchDue
+	(*GarbageCollectionDue)(nil),      // 16: troupe.local.GarbageCollectionDue
+	(*OversubscriptionDue)(nil),       // 17: troupe.local.OversubscriptionDue
+	(*CorrectionDue)(nil),             // 18: troupe.local.CorrectionDue
+	(*MeasureLoad)(nil),               // 19: troupe.local.MeasureLoad
+	(*LoadMeasured)(nil),              // 20: troupe.local.LoadMeasured
+	(*ProblemsFound)(nil),             // 21: troupe.local.ProblemsFound
+	nil,                               // 22: troupe.local.AgentConfig.ExecutorEnvironmentVariablesEntry
+	(*v1.AgentInfo)(nil),              // 23: mesos.v1.AgentInfo
+	(*v1.AgentInfo_Capability)(nil),   // 24: mesos.v1.AgentInfo.Capability
+	(*v1.ContainerInfo)(nil),          // 25: mesos.v1.ContainerInfo
+	(*v1.Resource)(nil),               // 26: mesos.v1.Resource
+	(*wire.SecretAccess)(nil),         // 27: troupe.wire.SecretAccess
+	(*trouble.Trouble)(nil),           // 28: troupe.trouble.Trouble
 }
 var file_local_agent_proto_depIdxs = []int32{
-	22, // 0: troupe.local.AgentConfig.info:type_name -> mesos.v1.AgentInfo
-	23, // 1: troupe.local.AgentConfig.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	21, // 2: troupe.local.AgentConfig.executor_environment_variables:type_name -> troupe.local.AgentConfig.ExecutorEnvironmentVariablesEntry
-	24, // 3: troupe.local.AgentConfig.default_container_info:type_name -> mesos.v1.ContainerInfo
-	25, // 4: troupe.local.AgentConfig.revocable_resources:type_name -> mesos.v1.Resource
+	23, // 0: troupe.local.AgentConfig.info:type_name -> mesos.v1.AgentInfo
+	24, // 1: troupe.local.AgentConfig.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	22, // 2: troupe.local.AgentConfig.executor_environment_variables:type_name -> troupe.local.AgentConfig.ExecutorEnvironmentVariablesEntry
+	25, // 3: troupe.local.AgentConfig.default_container_info:type_name -> mesos.v1.ContainerInfo
+	26, // 4: troupe.local.AgentConfig.revocable_resources:type_name -> mesos.v1.Resource
 	1,  // 5: troupe.local.AgentConfig.load_thresholds:type_name -> troupe.local.LoadAverages
-	26, // 6: troupe.local.AgentConfig.secret_access:type_name -> troupe.wire.SecretAccess
+	27, // 6: troupe.local.AgentConfig.secret_access:type_name -> troupe.wire.SecretAccess
 	1,  // 7: troupe.local.LoadMeasured.load:type_name -> troupe.local.LoadAverages
-	27, // 8: troupe.local.ProblemsFound.troubles:type_name -> troupe.trouble.Trouble
+	28, // 8: troupe.local.ProblemsFound.troubles:type_name -> troupe.trouble.Trouble
 	9,  // [9:9] is the sub-list for method output_type
 	9,  // [9:9] is the sub-list for method input_type
 	9,  // [9:9] is the sub-list for extension type_name
@@ -1498,7 +1557,7 @@ func file_local_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_agent_proto_rawDesc), len(file_local_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

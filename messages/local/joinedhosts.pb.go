@@ -103,7 +103,14 @@ type JoinedHost struct {
 	// Identifies the authority's key, from which the credentials are derived.
 	Authority string `protobuf:"bytes,7,opt,name=authority" json:"authority,omitempty"`
 	// SHA-256 of each token that a client with this name has received, the oldest first.
-	Tokens        [][]byte `protobuf:"bytes,8,rep,name=tokens" json:"tokens,omitempty"`
+	Tokens [][]byte `protobuf:"bytes,8,rep,name=tokens" json:"tokens,omitempty"`
+	// The name that users see. It follows the hostname, with a number if another host has that name. Empty for clients, and for hosts
+	// that joined with an earlier version; see Label.
+	DisplayName string `protobuf:"bytes,20,opt,name=display_name,json=displayName" json:"display_name,omitempty"`
+	// The last revocation that was part of a removal from the cluster. The holder of an earlier certificate must stop its tasks.
+	Removed int64 `protobuf:"varint,21,opt,name=removed" json:"removed,omitempty"`
+	// The agent that has last registered with the host's certificate; unset if no leading master has seen one.
+	Agent         *JoinedHost_Agent `protobuf:"bytes,22,opt,name=agent" json:"agent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -194,6 +201,27 @@ func (x *JoinedHost) GetTokens() [][]byte {
 	return nil
 }
 
+func (x *JoinedHost) GetDisplayName() string {
+	if x != nil {
+		return x.DisplayName
+	}
+	return ""
+}
+
+func (x *JoinedHost) GetRemoved() int64 {
+	if x != nil {
+		return x.Removed
+	}
+	return 0
+}
+
+func (x *JoinedHost) GetAgent() *JoinedHost_Agent {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
+}
+
 // Replaces the entries of these hosts.
 type SetJoinedHosts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -239,11 +267,72 @@ func (x *SetJoinedHosts) GetHosts() []*JoinedHost {
 	return nil
 }
 
+type JoinedHost_Agent struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Id       string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	Hostname string                 `protobuf:"bytes,2,opt,name=hostname" json:"hostname,omitempty"`
+	// Increases with each change.
+	Revision      int64 `protobuf:"varint,3,opt,name=revision" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JoinedHost_Agent) Reset() {
+	*x = JoinedHost_Agent{}
+	mi := &file_local_joinedhosts_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JoinedHost_Agent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JoinedHost_Agent) ProtoMessage() {}
+
+func (x *JoinedHost_Agent) ProtoReflect() protoreflect.Message {
+	mi := &file_local_joinedhosts_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JoinedHost_Agent.ProtoReflect.Descriptor instead.
+func (*JoinedHost_Agent) Descriptor() ([]byte, []int) {
+	return file_local_joinedhosts_proto_rawDescGZIP(), []int{0, 0}
+}
+
+func (x *JoinedHost_Agent) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *JoinedHost_Agent) GetHostname() string {
+	if x != nil {
+		return x.Hostname
+	}
+	return ""
+}
+
+func (x *JoinedHost_Agent) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 var File_local_joinedhosts_proto protoreflect.FileDescriptor
 
 const file_local_joinedhosts_proto_rawDesc = "" +
 	"\n" +
-	"\x17local/joinedhosts.proto\x12\ftroupe.local\"\xed\x02\n" +
+	"\x17local/joinedhosts.proto\x12\ftroupe.local\"\xb1\x04\n" +
 	"\n" +
 	"JoinedHost\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
@@ -253,7 +342,14 @@ const file_local_joinedhosts_proto_rawDesc = "" +
 	"\x06joined\x18\x05 \x01(\x03R\x06joined\x12\x18\n" +
 	"\arevoked\x18\x06 \x01(\x03R\arevoked\x12\x1c\n" +
 	"\tauthority\x18\a \x01(\tR\tauthority\x12\x16\n" +
-	"\x06tokens\x18\b \x03(\fR\x06tokens\"z\n" +
+	"\x06tokens\x18\b \x03(\fR\x06tokens\x12!\n" +
+	"\fdisplay_name\x18\x14 \x01(\tR\vdisplayName\x12\x18\n" +
+	"\aremoved\x18\x15 \x01(\x03R\aremoved\x124\n" +
+	"\x05agent\x18\x16 \x01(\v2\x1e.troupe.local.JoinedHost.AgentR\x05agent\x1aO\n" +
+	"\x05Agent\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x03R\brevision\"z\n" +
 	"\x04Kind\x12\t\n" +
 	"\x05AGENT\x10\x00\x12\n" +
 	"\n" +
@@ -280,20 +376,22 @@ func file_local_joinedhosts_proto_rawDescGZIP() []byte {
 }
 
 var file_local_joinedhosts_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_local_joinedhosts_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_local_joinedhosts_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_local_joinedhosts_proto_goTypes = []any{
-	(JoinedHost_Kind)(0),   // 0: troupe.local.JoinedHost.Kind
-	(*JoinedHost)(nil),     // 1: troupe.local.JoinedHost
-	(*SetJoinedHosts)(nil), // 2: troupe.local.SetJoinedHosts
+	(JoinedHost_Kind)(0),     // 0: troupe.local.JoinedHost.Kind
+	(*JoinedHost)(nil),       // 1: troupe.local.JoinedHost
+	(*SetJoinedHosts)(nil),   // 2: troupe.local.SetJoinedHosts
+	(*JoinedHost_Agent)(nil), // 3: troupe.local.JoinedHost.Agent
 }
 var file_local_joinedhosts_proto_depIdxs = []int32{
 	0, // 0: troupe.local.JoinedHost.kind:type_name -> troupe.local.JoinedHost.Kind
-	1, // 1: troupe.local.SetJoinedHosts.hosts:type_name -> troupe.local.JoinedHost
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 1: troupe.local.JoinedHost.agent:type_name -> troupe.local.JoinedHost.Agent
+	1, // 2: troupe.local.SetJoinedHosts.hosts:type_name -> troupe.local.JoinedHost
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_local_joinedhosts_proto_init() }
@@ -307,7 +405,7 @@ func file_local_joinedhosts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_joinedhosts_proto_rawDesc), len(file_local_joinedhosts_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

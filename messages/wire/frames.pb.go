@@ -147,8 +147,10 @@ type Hello struct {
 	Version *uint32 `protobuf:"varint,4,opt,name=version" json:"version,omitempty"`
 	// First SCRAM message of the dialling node, and the response if the listening node requires authentication.
 	Authentication *string `protobuf:"bytes,5,opt,name=authentication" json:"authentication,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The listening node refuses the dialing one, whose host was removed from the cluster. The stream then ends.
+	Removed       *bool `protobuf:"varint,6,opt,name=removed" json:"removed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -214,6 +216,13 @@ func (x *Hello) GetAuthentication() string {
 		return *x.Authentication
 	}
 	return ""
+}
+
+func (x *Hello) GetRemoved() bool {
+	if x != nil && x.Removed != nil {
+		return *x.Removed
+	}
+	return false
 }
 
 type Item struct {
@@ -535,13 +544,14 @@ const file_wire_frames_proto_rawDesc = "" +
 	"\x06urgent\x18\x04 \x01(\bR\x06urgent\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\acluster\x18\a \x01(\x04R\acluster\x12&\n" +
-	"\x0eauthentication\x18\x06 \x01(\tR\x0eauthentication\"\x99\x01\n" +
+	"\x0eauthentication\x18\x06 \x01(\tR\x0eauthentication\"\xb3\x01\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x06R\vincarnation\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\rR\aversion\x12&\n" +
-	"\x0eauthentication\x18\x05 \x01(\tR\x0eauthentication\"\xc5\x01\n" +
+	"\x0eauthentication\x18\x05 \x01(\tR\x0eauthentication\x12\x18\n" +
+	"\aremoved\x18\x06 \x01(\bR\aremoved\"\xc5\x01\n" +
 	"\x04Item\x12-\n" +
 	"\x06letter\x18\x01 \x01(\v2\x13.troupe.wire.LetterH\x00R\x06letter\x12*\n" +
 	"\x05watch\x18\x02 \x01(\v2\x12.troupe.wire.WatchH\x00R\x05watch\x12.\n" +

@@ -13,6 +13,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // room is the remaining part of an offer and the tasks to launch there.
@@ -173,15 +174,17 @@ func parseConstraint(list *structpb.ListValue) (c constraint, problem string) {
 // allows reports whether a job may run on the agent of an offer. An agent without the attribute meets no constraint.
 func (c constraint) allows(offer *mesos.Offer) bool {
 	value, has := attributeOf(offer, c.attribute)
+	name := value
+	if c.attribute == "hostname" {
+		name = routing.HostName(offer.GetAttributes(), value)
+	}
 	switch {
 	case !has:
 		return false
-	case c.operator == "LIKE":
-		return c.pattern.MatchString(value)
-	case c.operator == "UNLIKE":
-		return !c.pattern.MatchString(value)
+	case c.operator == "EQUALS":
+		return c.value == value || c.value == name
 	}
-	return value == c.value
+	return (c.pattern.MatchString(value) || name != value && c.pattern.MatchString(name)) == (c.operator == "LIKE")
 }
 
 func attributeOf(offer *mesos.Offer, name string) (text string, has bool) {

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -76,7 +77,14 @@ func (p Location) Meets(c definition.Constraint, others []Location, instances in
 		return c.Operator == "UNLIKE"
 	}
 	if c.SelectsAgents() {
-		others = nil
+		name := value
+		if strings.TrimPrefix(c.Field, "@") == "hostname" {
+			name = routing.HostName(p.Attributes, value)
+		}
+		if c.Pattern == nil {
+			return c.Value == value || c.Value == name
+		}
+		return (c.Pattern.MatchString(value) || name != value && c.Pattern.MatchString(name)) == (c.Operator == "LIKE")
 	}
 	counts, same := map[string]int{}, 0
 	for _, other := range others {
@@ -91,16 +99,7 @@ func (p Location) Meets(c definition.Constraint, others []Location, instances in
 	case "MAX_PER":
 		return same < c.Number
 	case "CLUSTER":
-		if c.Value == "" {
-			return same == len(others)
-		}
-		return value == c.Value
-	case "IS":
-		return value == c.Value
-	case "LIKE":
-		return c.Pattern.MatchString(value)
-	case "UNLIKE":
-		return !c.Pattern.MatchString(value)
+		return same == len(others)
 	}
 	if c.Number > 0 {
 		return groupHasRoom(counts, same, instances, c.Number)

@@ -13,6 +13,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // define returns the normal form of the app /shop/web with these fields.
@@ -110,6 +111,18 @@ func TestConstraintsCountOtherInstances(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%s allows the hosts %q, want %q", rule, got, want)
+		}
+	}
+}
+
+func TestConstraintsMatchBothNamesOfAHost(t *testing.T) {
+	at := Location{Host: "10.0.0.4", Attributes: []*mesos.Attribute{{Name: new(routing.NameAttribute), Text: &mesos.Value_Text{Value: new("host4")}}}}
+	for _, operator := range []string{"IS", "CLUSTER", "LIKE", "UNLIKE"} {
+		for name, matches := range map[string]bool{"10.0.0.4": true, "host4": true, "host5": false} {
+			constraints := definition.ConstraintsOf(define(t, fmt.Sprintf(`"constraints": [["@hostname", %q, %q]]`, operator, name)))
+			if got := AllowedBy(constraints, at, nil, 1); got != (matches != (operator == "UNLIKE")) {
+				t.Errorf("%s %s: got %t", operator, name, got)
+			}
 		}
 	}
 }
