@@ -77,6 +77,8 @@ type MasterConfig struct {
 	JoinedAt func(ip string) string
 	// Joined returns the records of the hosts and clients that have joined; optional.
 	Joined func() []*local.JoinedHost
+	// HostRecords returns the joined hosts that have access; optional.
+	HostRecords func() ([]*local.JoinedHost, error)
 	// Services records connected services; nil: they aren't recorded.
 	Services *operator.Services
 	// ForgetService durably removes the missing services of a type on a host from Services, and reports whether there were

@@ -120,6 +120,8 @@ func (m *Master) endpoints() endpoints {
 			"The upgrade, reboot or removal of hosts that is in progress. POST changes it: begin, advance or cancel.", m.hostMaintenance},
 		{"/host-names", access.Within(rights.ViewRole).In(access.ReadOnly).ByGroup(),
 			"The other names and addresses of hosts, each with the hostname under which its agent is listed.", m.troubles.Handler.ServeHostNames},
+		{local.HostRecordsPath, access.Within(rights.ViewRole).In(access.ReadOnly).ByGroup(),
+			"The hosts that have joined the cluster, each with its name, address and agent.", m.troubles.Handler.ServeHostRecords},
 		{"/registry/backup", stored.And(rights.ViewFlags, rights.ViewRole, rights.GetQuota, rights.GetMaintenanceSchedule).In(access.ReadWrite),
 			"The masters' state as a file for `troupe restore`.", m.backup},
 		// Files of agents, which check the permissions themselves.

@@ -53,6 +53,7 @@ func (m *Master) connectParts() {
 	})
 	why := &explain.Handler{
 		View: m.view, Messenger: c.Messenger, Allocator: c.Allocator, MaxExecutors: c.MaxExecutors, Ready: m.ready, JoinedAt: c.JoinedAt, Grantees: m.grants.Grantees,
+		HostRecords: c.HostRecords,
 	}
 	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: c.Silent, IsRevoked: c.IsRevoked, Quorum: c.Quorum != nil}
 	m.alerts = alertapi.New(alertapi.Config{

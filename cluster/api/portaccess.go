@@ -117,15 +117,16 @@ func (m *Master) firewallTroubles() (found []*trouble.Trouble) {
 // localhost. A port then counts as closed only if all of them report it.
 func (m *Master) firewalls() (all []*local.HostFirewall) {
 	closed := map[string][]int32{}
-	for _, host := range m.view.HostReports() {
+	for id, host := range m.view.HostReports() {
 		if host.Machine == "" {
 			continue
 		}
-		others, isShared := closed[host.Machine]
-		closed[host.Machine] = nil
+		name := routing.HostName(m.view.AgentInfo(id).GetAttributes(), host.Machine)
+		others, isShared := closed[name]
+		closed[name] = nil
 		for _, port := range host.ClosedWebPorts {
 			if !isShared || slices.Contains(others, int32(port)) {
-				closed[host.Machine] = append(closed[host.Machine], int32(port))
+				closed[name] = append(closed[name], int32(port))
 			}
 		}
 	}

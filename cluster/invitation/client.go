@@ -30,6 +30,20 @@ func Join(ctx context.Context, master string, token Token, name string) (*Member
 // Rejoin is like Join, for a host that may have joined before. It keeps its principal if the secret is that of its
 // credential. The secret itself isn't sent.
 func Rejoin(ctx context.Context, master string, token Token, name, secret string) (*Membership, error) {
+	return Applicant{Hostname: name, Secret: secret}.Join(ctx, master, token)
+}
+
+// Applicant is a host that joins, with what it has from an earlier join.
+type Applicant struct {
+	Hostname, Secret string
+	// Certificate proves the host's record; optional.
+	Certificate tls.Certificate
+	// Update keeps that record even if the hostname has changed.
+	Update bool
+}
+
+// Join is like the function Join.
+func (a Applicant) Join(ctx context.Context, master string, token Token) (*Membership, error) {
 	authority, err := send(ctx, &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}, http.MethodGet, master, nil) // The digest is compared below.
 	if err != nil {
 		return nil, err
@@ -43,8 +57,14 @@ func Rejoin(ctx context.Context, master string, token Token, name, secret string
 	}
 	trusted := x509.NewCertPool()
 	trusted.AppendCertsFromPEM(authority)
-	body := request{token.secret[:], name, proofOf(secret, digest(token.secret[:]))}
-	answer, err := send(ctx, &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: trusted}, http.MethodPost, master, body)
+	body := request{Secret: token.secret[:], Name: a.Hostname, Proof: proofOf(a.Secret, digest(token.secret[:])), Update: a.Update}
+	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: trusted}
+	if own := a.Certificate.Leaf; own != nil {
+		if _, err := own.Verify(x509.VerifyOptions{Roots: trusted}); err == nil { // Otherwise, the master would refuse the connection.
+			config.Certificates = []tls.Certificate{a.Certificate}
+		}
+	}
+	answer, err := send(ctx, config, http.MethodPost, master, body)
 	if err != nil {
 		return nil, err
 	}

@@ -102,7 +102,7 @@ func (h *Hosts) Credentials(name string) (changes, reads []byte) {
 
 // IsRevoked reports whether the certificate was issued to a host before its access was revoked.
 func (h *Hosts) IsRevoked(certificate *x509.Certificate) bool {
-	at := h.revoked.Now()[holderOf(certificate)]
+	at := h.revoked.Now()[HolderOf(certificate)]
 	return at > 0 && Issued(certificate).Unix() <= at
 }
 

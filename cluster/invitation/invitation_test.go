@@ -47,6 +47,8 @@ func clusterIn(t *testing.T, folder string) (Directory, string) {
 		t.Fatal(err)
 	}
 	server.TLS = &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{certificate}}
+	server.TLS.ClientAuth, server.TLS.ClientCAs = tls.VerifyClientCertIfGiven, x509.NewCertPool()
+	server.TLS.ClientCAs.AddCert(authority.cert)
 	server.StartTLS()
 	t.Cleanup(server.Close)
 	return Directory(folder), server.Listener.Addr().String()

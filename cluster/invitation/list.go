@@ -52,7 +52,7 @@ func EndedTokens(hosts []*local.JoinedHost) (digests [][]byte) {
 	return digests
 }
 
-// merge adds an entry of another copy. The later join and the later revocation apply, and all tokens are remembered.
+// merge adds an entry of another copy. The later join, revocation, removal and agent apply, and all tokens are remembered.
 func (l list) merge(host *local.JoinedHost) {
 	known := l[host.Name]
 	if known == nil {
@@ -60,14 +60,19 @@ func (l list) merge(host *local.JoinedHost) {
 		return
 	}
 	later := slices.MaxFunc([]*local.JoinedHost{known, host}, func(a, b *local.JoinedHost) int {
-		return cmp.Or(cmp.Compare(a.Joined, b.Joined), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Hostname, b.Hostname), cmp.Compare(precedence(a.Kind), precedence(b.Kind)))
+		return cmp.Or(cmp.Compare(a.Joined, b.Joined), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Hostname, b.Hostname),
+			cmp.Compare(precedence(a.Kind), precedence(b.Kind)), cmp.Compare(a.DisplayName, b.DisplayName))
 	})
 	earlierTokens := slices.DeleteFunc(slices.Concat(known.Tokens, host.Tokens), func(token []byte) bool {
 		return slices.ContainsFunc(later.Tokens, func(other []byte) bool { return bytes.Equal(token, other) })
 	})
-	if revoked := max(known.Revoked, host.Revoked); later.Revoked != revoked || len(earlierTokens) > 0 {
+	agent := slices.MaxFunc([]*local.JoinedHost_Agent{later.Agent, known.Agent, host.Agent}, func(a, b *local.JoinedHost_Agent) int {
+		return cmp.Or(cmp.Compare(a.GetRevision(), b.GetRevision()), cmp.Compare(a.GetId(), b.GetId()), cmp.Compare(a.GetHostname(), b.GetHostname()))
+	})
+	revoked, removed := max(known.Revoked, host.Revoked), max(known.Removed, host.Removed)
+	if later.Revoked != revoked || later.Removed != removed || later.Agent != agent || len(earlierTokens) > 0 {
 		later = proto.CloneOf(later)
-		later.Revoked, later.Tokens = revoked, append(earlierTokens, later.Tokens...)
+		later.Revoked, later.Removed, later.Agent, later.Tokens = revoked, removed, agent, append(earlierTokens, later.Tokens...)
 	}
 	l[host.Name] = later
 }
@@ -95,6 +100,9 @@ func (l list) digest() string {
 	sum := sha256.New()
 	for _, host := range l.sorted() {
 		fmt.Fprintf(sum, "%q %q %q %d %d %d %d\n", host.Name, host.Hostname, host.Address, host.Kind, host.Joined, host.Revoked, len(host.Tokens))
+		if host.DisplayName != "" || host.Removed > 0 || host.Agent != nil { // Other entries have the digest of earlier versions.
+			fmt.Fprintf(sum, "%q %d %q %d\n", host.DisplayName, host.Removed, host.Agent.GetId(), host.Agent.GetRevision())
+		}
 	}
 	return hex.EncodeToString(sum.Sum(nil))
 }
@@ -110,10 +118,10 @@ func (l list) revocations() map[string]int64 {
 	return times
 }
 
-// holder returns the entry with access that has a name, or nil. Certificates ignore the case of names.
+// holder returns the entry with access that has a name as its key or as its displayed name, or nil. Certificates ignore the case of names.
 func (l list) holder(name string) *local.JoinedHost {
 	for _, host := range l {
-		if hasAccess(host) && strings.EqualFold(host.Name, name) {
+		if hasAccess(host) && (strings.EqualFold(host.Name, name) || strings.EqualFold(host.DisplayName, name)) {
 			return host
 		}
 	}
@@ -127,7 +135,7 @@ func (l list) nameHost(joining *local.JoinedHost, proves func(*local.JoinedHost)
 		return "", refuse(http.StatusForbidden, "%s is the name of a client from `troupe invite --client`; give this host another name", joining.Hostname)
 	}
 	own := l.where(func(host *local.JoinedHost) bool {
-		return hasAccess(host) && !isClient(host) && host.Hostname == joining.Hostname && proves(host)
+		return hasAccess(host) && !isClient(host) && proves(host)
 	})
 	if len(own) > 0 {
 		return own[0].Name, nil
@@ -136,11 +144,15 @@ func (l list) nameHost(joining *local.JoinedHost, proves func(*local.JoinedHost)
 		isOtherAddress := net.ParseIP(name) != nil && name != joining.Address // The certificate would be valid for it.
 		return l.holder(name) != nil || name == firstCertificate || isOtherAddress || isReserved(name)
 	}
-	name := joining.Hostname
+	return firstFree(joining.Hostname, isTaken), nil
+}
+
+func firstFree(hostname string, isTaken func(string) bool) string {
+	name := hostname
 	for number := 2; isTaken(name); number++ {
-		name = joining.Hostname + "_" + strconv.Itoa(number)
+		name = hostname + "_" + strconv.Itoa(number)
 	}
-	return name, nil
+	return name
 }
 
 // nameClient returns the name for a client. Only root on a master's host invites clients, so it may repeat a name.
@@ -167,6 +179,12 @@ func (l list) admitted(joining *local.JoinedHost, now time.Time) *local.JoinedHo
 		host.Kind = former.Kind
 	}
 	host.Revoked, host.Tokens = former.GetRevoked(), slices.Concat(former.GetTokens(), host.Tokens)
+	if host.Removed, host.Agent = former.GetRemoved(), former.GetAgent(); host.Agent != nil && !hasAccess(former) { // It may be another server.
+		host.Agent = &local.JoinedHost_Agent{Revision: host.Agent.Revision + 1}
+	}
+	if !isClient(host) {
+		host.DisplayName = l.displayName(host)
+	}
 	host.Joined = max(now.Unix(), former.GetJoined()+1, host.Revoked+1)
 	return host
 }
@@ -183,6 +201,9 @@ func revoked(host *local.JoinedHost, now time.Time) *local.JoinedHost {
 func (l list) find(text string) ([]*local.JoinedHost, error) {
 	var found []*local.JoinedHost
 	for _, matches := range []func(*local.JoinedHost) bool{
+		func(host *local.JoinedHost) bool {
+			return hasAccess(host) && host.DisplayName == text && host.Kind != local.JoinedHost_FIRST_MASTER
+		},
 		func(host *local.JoinedHost) bool {
 			return host.Name == text && host.Kind != local.JoinedHost_FIRST_MASTER
 		},
@@ -201,9 +222,7 @@ func (l list) find(text string) ([]*local.JoinedHost, error) {
 		})
 		return nil, refuse(http.StatusGone, "no host or client %s has joined the cluster; hosts: %s", text, cmp.Or(describe(known), "none"))
 	}
-	isSame := func(host *local.JoinedHost) bool {
-		return host.Address == found[0].Address && host.Hostname == found[0].Hostname
-	}
+	isSame := func(host *local.JoinedHost) bool { return isSameServer(host, found[0]) }
 	if slices.ContainsFunc(found, func(host *local.JoinedHost) bool { return !isSame(host) }) {
 		return nil, refuse(http.StatusConflict, "%s matches several hosts; give the name of one: %s", text, describe(found))
 	}

@@ -135,8 +135,14 @@ func (s *Server) readList() (all list, stored string, err error) {
 			add(name, address, local.JoinedHost_AGENT_OR_MASTER)
 		}
 	}
-	if own := s.ownCertificate(); own != nil && holderOf(own) != own.Subject.CommonName {
-		add(holderOf(own), addressIn(own), local.JoinedHost_FIRST_MASTER)
+	if own := s.ownCertificate(); own != nil && HolderOf(own) != own.Subject.CommonName {
+		add(HolderOf(own), addressIn(own), local.JoinedHost_FIRST_MASTER)
+		// A master that gets a new address issues its own certificate, instead of joining again.
+		if known, issued := all[HolderOf(own)], Issued(own).Unix(); hasAccess(known) && known.Address != addressIn(own) && issued >= known.Joined {
+			moved := proto.CloneOf(known)
+			moved.Address, moved.Joined = addressIn(own), issued+1
+			all.merge(moved)
+		}
 	}
 	return all, stored, nil
 }
@@ -163,9 +169,9 @@ func (d Directory) ownCertificate() *x509.Certificate {
 	return certificate
 }
 
-// holderOf returns the name of the host that holds a certificate. Usually that is the common name. The first master issues its own
+// HolderOf returns the name of the host that holds a certificate. Usually that is the common name. The first master issues its own
 // certificate with a fixed common name, and its host's name is the second DNS name.
-func holderOf(certificate *x509.Certificate) string {
+func HolderOf(certificate *x509.Certificate) string {
 	if certificate.Subject.CommonName == firstCertificate && len(certificate.DNSNames) > 1 {
 		return certificate.DNSNames[1]
 	}

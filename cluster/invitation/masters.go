@@ -62,6 +62,7 @@ const (
 	claimPath  = Path + "/claim"
 	clientPath = Path + "/client"
 	revokePath = Path + "/revoke"
+	removePath = Path + "/remove"
 	listPath   = Path + "/list"
 )
 
@@ -113,6 +114,8 @@ func (s *Server) serveMaster(w http.ResponseWriter, r *http.Request) {
 		serve(w, r, s.inviteClient)
 	case revokePath:
 		serve(w, r, s.revoke)
+	case removePath:
+		serve(w, r, s.remove)
 	case listPath:
 		serve(w, r, s.listAll)
 	default:
@@ -281,6 +284,10 @@ type claim struct {
 	// Proof shows that a host has a credential; see proofOf. Challenge is the digest of its invitation.
 	Proof     []byte `json:"proof,omitempty"`
 	Challenge string `json:"challenge,omitempty"`
+	// Key is that of the entry whose certificate the host has presented. With Update, the host keeps that entry under another hostname.
+	// Otherwise it counts as a copy of the host.
+	Key    string `json:"key,omitempty"`
+	Update bool   `json:"update,omitempty"`
 }
 
 // claim returns the entry that the leader has added for a host or a client.
@@ -312,17 +319,26 @@ func (s *Server) claim(ctx context.Context, request claim) (*local.JoinedHost, e
 	return host, err
 }
 
+var errLeaderChanged = errors.New("the leading master has changed; run this command again")
+
 func (s *Server) grantClaim(ctx context.Context, request claim) (*local.JoinedHost, error) {
 	if !s.leads() {
-		return nil, errors.New("the leading master has changed; run this command again")
+		return nil, errLeaderChanged
 	}
 	return s.addHost(ctx, request)
 }
 
+func checkName(name string) error {
+	if !validName().MatchString(name) || name == "ca" {
+		return refuse(http.StatusForbidden, "%.100q is not a valid name for a host or a client", name)
+	}
+	return nil
+}
+
 // addHost chooses a name that no other host has, and stores the entry.
 func (s *Server) addHost(ctx context.Context, request claim) (*local.JoinedHost, error) {
-	if !validName().MatchString(request.Host.GetHostname()) || request.Host.Hostname == "ca" {
-		return nil, refuse(http.StatusForbidden, "%.100q is not a valid name for a host or a client", request.Host.GetHostname())
+	if err := checkName(request.Host.GetHostname()); err != nil {
+		return nil, err
 	}
 	s.naming.Lock()
 	defer s.naming.Unlock()
@@ -354,9 +370,12 @@ func (s *Server) addHost(ctx context.Context, request claim) (*local.JoinedHost,
 	return host, err
 }
 
-// proves reports whether a claim comes from a known host. The hosts of masters share a credential, so their addresses
-// distinguish them.
+// proves reports whether a claim comes from a known host. A host of an earlier version, or with an expired certificate, has only its
+// credential. The hosts of masters share theirs, so their addresses distinguish them.
 func (s *Server) proves(request claim, known *local.JoinedHost) bool {
+	if isRenamed := known.Hostname != request.Host.Hostname; request.Key != "" || isRenamed {
+		return known.Name == request.Key && (request.Update || !isRenamed)
+	}
 	secret, _ := s.Secret(changer + known.Name + domain)
 	if hmac.Equal(request.Proof, proofOf(secret, request.Challenge)) {
 		return true

@@ -280,7 +280,7 @@ func (m *model) join(token modelToken, host string, repetitions int) {
 	}
 	m.joining = true
 	m.Go(fmt.Sprintf("join of %s at %s", host, p.address), func() (err error) {
-		member.Membership, err = p.server.join(p.ctx, request{token.secret[:], host, proofOf(secret, digest(token.secret[:]))}, host)
+		member.Membership, err = p.server.join(p.ctx, request{Secret: token.secret[:], Name: host, Proof: proofOf(secret, digest(token.secret[:]))}, host)
 		return err
 	}, func(err error) {
 		if m.joining = false; err == nil && p.ctx.Err() == nil {

@@ -41,12 +41,29 @@ func (m Master) Revoke(ctx context.Context, host string) (outcome Outcome, err e
 	return outcome, err
 }
 
-func (s *Server) revoke(ctx context.Context, text string) (outcome Outcome, err error) {
+// Remove is like Revoke, for a host that leaves the cluster. If its agent connects again, it is told to stop its tasks.
+func (m Master) Remove(ctx context.Context, host string) (outcome Outcome, err error) {
+	err = m.post(ctx, removePath, host, &outcome)
+	return outcome, err
+}
+
+func (s *Server) revoke(ctx context.Context, text string) (Outcome, error) {
+	return s.endAccess(ctx, text, false)
+}
+
+func (s *Server) remove(ctx context.Context, text string) (Outcome, error) {
+	return s.endAccess(ctx, text, true)
+}
+
+func (s *Server) endAccess(ctx context.Context, text string, isRemoval bool) (outcome Outcome, err error) {
 	all, err := s.freshList(ctx)
 	if err != nil {
 		return outcome, err
 	}
 	found, err := all.find(text)
+	if keyed := all[text]; isRemoval && hasAccess(keyed) {
+		found, err = all.where(func(host *local.JoinedHost) bool { return hasAccess(host) && isSameServer(host, keyed) }), nil
+	}
 	if err != nil {
 		return outcome, err
 	}
@@ -58,7 +75,11 @@ func (s *Server) revoke(ctx context.Context, text string) (outcome Outcome, err 
 		if err := checkRevocable(host, masters); err != nil {
 			return outcome, err
 		}
-		outcome.Hosts = append(outcome.Hosts, revoked(host, time.Now()))
+		ended := revoked(host, time.Now())
+		if isRemoval {
+			ended.Removed = ended.Revoked
+		}
+		outcome.Hosts = append(outcome.Hosts, ended)
 		switch host.Kind {
 		case local.JoinedHost_MASTER, local.JoinedHost_FIRST_MASTER:
 			outcome.Warnings = append(outcome.Warnings, host.Name+" ran a master, so "+sharedAccess)

@@ -103,13 +103,18 @@ type request struct {
 	Secret []byte `json:"secret"`
 	Name   string `json:"name"`
 	// Proof lets a host keep its principal; see claim.
-	Proof []byte `json:"proof,omitempty"`
+	Proof  []byte `json:"proof,omitempty"`
+	Update bool   `json:"update,omitempty"`
+	// key is the result of Server.keyOf.
+	key string
 }
 
 // Membership contains what a host needs to be part of the cluster.
 type Membership struct {
 	// Name identifies the host in its principals and for `troupe revoke`; empty from masters of earlier versions.
 	Name string `json:"name,omitempty"`
+	// DisplayName is the name that users see; empty from masters of earlier versions.
+	DisplayName string `json:"display_name,omitempty"`
 	// Hostname is the name of the new host if the masters can resolve it, otherwise its address.
 	Hostname string `json:"hostname"`
 	// Address is the address from which the host has reached the master.
@@ -150,6 +155,10 @@ type Server struct {
 // ServeHTTP handles Path: GET returns the authority's certificate, and POST the files for a host with a valid token. A
 // master of an earlier version adds revoked hosts with PUT. The paths below Path are for Master.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == renamePath {
+		s.serveRename(w, r)
+		return
+	}
 	if strings.HasPrefix(r.URL.Path, Path+"/") {
 		s.serveMaster(w, r)
 		return
@@ -169,6 +178,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	client, _ := netip.ParseAddrPort(r.RemoteAddr)
 	address := client.Addr().Unmap().String()
+	asked.key = s.keyOf(r)
 	member, err := s.join(r.Context(), asked, address)
 	if err != nil {
 		s.Log.Warn().Str("client", address).Err(err).Msg("refused to let a host join")
@@ -203,7 +213,7 @@ func (s *Server) join(ctx context.Context, asked request, address string) (*Memb
 	if invited.Master {
 		host.Kind = local.JoinedHost_MASTER
 	}
-	if host, err = s.claim(ctx, claim{Host: host, Proof: asked.Proof, Challenge: invited.Digest}); err != nil {
+	if host, err = s.claim(ctx, claim{Host: host, Proof: asked.Proof, Challenge: invited.Digest, Key: asked.key, Update: asked.Update}); err != nil {
 		return nil, err
 	}
 	member, err := s.admit(host, invited)
@@ -222,7 +232,7 @@ func (s *Server) admit(host *local.JoinedHost, invited invitation) (*Membership,
 	if err != nil {
 		return nil, err
 	}
-	member := &Membership{Name: host.Name, Hostname: host.Address, Address: host.Address, Daemons: invited.Daemons}
+	member := &Membership{Name: host.Name, DisplayName: host.DisplayName, Hostname: host.Address, Address: host.Address, Daemons: invited.Daemons}
 	names := []string{host.Name, host.Address, "localhost", "127.0.0.1"}
 	if known, err := net.LookupHost(host.Hostname); err == nil && slices.Contains(known, host.Address) {
 		if member.Hostname = host.Hostname; host.Hostname != host.Name {

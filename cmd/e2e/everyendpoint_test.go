@@ -71,6 +71,7 @@ var masterRequests = []endpointRequest{
 	{"GET", "/master/network/state", "", ok, ""},
 	{"GET", "/master/network/explain?app=/web&to=db:5432", "", ok, ""},
 	{"GET", "/master/network/ports?app=/web", "", ok, ""},
+	{"GET", "/master/host-records", "", ok, ""},
 	{"GET", "/master/host-names", "", ok, ""},
 	{"GET", "/master/host-maintenance", "", ok, ""},
 	{"POST", "/master/port-table", "{}", http.StatusServiceUnavailable, ""},

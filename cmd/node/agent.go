@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/imagestore"
 	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/cmd/node/internal/portfeed"
 	"github.com/troupe-project/troupe/cmd/node/internal/snapshotjobs"
@@ -331,6 +332,13 @@ func taskLinks(options AgentOptions, workDir string, handler *api.Agent) *taskli
 // LeaveCluster makes an agent shut down its executors, notify the master that it will not return, and stop.
 func (n *Node) LeaveCluster(reason string) {
 	n.runtime.Messenger().Send(n.runtime.PID(agentName), &local.LeaveCluster{Reason: reason})
+}
+
+// hostRemoved passes a master's refusal to the agent.
+func (n *Node) hostRemoved(by transport.Peer) {
+	if by.Kind == kindMaster {
+		n.runtime.Messenger().Send(n.runtime.PID(agentName), &local.HostRemoved{Master: by.Address})
+	}
 }
 
 // keeper ends the node when the agent's actor reports that it has ended, and measures the load of the host for it.

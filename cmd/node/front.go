@@ -102,10 +102,11 @@ func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*op
 		Services: services, ForgetService: f.forgetService, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
 		Secrets: secrets, Images: f.images, Observer: f.node.observer,
 		Alerter: runtime.PID(alerter.Kind), Snapshotter: runtime.PID(snapshotter.Kind), Egress: f.egressPolicy,
-		IsRevoked: func(hostname string) bool { return f.hosts.isRevoked(hostname) && !f.runsMaster(hostname) },
-		Joined:    f.hosts.records,
-		JoinedAt:  f.hosts.nameAt,
-		Silent:    func() map[string]time.Time { return f.node.transport.Silent(unusualSilence) },
+		IsRevoked:   func(hostname string) bool { return f.hosts.isRevoked(hostname) && !f.runsMaster(hostname) },
+		Joined:      f.hosts.entries,
+		HostRecords: f.hosts.records,
+		JoinedAt:    f.hosts.nameAt,
+		Silent:      func() map[string]time.Time { return f.node.transport.Silent(unusualSilence) },
 	}
 	if own, ok := f.agreement.(*ownQuorum); ok {
 		config.Quorum, config.Members = own.Ask, func() []string { return own.Now().GetMembers() }

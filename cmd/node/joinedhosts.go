@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/registrar"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/invitation"
@@ -63,7 +64,7 @@ func (f *front) followJoinedHosts() *joinedHosts {
 func (h *joinedHosts) synchronize(ctx context.Context) {
 	logged := ""
 	for ctx.Err() == nil {
-		err := h.server.Synchronize(ctx)
+		err := errors.Join(h.bindAgents(), h.server.Synchronize(ctx))
 		if err != nil && !errors.Is(err, errNoLeader) && err.Error() != logged && ctx.Err() == nil {
 			logged = err.Error()
 			h.front.options.Log.Warn().Err(err).Msg("failed to synchronize the list of joined hosts; retrying")
@@ -174,13 +175,54 @@ func (h *joinedHosts) Certificates() (certificates []*x509.Certificate) {
 	return certificates
 }
 
+// bindAgents tells the list which certificates the registered agents have.
+func (h *joinedHosts) bindAgents() error {
+	shown, _ := h.front.current.Load().View().(*view.OfMaster)
+	if shown == nil || h.leading() == nil {
+		return nil
+	}
+	certificates := map[string]*x509.Certificate{} // by address
+	for _, peer := range h.front.node.transport.Peers() {
+		if peer.Kind != kindAgent || peer.Certificate == nil {
+			continue
+		}
+		if _, isShared := certificates[peer.Address]; isShared { // One of the connections is about to end.
+			peer.Certificate = nil
+		}
+		certificates[peer.Address] = peer.Certificate
+	}
+	var agents []invitation.Agent
+	for _, a := range shown.Agents(nil) {
+		if certificate := certificates[actors.AddressOf(a.Fact.Pid)]; certificate != nil && a.Fact.Connected {
+			agents = append(agents, invitation.Agent{ID: a.ID(), Hostname: a.Fact.Agent.GetHostname(), Certificate: certificate})
+		}
+	}
+	return h.server.BindAgents(agents)
+}
+
+// records returns the hosts that have access, with their present agents. h can be nil.
+func (h *joinedHosts) records() ([]*local.JoinedHost, error) {
+	if h == nil {
+		return nil, nil
+	}
+	if err := h.bindAgents(); err != nil {
+		return nil, err
+	}
+	return h.server.Records()
+}
+
+// isKnownAs reports whether a service of a host uses a name: its balancer, its master and schedulers, or its agent.
+func isKnownAs(host *local.JoinedHost, name string) bool {
+	return name != "" && (name == host.Label() || name == host.Address || name == host.Agent.GetHostname())
+}
+
 // isRevoked reports whether hosts with this name or address have joined, and all of them were revoked. h can be nil.
 func (h *joinedHosts) isRevoked(hostname string) (revoked bool) {
 	if h == nil || h.all.Load() == nil || hostname == "" {
 		return false
 	}
 	for _, host := range *h.all.Load() {
-		if host.Hostname != hostname && host.Address != hostname && !strings.HasPrefix(hostname, host.Hostname+".") {
+		if !isKnownAs(host, hostname) {
 			continue
 		}
 		if host.Joined > host.Revoked {
@@ -191,26 +233,26 @@ func (h *joinedHosts) isRevoked(hostname string) (revoked bool) {
 	return revoked
 }
 
-// records returns all hosts and clients. h can be nil.
-func (h *joinedHosts) records() []*local.JoinedHost {
+// entries returns all hosts and clients. h can be nil.
+func (h *joinedHosts) entries() []*local.JoinedHost {
 	if h == nil || h.all.Load() == nil {
 		return nil
 	}
 	return *h.all.Load()
 }
 
-// nameAt returns the name of the host that has last joined from an IP address, or an empty string.
-func (h *joinedHosts) nameAt(ip string) string {
+// nameAt returns the name of the host that has last joined with an IP address or with an agent of this hostname, or an empty string.
+func (h *joinedHosts) nameAt(name string) string {
 	if h == nil || h.all.Load() == nil {
 		return ""
 	}
 	var last *local.JoinedHost
 	for _, host := range *h.all.Load() {
-		if host.Address == ip && host.Joined >= last.GetJoined() {
+		if host.Address != "" && isKnownAs(host, name) && host.Joined >= last.GetJoined() {
 			last = host
 		}
 	}
-	return last.GetHostname()
+	return last.Label()
 }
 
 // runsMaster reports whether this master or another one of its quorum has an address, which a revoked host may have had before.
@@ -270,7 +312,8 @@ func (h *joinedHosts) Store(ctx context.Context, hosts []*local.JoinedHost, begi
 	changed := slices.DeleteFunc(slices.Clone(hosts), func(host *local.JoinedHost) bool {
 		stored := term.stored[host.Name]
 		// A concurrent call may have stored a later entry.
-		return stored.GetAuthority() == host.Authority && stored.GetJoined() >= host.Joined && stored.GetRevoked() >= host.Revoked
+		return stored.GetAuthority() == host.Authority && stored.GetJoined() >= host.Joined && stored.GetRevoked() >= host.Revoked &&
+			stored.GetRemoved() >= host.Removed && stored.GetAgent().GetRevision() >= host.Agent.GetRevision()
 	})
 	runtime := h.front.node.runtime
 	for part := range slices.Chunk(changed, hostsPerWrite) {

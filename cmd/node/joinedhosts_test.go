@@ -10,11 +10,11 @@ import (
 func TestHostOfAgentIsRevoked(t *testing.T) {
 	hosts := &joinedHosts{}
 	hosts.all.Store(&[]*local.JoinedHost{
-		{Hostname: "a", Address: "192.0.2.1", Joined: 1, Revoked: 2},
+		{Hostname: "a", Address: "192.0.2.1", Joined: 1, Revoked: 2, Agent: &local.JoinedHost_Agent{Hostname: "a.example"}},
 		{Hostname: "b", Address: "192.0.2.2", Joined: 3, Revoked: 2},
 		{Hostname: "c", Address: "192.0.2.3", Joined: 1, Revoked: 2}, {Hostname: "c", Address: "192.0.2.4", Joined: 3},
 	})
-	for hostname, want := range map[string]bool{"a": true, "a.example": true, "192.0.2.1": true, "192.0.2.3": true, "b": false, "c": false, "ab": false} {
+	for hostname, want := range map[string]bool{"a": true, "a.example": true, "192.0.2.1": true, "192.0.2.3": true, "b": false, "c": false, "ab": false, "a.other": false} {
 		if got := hosts.isRevoked(hostname); got != want {
 			t.Errorf("%s: got %v", hostname, got)
 		}

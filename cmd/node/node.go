@@ -120,10 +120,14 @@ func listen(place Place, kind string, rules []transport.Rule, recording Recordin
 		n.timers = metrics.NewMasterTimers()
 		late = timerDelays(n.timers)
 	}
+	var removed func(transport.Peer)
+	if kind == kindAgent {
+		removed = n.hostRemoved
+	}
 	wire, err := transport.Listen(transport.Config{
 		Bind: place.Bind, Advertise: net.JoinHostPort(place.IP, strconv.Itoa(int(place.Port))),
 		Kind: kind, Equals: equals, TLS: place.TLS, Limits: limits, Allow: rules, Access: place.Wire, Admit: n.admit(place.Wire), Pace: pace(place.Wire), Log: log,
-		Unencrypted: place.unencrypted,
+		Unencrypted: place.unencrypted, Removed: removed,
 	})
 	if err != nil {
 		return nil, err

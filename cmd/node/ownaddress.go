@@ -33,7 +33,7 @@ func (n *Node) unreachableAddress(place Place) finder {
 			return nil
 		}
 		problem := fmt.Sprintf("its host neither has nor reaches its advertised address %s, and has %s instead; "+
-			"if the address has changed, run `troupe join --again` there with a new invitation, or correct --advertise_ip; behind NAT, set --behind_nat", place.IP, hostAddresses())
+			"if the address has changed, run `troupe host add`, or `troupe join --again` there with a new invitation, or correct --advertise_ip; behind NAT, set --behind_nat", place.IP, hostAddresses())
 		if place.BehindNAT {
 			err := natroute.Add(advertised)
 			if err == nil {

@@ -108,9 +108,12 @@ func (f *front) forgetService(ctx context.Context, service, host string) (found 
 	if !f.readServices(ctx, term) {
 		return false, errors.New("the masters' state is not available")
 	}
+	// An instance at the former address of a host can't return, although it may not count as missing yet.
+	records, _ := f.hosts.records() // Without them, only missing services are forgotten.
+	isVacant := len(records) > 0 && !slices.ContainsFunc(records, func(record *local.JoinedHost) bool { return isKnownAs(record, host) })
 	isRemoved := func(one trouble.Missing) bool {
 		name := parseServiceName(one.Name)
-		return !one.Since.IsZero() && name.service == service && name.host == host
+		return (!one.Since.IsZero() || name.isInstance && isVacant) && name.service == service && name.host == host
 	}
 	all := term.All()
 	if !slices.ContainsFunc(all, isRemoved) {
@@ -120,7 +123,7 @@ func (f *front) forgetService(ctx context.Context, service, host string) (found 
 		return false, err
 	}
 	term.Update(func(known *trouble.Services) {
-		for _, one := range known.Missing(time.Now()) {
+		for _, one := range known.All(time.Now()) {
 			if isRemoved(one) {
 				known.Stopped(one.Name)
 			}

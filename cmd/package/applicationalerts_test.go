@@ -228,5 +228,5 @@ troupe job run report`, command))
 }
 
 func (o *onCall) loseHost(h *host) {
-	o.expect(h.PowerOff, func() { o.awaitReturn(h, func() {}) }, "agent "+h.address+" ")
+	o.expect(h.PowerOff, func() { o.awaitReturn(h, func() {}) }, "agent "+h.name+" ")
 }

@@ -88,7 +88,7 @@ func (a *application) loseWebHost() {
 	if _, failed := a.client.since(began.Add(15 * time.Second)); len(failed) > 0 {
 		a.t.Errorf("requests still fail 15 s after the loss of %s: %v", h.name, failed)
 	}
-	other.awaitOutput("troupe trouble", "agent "+h.address+" is (unreachable|disconnected)")
+	other.awaitOutput("troupe trouble", "agent "+h.name+" is (unreachable|disconnected)")
 	a.awaitReturn(h, func() {})
 }
 

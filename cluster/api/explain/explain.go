@@ -39,8 +39,10 @@ type Handler struct {
 	MaxExecutors int
 	// Ready reports whether this master serves calls. If not, it sends the response itself (redirect, 503).
 	Ready func(w http.ResponseWriter, r *http.Request) bool
-	// JoinedAt returns the name of the host that has joined with an IP address, or an empty string. Nil: none has.
+	// JoinedAt returns the name of the host that has joined with an IP address or an agent's hostname, or an empty string. Nil: none has.
 	JoinedAt func(ip string) string
+	// HostRecords returns the joined hosts that have access. Nil: there are none.
+	HostRecords func() ([]*local.JoinedHost, error)
 	// Grantees returns the users and tokens that have grants, if they are known. Nil: they never are.
 	Grantees func() (all []*local.Grantee, known bool)
 }

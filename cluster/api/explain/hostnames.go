@@ -7,10 +7,13 @@ import (
 	"net/http"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/alerts"
+	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -38,12 +41,19 @@ func (s *snapshot) namesOf(host string) []string {
 	}
 }
 
-func (s *snapshot) joinedName(ip string) string {
-	if s.joinedAt == nil || net.ParseIP(ip) == nil {
+// joinedName returns the name in the record of a host, given its address or its agent's hostname. It is empty if it is the same.
+func (s *snapshot) joinedName(host string) string {
+	if s.joinedAt == nil {
 		return ""
 	}
-	return s.joinedAt(ip)
+	if name := s.joinedAt(host); name != host {
+		return name
+	}
+	return ""
 }
+
+// label returns the name of a host for messages, given its agent's hostname.
+func (s *snapshot) label(hostname string) string { return cmp.Or(s.joinedName(hostname), hostname) }
 
 func (s *snapshot) indexHosts() {
 	s.hostNames = map[string][]string{}
@@ -69,13 +79,13 @@ func (s *snapshot) indexHosts() {
 }
 
 // listedNames maps the other names of a host to the hostname of its agent. These names are the host's address, the name with which it
-// has joined, and its own name if the agent's hostname is an address. The map omits a name that is ambiguous, or that is itself the
+// has joined, or else its own name if the agent's hostname is an address. The map omits a name that is ambiguous, or that is itself the
 // hostname of an agent.
 func (s *snapshot) listedNames() map[string]string {
 	listed, isHostname := map[string]string{}, map[string]bool{}
 	add := func(hostname, ip, machine string) {
 		isHostname[hostname] = true
-		if !mesos.IsAddress(hostname) {
+		if !mesos.IsAddress(hostname) || s.joinedName(ip) != "" {
 			machine = ""
 		}
 		for _, name := range []string{ip, s.joinedName(ip), machine} {
@@ -107,6 +117,29 @@ func (h *Handler) ServeHostNames(w http.ResponseWriter, r *http.Request) {
 	if h.Ready(w, r) && web.Allow(w, r, http.MethodGet) {
 		web.Value(w, http.StatusOK, h.snapshot(access.Rights(r)).listedNames())
 	}
+}
+
+// ServeHostRecords handles GET local.HostRecordsPath.
+func (h *Handler) ServeHostRecords(w http.ResponseWriter, r *http.Request) {
+	if !h.Ready(w, r) || !web.Allow(w, r, http.MethodGet) {
+		return
+	}
+	var records []*local.JoinedHost
+	var err error
+	if h.HostRecords != nil {
+		records, err = h.HostRecords()
+	}
+	if err != nil {
+		web.Refuse(http.StatusServiceUnavailable, err.Error()).Send(w)
+		return
+	}
+	shown := &local.SetJoinedHosts{}
+	for _, record := range records {
+		record = proto.CloneOf(record)
+		record.Authority, record.Tokens = "", nil
+		shown.Hosts = append(shown.Hosts, record)
+	}
+	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, shown)))
 }
 
 // addHostNames extends the hosts of each trouble by those of its cause, and by their other names.

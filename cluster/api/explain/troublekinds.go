@@ -131,7 +131,7 @@ func unreachableAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		}
 		problem := &trouble.Trouble{
 			Kind: "agent_unreachable", Since: lost.UnreachableTime, Next: cmp.Or(agentLog(lost.Hostname), command("why", id)),
-			Text: "agent " + cmp.Or(lost.Hostname, id) + " is unreachable; its tasks may still be running",
+			Text: "agent " + s.label(cmp.Or(lost.Hostname, id)) + " is unreachable; its tasks may still be running",
 		}
 		if s.hasSuccessor(lost) {
 			problem.Text, problem.Next = problem.Text+"; its host has registered with another ID", command("why", id)
@@ -171,7 +171,7 @@ func expectedAgents(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		}
 		found = append(found, s.explainAbsence(&trouble.Trouble{
 			Kind: "agent_missing", Severity: trouble.Severity_WARNING, Since: s.self.ElectedTime, Next: agentLog(info.GetHostname()),
-			Text: "agent " + info.GetHostname() + " hasn't re-registered since the master failover",
+			Text: "agent " + s.label(info.GetHostname()) + " hasn't re-registered since the master failover",
 		}, info.GetId().GetValue(), info.GetHostname()))
 	}
 	return found
@@ -220,7 +220,7 @@ func disconnectedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 			since = quietSince(a) // Its connection is still open, and times out soon.
 		}
 		return s.explainAbsence(&trouble.Trouble{
-			Kind: "agent_disconnected", Since: inSeconds(since), Next: agentLog(hostOf(a)), Text: "agent " + hostOf(a) + " doesn't respond",
+			Kind: "agent_disconnected", Since: inSeconds(since), Next: agentLog(hostOf(a)), Text: "agent " + s.label(hostOf(a)) + " doesn't respond",
 		}, a.ID(), hostOf(a))
 	})
 }
@@ -230,18 +230,18 @@ func impededAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 		short, command := trouble.OnHost(a.Fact.Impediment)
 		return &trouble.Trouble{
 			Kind: "agent_impeded", Observer: "agent " + hostOf(a), Since: inSeconds(s.view.Impeded(a.ID())), Next: trouble.From(command, hostOf(a)),
-			Text: "agent " + hostOf(a) + " can't launch tasks: " + short,
+			Text: "agent " + s.label(hostOf(a)) + " can't launch tasks: " + short,
 		}
 	})
 }
 
 func drainingAgents(s *snapshot, now time.Time) []*trouble.Trouble {
 	return s.agentsThat(func(a *view.Agent) bool { return a.Fact.DrainInfo != nil }, func(a *view.Agent) *trouble.Trouble {
-		draining := &trouble.Trouble{Kind: "agent_draining", Severity: trouble.Severity_NOTICE, Since: a.Fact.EstimatedDrainStartTime, Text: "agent " + hostOf(a) + " is being drained"}
+		draining := &trouble.Trouble{Kind: "agent_draining", Severity: trouble.Severity_NOTICE, Since: a.Fact.EstimatedDrainStartTime, Text: "agent " + s.label(hostOf(a)) + " is being drained"}
 		if a.Fact.DrainInfo.GetState() == mesos.DrainState_DRAINED {
-			draining.Text, draining.Next = "agent "+hostOf(a)+" is drained and gets no tasks", command("reactivate", s.argumentFor(a.ID(), hostOf(a)))
+			draining.Text, draining.Next = "agent "+s.label(hostOf(a))+" is drained and gets no tasks", command("reactivate", s.argumentFor(a.ID(), hostOf(a)))
 		} else if held := s.heldDrain(a); held != nil {
-			draining.Text = "agent " + hostOf(a) + ": " + held.Text
+			draining.Text = "agent " + s.label(hostOf(a)) + ": " + held.Text
 		} else if isOverdue(draining.Since, now) {
 			draining.Severity, draining.Text = trouble.Severity_WARNING, draining.Text+", and its tasks haven't ended within an hour"
 		}
@@ -253,11 +253,11 @@ func drainingAgents(s *snapshot, now time.Time) []*trouble.Trouble {
 func deactivatedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 	return s.agentsThat(func(a *view.Agent) bool { return a.Fact.Deactivated && a.Fact.DrainInfo == nil && a.Fact.Connected }, func(a *view.Agent) *trouble.Trouble {
 		if failed := s.heldDrain(a); failed != nil {
-			return &trouble.Trouble{Kind: "drain_failed", Next: command("why", s.argumentFor(a.ID(), hostOf(a))), Text: "agent " + hostOf(a) + " gets no new tasks: " + failed.Text}
+			return &trouble.Trouble{Kind: "drain_failed", Next: command("why", s.argumentFor(a.ID(), hostOf(a))), Text: "agent " + s.label(hostOf(a)) + " gets no new tasks: " + failed.Text}
 		}
 		return &trouble.Trouble{
 			Kind: "agent_deactivated", Next: command("reactivate", s.argumentFor(a.ID(), hostOf(a))),
-			Text: "agent " + hostOf(a) + " is deactivated and gets no new tasks",
+			Text: "agent " + s.label(hostOf(a)) + " is deactivated and gets no new tasks",
 		}
 	})
 }
@@ -331,7 +331,8 @@ func reportedByAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		}
 		connected++
 		for _, reported := range a.Fact.Troubles {
-			reported = reportedBy("agent "+hostOf(a), reported)
+			reported = reportedBy("agent "+s.label(hostOf(a)), reported)
+			reported.Observer = "agent " + hostOf(a)
 			reported.Hosts, reported.Group, reported.Next = []string{hostOf(a)}, "", trouble.From(reported.Next, hostOf(a))
 			if path.IsAbs(reported.Volume) {
 				reported.Group = path.Dir(reported.Volume)

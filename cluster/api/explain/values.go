@@ -69,7 +69,7 @@ func frameworkName(f *view.Framework) Value {
 func (s *snapshot) agentName(id string) Value {
 	for _, a := range s.agents {
 		if a.ID() == id {
-			return Value{Text: id + " (" + hostOf(a) + ")", Name: hostOf(a)}
+			return Value{Text: id + " (" + s.label(hostOf(a)) + ")", Name: hostOf(a)}
 		}
 	}
 	return Value{Text: id}

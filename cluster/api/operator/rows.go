@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // Rows handles /state-rows, which returns a summary of the whole cluster for tables. It has a fifth of the size of
@@ -84,7 +85,7 @@ func lastStatus(task *mesos.Task) *mesos.TaskStatus {
 }
 
 // AppendAgent appends ["agent", id, host, port, pid, active, deactivated, drain info, registered, and of what is there,
-// used and offered each cpus, gpus, mem, disk].
+// used and offered each cpus, gpus, mem, disk]. The name of a joined host is a further column.
 func (inRows) AppendAgent(dst []byte, agent *view.Agent) []byte {
 	fact, who := agent.Fact, agent.Who
 	dst = codec.AppendText(append(dst, `["agent",`...), fact.GetAgent().GetId().GetValue())
@@ -101,7 +102,11 @@ func (inRows) AppendAgent(dst []byte, agent *view.Agent) []byte {
 	dst = codec.AppendDouble(append(dst, ','), fact.RegisteredTime)
 	dst = appendAmounts(dst, state.Endpoint(who.Visible(agent.Total)))
 	dst = appendAmounts(dst, state.Endpoint(who.Visible(agent.Used)))
-	return append(appendAmounts(dst, state.Endpoint(who.Visible(agent.Offered))), "]\n"...)
+	dst = appendAmounts(dst, state.Endpoint(who.Visible(agent.Offered)))
+	if name := routing.HostName(fact.GetAgent().GetAttributes(), ""); name != "" {
+		dst = codec.AppendText(append(dst, ','), name)
+	}
+	return append(dst, "]\n"...)
 }
 
 // appendAmounts appends the sums of the resources that have a column.

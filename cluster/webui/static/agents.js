@@ -36,7 +36,7 @@ export const agentList = {
   },
   show: (changed) => [heading('Hosts'), troubles(({kind}) => kind.startsWith('agent_')), loadCharts(), table({
     title: 'Registered agents', rows: [...cluster.agents.values()].sort((a, b) => compare(a.host, b.host) || a.port - b.port), changed, empty: noAgents,
-    text: (agent) => `${agent.host}:${agent.port} ${agent.id} ${stateOf(agent)}`,
+    text: (agent) => `${agent.host}:${agent.port} ${agent.hostname} ${agent.id} ${stateOf(agent)}`,
     columns: [
       {title: 'Host', cell: (agent) => link(to('agents', agent.id), `${agent.host}:${agent.port}`), by: (agent) => `${agent.host}:${agent.port}`},
       {title: 'State', cell: agentState, by: stateOf},
@@ -91,7 +91,7 @@ export function oneAgent(id) {
         ...tasks,
         reservations(agent, more?.reserved_resources_full ?? {}, changed),
         facts([
-          ['ID', h('code', null, id)], ['Address', `${agent.host}:${agent.port}`], ['Version of the Mesos API', more?.version],
+          ['ID', h('code', null, id)], ['Address', `${agent.hostname}:${agent.port}`], ['Version of the Mesos API', more?.version],
           ['Registered', ago(agent.registered)], ['Re-registered', more?.reregistered_time && ago(more.reregistered_time)],
           ['Attributes', Object.entries(more?.attributes ?? {}).map(([name, value]) => `${name}: ${value}`).join('; ')],
           ['Ports', portsText(more?.resources.ports)],

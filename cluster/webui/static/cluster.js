@@ -9,7 +9,8 @@ import {at, read, Refused, request} from './request.js';
  * @typedef {{id: string, framework: string, agent: string, executor: string, name: string, state: string, healthy?: boolean, time?: number, message?: string, explained?: boolean} & Amounts} Task explained: it has ended, and the status that says how has come
  * of which there may be hundreds of thousands: only what tables show is kept; time and message: of the last change
  */
-/** @typedef {{id: string, host: string, ip: string, port: number, active: boolean, deactivated: boolean, drain?: any, total: Amounts, used: Amounts, offered: Amounts, registered?: number}} Agent */
+// host is the name that users see, and hostname the one that other hosts connect to.
+/** @typedef {{id: string, host: string, hostname: string, ip: string, port: number, active: boolean, deactivated: boolean, drain?: any, total: Amounts, used: Amounts, offered: Amounts, registered?: number}} Agent */
 
 export const cluster = {
   /** @type {Map<string, Agent>} by id */
@@ -73,10 +74,14 @@ export function putTask(task) {
 /** @param {string} [pid] */
 const address = (pid = '') => pid.replace(/^.*@(.*):\d+$/, '$1');
 
+/** The attribute of an agent with the name of its host. */
+const nameAttribute = 'troupe.name';
+
 /** @param {any} agent in the format of GET_AGENTS */
 function putAgent({agent_info: info, active, deactivated, drain_info: drain, pid, registered_time, ...agent}) {
+  const host = info.attributes?.find((/** @type {any} */ {name}) => name === nameAttribute)?.text?.value ?? info.hostname;
   cluster.agents.set(info.id.value, {
-    id: info.id.value, host: info.hostname, ip: address(pid), port: info.port, active, deactivated, drain, registered: registered_time && registered_time.nanoseconds / 1e9,
+    id: info.id.value, host, hostname: info.hostname, ip: address(pid), port: info.port, active, deactivated, drain, registered: registered_time && registered_time.nanoseconds / 1e9,
     total: amounts(agent.total_resources), used: amounts(agent.allocated_resources), offered: amounts(agent.offered_resources),
   });
 }
@@ -87,8 +92,8 @@ export const putFramework = (framework) => cluster.frameworks.set(framework.fram
 /** Handlers for the lines of /state-rows, by their first value. @type {Record<string, (...row: any[]) => void>} */
 const rows = {
   framework: (framework, completed) => putFramework({...framework, completed}),
-  agent: (id, host, port, pid, active, deactivated, drain, registered, ...sums) => cluster.agents.set(id, {
-    id, host, ip: address(pid), port, active, deactivated, drain: drain ?? undefined, registered: registered || undefined,
+  agent: (id, hostname, port, pid, active, deactivated, drain, registered, ...sums) => cluster.agents.set(id, {
+    id, host: sums[12] ?? hostname, hostname, ip: address(pid), port, active, deactivated, drain: drain ?? undefined, registered: registered || undefined,
     total: columns(sums, 0), used: columns(sums, 4), offered: columns(sums, 8),
   }),
   lost: (id, host) => cluster.lost.set(id, host),
@@ -153,7 +158,8 @@ export async function readAgent(id) {
   const {slaves: [agent]} = await read(`/slaves?${new URLSearchParams({slave_id: id})}`);
   if (!agent) cluster.agents.delete(id);
   else cluster.agents.set(id, {
-    id, host: agent.hostname, ip: address(agent.pid), port: agent.port, active: agent.active, deactivated: agent.deactivated, drain: agent.drain_info,
+    id, host: String(agent.attributes?.[nameAttribute] ?? agent.hostname), hostname: agent.hostname,
+    ip: address(agent.pid), port: agent.port, active: agent.active, deactivated: agent.deactivated, drain: agent.drain_info,
     registered: agent.registered_time, total: amountsOf(agent.resources), used: amountsOf(agent.used_resources), offered: amountsOf(agent.offered_resources),
   });
   return agent;

@@ -39,9 +39,9 @@ const update = (windows) => call({type: 'UPDATE_MAINTENANCE_SCHEDULE', update_ma
 function machinesOf(text) {
   const agents = [...cluster.agents.values()];
   return [...new Set(text.split(/[\s,]+/).filter(Boolean))].map((host) => {
-    const agent = agents.find((agent) => agent.host === host || agent.ip === host);
+    const agent = agents.find((agent) => [agent.host, agent.hostname, agent.ip].includes(host));
     if (!agent) throw new Error(`No agent is registered on “${host}”. The “Agents” page lists all hosts.`);
-    return {hostname: agent.host, ip: agent.ip};
+    return {hostname: agent.hostname, ip: agent.ip};
   });
 }
 

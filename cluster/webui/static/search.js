@@ -67,7 +67,7 @@ export function search(text) {
       const words = text.toLowerCase().split(/\s+/).filter(Boolean);
       const fits = (/** @type {string} */ what) => { const all = what.toLowerCase(); return words.every((word) => all.includes(word)); };
       const tasks = [...cluster.tasks.values()].filter((task) => fits(taskText(task))).reverse().sort((a, b) => Number(isOver(a.state)) - Number(isOver(b.state)));
-      const agents = [...cluster.agents.values()].filter((agent) => fits(`${agent.host}:${agent.port} ${agent.id}`));
+      const agents = [...cluster.agents.values()].filter((agent) => fits(`${agent.host}:${agent.port} ${agent.hostname} ${agent.id}`));
       const frameworks = [...cluster.frameworks.values()].filter(({framework_info: info}) => fits(`${info.name} ${info.id.value} ${info.roles ?? info.role}`));
       return [
         heading(['Search for ', text]),

@@ -51,7 +51,7 @@ const answers = [
   [/^troupe job list$/, () => 'Open jobs', (_, text) => serviceLink('chronos', text, '#/jobs')],
   [/^troupe cat (\S+) stderr$/, () => 'Read its error output', (task) => to('output', task, 'stderr')],
   [/^troupe reactivate (.+)$/, (name) => `Open host ${cluster.agents.get(name)?.host ?? name}`, (name) => {
-    const found = [...cluster.agents.values()].find(({id, host}) => id === name || host === name);
+    const found = [...cluster.agents.values()].find(({id, hostname}) => id === name || hostname === name);
     return found && to('agents', found.id);
   }],
   [/^troupe why ([^/].*)$/, (name) => `See why: ${name}`, (name) => `#/search?${new URLSearchParams({for: name})}`],

@@ -9,7 +9,8 @@ const added = (id, state) => record({type: 'TASK_ADDED', task_added: {task: {tas
 const ended = Array.from({length: 100_000}, (_, i) => added(`ended-${i}`, 'TASK_FINISHED'));
 const answers = {
   '/tasks': '{"tasks": []}',
-  '/state-rows': '["agent","S","host",5051,"slave(1)@10.0.0.1:5051",true,false,null,1.0,4.0,0.0,64.0,0.0,0.0,0.0,0.0,0.0,0.0,0.0,0.0,0.0]\n',
+  '/state-rows': '["agent","S","host",5051,"slave(1)@10.0.0.1:5051",true,false,null,1.0,4.0,0.0,64.0,0.0,0.0,0.0,0.0,0.0,0.0,0.0,0.0,0.0]\n' +
+    '["agent","J","10.0.0.2",5051,"slave(1)@10.0.0.2:5051",true,false,null,1.0,4.0,0.0,64.0,0.0,0.0,0.0,0.0,0.0,0.0,0.0,0.0,0.0,"host2"]\n',
   '/api/v1': added('runs', 'TASK_RUNNING') + ended.join(''),
   '/slaves?slave_id=S': '{"slaves": []}',
 };
@@ -24,6 +25,7 @@ assert(cluster.tasks.has('F/runs') && cluster.tasks.has('F/ended-99999'));
 assert(cluster.tasks.size < 25_000, `${cluster.tasks.size} tasks are kept`);
 
 assert.equal(cluster.agents.get('S').host, 'host');
+assert.deepEqual([cluster.agents.get('J').host, cluster.agents.get('J').hostname], ['host2', '10.0.0.2']);
 await readAgent('S');
 assert(!cluster.agents.has('S'));
 process.exit(); // or it would subscribe again

@@ -68,6 +68,7 @@ func newAgentFlags(set *flags.Set) *agentFlags {
 	set.TextVar(agent.ReconfigurationPolicy, "reconfiguration_policy", "allowed changes of resources and attributes across restarts: equal (none) or additive")
 	set.TextVar(agent.Recover, "recover", "reconnect to running executors, stop them and exit, or cleanup: also give up the agent ID")
 	set.BoolVar(&agent.Strict, "strict", "exit if any checkpointed state can't be read")
+	agent.DisplayName = joinedName()
 	set.BoolVar(&agent.StayGone, "stay_gone", "exit with status 5 at each start after being marked as gone while connected, until troupe join")
 	set.TextFunc("hooks", "", "names of compiled-in hooks that receive container events, comma-separated", flags.Into(&options.Hooks, container.NewHooks))
 	set.BoolVar(&options.Systemd, "systemd_enable_support", "run containers outside the agent's systemd service, so that stopping it leaves them running")

@@ -73,7 +73,7 @@ func (f *dnsFollower) follow(ctx context.Context) error {
 }
 
 func (f *dnsFollower) followMaster(ctx context.Context, leader cli.Endpoint) error {
-	own := net.JoinHostPort(hostname(f.config.Listener), strconv.Itoa(int(f.config.Port)))
+	own := net.JoinHostPort(displayName(f.config.Listener), strconv.Itoa(int(f.config.Port)))
 	events, err := leader.Subscribe(ctx, serviceHeader("dns", own))
 	if answer, refused := errors.AsType[*cli.HTTPError](err); refused && hasNoEvents(answer.Status) {
 		return f.poll(ctx, leader)

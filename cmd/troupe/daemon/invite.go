@@ -3,7 +3,6 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -155,7 +154,8 @@ func checkMaster() error {
 		set, _, _ := configuredWith("agent")
 		return fmt.Errorf("this host joined the cluster only as an agent; run this command on the host of its master, %s", set.Lookup("master").Value)
 	}
-	if !isService("is-active", "troupe-master") {
+	// A master whose host has lost its address restarts continuously, until --advertise_ip corrects that.
+	if state, err := exec.Command("systemctl", "is-active", "troupe-master").Output(); err != nil && string(state) != "activating\n" {
 		return errors.New("the service troupe-master isn't running; start it with `sudo systemctl enable --now troupe-master`")
 	}
 	if _, err := access.ReadCredential(cli.HostCredentialFile, zerolog.Nop()); err != nil {
@@ -188,15 +188,22 @@ func openCluster(ctx context.Context, address, listen string, isFixed bool) erro
 		return err
 	}
 	name := hostname("localhost")
-	pair, err := tls.LoadX509KeyPair(certificate, filepath.Join(sslDir, "host.key"))
-	if err != nil || pair.Leaf.VerifyHostname(address) != nil {
+	var certified []net.IP // The first one is the address in the host's record.
+	if pair, err := hostCertificate(); err == nil {
+		name, certified = invitation.HolderOf(pair.Leaf), pair.Leaf.IPAddresses
+	} else if err := storeName(name); err != nil {
+		return err
+	}
+	if len(certified) == 0 || certified[0].String() != address {
 		resolvable, err := host.Name(net.ParseIP(address), true)
 		if err != nil {
 			return err
 		}
 		names := []string{"host", name, address, resolvable, "localhost", "127.0.0.1"}
-		for _, ip := range interfaceAddresses() { // Hosts that joined at another address continue to use it.
-			names = append(names, ip.String())
+		for _, ip := range append(interfaceAddresses(), certified...) { // Hosts that joined at another address continue to use it.
+			if !slices.Contains(names, ip.String()) {
+				names = append(names, ip.String())
+			}
 		}
 		if _, err := authority.Certify(names, invitation.HostValidity); err != nil {
 			return err
@@ -212,12 +219,16 @@ func openCluster(ctx context.Context, address, listen string, isFixed bool) erro
 	if listen != allAddresses { // By default, the agent looks for its master on the loopback interface.
 		agent = append(agent, "master: "+masterAt(listen))
 	}
+	masters := set.Lookup("masters").Value.String()
+	if masters == net.JoinHostPort(set.Lookup("advertise_ip").Value.String(), masterPort) { // The only member of a quorum moves with its host.
+		masters = net.JoinHostPort(address, masterPort)
+	}
 	if err := errors.Join(
 		writeHostFile(cli.HostReaderFile, reader, 0o644),
 		configureNode("agent", listen, agent...),
 		configureServices(address, listen),
 		writeHostCluster(masterAt(listen)),
-		configureMaster(address, listen, set.Lookup("masters").Value.String()),
+		configureMaster(address, listen, masters),
 	); err != nil {
 		return err
 	}
@@ -253,7 +264,7 @@ func agentName(proposed string) string {
 
 // renewCertificate replaces the certificate of this host if it expires soon, and restarts the services.
 func renewCertificate() (renewed bool, err error) {
-	present, err := tls.LoadX509KeyPair(filepath.Join(sslDir, "host.crt"), filepath.Join(sslDir, "host.key"))
+	present, err := hostCertificate()
 	if err != nil || time.Until(present.Leaf.NotAfter) > invitation.Renewal {
 		return false, nil // openCluster replaces an unreadable one.
 	}

@@ -42,7 +42,9 @@ the agent. If another host has the same name, this one gets its own principal, w
 With --again, a host that was revoked, or whose masters were lost and restored on new hosts, gets a new certificate and new credentials.
 Its agent keeps its ID, tasks and volumes.
 
-With --again and without a master and a token, a host whose agent was marked as gone returns to its cluster, with a new agent ID.`,
+With --again and without a master and a token, a host whose agent was marked as gone returns to its cluster, with a new agent ID.
+
+With --update, a host whose name has changed keeps its record and its principal. This needs no master and no token.`,
 		Example: "  sudo troupe join host1:5050 --token=…\n  sudo troupe join --again",
 		Args:    cli.Arguments(0, 1, ""),
 	}
@@ -50,7 +52,11 @@ With --again and without a master and a token, a host whose agent was marked as 
 	flags.On(command.Flags()).TextVar(&text, "token", "token that `troupe invite` printed; - reads the standard input")
 	private := definePrivateFlag(flags.On(command.Flags()))
 	again := flags.On(command.Flags()).Bool("again", false, "add a host that has joined before; with a token, replace its certificate and credentials")
+	update := flags.On(command.Flags()).Bool("update", false, "store the present name of this host in the record that its certificate belongs to")
 	command.RunE = func(command *cobra.Command, args []string) error {
+		if len(args) == 0 && *update && !*again && text == "" {
+			return updateName(command.Context(), command.OutOrStdout())
+		}
 		if len(args) == 0 {
 			if !*again || text != "" {
 				return cli.Arguments(1, 1, "the address of a master")(command, args)
@@ -79,7 +85,8 @@ With --again and without a master and a token, a host whose agent was marked as 
 		if own, err := access.ReadCredential(cli.HostCredentialFile, zerolog.Nop()); err == nil { // Otherwise it joins as a new host.
 			secret = own.Secret
 		}
-		member, err := invitation.Rejoin(command.Context(), master, token, name, secret)
+		certificate, _ := hostCertificate() // A new host has none.
+		member, err := invitation.Applicant{Hostname: name, Secret: secret, Certificate: certificate, Update: *update}.Join(command.Context(), master, token)
 		if err != nil {
 			return err
 		}
@@ -98,7 +105,7 @@ With --again and without a master and a token, a host whose agent was marked as 
 		if err != nil {
 			return err
 		}
-		if member.Name != "" && member.Name != name {
+		if member.Name != "" && member.Name != name && (certificate.Leaf == nil || member.Name != invitation.HolderOf(certificate.Leaf)) {
 			fmt.Fprintf(command.ErrOrStderr(), "warning: the name %s is taken, so this host is %s for `troupe revoke`, with the principal root@%[2]s.troupe\n",
 				name, cli.Printable(member.Name))
 		}
@@ -214,6 +221,7 @@ func becomeMember(ctx context.Context, master, listen string, member *invitation
 		writeHostFile(filepath.Join(sslDir, "host.key"), member.Key, 0o600),
 		writeHostFile(cli.HostCredentialFile, member.Credential, 0o640), // The existing file keeps its group.
 		writeHostFile(cli.HostReaderFile, member.Reader, 0o644),
+		storeName(member.DisplayName),
 		writeHostCluster(master),
 	); err != nil {
 		return err

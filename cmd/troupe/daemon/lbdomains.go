@@ -89,7 +89,7 @@ func (f *balancerFlags) checkBuiltin() error {
 // --marathon is set. It sends only the credential of a balancer, whichever one it is given.
 func (f *balancerFlags) feed(log zerolog.Logger) (*proxy.Feed, error) {
 	d := f.domains
-	feed := &proxy.Feed{Host: hostname("localhost"), Name: net.JoinHostPort(f.options.Listener, strconv.Itoa(int(f.options.HTTP))), Transient: isTask(), Dir: d.workDir, Log: log}
+	feed := &proxy.Feed{Host: displayName("localhost"), Name: net.JoinHostPort(f.options.Listener, strconv.Itoa(int(f.options.HTTP))), Transient: isTask(), Dir: d.workDir, Log: log}
 	direct := f.set.Changed("marathon") && !f.set.Changed("master")
 	if !direct {
 		if _, err := d.master.Find(); err != nil {

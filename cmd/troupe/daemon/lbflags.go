@@ -169,7 +169,7 @@ func (f *balancerFlags) marathonCredential() (*access.Credential, error) {
 // sources returns the ways in which HAProxy's balancer reaches Marathon. With the credential of a balancer and no settings
 // for Marathon, as in the service troupe-lb, it goes through the leading master.
 func (f *balancerFlags) sources(log zerolog.Logger) (sources []balancer.Marathon, err error) {
-	host, query := hostname("localhost"), url.Values{}
+	host, query := displayName("localhost"), url.Values{}
 	if !f.options.Strict { // Marathon tells users which service ports are served.
 		query.Set("haproxy_groups", strings.Join(f.options.Groups, ","))
 	}

@@ -208,7 +208,8 @@ func (f *masterProofFlags) apply(options *node.MasterOptions, log zerolog.Logger
 		if f.invitations == sslDir { // With the troupe-* services, --credentials may also contain those of users.
 			shared = cli.HostCredentialFile
 		}
-		options.Join = &invitation.Server{Directory: directory, Hosts: hosts, Credential: cmp.Or(f.credential, shared), Log: log}
+		server := &invitation.Server{Directory: directory, Hosts: hosts, Credential: cmp.Or(f.credential, shared), Log: log}
+		options.Join, wire.IsRemoved = server, server.IsRemoved
 	}
 	if setup.Credentials != nil {
 		setup.Credentials.AddBalancers(func(principal string) bool {

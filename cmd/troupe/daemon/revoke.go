@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 
 	"github.com/rs/zerolog"
@@ -12,8 +11,8 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/invitation"
-	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -32,6 +31,7 @@ HOST is the name or the address of a host, or the name of a client from ` + "`tr
 		Example: "  sudo troupe revoke host2",
 		Args:    cli.Arguments(1, 1, "the name or address of a host"),
 	}
+	removed := flags.On(command.Flags()).Bool("removed", false, "also make the host stop its tasks when it next connects, because it has left the cluster")
 	command.RunE = func(command *cobra.Command, args []string) error {
 		if err := checkMaster(); err != nil {
 			return err
@@ -47,7 +47,11 @@ HOST is the name or the address of a host, or the name of a client from ` + "`tr
 		if err := await(ctx, "the master doesn't respond; `journalctl --unit=troupe-master` shows why", reachMaster); err != nil {
 			return err
 		}
-		outcome, err := master.Revoke(ctx, args[0])
+		revoke := master.Revoke
+		if *removed {
+			revoke = master.Remove
+		}
+		outcome, err := revoke(ctx, args[0])
 		if errors.Is(err, invitation.ErrUnknownHost) {
 			return cli.NotFound(errors.New(cli.Printable(err.Error()) + "; for a token, use `troupe token revoke`"))
 		}
@@ -102,8 +106,7 @@ func ownMaster() (invitation.Master, error) {
 	if err != nil {
 		return invitation.Master{}, err
 	}
-	files := &transport.TLS{CA: filepath.Join(sslDir, "ca.crt"), Cert: filepath.Join(sslDir, "host.crt"), Key: filepath.Join(sslDir, "host.key")}
-	client, err := files.HTTPClient()
+	client, err := hostClient()
 	return invitation.Master{Hosts: hosts, Client: client, Address: localMaster()}, err
 }
 
