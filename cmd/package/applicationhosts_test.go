@@ -205,7 +205,7 @@ func (a *application) removeDatabaseHost(l laptop) {
 	}
 	a.client.removeEntry(h.address)
 
-	l.interrupt(4*time.Second, remove)
+	l.interrupt(4*time.Second, remove+" --host_paths_copied")
 	a.hosts = slices.Delete(a.hosts, at, at+1)
 	l.wantHosts(strings.Replace("host1* host2* host3* host4*", h.name+"* ", "", 1))
 	h.wantUninstalled()

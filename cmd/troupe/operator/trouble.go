@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -49,7 +50,7 @@ func newTroubleCommand() *cobra.Command {
 			} else if asJSON { // Programs get an entry for each app.
 				path = "/trouble"
 			}
-			found, err := troubles(ctx, master, way, path)
+			found, err := troubles(ctx, master, way, path, !asJSON)
 			if err != nil {
 				return err
 			}
@@ -113,11 +114,11 @@ func defineFormat(set *flags.Set) (asJSON func() (bool, error)) {
 }
 
 // troubles queries the leader or, if there is none, any master that answers.
-func troubles(ctx context.Context, place cli.MasterFlags, way cli.AccessFlags, path string) (*trouble.Troubles, error) {
+func troubles(ctx context.Context, place cli.MasterFlags, way cli.AccessFlags, path string, forUser bool) (*trouble.Troubles, error) {
 	defer cli.ShowActivity(func() string { return "looking for the leading master" })()
 	leader, leaderless := place.Leader(ctx, way)
 	if leaderless == nil {
-		found, err := troublesOf(ctx, leader, path)
+		found, err := troublesOf(ctx, leader, path, forUser)
 		if _, refused := errors.AsType[*cli.HTTPError](err); err != nil && !refused {
 			err = fmt.Errorf("no master responds; check the log of a master, such as with journalctl --unit=troupe-master --unit=mesos-master: %w", err)
 		}
@@ -134,7 +135,7 @@ func troubles(ctx context.Context, place cli.MasterFlags, way cli.AccessFlags, p
 	answers := make(chan answer, len(masters))
 	for _, master := range masters { // at the same time: a failed host delays its answer
 		go func() {
-			found, err := troublesOf(ctx, master, path)
+			found, err := troublesOf(ctx, master, path, forUser)
 			answers <- answer{found, err}
 		}()
 	}
@@ -149,12 +150,22 @@ func troubles(ctx context.Context, place cli.MasterFlags, way cli.AccessFlags, p
 	return nil, errors.Join(silent...)
 }
 
-func troublesOf(ctx context.Context, master cli.Endpoint, path string) (*trouble.Troubles, error) {
+// troublesOf queries one master. With forUser, the next steps have the SSH destinations of this computer.
+func troublesOf(ctx context.Context, master cli.Endpoint, path string, forUser bool) (*trouble.Troubles, error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
 	defer cancel()
 	found := &trouble.Troubles{}
 	if err := master.Get(ctx, path, found); err != nil {
 		return nil, err
+	}
+	if forUser {
+		var steps []*string
+		for _, cause := range found.Troubles {
+			for _, one := range append([]*trouble.Trouble{cause}, cause.Consequences...) {
+				steps = append(steps, &one.Next)
+			}
+		}
+		hostnames.Redirect(ctx, master, steps...)
 	}
 	return found, nil
 }

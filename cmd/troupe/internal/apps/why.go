@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -139,7 +140,9 @@ func explainApp(ctx context.Context, client marathonapi.Client, leader cli.Endpo
 		if item.App.ID == app.ID || item.Pod.ID == app.ID {
 			e.Summary = fmt.Sprintf("%d of %d instances are running, and %d %s to be launched.", app.TasksRunning, app.Instances, item.Count, map[bool]string{true: "waits", false: "wait"}[item.Count == 1])
 			app.explainQueued(e, item)
-			preflight.ExplainShortage(ctx, leader, e, demandOf(app.Spec), app.mayRunOn)
+			preflight.ExplainShortage(ctx, leader, e, demandOf(app.Spec), func(host string) bool {
+				return app.mayRunOn(host, hostnames.Read(ctx, leader).Others(host))
+			})
 			if item.Delay.Overdue && item.VolumeProblem == "" {
 				explainBlockedUpdate(ctx, client, leader, app.App, e)
 			}
@@ -179,14 +182,17 @@ func explainApp(ctx context.Context, client marathonapi.Client, leader cli.Endpo
 }
 
 // mayRunOn reports whether an app's named volumes and its constraints on host names allow a host.
-func (a shownApp) mayRunOn(host string) bool {
+func (a shownApp) mayRunOn(host string, otherNames []string) bool {
 	for _, c := range a.Constraints {
 		if len(c) != 3 || strings.TrimPrefix(c[0], "@") != "hostname" {
 			continue
 		}
-		matches, _ := regexp.MatchString("^(?:"+c[2]+")$", host) // Marathon has validated those of LIKE and UNLIKE.
+		matches := slices.ContainsFunc(append([]string{host}, otherNames...), func(name string) bool {
+			matches, _ := regexp.MatchString("^(?:"+c[2]+")$", name) // Marathon has validated those of LIKE and UNLIKE.
+			return matches
+		})
 		switch operator := strings.ToUpper(c[1]); {
-		case operator == "LIKE" && !matches, operator == "UNLIKE" && matches, (operator == "IS" || operator == "CLUSTER") && c[2] != "" && c[2] != host:
+		case operator == "LIKE" && !matches, operator == "UNLIKE" && matches, (operator == "IS" || operator == "CLUSTER") && c[2] != "" && c[2] != host && !slices.Contains(otherNames, c[2]):
 			return false
 		}
 	}

@@ -26,7 +26,8 @@ changes nothing if one fails. The cluster gets three masters if it has three hos
 If one of the servers belongs to a cluster, the others join that one. Otherwise they join the cluster of the current context. Without a
 context, or with --new, they form a new cluster. If this computer has no context for the cluster, it gets one that connects through SSH.
 
-On a server that is a host already, only --set changes something. Later hosts get the settings that you gave the hosts of the masters.`,
+A server that has the key of a host stays that host. The command updates its name and address, starts its services, and applies --set.
+Later hosts get the settings that you gave the hosts of the masters.`,
 		Example: `  troupe host add --name=production root@203.0.113.1 root@203.0.113.2 root@203.0.113.3
   troupe host add ann@host4 --package=troupe.deb --set=agent.gc_delay=2days`,
 		Args: cli.Arguments(1, cli.Any, "SSH destinations, such as root@203.0.113.1"),
@@ -53,7 +54,9 @@ On a server that is a host already, only --set changes something. Later hosts ge
 				return cli.UsageError{Err: err}
 			}
 		}
-		if err := a.prepare(ctx, args, *isNew); err != nil {
+		if err := a.prepare(ctx, args, *isNew); err != nil && a.hasMovedMaster {
+			return err
+		} else if err != nil {
 			return fmt.Errorf("%w\nNo host was changed", err)
 		}
 		return a.run(ctx)
@@ -80,6 +83,9 @@ type addition struct {
 	// wanted contains all settings for new machines: the defaults, the inviter's shared settings, and --set.
 	wanted    settings
 	addresses map[*machine]string
+	// formerNames are the names and addresses that the hosts had before this call. hasMovedMaster is set by moveOnlyMaster.
+	formerNames    []string
+	hasMovedMaster bool
 }
 
 // prepare determines the remaining steps, and runs all checks. It installs nothing.
@@ -92,6 +98,9 @@ func (a *addition) prepare(ctx context.Context, destinations []string, isNew boo
 		return invalid
 	}
 	if err := a.findCluster(ctx, isNew); err != nil {
+		return err
+	}
+	if err := a.includeStranded(ctx); err != nil {
 		return err
 	}
 	if err := a.assignRoles(ctx); err != nil {
@@ -118,6 +127,9 @@ func (a *addition) prepare(ctx context.Context, destinations []string, isNew boo
 	err := errors.Join(problems...)
 	if err == nil {
 		a.addresses, err = chooseAddresses(ctx, all, added, a.hosts, a.network)
+	}
+	if err == nil && len(added) > 0 && len(all) > 1 {
+		err = a.checkDatagrams(ctx, all)
 	}
 	if err != nil {
 		return cli.Refused(err)
@@ -156,6 +168,9 @@ func (a *addition) findCluster(ctx context.Context, isNew bool) (err error) {
 			return cli.Refused(fmt.Errorf("%s and %s belong to different clusters; first remove one of them from its cluster", members[0].Destination, m.Destination))
 		}
 	}
+	if err := a.reviveOnlyMaster(ctx); err != nil {
+		return err
+	}
 	switch isSelected := len(a.selection) > 0; {
 	case len(members) == 0 && (isNew || !a.isConfigured()), len(members) > 0 && members[0].authority == "" && !isSelected:
 		return nil
@@ -169,10 +184,13 @@ func (a *addition) findCluster(ctx context.Context, isNew bool) (err error) {
 		return cli.Refused(fmt.Errorf("%s belongs to another cluster; first remove it from there", members[0].Destination))
 	}
 	if err == nil {
+		if err := a.checkKeys(ctx); err != nil {
+			return err
+		}
 		err = a.bindAll()
 	}
 	if err == nil {
-		a.inviter, err = a.connectToMaster(ctx, a.hosts)
+		a.inviter, err = a.connectToMaster(ctx, where(a.hosts, func(h *host) bool { return !a.mustRejoin(h) }))
 	}
 	if err != nil && len(members) == 0 {
 		return fmt.Errorf("%w\nTo create a new cluster instead of joining that of the current context, add --new", err)
@@ -197,12 +215,12 @@ func (a *addition) bindAll() (err error) {
 func (a *addition) assignRoles(ctx context.Context) (err error) {
 	a.pending = where(a.machines, func(m *machine) bool {
 		h := a.hostOf(m)
-		return h == nil || h.agent == nil || h.master.GetJoining()
+		return h == nil || h.agent == nil || h.master.GetJoining() || a.mustRejoin(h) || h.hasMaster() && !m.runsMaster
 	})
 	// A machine that runs a master comes first, because it has the cluster's state.
 	a.pending = slices.Concat(where(a.pending, func(m *machine) bool { return m.runsMaster }), where(a.pending, func(m *machine) bool { return !m.runsMaster }))
 	unlisted := len(where(a.pending, func(m *machine) bool { return a.hostOf(m) == nil }))
-	missing := wantedMasters(len(a.hosts)+unlisted) - len(where(a.hosts, (*host).hasMaster))
+	missing := wantedMasters(len(a.hosts)+unlisted) - len(where(a.hosts, func(h *host) bool { return h.hasMaster() || a.hasMoved(h) && h.machine.hasKey }))
 	a.newMasters = min(missing, unlisted)
 	a.promoted, err = a.choosePromoted(ctx, a.hosts, missing-unlisted)
 	return err
@@ -212,6 +230,17 @@ func (a *addition) assignRoles(ctx context.Context) (err error) {
 func (a *addition) run(ctx context.Context) error {
 	if err := a.install(ctx); err != nil {
 		return err
+	}
+	for _, h := range a.hosts {
+		a.formerNames = append(a.formerNames, h.name)
+	}
+	if first := a.inviter; first != nil && a.addresses[first.machine] != "" {
+		if err := a.moveOnlyMaster(ctx, first.machine, a.addresses[first.machine]); err != nil {
+			return err
+		}
+		if !slices.Contains(a.machines, first.machine) {
+			a.machines = append(a.machines, first.machine)
+		}
 	}
 	for _, m := range a.machines { // One at a time, because their services restart.
 		if m.isNew() {
@@ -232,10 +261,12 @@ func (a *addition) run(ctx context.Context) error {
 	if err := a.awaitHosts(ctx, a.machines); err != nil {
 		return err
 	}
-	if err := a.publishAddresses(ctx); err != nil {
-		return err
+	for _, step := range []func(context.Context) error{a.updateNames, a.awaitServices, a.forgetFormerNames, a.publishAddresses} {
+		if err := step(ctx); err != nil {
+			return err
+		}
 	}
-	return a.summarize()
+	return a.summarize(ctx)
 }
 
 func (a *addition) install(ctx context.Context) error {
@@ -256,6 +287,9 @@ func (a *addition) install(ctx context.Context) error {
 func (a *addition) start(ctx context.Context, m *machine) error {
 	// Only a new machine is limited to its private address. On others, running executors may use the loopback interface.
 	h, private := a.hostOf(m), m.isNew() && isPrivate(a.addresses[m])
+	if h != nil && a.mustRejoin(h) {
+		return a.rejoin(ctx, h)
+	}
 	if a.inviter != nil && (h == nil || !h.hasMaster() || h.master.Joining) {
 		asMaster := h == nil && a.newMasters > 0 || h != nil && h.hasMaster()
 		if asMaster && h == nil {
@@ -286,7 +320,9 @@ func (a *addition) awaitHosts(ctx context.Context, machines []*machine) error {
 		if _, a.hosts, err = a.list(ctx); err != nil {
 			return err
 		}
-		if absent := where(machines, func(m *machine) bool { return a.hostOf(m) == nil || a.hostOf(m).agent == nil }); len(absent) > 0 {
+		if absent := where(machines, func(m *machine) bool {
+			return a.hostOf(m) == nil || a.hostOf(m).agent == nil || m.lacks(a.hostOf(m).address)
+		}); len(absent) > 0 {
 			return fmt.Errorf("no agent has registered on %s; `journalctl --unit=troupe-agent` there shows why", names(absent))
 		}
 		return nil
@@ -298,13 +334,9 @@ func (a *addition) awaitHosts(ctx context.Context, machines []*machine) error {
 }
 
 // summarize prints the result, and the next command.
-func (a *addition) summarize() error {
+func (a *addition) summarize(ctx context.Context) error {
 	a.report("the cluster has the hosts %s, with masters on %s", names(a.hosts), names(where(a.hosts, (*host).hasMaster)))
-	if open := where(a.machines, func(m *machine) bool { return !m.listensPrivately() }); len(open) > 0 {
-		a.report("open to the internet on %s, unless a firewall limits them: %s. They require TLS or a key, and credentials", names(open), clusterPortsText)
-	} else {
-		a.report("the services listen only on the private network; the ports 80 and 443 serve your domains at all addresses")
-	}
+	a.reportReach(ctx)
 	contexts, err := cli.ReadContexts()
 	if err != nil {
 		return err

@@ -22,12 +22,14 @@ type servicePort struct {
 
 // clusterPorts are the ports at which hosts reach each other. localPorts serve the host itself, or the clients of apps.
 var (
-	clusterPorts = []servicePort{{"tcp", 5050, ""}, {"tcp", 5051, ""}, {"tcp", 8443, ""}, {"tcp", 4443, ""}, {"udp", 5052, "agent.network_port"}}
+	clusterPorts = []servicePort{{"tcp", 5050, ""}, {"tcp", 5051, ""}, {"tcp", 8443, ""}, {"tcp", 4443, ""}, {"udp", tunnelPort, "agent.network_port"}}
 	localPorts   = []servicePort{
 		{"tcp", 80, "lb.http_port"}, {"tcp", 443, "lb.https_port"}, {"tcp", 9090, "lb.stats_port"},
 		{"tcp", 8080, "marathon.http_port"}, {"tcp", 4400, "chronos.http_port"},
 	}
 )
+
+const tunnelPort = 5052
 
 // clusterPortsText names clusterPorts for users.
 const clusterPortsText = "the TCP ports 5050, 5051, 8443 and 4443, and the UDP port 5052"
@@ -43,7 +45,7 @@ func (m *machine) checkSystem(wanted settings) error {
 		if value, isSet := wanted[port.setting]; isSet {
 			port.number, _ = strconv.Atoi(strings.Trim(value, `"`)) // The daemon rejects an invalid value.
 		}
-		if !strings.Contains(m.facts[port.protocol]+"\n", fmt.Sprintf(":%04X\n", port.number)) {
+		if !m.usesPort(port.protocol, port.number) {
 			continue
 		}
 		problem := fmt.Sprintf("%s: the %s port %d is in use; stop the program that `ss -lnp 'sport = %[3]d'` shows there",
@@ -54,6 +56,10 @@ func (m *machine) checkSystem(wanted settings) error {
 		problems = append(problems, errors.New(problem))
 	}
 	return errors.Join(problems...)
+}
+
+func (m *machine) usesPort(protocol string, number int) bool {
+	return strings.Contains(m.facts[protocol]+"\n", fmt.Sprintf(":%04X\n", number))
 }
 
 // clockTolerance is the largest accepted difference between two clocks. It allows for the time that an inspection takes.

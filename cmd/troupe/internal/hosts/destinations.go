@@ -2,30 +2,18 @@ package hosts
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
 )
 
-// destinations contains the SSH logins for the hosts of one cluster, by the address of the host. The cluster doesn't store them, because
-// user names and the aliases of ssh differ between computers. The file is only a cache: the masters know which hosts exist, and each login
-// checks which host it has reached.
-type destinations map[string]login
-
-type login struct {
-	Name        string `json:"name"`
-	Destination string `json:"destination"`
-	// Removed is set for a former host, so that `troupe host remove` can be repeated.
-	Removed bool `json:"removed,omitempty"`
-}
+type (
+	destinations hostnames.Logins
+	login        = hostnames.Login
+)
 
 // addressOf returns the address of the host with a name. It returns an unknown name unchanged.
 func (d destinations) addressOf(name string) string {
@@ -47,33 +35,11 @@ func authorityOf(ctx context.Context, leader cli.Endpoint) (string, error) {
 	return digest(string(certificate)), err
 }
 
-// digest returns a short hash of a certificate, or an empty string if the certificate is empty.
-func digest(certificate string) string {
-	if certificate = strings.TrimSpace(certificate); certificate == "" {
-		return ""
-	}
-	sum := sha256.Sum256([]byte(certificate))
-	return hex.EncodeToString(sum[:12])
-}
-
-func destinationsFile(authority string) (string, error) {
-	return userfile.OfContext("hosts", authority)
-}
+func digest(certificate string) string { return hostnames.Digest(certificate) }
 
 func readDestinations(authority string) (destinations, error) {
-	known := destinations{}
-	path, err := destinationsFile(authority)
-	if err != nil {
-		return known, nil // Without a home directory, there is no file.
-	}
-	content, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(content, &known)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read %s: %w", path, err)
-	}
-	return known, nil
+	known, err := hostnames.ReadLogins(authority)
+	return destinations(known), err
 }
 
 func changeDestinations(authority string, change func(destinations)) error {
@@ -86,7 +52,7 @@ func changeDestinations(authority string, change func(destinations)) error {
 	if err != nil {
 		return err
 	}
-	path, err := destinationsFile(authority)
+	path, err := hostnames.LoginsFile(authority)
 	if err != nil {
 		return err
 	}

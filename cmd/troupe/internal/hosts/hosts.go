@@ -19,7 +19,9 @@ import (
 
 // host is a host with an agent, a master or both.
 type host struct {
-	// address is the address at which other hosts reach this host, so it is the same on all laptops. name is the host name, or the address
+	// record is the host's identity. It is nil if the host was revoked or has never joined, or if the leader runs an earlier version.
+	record *local.JoinedHost
+	// address is the address at which other hosts reach this host, so it is the same on all laptops. name is that of the record, or the address
 	// if the name is unknown.
 	address, name string
 	// agentID is empty if the host has no agent. agent is also nil while the agent is unreachable or recovering.
@@ -90,37 +92,54 @@ func listHosts(ctx context.Context, leader cli.Endpoint) ([]*host, error) {
 		return nil, err
 	}
 
-	table := hostnames.Read(ctx, leader)
+	records := &local.SetJoinedHosts{}
+	if err := leader.Get(ctx, local.HostRecordsPath, records); err != nil && !cli.IsNotFound(err) {
+		return nil, err
+	}
+	// Of several records with one agent or address, the latest applies.
+	slices.SortStableFunc(records.Hosts, func(a, b *local.JoinedHost) int { return cmp.Compare(b.Joined, a.Joined) })
+	recordOf := func(agentID string) *local.JoinedHost {
+		return ordered.First(records.Hosts, func(record *local.JoinedHost) bool { return record.Agent.GetId() == agentID })
+	}
+
+	var table hostnames.Table
+	if len(records.Hosts) == 0 { // A leader of an earlier version has only the names.
+		table = hostnames.Read(ctx, leader)
+	}
 	var all []*host
-	at := func(address string) *host {
-		if i := slices.IndexFunc(all, func(h *host) bool { return h.address == address }); i >= 0 {
-			return all[i]
+	// add returns the host at an address. The first call decides its record, so a running host hides a lost one whose address it has taken.
+	add := func(record *local.JoinedHost, address, name string) *host {
+		if h := ordered.First(all, func(h *host) bool { return h.address == address }); h != nil {
+			return h
 		}
-		others := where(table.Others(address), func(name string) bool { return net.ParseIP(name) == nil })
-		all = append(all, &host{address: address, name: cmp.Or(known[address].Name, cmp.Or(others...), address), destination: known[address].Destination, authority: authority})
+		record = cmp.Or(record, ordered.First(records.Hosts, func(record *local.JoinedHost) bool { return record.Address == address }))
+		saved, others := known[address], where(table.Others(address), func(name string) bool { return net.ParseIP(name) == nil })
+		name = cmp.Or(record.Label(), saved.Name, cmp.Or(others...), name)
+		all = append(all, &host{record: record, address: address, name: name, destination: saved.Destination, authority: authority})
 		return all[len(all)-1]
 	}
-	for _, member := range quorum.Members {
-		at(withoutPort(member.Address)).master = member
-	}
-	for _, agent := range agents.GetGetAgents().GetAgents() {
-		info := agent.GetAgentInfo()
-		h := at(cmp.Or(withoutPort(actors.AddressOf(agent.GetPid())), known.addressOf(info.GetHostname())))
-		if !h.agent.GetActive() { // After a new installation, the former agent can still be listed.
-			h.agentID, h.agent = info.GetId().GetValue(), agent
-		}
-		if h.name == h.address {
-			h.name = info.GetHostname()
+	registered := agents.GetGetAgents().GetAgents()
+	for _, agent := range slices.Concat(where(registered, (*masterv1.Response_GetAgents_Agent).GetActive), registered) { // A former agent can still be listed.
+		id, hostname := agent.GetAgentInfo().GetId().GetValue(), agent.GetAgentInfo().GetHostname()
+		address := cmp.Or(withoutPort(actors.AddressOf(agent.GetPid())), recordOf(id).GetAddress(), known.addressOf(hostname))
+		if h := add(recordOf(id), address, hostname); h.agent == nil {
+			h.agentID, h.agent = id, agent
 		}
 	}
 	for _, info := range agents.GetGetAgents().GetRecoveredAgents() {
 		absent.Agents = append(absent.Agents, absentAgent{info.GetId().GetValue(), info.GetHostname(), true})
 	}
 	for _, agent := range absent.Agents {
-		if !slices.ContainsFunc(all, func(h *host) bool { return h.agentID != "" && h.hasName(agent.Hostname) }) {
-			h := at(known.addressOf(agent.Hostname))
+		record := recordOf(agent.ID)
+		if slices.ContainsFunc(all, func(h *host) bool { return h.agentID == agent.ID || record == nil && h.hasName(agent.Hostname) }) {
+			continue
+		}
+		if h := add(record, cmp.Or(record.GetAddress(), known.addressOf(agent.Hostname)), agent.Hostname); h.agentID == "" || h.agent == nil && record != nil && h.record == record {
 			h.agentID, h.isRecovering = agent.ID, agent.isRecovering
 		}
+	}
+	for _, member := range quorum.Members {
+		add(nil, withoutPort(member.Address), withoutPort(member.Address)).master = member
 	}
 	slices.SortFunc(all, func(a, b *host) int { return cli.Natural(a.address, b.address) })
 	return all, nil
@@ -192,14 +211,20 @@ func (c *cluster) identify(ctx context.Context, among []*host, destination strin
 	}
 	i := slices.IndexFunc(among, m.is)
 	if i < 0 {
-		return nil, cli.NotFound(fmt.Errorf("%s leads to %s, which isn't one of these hosts of the cluster: %s", destination, m, names(among)))
+		return nil, cli.NotFound(fmt.Errorf("%s leads to %s, which isn't one of these hosts of the cluster: %s; if it was reinstalled, remove its former host with `troupe host remove --lost`",
+			destination, m, names(among)))
+	}
+	if m.lacks(among[i].address) {
+		return nil, cli.Refused(fmt.Errorf("%s has the key of %s, but not its address %s; update the host with `troupe host add %[1]s`", destination, among[i], among[i].address))
 	}
 	return among[i], among[i].bind(m)
 }
 
 // bind records that a machine is this host.
 func (h *host) bind(m *machine) error {
-	h.name, h.destination, h.machine = m.name, m.Destination, m
+	if h.destination, h.machine = m.Destination, m; h.record == nil {
+		h.name = m.name
+	}
 	return changeDestinations(h.authority, func(known destinations) { known[h.address] = login{Name: h.name, Destination: h.destination} })
 }
 

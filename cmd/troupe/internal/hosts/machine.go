@@ -2,14 +2,20 @@ package hosts
 
 import (
 	"context"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"go.yaml.in/yaml/v3"
+
+	joining "github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 )
@@ -21,6 +27,8 @@ type machine struct {
 	name, bootID string
 	// authority identifies the machine's cluster. It is empty if the machine has neither invited nor joined.
 	authority string
+	// certificate is nil unless the machine has a host's certificate and its key.
+	certificate *x509.Certificate
 	// addresses are the addresses of its interfaces. advertised is the advertise_ip of its agent, and can be empty.
 	addresses  []string
 	advertised string
@@ -36,9 +44,32 @@ type machine struct {
 
 func (m *machine) String() string { return cli.Printable(m.name) }
 
-// is reports whether the machine is the host h.
+// is reports whether the machine is the host h. Only the key proves a record. A host without a record has no other identity than its address.
 func (m *machine) is(h *host) bool {
-	return m.authority == h.authority && (h.address == m.advertised || m.advertised == "" && (h.address == m.name || slices.Contains(m.addresses, h.address)))
+	switch {
+	case m.authority != h.authority:
+		return false
+	case h.record != nil:
+		return m.certificate != nil && joining.HolderOf(m.certificate) == h.record.Name && joining.Issued(m.certificate).Unix() > h.record.Revoked
+	}
+	return h.address == m.advertised || m.advertised == "" && (h.address == m.name || slices.Contains(m.addresses, h.address))
+}
+
+// lacks reports whether an address of a host isn't one of the machine. That is unknown behind NAT.
+func (m *machine) lacks(address string) bool {
+	return net.ParseIP(address).IsGlobalUnicast() && !m.isBehindNAT() && !slices.Contains(m.addresses, address)
+}
+
+func (m *machine) isBehindNAT() bool { return m.setting("agent", "behind_nat") == "true" }
+
+// keepsRecords reports whether the installed version has `troupe join --update` and `troupe revoke --removed`.
+func (m *machine) keepsRecords() bool { return m.facts["records"] == "yes" }
+
+// setting returns the value of a flag in a daemon's configuration file, or an empty string.
+func (m *machine) setting(daemon, flag string) string {
+	var values map[string]yaml.Node
+	_ = yaml.Unmarshal([]byte(m.facts[daemon+".yaml"]), &values) // The daemon reports errors.
+	return values[flag].Value
 }
 
 // inspection prints named values, and ends each with a null character.
@@ -49,8 +80,12 @@ fact name uname -n
 fact kernel uname -r
 fact boot cat /proc/sys/kernel/random/boot_id
 if grep -qs '^# Access from other hosts' /etc/troupe/agent.yaml; then fact authority cat /etc/troupe/ssl/ca.crt; fi
+if [ -s /etc/troupe/ssl/host.key ]; then fact certificate cat /etc/troupe/ssl/host.crt; fi
+fact joined cat /etc/troupe/name
+fact records sh -c 'troupe join --update --help > /dev/null && echo yes'
 fact key ls /etc/troupe/ssl/ca.key
 fact master systemctl is-active troupe-master
+fact enabled systemctl is-enabled troupe-master
 fact addresses hostname -I
 fact advertised sed -n 's/^advertise_ip: *["'\'']\?\([0-9a-f.:]*\).*/\1/p' /etc/troupe/agent.yaml
 fact routes cat /proc/net/route
@@ -87,6 +122,9 @@ func (m *machine) inspect(ctx context.Context) error {
 		Host: m.Host, copied: m.copied, name: found["name"], bootID: found["boot"], authority: digest(found["authority"]),
 		addresses: strings.Fields(found["addresses"]), advertised: found["advertised"],
 		hasKey: found["key"] != "", runsMaster: found["master"] == "active", clockOffset: time.Until(time.Unix(seconds, 0)), facts: found,
+	}
+	if block, _ := pem.Decode([]byte(found["certificate"])); block != nil {
+		m.certificate, _ = x509.ParseCertificate(block.Bytes) // A damaged one proves nothing.
 	}
 	return nil
 }

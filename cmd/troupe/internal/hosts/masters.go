@@ -76,7 +76,7 @@ data=$(data_dir master)
 `
 
 	joinCluster = `
-printf %s "$token" | troupe join "$master" --token=- --again --private="$private" 2>&1
+printf %s "$token" | troupe join "$master" --token=- --again --private="$private" ${update:+--update} 2>&1
 `
 )
 
@@ -100,6 +100,9 @@ func (c *cluster) join(ctx context.Context, inviter *host, m *machine, asMaster,
 	values, err := invitation(ctx, inviter, asMaster, private)
 	if err != nil {
 		return err
+	}
+	if m.keepsRecords() {
+		values["update"] = "true"
 	}
 	script := stopMaster + joinCluster
 	if m.authority == "" { // On an existing host, the operator may have disabled the balancer.
@@ -147,7 +150,9 @@ func (c *cluster) demote(ctx context.Context, leader, h *host) error {
 	if err != nil {
 		return err
 	}
-	values["member"] = h.master.GetAddress()
+	if values["member"] = h.master.GetAddress(); h.machine.keepsRecords() {
+		values["update"] = "true"
+	}
 	_, err = h.machine.Change(ctx, resign, values)
 	return err
 }

@@ -47,17 +47,27 @@ func (m *machine) isOnContainerBridge(address string) (found bool) {
 	return found
 }
 
+// dialedAddresses returns the public addresses to which ssh connects.
+func (m *machine) dialedAddresses(ctx context.Context) (addresses []string) {
+	name, err := m.Hostname(ctx)
+	if err != nil {
+		return nil
+	}
+	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip4", name) // This fails if only a jump host can resolve the name.
+	for _, ip := range ips {
+		if ip.IsGlobalUnicast() && !isPrivate(ip.String()) {
+			addresses = append(addresses, ip.String())
+		}
+	}
+	return addresses
+}
+
 // candidates returns the addresses at which other hosts may reach a machine. If network is valid, it returns only the addresses in that
 // network.
 func (m *machine) candidates(ctx context.Context, network netip.Prefix) []string {
 	all := m.ipv4()
-	if name, err := m.Hostname(ctx); err == nil && !slices.ContainsFunc(all, func(address string) bool { return !isPrivate(address) }) {
-		ips, _ := net.DefaultResolver.LookupIP(ctx, "ip4", name) // This fails if only a jump host can resolve the name.
-		for _, ip := range ips {
-			if ip.IsGlobalUnicast() && !isPrivate(ip.String()) { // The machine is behind NAT.
-				all = append(all, ip.String())
-			}
-		}
+	if !slices.ContainsFunc(all, func(address string) bool { return !isPrivate(address) }) { // The machine may be behind NAT.
+		all = append(all, m.dialedAddresses(ctx)...)
 	}
 	return where(all, func(address string) bool {
 		if network.IsValid() {
@@ -68,7 +78,7 @@ func (m *machine) candidates(ctx context.Context, network netip.Prefix) []string
 }
 
 const (
-	endProbe = `systemctl stop troupe-probe 2> /dev/null || true`
+	endProbe = `systemctl stop troupe-probe troupe-probe-udp 2> /dev/null || true`
 
 	// startProbe listens at $targets, and responds with the boot ID. The ID is needed because the same private address can lead to
 	// different machines.
@@ -83,7 +93,7 @@ timeout 20 bash -c 'until true < "/dev/tcp/${0%:*}/${0#*:}"; do sleep 0.05; done
 	// connection.
 	connectTo = `
 try() { timeout 5 bash -c '{ [ -z "$1" ] || read -r "$1" && echo "$0 $line"; } < "/dev/tcp/${0%:*}/${0#*:}"' "$@" 2> /dev/null || true; }
-for target in $targets; do try "$target" line & done
+for target in ${targets-}; do try "$target" line & done
 for target in $services; do try "$target" "" & done
 wait`
 )
@@ -111,7 +121,11 @@ type probeResult struct {
 func probe(ctx context.Context, all, added []*machine, services []string, network netip.Prefix) (probeResult, error) {
 	r := probeResult{map[*machine][]string{}, map[*machine][]string{}}
 	for _, m := range added {
-		if r.candidates[m] = m.candidates(ctx, network); len(r.candidates[m]) == 0 {
+		r.candidates[m] = where(m.candidates(ctx, network), func(address string) bool {
+			// A host that has to move gets a public address only on request.
+			return m.authority == "" || address != m.advertised && slices.Contains(m.addresses, address) && (isPrivate(address) || network.IsValid())
+		})
+		if len(r.candidates[m]) == 0 {
 			return r, fmt.Errorf("%s has no suitable IPv4 address, only %s; choose a network of all hosts with --network", m.Destination, strings.Join(m.addresses, ", "))
 		}
 	}
@@ -119,7 +133,8 @@ func probe(ctx context.Context, all, added []*machine, services []string, networ
 		return r, nil
 	}
 	err := onEach(added, func(m *machine) error {
-		_, err := m.Run(ctx, startProbe, remote.Values{"targets": strings.Join(targets(m.ipv4()...), " ")})
+		free := where(m.ipv4(), func(address string) bool { return m.authority == "" || address != m.advertised })
+		_, err := m.Run(ctx, startProbe, remote.Values{"targets": strings.Join(targets(free...), " ")})
 		return err
 	})
 	var mu sync.Mutex
@@ -179,7 +194,8 @@ func (r probeResult) choose(all, added []*machine, private bool) (map[*machine]s
 }
 
 // chooseAddresses returns the addresses for the added machines, and prefers a private network. all contains the added machines and the
-// connected hosts of their cluster. existing contains all hosts of that cluster.
+// connected hosts of their cluster. existing contains all hosts of that cluster. The result includes a cluster's only host if
+// that host needs another address.
 func chooseAddresses(ctx context.Context, all, added []*machine, existing []*host, network netip.Prefix) (map[*machine]string, error) {
 	if len(added) == 0 {
 		return nil, nil
@@ -199,6 +215,13 @@ func chooseAddresses(ctx context.Context, all, added []*machine, existing []*hos
 		return nil, err
 	}
 	problems := []error{r.failures(added, services, "")}
+	// The first host had no other one to test its address with.
+	if len(existing) == 1 && existing[0].machine.listensPrivately() && !slices.ContainsFunc(services, func(service string) bool { return r.failures(added, []string{service}, "") == nil }) {
+		if chosen, err := chooseAddresses(ctx, all, all, nil, network); err == nil {
+			return chosen, nil
+		}
+		problems = append(problems, fmt.Errorf("%s has no other private address that the new hosts reach; to move it to a public one, use --network", existing[0]))
+	}
 	for _, private := range kinds {
 		chosen, err := r.choose(all, added, private)
 		if chosen != nil && problems[0] == nil {

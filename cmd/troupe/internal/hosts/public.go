@@ -1,10 +1,10 @@
 package hosts
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/clienttoken"
@@ -15,17 +15,7 @@ import (
 
 // natAddress returns the public address at which ssh reaches a machine, unless an interface of the machine has it.
 func (m *machine) natAddress(ctx context.Context) string {
-	name, err := m.Hostname(ctx)
-	if err != nil {
-		return ""
-	}
-	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip4", name) // This fails if only a jump host can resolve the name.
-	for _, ip := range ips {
-		if ip.IsGlobalUnicast() && !isPrivate(ip.String()) && !slices.Contains(m.addresses, ip.String()) {
-			return ip.String()
-		}
-	}
-	return ""
+	return cmp.Or(where(m.dialedAddresses(ctx), func(address string) bool { return !slices.Contains(m.addresses, address) })...)
 }
 
 const writePublicAddresses = `

@@ -25,13 +25,14 @@ func newRemoveCommand() *cobra.Command {
 		Use:   "remove HOST",
 		Short: "Move everything from a host to the others, and uninstall Troupe there",
 		Long: `Remove a host from its cluster. The command first checks that the host's instances and volumes have another place, and changes nothing
-otherwise. It names data in paths of the host, and domains that point to it; on a terminal, it then asks.
+otherwise. It names data in paths of the host, and domains that point to it; on a terminal, it then asks. In a script or with --yes, such
+data requires --host_paths_copied.
 
 It moves the volumes and instances, hands over the master, revokes the host, and uninstalls Troupe. An app with a volume pauses during the
 end of its move. The cluster keeps three masters if it still has three hosts, and otherwise one.
 
-With --lost, the command removes a host that is permanently down. Its volumes are left behind. Keep that host switched off, because
-the cluster can no longer stop its apps.`,
+With --lost, the command removes a host that is permanently down. Its volumes are left behind. If the host returns, it stops
+its tasks when it reaches a master, and keeps their files.`,
 		Example: "  troupe host remove host1",
 		Args:    cli.Arguments(1, 1, "a name from `troupe host list`, or an SSH destination"),
 	}
@@ -39,11 +40,12 @@ the cluster can no longer stop its apps.`,
 	lost := set.Bool("lost", false, "remove a host that is permanently down, without connecting to it")
 	deleteData := set.Bool("delete_data", false, "also delete the files of volumes, sandboxes and backups on the host")
 	yes := set.BoolP("yes", "y", false, "don't ask before data or domains are left behind")
+	copied := set.Bool("host_paths_copied", false, "confirm that you have copied the data that apps and jobs write to paths of the host")
 	atCluster(command, func(ctx context.Context, c *cluster, args []string) error {
 		if *lost && *deleteData {
 			return cli.UsageError{Err: errors.New("--lost and --delete_data can't be used together")}
 		}
-		r := &removal{cluster: c, lost: *lost, deleteData: *deleteData}
+		r := &removal{cluster: c, lost: *lost, deleteData: *deleteData, mayLeavePaths: *copied || !*yes && terminal.IsAttended()}
 		if err := r.findHost(ctx, args[0]); err != nil {
 			return err
 		}
@@ -69,6 +71,8 @@ the cluster can no longer stop its apps.`,
 type removal struct {
 	*cluster
 	lost, deleteData bool
+	// mayLeavePaths is set if the user has confirmed that data in paths of the host stays behind, or will be asked.
+	mayLeavePaths bool
 
 	servers
 	// leaving has neither an agent nor a master if an earlier call has removed them.
@@ -308,18 +312,18 @@ func (r *removal) revoke(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	output, err := master.machine.Run(ctx, `troupe revoke -- "$address" 2>&1`, remote.Values{"address": r.leaving.address})
+	values := remote.Values{"host": r.leaving.address}
+	if master.machine.keepsRecords() {
+		values = remote.Values{"host": cmp.Or(r.leaving.record.GetName(), r.leaving.address), "removed": "true"}
+	}
+	output, err := master.machine.Run(ctx, `troupe revoke ${removed:+--removed} -- "$host" 2>&1`, values)
 	if err != nil {
 		return fmt.Errorf("revoke the credentials on %w", err)
 	}
 	if r.lost { // The output names the keys that stay on the host. Without --lost, the next step deletes them.
 		fmt.Fprint(r.out, output)
 	}
-	for _, service := range []string{"lb", "dns", "marathon", "chronos"} {
-		for _, name := range slices.Compact([]string{r.leaving.address, r.leaving.name}) {
-			_ = r.quiet().troupe(ctx, "forget", service, name) // This fails for services that aren't missing. After other failures, `troupe trouble` shows the command.
-		}
-	}
+	r.forget(ctx, r.leaving.address, r.leaving.name)
 	return nil
 }
 
@@ -344,7 +348,7 @@ if command -v troupe > /dev/null; then
 fi
 rm -rf "$cache" /var/lib/troupe-lb
 cd /etc/troupe
-rm -f credential reader lb-credential cluster.yaml
+rm -f credential reader lb-credential cluster.yaml name
 for file in host.crt host.key host.pem hosts joined revoked invitations public-addresses ca.key ca.crt; do rm -f "ssl/$file"; done
 for file in *.yaml; do
 	[ ! -f "$file" ] || sed -i -e '/^# Access from other hosts/,/^# End of the access/d' -e "/$mark\$/d" "$file"

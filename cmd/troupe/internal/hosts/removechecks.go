@@ -55,6 +55,10 @@ func (r *removal) check(ctx context.Context) (leavesSomething bool, err error) {
 		return r.warn(warnings), nil
 	}
 	paths, err := r.pathWarnings(ctx, defined)
+	if err == nil && len(paths) > 0 && !r.mayLeavePaths {
+		r.warn(paths)
+		return false, cli.Refused(fmt.Errorf("apps or jobs would continue without their data in paths of %s; copy it to the other hosts, and add --host_paths_copied", h))
+	}
 	if err == nil {
 		err = errors.Join(r.moveVolumes(ctx, "--check"), r.checkInstances(ctx, marathon))
 	}
@@ -74,9 +78,8 @@ func (r *removal) dataWarnings(hosted []volumes.Hosted) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("--delete_data erases %v on %s; `troupe volume backup %s FILE` saves its files", volume, h, volume.Name))
 		}
 	}
-	if r.lost { // A revoked agent can't connect, so it never learns that it is gone.
-		warnings = append(warnings, fmt.Sprintf("switch %s off, and keep it off. After this removal, the cluster can't stop its apps, even if its network "+
-			"returns, so they would accept writes in addition to their replacements", h))
+	if r.lost {
+		warnings = append(warnings, fmt.Sprintf("switch %s off, and keep it off. Until it reaches a master again, its apps accept writes in addition to their replacements", h))
 	}
 	return warnings
 }
