@@ -77,7 +77,7 @@ func (r *Router) skipFailedHosts(ctx actors.Context) {
 	for _, id := range slices.Concat(slices.Sorted(maps.Keys(former)), slices.Sorted(maps.Keys(r.skipped))) {
 		if former[id] != r.skipped[id] {
 			for _, member := range r.table.MembersOn(id) {
-				services = append(services, member.Service)
+				services = append(services, r.table.ServicesOf(member)...)
 			}
 		}
 	}

@@ -7,7 +7,9 @@
 // Guarantees:
 //   - TableApplied is sent only when the kernel has the change.
 //   - The work for a change grows with the members and services that it touches, not with the table.
-//   - A host that misses three probes gets no new connections, unless no other host has an instance.
+//   - A host that misses three probes gets no new connections, unless no other host has an instance of the app.
+//   - The name of a database's member always resolves, and never to a former copy.
+//   - The reverse name of an address resolves to that address.
 package router
 
 import (
@@ -149,7 +151,9 @@ func (r *Router) updateTargets(change *local.ChangeKernel, services []string) {
 // targets returns the addresses that get new connections to a service.
 func (r *Router) targets(service string) (addresses []string) {
 	members := r.table.Targets(service, func(agentID string) bool { return r.skipped[agentID] })
-	if len(members) == 0 { // The probes can be wrong, for example on an overloaded host. A refusal would certainly fail.
+	// The probes can be wrong, for example on an overloaded host, and a refusal would certainly fail. The clients of a database's
+	// member are refused, so that they turn to another one.
+	if len(members) == 0 && r.table.Services[service].GetHostname() == "" {
 		members = r.table.Targets(service, nil)
 	}
 	for _, member := range members {
@@ -161,7 +165,7 @@ func (r *Router) targets(service string) (addresses []string) {
 // lostMembers returns the addresses of a service's instances that Marathon has given up, and whose host doesn't answer. Either
 // alone keeps their connections: the instance may be shutting down, or its host may return.
 func (r *Router) lostMembers(service string) (addresses []string) {
-	if len(r.skipped) == 0 || service == "" {
+	if len(r.skipped) == 0 || r.table.Services[service].GetHostname() != "" {
 		return nil
 	}
 	for _, member := range r.table.MembersOf(service) {

@@ -256,7 +256,7 @@ func TestNamesOfMembers(t *testing.T) {
 		{client: "10.212.0.3", name: "ended.", want: "foreign"},
 		{client: "10.212.0.3", address: "10.212.0.2", want: "host-2"},
 		{client: "10.212.0.5", address: "10.212.0.2"},
-		{client: "10.212.0.5", address: "10.212.0.5"},
+		{client: "10.212.0.5", address: "10.212.0.5", want: "10-212-0-5.address.mesos"},
 		{client: "10.212.0.3", address: "10.212.0.6"},
 	} {
 		resolved := actortest.SentOf[*local.NameResolved](s.Receive(kernelPID, &local.ResolveName{Client: row.client, Name: row.name, Address: row.address}))[0]

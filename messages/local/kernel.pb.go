@@ -87,7 +87,7 @@ type ChangeKernel struct {
 	Permits  []*ClassPermit    `protobuf:"bytes,5,rep,name=permits" json:"permits,omitempty"`
 	Services []*VirtualTargets `protobuf:"bytes,6,rep,name=services" json:"services,omitempty"`
 	// The addresses of instances that were given up on hosts that don't answer. Their connections are reset, like those of
-	// removed members of other hosts.
+	// removed members.
 	LostMembers   []string `protobuf:"bytes,7,rep,name=lost_members,json=lostMembers" json:"lost_members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -294,7 +294,8 @@ func (x *TunnelPeer) GetBlocks() []string {
 	return nil
 }
 
-// Members with the same groups have the same class. Packets of addresses without a class are dropped.
+// Members with the same groups have the same class. Packets from addresses without a class are dropped, and connections to
+// such addresses fail after a few seconds.
 type AddressClass struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Address string                 `protobuf:"bytes,1,opt,name=address" json:"address,omitempty"`

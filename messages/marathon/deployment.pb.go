@@ -537,6 +537,8 @@ type AppRecord struct {
 	Failed []string `protobuf:"bytes,7,rep,name=failed" json:"failed,omitempty"`
 	// Number of the app's virtual address on the network "troupe"; absent if it has none.
 	ServiceNumber *uint32 `protobuf:"varint,56,opt,name=service_number,json=serviceNumber" json:"service_number,omitempty"`
+	// By member number: the numbers of the members' virtual addresses. Those of removed members stay.
+	MemberServiceNumbers []uint32 `protobuf:"varint,116,rep,packed,name=member_service_numbers,json=memberServiceNumbers" json:"member_service_numbers,omitempty"`
 	// Versions that were planned after a release or canary step, and have never been the running one.
 	Untried []string `protobuf:"bytes,20,rep,name=untried" json:"untried,omitempty"`
 	// Set until the next change of the app.
@@ -663,6 +665,13 @@ func (x *AppRecord) GetServiceNumber() uint32 {
 		return *x.ServiceNumber
 	}
 	return 0
+}
+
+func (x *AppRecord) GetMemberServiceNumbers() []uint32 {
+	if x != nil {
+		return x.MemberServiceNumbers
+	}
+	return nil
 }
 
 func (x *AppRecord) GetUntried() []string {
@@ -847,7 +856,7 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\ttimestamp\x18\x05 \x01(\tR\ttimestamp\"Q\n" +
 	"\vRebalancing\x12\x14\n" +
 	"\x05moves\x18\x01 \x01(\x05R\x05moves\x12,\n" +
-	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\x92\a\n" +
+	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\xc8\a\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12A\n" +
@@ -859,7 +868,8 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x0eupdating_agent\x18\x1f \x01(\tR\rupdatingAgent\x12\x1a\n" +
 	"\bfailures\x18\x06 \x01(\x05R\bfailures\x12\x16\n" +
 	"\x06failed\x18\a \x03(\tR\x06failed\x12%\n" +
-	"\x0eservice_number\x188 \x01(\rR\rserviceNumber\x12\x18\n" +
+	"\x0eservice_number\x188 \x01(\rR\rserviceNumber\x124\n" +
+	"\x16member_service_numbers\x18t \x03(\rR\x14memberServiceNumbers\x12\x18\n" +
 	"\auntried\x18\x14 \x03(\tR\auntried\x12,\n" +
 	"\x05abort\x18\x15 \x01(\v2\x16.troupe.marathon.AbortR\x05abort\x12>\n" +
 	"\vrebalancing\x18\x16 \x01(\v2\x1c.troupe.marathon.RebalancingR\vrebalancing\x124\n" +

@@ -180,7 +180,7 @@ type Member struct {
 	// It is about to be stopped and gets no new connections through its service. It is still a client.
 	Withdrawn bool `protobuf:"varint,6,opt,name=withdrawn" json:"withdrawn,omitempty"`
 	// Names of this address in its groups, in lower case: the container's host name, and the name in a client's DiscoveryInfo.
-	// The first one answers reverse queries. Names of services take precedence.
+	// Names of services take precedence.
 	Names []string `protobuf:"bytes,7,rep,name=names" json:"names,omitempty"`
 	// The named volumes of which it is the single writer. See Table.Apply.
 	Volumes       []*WrittenVolume `protobuf:"bytes,8,rep,name=volumes" json:"volumes,omitempty"`
@@ -328,7 +328,7 @@ func (x *WrittenVolume) GetDecision() uint64 {
 	return 0
 }
 
-// An app or a pod on the network.
+// An app or a pod on the network, or one member of a replicated database, such as "/shop/db-1".
 type Service struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key, such as "/shop/db".
@@ -336,8 +336,13 @@ type Service struct {
 	// Position of its virtual address in the last /18 of the range, from 1. See VirtualAddress.
 	Number uint32 `protobuf:"varint,2,opt,name=number" json:"number,omitempty"`
 	// Short names in lower case: the last part of the ID, and then the aliases.
-	Names         []string `protobuf:"bytes,3,rep,name=names" json:"names,omitempty"`
-	Groups        []string `protobuf:"bytes,4,rep,name=groups" json:"groups,omitempty"`
+	Names  []string `protobuf:"bytes,3,rep,name=names" json:"names,omitempty"`
+	Groups []string `protobuf:"bytes,4,rep,name=groups" json:"groups,omitempty"`
+	// Only for a member of a database: its name, which means the address of its container while it has one. Such a service has no
+	// `names` and no endpoints, so it has no effect on routers that don't know this field.
+	Hostname string `protobuf:"bytes,10,opt,name=hostname" json:"hostname,omitempty"`
+	// With `hostname`: the only instance that may have the name; empty if there is none.
+	Instance      string `protobuf:"bytes,11,opt,name=instance" json:"instance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -398,6 +403,20 @@ func (x *Service) GetGroups() []string {
 		return x.Groups
 	}
 	return nil
+}
+
+func (x *Service) GetHostname() string {
+	if x != nil {
+		return x.Hostname
+	}
+	return ""
+}
+
+func (x *Service) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
 }
 
 // A running instance that Marathon has not given up. Only a member with an endpoint gets connections through a service.
@@ -1060,12 +1079,15 @@ const file_routing_routing_proto_rawDesc = "" +
 	"\avolumes\x18\b \x03(\v2\x1d.troupe.routing.WrittenVolumeR\avolumes\"?\n" +
 	"\rWrittenVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
-	"\bdecision\x18\x02 \x01(\x04R\bdecision\"_\n" +
+	"\bdecision\x18\x02 \x01(\x04R\bdecision\"\x97\x01\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x14\n" +
 	"\x05names\x18\x03 \x03(\tR\x05names\x12\x16\n" +
-	"\x06groups\x18\x04 \x03(\tR\x06groups\"V\n" +
+	"\x06groups\x18\x04 \x03(\tR\x06groups\x12\x1a\n" +
+	"\bhostname\x18\n" +
+	" \x01(\tR\bhostname\x12\x1a\n" +
+	"\binstance\x18\v \x01(\tR\binstance\"V\n" +
 	"\bEndpoint\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x14\n" +

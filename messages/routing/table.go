@@ -2,7 +2,9 @@ package routing
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -18,6 +20,8 @@ type Table struct {
 
 	// Addresses of members by agent ID, by service, by name and by volume, and IDs of services by short and full name.
 	onHost, ofService, withName, onVolume, named index
+	// IDs of services by host name, by instance and by number.
+	withHostname, withInstance, withNumber index
 }
 
 // index contains sets of keys.
@@ -54,6 +58,7 @@ func (t *Table) Apply(change *Change) Touched {
 	if t.Hosts == nil {
 		t.Hosts, t.Members, t.Services, t.Endpoints = map[string]*Host{}, map[string]*Member{}, map[string]*Service{}, map[string]*Endpoint{}
 		t.onHost, t.ofService, t.withName, t.onVolume, t.named = index{}, index{}, index{}, index{}, index{}
+		t.withHostname, t.withInstance, t.withNumber = index{}, index{}, index{}
 	}
 	if change.GetRange() != "" {
 		t.Range = change.GetRange()
@@ -144,7 +149,7 @@ func (t *Table) applyMembers(change *Change, touched *Touched) {
 			t.onVolume.add(volume.Name, address)
 		}
 		touched.Members = append(touched.Members, address)
-		touched.Targets = append(touched.Targets, before.GetService(), after.GetService())
+		touched.Targets = append(append(touched.Targets, t.ServicesOf(before)...), t.ServicesOf(after)...)
 	}
 	update(t.Members, removed, change.GetMembers(), (*Member).GetAddress, changed)
 	update(t.Members, t.displaced(change.GetMembers()), nil, (*Member).GetAddress, changed)
@@ -175,12 +180,8 @@ func (t *Table) applyServices(change *Change, touched *Touched) {
 	all := change.GetAllServices()
 	update(t.Services, removals(t.Services, all, change.GetRemovedServices()), change.GetServices(), (*Service).GetId,
 		func(id string, before, after *Service) {
-			for _, name := range before.allNames() {
-				t.named.remove(name, id)
-			}
-			for _, name := range after.allNames() {
-				t.named.add(name, id)
-			}
+			t.indexService(before, index.remove)
+			t.indexService(after, index.add)
 			touched.Services, touched.Targets = append(touched.Services, id), append(touched.Targets, id)
 		})
 	update(t.Endpoints, removals(t.Endpoints, all, change.GetRemovedEndpoints()), change.GetEndpoints(), (*Endpoint).GetInstance,
@@ -190,11 +191,21 @@ func (t *Table) applyServices(change *Change, touched *Touched) {
 		})
 }
 
-func (s *Service) allNames() []string {
+// indexService adds a service to the indexes, or removes it from them.
+func (t *Table) indexService(s *Service, change func(x index, set, key string)) {
 	if s == nil {
-		return nil
+		return
 	}
-	return append(slices.Clip(s.Names), FullName(s.Id))
+	for _, name := range append(slices.Clip(s.Names), FullName(s.Id)) {
+		change(t.named, name, s.Id)
+	}
+	change(t.withNumber, strconv.Itoa(int(s.Number)), s.Id)
+	if s.Hostname != "" {
+		change(t.withHostname, s.Hostname, s.Id)
+	}
+	if s.Instance != "" {
+		change(t.withInstance, s.Instance, s.Id)
+	}
 }
 
 // Snapshot returns the change that makes any table equal to this one.
@@ -228,13 +239,44 @@ func (t *Table) CountOn(agentID string) int { return len(t.onHost[agentID]) }
 
 // MembersOf returns the members of a service, sorted like MembersOn.
 func (t *Table) MembersOf(service string) []*Member {
+	if s := t.Services[service]; s.GetHostname() != "" { // Tasks of other frameworks can have the same ID and name in their own groups.
+		return slices.DeleteFunc(lookUp(t.Members, t.withName.sorted(s.Hostname)), func(member *Member) bool {
+			return member.Instance != s.Instance || !slices.ContainsFunc(member.Groups, func(group string) bool { return slices.Contains(s.Groups, group) })
+		})
+	}
 	return lookUp(t.Members, t.ofService.sorted(service))
+}
+
+// ServicesOf returns the IDs of the services whose targets depend on a member, which can be nil.
+func (t *Table) ServicesOf(member *Member) []string {
+	ids := t.withInstance.sorted(member.GetInstance())
+	if member.GetService() != "" {
+		ids = append(ids, member.Service)
+	}
+	return ids
+}
+
+// ServiceAt returns the service with a virtual address; nil if there is none.
+func (t *Table) ServiceAt(address string) *Service {
+	network, err := ParseRange(t.Range)
+	parsed, _ := netip.ParseAddr(address)
+	if err != nil || !VirtualRange(network).Contains(parsed) {
+		return nil
+	}
+	first, octets := VirtualRange(network).Addr().As4(), parsed.As4()
+	if ids := t.withNumber.sorted(strconv.Itoa(int(octets[2]-first[2])<<8 | int(octets[3]))); len(ids) > 0 {
+		return t.Services[ids[0]]
+	}
+	return nil
 }
 
 // Targets returns the members that get new connections to a service: the ready ones, or else the running ones, because
 // members of a database cluster become healthy only after they have met. It omits hosts for which skip, if not nil,
 // returns true.
 func (t *Table) Targets(service string, skip func(agentID string) bool) []*Member {
+	if t.Services[service].GetHostname() != "" { // Like the container's own address, this doesn't depend on its state.
+		return slices.DeleteFunc(t.MembersOf(service), func(member *Member) bool { return skip != nil && skip(member.AgentId) })
+	}
 	var ready, running []*Member
 	for _, member := range t.MembersOf(service) {
 		switch endpoint := t.Endpoints[member.Instance]; {
@@ -274,6 +316,22 @@ func (t *Table) Resolve(groups []string, name string) *Service {
 		}
 		if found != nil {
 			return found
+		}
+	}
+	return nil
+}
+
+// ResolveHostname returns the service that owns a host name for a client in these groups. It returns nil if there is none, or if a
+// container in a nearer group has that name.
+func (t *Table) ResolveHostname(groups []string, name string) *Service {
+	name = strings.ToLower(strings.TrimSuffix(name, "."))
+	services, members := lookUp(t.Services, t.withHostname.sorted(name)), lookUp(t.Members, t.withName.sorted(name))
+	for _, group := range Visible(groups) {
+		if n := slices.IndexFunc(services, func(s *Service) bool { return slices.Contains(s.Groups, group) }); n >= 0 {
+			return services[n]
+		}
+		if slices.ContainsFunc(members, func(m *Member) bool { return slices.Contains(m.Groups, group) }) {
+			break
 		}
 	}
 	return nil

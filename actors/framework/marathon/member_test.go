@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
@@ -24,7 +25,8 @@ import (
 type members struct {
 	hosts   []*wire.VolumeHost
 	granted []string // task IDs
-	asked   string   // the tasks in the last request for stops
+	table   routing.Table
+	asked   string // the tasks in the last request for stops
 }
 
 // runMembers runs the commands of scripts for members; false if this is another command:
@@ -35,6 +37,8 @@ type members struct {
 //	grant N…              grants the stops of these tasks. Other stops wait for member 0.
 //	member N              prints what makes the Nth task a member
 //	members ID            prints the members in the tasks of an app
+//	services              prints the published services
+//	renumber ID N         changes the stored number of an app's service
 func (w *world) runMembers(d *datadriven.TestData) bool {
 	switch d.Cmd {
 	case "hosts":
@@ -53,6 +57,19 @@ func (w *world) runMembers(d *datadriven.TestData) bool {
 		}
 	case "offers":
 		w.offerHosts(d)
+	case "services":
+		for _, service := range w.members.table.Snapshot().Services {
+			task := slices.IndexFunc(w.tasks, func(task *mesos.TaskInfo) bool { return task.TaskId.GetValue() == service.Instance })
+			fmt.Fprintf(&w.out, "%d %s: names %v, host name %q, task %d\n", service.Number, service.Id, service.Names, service.Hostname, task+1)
+		}
+	case "renumber":
+		key, record := "marathon/app"+d.CmdArgs[0].Key, &pb.AppRecord{}
+		number, _ := strconv.Atoi(d.CmdArgs[1].Key)
+		if err := proto.Unmarshal(w.kept[key], record); err != nil {
+			w.t.Fatal(err)
+		}
+		record.ServiceNumber = new(uint32(number))
+		w.kept[key], _ = proto.Marshal(record)
 	case "grant":
 		for _, arg := range d.CmdArgs {
 			if n, _ := strconv.Atoi(arg.Key); n <= len(w.tasks) {
@@ -124,6 +141,7 @@ func (w *world) seeMembers(msg actors.Message) bool {
 	}
 	switch msg := msg.(type) {
 	case *wire.JoinNetwork:
+		w.members.table.Apply(msg.Services)
 		joined := &wire.NetworkJoined{Sequence: msg.Sequence, AgentsVersion: fmt.Sprint(len(w.members.hosts))}
 		for _, host := range w.members.hosts {
 			joined.Agents = append(joined.Agents, host.AgentId)

@@ -26,6 +26,10 @@ type services struct {
 	//
 	// Invariant: it is empty.
 	changed ordered.Map[string, bool]
+	// changedSets contains the IDs of apps whose members' services may have changed in this turn.
+	//
+	// Invariant: it is empty.
+	changedSets ordered.Map[string, bool]
 }
 
 // serviceDefinition returns the definition that determines an app's names; nil if the app is not a service.
@@ -47,19 +51,21 @@ func (a *app) serviceDefinition() *pb.App {
 
 // publishService publishes or removes the service of a changed app.
 func (m *Marathon) publishService(a *app) {
+	m.publishMembers(a)
 	link, def := &m.services.link, a.serviceDefinition()
 	if def != nil && a.record.GetServiceNumber() == 0 {
-		link.Publish(&routing.Change{}) // The master refuses a second Marathon before it launches anything.
-		if link.Enabled() && link.Refusal() == "" {
-			m.assignNumber(a)
+		if number := m.nextNumber(); number != 0 {
+			a.record.ServiceNumber = &number
+			m.keep(a)
 		}
 	}
-	if a.record.GetServiceNumber() == 0 {
+	wasPublished := m.isAppService(a.id())
+	if a.record.GetServiceNumber() == 0 || def == nil && !wasPublished {
 		return
 	}
-	wasPublished := link.Services().Services[a.id()] != nil
 	if def == nil {
 		link.Publish(&routing.Change{RemovedServices: []string{a.id()}})
+		m.noteFreeID(a.id())
 	} else {
 		link.Publish(&routing.Change{Services: []*routing.Service{{
 			Id: a.id(), Number: a.record.GetServiceNumber(), Groups: definition.NetworkGroups(def),
@@ -73,42 +79,54 @@ func (m *Marathon) publishService(a *app) {
 	}
 }
 
-// assignNumber gives an app the number after the highest one, so that cached addresses of deleted apps are reused late.
-// If that is the last one, it takes the first free one.
-func (m *Marathon) assignNumber(a *app) {
-	var number uint32
-	for _, other := range m.apps {
-		number = max(number, other.record.GetServiceNumber())
-	}
-	for _, record := range m.past.All() {
-		number = max(number, record.GetServiceNumber())
-	}
-	if number++; number > routing.MaxServices {
-		if number = m.freeNumber(); number == 0 {
-			return
-		}
-	}
-	a.record.ServiceNumber = &number
-	m.keep(a)
+// isAppService reports whether an ID is published as the service of an app, and not of a member.
+func (m *Marathon) isAppService(id string) bool {
+	service := m.services.link.Services().Services[id]
+	return service != nil && service.Hostname == ""
 }
 
-// freeNumber returns the first number that no app or remembered app has; 0 if there is none.
-func (m *Marathon) freeNumber() uint32 {
-	taken := make([]bool, routing.MaxServices+1)
+// allRecords returns the records of all apps, including the remembered ones.
+func (m *Marathon) allRecords() (records []*pb.AppRecord) {
 	for _, a := range m.apps {
-		taken[a.record.GetServiceNumber()] = true
+		records = append(records, a.record)
 	}
-	for _, record := range m.past.All() {
-		taken[record.GetServiceNumber()] = true
+	return slices.AppendSeq(records, m.past.Values())
+}
+
+// nextNumber returns the number after the highest one, so that cached addresses of deleted apps are reused late. If that is the last
+// one, it returns the first free one. It returns 0 if all are taken, or the master hasn't granted the network.
+func (m *Marathon) nextNumber() uint32 {
+	link := &m.services.link
+	link.Publish(&routing.Change{}) // The master refuses a second Marathon before it launches anything.
+	if !link.Enabled() || link.Refusal() != "" {
+		return 0
+	}
+	numbers := []uint32{0}
+	for _, record := range m.allRecords() {
+		numbers = append(append(numbers, record.GetServiceNumber()), record.MemberServiceNumbers...)
+	}
+	if highest := slices.Max(numbers); highest < routing.MaxServices {
+		return highest + 1
+	}
+	taken := make([]bool, routing.MaxServices+1)
+	for _, number := range numbers {
+		taken[number] = true
 	}
 	return uint32(slices.Index(taken[1:], false) + 1)
 }
 
 // restoreServices replaces the published services even if none is left, since the removal of the last one may be lost.
 func (m *Marathon) restoreServices() {
-	for _, record := range m.past.All() {
-		if record.GetServiceNumber() != 0 {
+	records, ofApps := m.allRecords(), map[uint32]bool{}
+	for _, record := range records {
+		if record.GetServiceNumber() != 0 || len(record.MemberServiceNumbers) > 0 {
 			m.services.link.Publish(&routing.Change{})
+		}
+		ofApps[record.GetServiceNumber()] = true
+	}
+	for _, record := range records { // If version 0.3.0 has led in the meantime, it may have given the numbers of members to apps.
+		if slices.ContainsFunc(record.MemberServiceNumbers, func(number uint32) bool { return ofApps[number] }) {
+			record.MemberServiceNumbers = nil
 		}
 	}
 }
@@ -117,6 +135,9 @@ func (m *Marathon) restoreServices() {
 func (m *Marathon) noteEndpoint(i *instance) {
 	if i.app.record.GetServiceNumber() != 0 {
 		m.services.changed.Set(i.taskID, true)
+	}
+	if len(i.app.record.MemberServiceNumbers) > 0 {
+		m.services.changedSets.Set(i.app.id(), true)
 	}
 }
 
@@ -138,6 +159,7 @@ func (m *Marathon) sendServices(s *framework.Session) {
 		}
 		link.Publish(change)
 	}
+	m.republishMembers()
 	link.Send(s)
 }
 
@@ -147,7 +169,7 @@ func (m *Marathon) receiveNetwork(s *framework.Session, msg actors.Message) {
 		return
 	}
 	for _, a := range m.apps {
-		if a.record.GetServiceNumber() == 0 && a.serviceDefinition() != nil {
+		if a.record.GetServiceNumber() == 0 && a.serviceDefinition() != nil || a.lacksMemberNumbers() {
 			m.markDirty(a.id())
 		}
 	}

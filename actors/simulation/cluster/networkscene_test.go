@@ -39,6 +39,10 @@ type scene struct {
 }
 
 func newScene(t *testing.T, agents int, change ...func(*Options)) *scene {
+	return newSceneWith(t, marathon.Config{LaunchesPerOffer: 300}, agents, change...)
+}
+
+func newSceneWith(t *testing.T, config marathon.Config, agents int, change ...func(*Options)) *scene {
 	s := &scene{t: t, arrivals: map[uint64]time.Time{}, unhealthy: func(string) bool { return false }}
 	options := Options{Seed: 1, Masters: 1, Agents: agents, Network: true, Storm: time.Hour, Encode: true, Recorders: []actors.Recorder{checks.New(), s},
 		MasterConfig: &local.MasterConfig{AgentPingTimeoutNanos: new(int64(2 * time.Second)), AgentReregisterTimeoutNanos: new(int64(time.Minute))}}
@@ -49,7 +53,7 @@ func newScene(t *testing.T, agents int, change ...func(*Options)) *scene {
 	if s.Cluster, err = New(options); err != nil {
 		t.Fatal(err)
 	}
-	s.marathon = s.addScheduler("marathon", func() framework.Scheduler { return marathon.New(marathon.Config{LaunchesPerOffer: 300}) })
+	s.marathon = s.addScheduler("marathon", func() framework.Scheduler { return marathon.New(config) })
 	s.marathon.AddKind(proberKind, actorOf(func(ctx actors.Context, msg actors.Message) {
 		if probe, ok := msg.(*pb.Probe); ok {
 			ctx.Reply(&pb.Probed{TaskId: probe.TaskId, Check: probe.Check, Failure: map[bool]string{true: "connection refused"}[s.unhealthy(probe.TaskId)]})

@@ -50,7 +50,7 @@ func (c Connection) Explain(network *routing.Network, who rights.Set, probe func
 	}
 	if check.network(network) && check.name(who) && check.instances() && check.tunnels() && check.port(probe) {
 		e.Summary = fmt.Sprintf("It works: %s is %s, with %s.", c.Name, check.target.Id, count(len(check.targets), "instance"))
-		if !check.table.Endpoints[check.targets[0].Instance].GetReady() {
+		if check.target.Hostname == "" && !check.table.Endpoints[check.targets[0].Instance].GetReady() {
 			e.Summary += " No instance is ready yet, so running ones get the connections."
 		}
 	}
@@ -88,7 +88,7 @@ func (c *connectionCheck) network(network *routing.Network) bool {
 
 func (c *connectionCheck) name(who rights.Set) bool {
 	groups := c.table.Services[c.From].Groups
-	if c.target = c.table.Resolve(groups, c.Name); c.target != nil {
+	if c.target = cmp.Or(c.table.Resolve(groups, c.Name), c.table.ResolveHostname(groups, c.Name)); c.target != nil {
 		return true
 	}
 	for _, other := range c.table.Named(c.Name) {
@@ -164,9 +164,13 @@ func (c *connectionCheck) port(probe func(*wire.ProbePort) *wire.PortProbed) boo
 		})
 	}
 	probing.Wait()
+	logs := "`" + command("app", "logs", c.target.Id) + "`"
+	if c.target.Hostname != "" {
+		logs = "`" + command("logs", c.target.Id) + "`"
+	}
 	for i, result := range results {
 		where := fmt.Sprintf("the instance of %s at %s on %s", c.target.Id, targets[i].Address, cmp.Or(c.agents[targets[i].AgentId].GetHostname(), "an unknown host"))
-		switch logs := "`" + command("app", "logs", c.target.Id) + "`"; {
+		switch {
 		case result.Refused:
 			return c.fail("port_closed", "The program must listen on 0.0.0.0, not only on 127.0.0.1. See "+logs+".", "%s doesn't listen on TCP port %d", where, c.Port)
 		case result.Error != "":

@@ -45,6 +45,8 @@ func TestFirstFailureOfConnection(t *testing.T) {
 		{"/shop/web", "db:5432", func(n *routing.Network) { n.Unavailable = "no flag" }, "the cluster has no network troupe: no flag"},
 		{"/shop/web", "db:5432", func(n *routing.Network) { n.ServicesKnown = false }, "Marathon has not sent its apps"},
 		{"/lab/rank-0", "rank-1:80", func(n *routing.Network) { n.ServicesKnown = false }, "This is normal if no app is on the network"},
+		{"/shop/web", "db-1:5432", withMember("db.1"), "It works: db-1 is /shop/db-1"},
+		{"/shop/web", "db-1:5432", withMember(""), "db-1 is /shop/db-1, which has no running instance"},
 		{"/old", "db:5432", nil, "troupe app update /old --network=troupe"},
 		{"/shop/web", "bd:1", failProbe(false), "no app on the network troupe has the name or alias bd"},
 		{"/shop/web", "search:1", failProbe(false), "search is /blog/search in the group /blog, but /shop/web reaches only /shop"},
@@ -76,6 +78,14 @@ func TestFirstFailureOfConnection(t *testing.T) {
 		if _, err := ParseConnection("/web", to); err == nil {
 			t.Errorf("%q was accepted", to)
 		}
+	}
+}
+
+// withMember adds the member db-1, and gives its name to the container of /shop/db.
+func withMember(instance string) func(*routing.Network) {
+	return func(n *routing.Network) {
+		n.Table.Members[1].Names, n.Table.Members[1].Groups = []string{"db-1"}, []string{"/shop"}
+		n.Table.Services = append(n.Table.Services, &routing.Service{Id: "/shop/db-1", Groups: []string{"/shop"}, Hostname: "db-1", Instance: instance})
 	}
 }
 

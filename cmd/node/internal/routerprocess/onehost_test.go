@@ -206,6 +206,8 @@ func TestNameServer(t *testing.T) {
 		return errors.Join(udpErr, err)
 	}))
 	client, virtual := s.job(h, "/shop"), s.Service("/shop/db").String()
+	spelled := strings.ReplaceAll(client.Address.String(), ".", "-") + ".address.mesos."
+	unused, _ := dns.ReverseAddr(routing.MemberAddress(h.Block, 100).String())
 	reversed, _ := dns.ReverseAddr(client.Address.String())
 	for _, server := range []netip.Addr{client.Gateway, netip.MustParseAddr("127.0.0.11")} {
 		for _, network := range []string{"udp", "tcp"} {
@@ -215,7 +217,8 @@ func TestNameServer(t *testing.T) {
 				want string
 			}{
 				{"db.", dns.TypeA, virtual}, {"db.", dns.TypeAAAA, "NOERROR"}, {"db.shop.marathon.vip.mesos.", dns.TypeA, virtual},
-				{"no.marathon.vip.mesos.", dns.TypeA, "NXDOMAIN"}, {reversed, dns.TypePTR, "NXDOMAIN"}, {"wiki.test.", dns.TypeA, outside.String()},
+				{"no.marathon.vip.mesos.", dns.TypeA, "NXDOMAIN"}, {"wiki.test.", dns.TypeA, outside.String()},
+				{reversed, dns.TypePTR, spelled}, {spelled, dns.TypeA, client.Address.String()}, {unused, dns.TypePTR, "NXDOMAIN"},
 			} {
 				if got := s.lookUp(client.Namespace, network, server, row.name, row.kind); got != row.want {
 					t.Errorf("%s at %s by %s: %s, want %s", row.name, server, network, got, row.want)

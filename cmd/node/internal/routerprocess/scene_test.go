@@ -189,7 +189,7 @@ func (s scene) connect(from routertest.Namespace, address netip.Addr, port uint1
 	}
 }
 
-// lookUp returns the addresses or the error code with which a server answers.
+// lookUp returns the addresses, the name or the error code with which a server answers.
 func (s scene) lookUp(from routertest.Namespace, network string, server netip.Addr, name string, kind uint16) (answer string) {
 	s.t.Helper()
 	var response *dns.Msg
@@ -203,7 +203,7 @@ func (s scene) lookUp(from routertest.Namespace, network string, server netip.Ad
 		})
 	})
 	for _, record := range response.Answer {
-		answer += record.(*dns.A).A.String()
+		answer += dns.Field(record, 1)
 	}
 	if answer == "" {
 		return dns.RcodeToString[response.Rcode]
