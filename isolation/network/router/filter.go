@@ -272,7 +272,7 @@ func (f *filter) addTable(l layout) error {
 	f.conn.AddTable(table) // so that there is one to delete
 	f.conn.DelTable(table)
 	f.conn.AddTable(table)
-	err := f.conn.AddSet(pickerMap, nil)
+	err := errors.Join(f.conn.AddSet(pickerMap, nil), f.conn.AddSet(waitingSet, nil), f.conn.AddSet(attemptSet, nil))
 	for _, s := range f.sets() {
 		err = errors.Join(err, f.conn.AddSet(s.Set, nil))
 	}

@@ -43,7 +43,7 @@ type kernel struct {
 
 // layout contains the addresses on which rules and routes depend.
 type layout struct {
-	network netip.Prefix
+	network, block netip.Prefix
 	// gateway is the address of the router in the network, and uplink that on the bridge. host is the other end of the
 	// uplink.
 	gateway, uplink, host netip.Addr
@@ -64,7 +64,7 @@ func openKernel(s settings, log zerolog.Logger) (k *kernel, err error) {
 }
 
 func (k *kernel) layout() layout {
-	return layout{k.network, routing.RouterAddress(k.block), k.uplink.address, k.uplink.gateway}
+	return layout{k.network, k.block, routing.RouterAddress(k.block), k.uplink.address, k.uplink.gateway}
 }
 
 func (k *kernel) isConfigured() bool { return k.configured.network.IsValid() }
@@ -85,7 +85,7 @@ func (k *kernel) change(change *local.ChangeKernel) {
 	for _, class := range change.Classes {
 		if address, ok := parseAddress(class.Address); ok {
 			k.filter.setClass(address, class.Class)
-			k.flows.setRemoved(address, class.Class == 0 && !k.block.Contains(address)) // The kernel closes those of this host.
+			k.flows.setRemoved(address, class.Class == 0)
 		}
 	}
 	for _, member := range change.LostMembers {

@@ -119,7 +119,7 @@ func missingFeature() string {
 		f, some := newFilter(func(do func() error) error { return do() }), netip.MustParseAddr("10.0.0.1")
 		defer f.close()
 		f.setTargets(some, []netip.Addr{some})
-		if err := f.write(layout{netip.PrefixFrom(some, 14).Masked(), some, some, some}); err != nil {
+		if err := f.write(layout{netip.PrefixFrom(some, 14).Masked(), netip.PrefixFrom(some, 24).Masked(), some, some, some}); err != nil {
 			return fmt.Errorf("its kernel lacks nftables with the modules nft_nat, nft_masq, nft_ct, nft_numgen and nft_reject_ipv4: %w", err)
 		}
 		if netlink.LinkAdd(&netlink.Wireguard{LinkAttrs: linkAttributes(tunnelName, 0)}) == nil {

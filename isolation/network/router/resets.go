@@ -10,8 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A member on a lost host can't close its connections, and their other ends would wait for many minutes. When the member is
-// removed or given up, the router therefore resets them. A reset needs the exact sequence number, which only the remaining end knows:
+// A member on a lost host can't close its connections, and neither can a container that ends with unsent data. Their other ends would wait
+// for many minutes. When the member is removed or given up, the router therefore resets them. A reset needs the exact sequence number,
+// which only the remaining end knows:
 //
 //  1. The router gives the connection the mark resetMark, for which its filter answers each packet with a reset.
 //  2. It sends the remaining end an acknowledgment with a wrong number, in the name of the member.

@@ -75,6 +75,7 @@ func chains(l layout) []chain {
 				part{&expr.Meta{Key: expr.MetaKeyMARK, Register: first}, &expr.Ct{Key: expr.CtKeyMARK, Register: second}}, lookUp(permitSet), accept),
 			newRule("it may not", goTo("refuse")),
 		}},
+		absentChain(),
 		base("raw", filter, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw,
 			newRule("only the host enters through the uplink", from(uplinkName), toNetwork, not(fromHost), drop)),
 		base("prerouting", nat, nftables.ChainHookPrerouting, nftables.ChainPriorityNATDest,
@@ -86,6 +87,7 @@ func chains(l layout) []chain {
 			}, lookUp(portMap), part{&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: first, RegProtoMin: second}})),
 		base("forward", filter, nftables.ChainHookForward, nftables.ChainPriorityFilter,
 			newRule("connections of removed members", part{&expr.Ct{Key: expr.CtKeyMARK, Register: first}, equals(binaryutil.NativeEndian.PutUint32(resetMark)...)}, goTo("refuse")),
+			newRule("addresses of this host without a container", not(to(memberPrefix)), inPrefix(destinationField, l.block), goTo("absent")),
 			newRule("most packets", not(to(uplinkName)), state(expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED), accept),
 			newRule("not translated", state(expr.CtStateBitINVALID), drop),
 			newRule("services without instances", load(destinationField, first), lookUp(refusedSet), goTo("refuse")),
@@ -100,8 +102,7 @@ func chains(l layout) []chain {
 			newRule("from other hosts", from(tunnelName), bytesAt(expr.PayloadBaseNetworkHeader, sourceField+3, 1), accept),
 			newRule("between members", load(sourceField, first), lookUp(classMap), setMark,
 				load(destinationField, first), lookUp(classMap), part{&expr.Ct{Key: expr.CtKeyMARK, Register: first, SourceRegister: true}}, goTo("groups")),
-			// Not refused: the table with a new member can arrive just after its first packet.
-			newRule("unknown members", drop)),
+			newRule("unknown members", goTo("absent"))),
 		base("input", filter, nftables.ChainHookInput, nftables.ChainPriorityFilter,
 			established,
 			newRule("probes", protocol(unix.IPPROTO_ICMP), accept),
@@ -151,8 +152,8 @@ type part = []expr.Any
 func newRule(comment string, parts ...part) rule { return rule{comment, slices.Concat(parts...)} }
 
 const (
-	// Two adjacent registers of four bytes. The first one also begins the register of 16 bytes with the number 1.
-	first, second = 1, unix.NFT_REG32_01
+	// Three adjacent registers of four bytes. The first one also begins the register of 16 bytes with the number 1.
+	first, second, third = 1, unix.NFT_REG32_01, unix.NFT_REG32_02
 	// Offsets in the header of IPv4.
 	sourceField, destinationField = 12, 16
 	// A type and a code of ICMP.
