@@ -29,6 +29,11 @@ func (p *Project) Adapt(ctx context.Context, cluster Cluster, agents Agents, pen
 	if err := p.checkReplicas(agents.Hosts); err != nil {
 		return Refusal{err}
 	}
+	for _, one := range p.Apps {
+		if err := p.checkSpreadVolume(one); err != nil {
+			return err // The file is invalid in any cluster.
+		}
+	}
 	p.noteHostPaths(agents.Hosts)
 	// A stack that doesn't use the network stays as it is, because its services could otherwise not reach each other.
 	staysOnBridge := false

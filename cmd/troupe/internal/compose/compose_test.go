@@ -106,6 +106,9 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 	}
 	if hosts := 0; d.MaybeScanArgs(t, "hosts", &hosts) {
 		err = errors.Join(err, p.checkReplicas(hosts))
+		for _, one := range p.Apps {
+			err = errors.Join(err, p.checkSpreadVolume(one))
+		}
 	}
 	p.noteFormerRules()
 	var out strings.Builder
