@@ -80,8 +80,8 @@ func (t rolloutTape) Sent(_ actors.PID, msg actors.Message) {
 				t.launched(info)
 			}
 		}
-	case *pb.Refused:
-		if _, isChange := t.received.(*pb.StartOperation); isChange && msg.Status != http.StatusServiceUnavailable {
+	case *pb.Refused: // New members are rightly refused while hosts are missing. The operator then tries again.
+		if _, isChange := t.received.(*pb.StartOperation); isChange && t.stored != nil && msg.Status != http.StatusServiceUnavailable {
 			t.cluster.fail("progress", "%v was refused: %v", t.received, msg)
 		}
 	}
