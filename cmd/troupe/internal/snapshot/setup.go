@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/restic"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -148,10 +149,17 @@ func readCredentials(target *snapshots.Target, environment, key, hosts string) e
 		if !found {
 			return fmt.Errorf("%s, line %d: expected NAME=VALUE", environment, number+1)
 		}
-		if value = strings.TrimSpace(value); len(value) > 1 && strings.ContainsRune(`"'`, rune(value[0])) && value[len(value)-1] == value[0] {
-			value = value[1 : len(value)-1]
-		}
-		target.Environment = append(target.Environment, strings.TrimSpace(name)+"="+value)
+		target.Environment = append(target.Environment, strings.TrimSpace(name)+"="+envValue(value))
 	}
 	return nil
+}
+
+var quotedValue, trailingComment = pattern.Of(`^(?:"(.*?)"|'(.*?)')\s*(?:#.*)?$`), pattern.Of(`\s#.*`)
+
+// envValue removes the quotes and the comment of a value, as in .env. Dollar signs and backslashes stay, because keys can contain them.
+func envValue(value string) string {
+	if match := quotedValue().FindStringSubmatch(strings.TrimSpace(value)); match != nil {
+		return match[1] + match[2]
+	}
+	return strings.TrimSpace(trailingComment().ReplaceAllString(value, ""))
 }

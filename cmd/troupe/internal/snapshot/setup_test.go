@@ -1,6 +1,8 @@
 package snapshot
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -23,5 +25,21 @@ func TestSetupWarnsOfUnlistedSnapshots(t *testing.T) {
 		if warnOfUnlisted(&out, before, test.after); !strings.Contains(out.String(), test.want) || test.want == "" && out.Len() > 0 {
 			t.Errorf("%s: the output is %q, want %q", name, &out, test.want)
 		}
+	}
+}
+
+func TestCommentsInEnvFile(t *testing.T) {
+	file, target := filepath.Join(t.TempDir(), "s3.env"), &snapshots.Target{}
+	const lines = `# the bucket
+A=key # of the shop
+export B="a # b" # "quoted"
+C='c'
+D=a#b$c\n
+E= # empty`
+	if err := os.WriteFile(file, []byte(lines), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := readCredentials(target, file, "", ""); err != nil || strings.Join(target.Environment, "|") != `A=key|B=a # b|C=c|D=a#b$c\n|E=` {
+		t.Errorf("got %q, %v", target.Environment, err)
 	}
 }
