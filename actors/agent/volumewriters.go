@@ -76,8 +76,8 @@ func (a *Agent) refuseSecondCopy(as *assignment) *outcome {
 	return refusal
 }
 
-// reviewCopies reports the tasks that run the same program on the same files. These are notices, because two web servers can also
-// share their uploads.
+// reviewCopies reports the tasks that run the same well-known database on one volume. These are notices, because the servers can use
+// different folders of the volume.
 func (a *Agent) reviewCopies(ctx actors.Context) {
 	var found []*trouble.Trouble
 	byVolume := map[string][]*task{}
@@ -112,6 +112,7 @@ func findCopies(id string, writers []*task) (first, second *task) {
 	for _, t := range writers {
 		f, program := t.executor.framework, volumes.ProgramOn(t.info, id)
 		switch other := earliest[program]; {
+		case !program.IsDatabase():
 		case other == nil:
 			earliest[program] = t
 		case other != t && (other.executor.framework != f || service.ClaimedKind(f.info) == ""):

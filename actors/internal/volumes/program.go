@@ -38,6 +38,9 @@ func (c Command) Program() Program {
 	return program
 }
 
+// IsDatabase reports whether the program is a well-known database server.
+func (p Program) IsDatabase() bool { return p.server != "" }
+
 // spells reports whether c starts the same program as another command. c may use another path for the program, or omit its wrapper.
 func (c Command) spells(other Command) bool {
 	switch own, theirs := c.Program(), other.Program(); {

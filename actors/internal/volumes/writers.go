@@ -44,13 +44,13 @@ func IsSecondWriter(added, running namedvolume.Mount) bool {
 
 // ProgramAt is equal for tasks that run the same program, and find a volume at the same path.
 type ProgramAt struct {
-	program Program
-	path    string
+	Program
+	path string
 }
 
 // ProgramOn returns the program of a task, with the path at which it writes to the volume with this persistence ID.
 func ProgramOn(task *mesos.TaskInfo, id string) ProgramAt {
-	found := ProgramAt{program: commandOf(task).Program()}
+	found := ProgramAt{Program: commandOf(task).Program()}
 	for _, volume := range task.GetContainer().GetVolumes() {
 		if mount := mountOf(volume); mount.Source == id && volume.GetMode() != mesos.Volume_RO {
 			found.path = mount.Path

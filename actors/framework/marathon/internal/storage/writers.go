@@ -206,8 +206,12 @@ type programWriter struct {
 	shared bool
 }
 
-// add records an app, and returns the ID of an earlier one with the same key; empty if there is none, or if both share the volume.
+// add records an app, and returns the ID of an earlier one with the same key; empty if there is none, or if both share the volume. It
+// ignores programs other than well-known databases, because web servers and their workers often share files.
 func (w programWriters) add(key programOnVolume, id string, shared bool) (other string) {
+	if !key.program.IsDatabase() {
+		return ""
+	}
 	if i := slices.IndexFunc(w[key], func(earlier programWriter) bool { return !earlier.shared || !shared }); i >= 0 {
 		other = w[key][i].id
 	}
@@ -237,7 +241,7 @@ func declaredCopies(changes []definition.Change) []volumeWarnings {
 }
 
 // copyTroubles reports the running apps with the same program on the same files, because scripts only get the warning of a plan.
-// These are notices, because two web servers can also share their uploads.
+// These are notices, because the servers can use different folders of the volume.
 func (v View) copyTroubles() (found []*trouble.Trouble) {
 	if v.ledger.Len() == 0 {
 		return nil
