@@ -27,6 +27,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
@@ -57,6 +58,8 @@ type AgentConfig struct {
 	StartSnapshotJob func(ctx context.Context, id string) error
 	// MemoryGroup returns the memory cgroup of a process, and the bytes of its inactive file cache; optional.
 	MemoryGroup func(pid uint32) (group string, inactiveFile uint64, err error)
+	// ServicePorts returns the ports of the troupe-* services on this host, with the name of each service; optional.
+	ServicePorts func() map[routing.HostPort]string
 	// DiskSpace returns the bytes of the file system with WorkDir; optional.
 	DiskSpace func() (used, total uint64, err error)
 	// Sampler returns a function that measures only the CPU time and the working set of a container, or nil; optional.
@@ -296,6 +299,8 @@ func (a *Agent) endpoints() endpoints {
 			"Paths that an image declares with VOLUME: image=NAME&group=GROUP. With lookup=true, the image need not be stored.", a.imageVolumes},
 		{"/image-digest", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
 			"Digest to which a tag refers in its registry: image=NAME&group=GROUP.", a.imageDigest},
+		{routing.ServicePortsPath, access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
+			"Ports of the troupe-* services on this host, which containers can't publish.", a.servicePorts},
 		{"/containerizer/debug", access.ByPath("").In(access.ReadOnly), "Pending operations of the containerizer.", get(a.pending)},
 	}...)
 	all.shared = append(all.shared, endpoint{

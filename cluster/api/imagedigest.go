@@ -7,6 +7,8 @@ import (
 	"net/http"
 
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/images"
 )
 
 // imageDigest handles /image-digest, which Mesos doesn't have. It returns the digest to which a tag refers in its registry.
@@ -20,6 +22,8 @@ func (a *Agent) imageDigest(w http.ResponseWriter, r *http.Request) {
 	switch digest, err := inspector.LookUpDigest(ctx, order); {
 	case errors.Is(err, fs.ErrNotExist):
 		web.Refuse(http.StatusNotFound, "the registry doesn't have the image").Send(w)
+	case errors.Is(err, images.ErrDenied):
+		web.Refuse(http.StatusBadGateway, err.Error()).WithCode(calls.CodeRegistryDenied).Send(w)
 	case err != nil:
 		web.Refuse(http.StatusBadGateway, err.Error()).Send(w)
 	default:

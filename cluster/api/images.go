@@ -22,8 +22,10 @@ func (m *Master) imageEndpoints() []endpoint {
 		{images.DistributionPath, byGroup, "The OCI distribution API for pushed images. Standby masters serve it, too.", m.distribution},
 		{images.Path, byGroup, "The pushed images in the caller's groups, with their users. DELETE /images/NAME removes a tag or an image.", m.images},
 		{images.PrunePath, byGroup, "POST removes old images with the versions of apps that name them: below, keep and dry_run.", m.pruneImages},
-		{images.PlatformPath, byGroup, "The number of agents with each platform, and the most common one.", func(w http.ResponseWriter, r *http.Request) {
-			sendImageResult(w, r, m.config.Images.Platforms(r.Context()), nil)
+		{images.PlatformPath, byGroup, "The number of agents with each platform, and the most common one. With content=true, also whether all nodes can mount images.", func(w http.ResponseWriter, r *http.Request) {
+			platforms := m.config.Images.Platforms(r.Context())
+			platforms.Content = web.Query(r).Get("content") == "true" && m.supportsContent(r.Context())
+			sendImageResult(w, r, platforms, nil)
 		}},
 		{imagestore.NodePath, access.Rule{}, "Pushed images for other masters and for agents, which authenticate with tokens of their own.", m.config.Images.ServeNode},
 	}
@@ -101,6 +103,17 @@ func sendImageResult(w http.ResponseWriter, r *http.Request, result any, err err
 		return
 	}
 	web.JSON(w, r, web.NewBody(web.PlainJSON(result)))
+}
+
+// supportsContent reports whether all servers and registered agents can use content images.
+func (m *Master) supportsContent(ctx context.Context) bool {
+	_, others := m.view.AgentVersions(version.Reported())
+	for _, reported := range others {
+		if version.Level(reported) < version.ImageVolumes.Level {
+			return false
+		}
+	}
+	return m.versions.Check(ctx, version.ImageVolumes) == nil
 }
 
 // ImageLeadership implements imagestore.Config.Leadership. It is not meant for use outside Troupe.

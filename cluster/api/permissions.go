@@ -68,6 +68,7 @@ func (a *Agent) permissions() []permission {
 		{"GET PUT", "/volume-archive", a.archives.Authorize},
 		{"GET", diskUsagePath, filtered},
 		{"GET", hostUsagePath, filtered},
+		{"GET", routing.ServicePortsPath, filtered},
 		{"GET", "/image-volumes", levelIn(rights.Viewer, groupOfImage)},
 		{"GET", "/image-digest", levelIn(rights.Deployer, groupOfImage)},
 	}

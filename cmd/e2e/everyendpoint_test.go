@@ -143,6 +143,7 @@ var agentRequests = []endpointRequest{
 	{"POST", "/slave(1)/snapshot-jobs", "", http.StatusBadRequest, ""},
 	{"GET", "/slave(1)/volume-transfer", "", http.StatusForbidden, ""},
 	{"GET", "/slave(1)/secret-times", "", http.StatusForbidden, ""},
+	{"GET", "/slave(1)/service-ports", "", http.StatusOK, ""},
 	{"GET", "/slave(1)/image-digest", "", http.StatusBadRequest, ""},
 	{"GET", "/slave(1)/disk-usage", "", ok, ""},
 	{"GET", "/slave(1)/host-usage", "", ok, ""},

@@ -50,7 +50,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{rootViewers, rootViewers}:       "/metrics /metrics/snapshot",
 	},
 	access.AgentEndpoints: {
-		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-logs /task-usage /usage-history /disk-usage /host-usage /metrics/tasks /files/browse /files/read /files/download /forward /container-file /volume-archive /image-volumes /image-digest",
+		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-logs /task-usage /usage-history /disk-usage /host-usage /metrics/tasks /files/browse /files/read /files/download /forward /container-file /volume-archive /image-volumes /image-digest /service-ports",
 		{rootViewers, rootViewers}:   "/metrics /metrics/snapshot",
 	},
 	access.MasterCalls: {

@@ -91,7 +91,7 @@ func (ct *dockerContainer) use(named reference.Named, id string) (imageaccess.Us
 		}
 		return ct.containerizer.engine.do(ctx, func(ctx context.Context, api *client.Client) error {
 			_, err := api.DistributionInspect(ctx, named.String(), options)
-			if err != nil && (errdefs.IsUnauthorized(err) || errdefs.IsPermissionDenied(err) || denial().MatchString(err.Error())) {
+			if isDenial(err) {
 				return fmt.Errorf("%w by %s", imageaccess.ErrDenied, reference.Domain(named))
 			}
 			return err
@@ -227,4 +227,9 @@ func (c *Containerizer) CheckImage(ctx context.Context, order *local.LaunchConta
 		return errdefs.IsNotFound(err), nil
 	}
 	return next.admit(ctx, stored)
+}
+
+// isDenial reports whether a registry has refused the credentials of the engine, or demanded some.
+func isDenial(err error) bool {
+	return err != nil && (errdefs.IsUnauthorized(err) || errdefs.IsPermissionDenied(err) || denial().MatchString(err.Error()))
 }

@@ -232,11 +232,12 @@ func (ct *dockerContainer) removeDirectory() {
 	}
 }
 
-// releaseResources releases the container's GPUs and notifies the hooks.
+// releaseResources releases the container's GPUs and content, and notifies the hooks.
 func (ct *dockerContainer) releaseResources() {
 	ct.containerizer.returnGPUs(ct.id)
 	ct.containerizer.options.Guard.Remove(ct.id)
 	ct.containerizer.options.Hooks.Removed(ct.id)
+	go ct.containerizer.removeUnusedContent()
 }
 
 // markRemoved unblocks all functions that wait for the container.

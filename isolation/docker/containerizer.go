@@ -98,7 +98,9 @@ type Containerizer struct {
 	mu         sync.Mutex
 	containers map[string]*dockerContainer
 	sessions   map[string]*session
-	fromMesos  map[string]*mesosContainer
+	// recovered means that containers includes those of the previous agent.
+	recovered bool
+	fromMesos map[string]*mesosContainer
 }
 
 // New returns a containerizer without containers. Call Recover to find the containers of a previous agent. The engine

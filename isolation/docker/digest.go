@@ -11,6 +11,7 @@ import (
 	"github.com/distribution/reference"
 	"github.com/moby/moby/client"
 
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -115,6 +116,9 @@ func (c *Containerizer) LookUpDigest(ctx context.Context, order *local.LaunchCon
 	})
 	if err != nil && (errdefs.IsNotFound(err) || strings.Contains(err.Error(), "manifest unknown")) {
 		return "", fmt.Errorf("%s doesn't have the image: %w", reference.Domain(named), fs.ErrNotExist)
+	}
+	if isDenial(err) {
+		return "", fmt.Errorf("%w by %s: %w", images.ErrDenied, reference.Domain(named), err)
 	}
 	return digest, err
 }

@@ -15,11 +15,12 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/internal/freeze"
 	"github.com/troupe-project/troupe/isolation/volume"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
-// resolveVolumes returns the container's volumes, with paths of the host instead of references to persistent volumes.
+// resolveVolumes returns the container's volumes, with paths of the host instead of references to persistent volumes and images.
 func (ct *dockerContainer) resolveVolumes() ([]*mesos.Volume, error) {
 	all := slices.Clone(ct.order.GetContainer().GetVolumes())
 	for i, wanted := range all {
@@ -29,6 +30,8 @@ func (ct *dockerContainer) resolveVolumes() ([]*mesos.Volume, error) {
 				return nil, fmt.Errorf("volume '%s': %w", wanted.GetContainerPath(), err)
 			}
 			all[i] = &mesos.Volume{ContainerPath: wanted.ContainerPath, Mode: wanted.Mode, HostPath: new(filepath.Join(directory, volume.Data))}
+		} else if wanted.Image != nil {
+			all[i] = &mesos.Volume{ContainerPath: wanted.ContainerPath, Mode: wanted.Mode, HostPath: new(filepath.Join(ct.containerizer.contentOf(wanted), images.ContentPath))}
 		}
 	}
 	return all, nil

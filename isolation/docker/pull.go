@@ -20,6 +20,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/image"
+	"github.com/troupe-project/troupe/isolation/internal/imageaccess"
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/termination"
 	"github.com/troupe-project/troupe/messages/units"
@@ -28,6 +29,9 @@ import (
 // pull ensures that the engine has the image. Its error has a cause of package termination.
 func (ct *dockerContainer) pull() error {
 	err := ct.provideImage()
+	if err == nil {
+		err = ct.provideContent()
+	}
 	if err != nil && strings.Contains(err.Error(), syscall.ENOSPC.Error()) { // The engine's API has no code for a full disk.
 		return termination.WithCause(termination.NoSpaceForImage, err)
 	}
@@ -136,6 +140,9 @@ func (ct *dockerContainer) pullNow(name string, wanted *ocispec.Platform) error 
 	})
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
+	}
+	if credentials == "" && isDenial(err) {
+		return fmt.Errorf("%w; %s", err, imageaccess.LoginAdvice("HOST"))
 	}
 	return err
 }

@@ -30,7 +30,11 @@ func hasPushedImage(order *local.LaunchContainer) bool {
 
 // pushedName returns the name of a container's image, if it may use it.
 func pushedName(order *local.LaunchContainer) (images.Name, error) {
-	image := order.GetContainer().GetDocker().GetImage()
+	return usableName(order, order.GetContainer().GetDocker().GetImage())
+}
+
+// usableName parses the name of a pushed image, if a container may use it.
+func usableName(order *local.LaunchContainer, image string) (images.Name, error) {
 	if err := images.CheckUse(image, secrets.GroupOf(order.GetLabels())); err != nil && secrets.IsConfined(order.GetLabels()) {
 		return images.Name{}, err
 	}

@@ -57,6 +57,9 @@ func (c *Containerizer) Recover(ctx context.Context, known []*mesos.ContainerID)
 		ct.killFormerExecs()
 		go ct.supervise()
 	}
+	c.mu.Lock()
+	c.recovered = true
+	c.mu.Unlock()
 	go c.removeUnknown()
 	return recovered, nil
 }

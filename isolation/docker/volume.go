@@ -117,7 +117,7 @@ func (ct *dockerContainer) addVolume(r *request, wanted *mesos.Volume, persisten
 		from = source.GetHostPath().GetPath()
 	case source.GetType() == mesos.Volume_Source_SANDBOX_PATH && source.GetSandboxPath().GetType() == mesos.Volume_Source_SandboxPath_SELF:
 		from = source.GetSandboxPath().GetPath()
-	case source != nil || wanted.GetImage() != nil:
+	case source != nil:
 		return errors.New("unsupported type of volume; use a path on the host or in the sandbox, or a Docker volume")
 	}
 	if from == "" {

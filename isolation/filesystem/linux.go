@@ -7,12 +7,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/image"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -113,13 +115,20 @@ func (l linux) mountImages(ctx context.Context, launch *container.Launch) error 
 			return fmt.Errorf("volume '%s': %w", volume.GetContainerPath(), err)
 		}
 		mount := shim.Mount{Source: root.Directory, Target: target, Type: shim.Overlay, Options: root.Overlay}
+		if root.IsContent {
+			mount.Source, mount.Type = filepath.Join(root.Directory, images.ContentPath), shim.OverlayEntry
+		}
 		if root.Overlay == "" {
 			mount.Type, mount.Flags = "", syscall.MS_BIND
 		}
 		if volume.GetMode() == mesos.Volume_RO {
 			mount.Flags |= syscall.MS_RDONLY
 		}
-		launch.Spec.Mounts = append(launch.Spec.Mounts, mount)
+		at := slices.IndexFunc(launch.Spec.Mounts, func(m shim.Mount) bool { return strings.HasPrefix(m.Target, target+"/") })
+		if at < 0 || !root.IsContent { // Only a content image has mount points for the volumes below it.
+			at = len(launch.Spec.Mounts)
+		}
+		launch.Spec.Mounts = slices.Insert(launch.Spec.Mounts, at, mount)
 	}
 	return nil
 }

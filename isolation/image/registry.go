@@ -23,6 +23,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/isolation/download"
+	"github.com/troupe-project/troupe/isolation/internal/imageaccess"
 )
 
 // registry pulls images from a Docker or OCI registry.
@@ -217,9 +218,10 @@ func explain(err error, wanted name.Reference, credentials keychain) error {
 		return err
 	}
 	if found, _ := credentials.Resolve(wanted.Context()); found != authn.Anonymous {
-		return fmt.Errorf("access denied by %s with the configured credentials: %w", host, err)
+		return fmt.Errorf("%w by %s with the configured credentials: %w", imageaccess.ErrDenied, host, err)
 	}
-	return fmt.Errorf("access denied by %s: %w; there are no credentials for it in %s", host, err, strings.Join(credentials.places, " or "))
+	return fmt.Errorf("%w by %s: %w; there are no credentials for it in %s; %s",
+		imageaccess.ErrDenied, host, err, strings.Join(credentials.places, " or "), imageaccess.LoginAdvice(host))
 }
 
 // isDenial reports whether a registry has refused the credentials, or demanded some.

@@ -26,8 +26,12 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-// Root is the root file system of a container. Its fields correspond to those of shim.Spec.
-type Root struct{ Directory, Overlay string }
+// Root is the root file system of a container. Directory and Overlay correspond to the fields of shim.Spec.
+type Root struct {
+	Directory, Overlay string
+	// IsContent means that the image is a content image; see images.ContentLabel.
+	IsContent bool
+}
 
 // MainRoot is the name of the file system that becomes the container's root.
 const MainRoot = "root"
@@ -66,7 +70,7 @@ func (s *Store) MakeRoot(ctx context.Context, id *mesos.ContainerID, name string
 			return nil, err
 		}
 	}
-	root := &Root{Directory: directory}
+	root := &Root{Directory: directory, IsContent: isContent(found.Config)}
 	layers := topmostFirst(found.Layers)
 	for i, layer := range layers {
 		// The links mark the layers as used, for both backends.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/messages/images"
 	"golang.org/x/sys/unix"
 )
 
@@ -43,6 +44,8 @@ type unpacker struct {
 	buffer []byte
 	// folders contains the directories. Their times are set at the end, because creating files changes them.
 	folders []*tar.Header
+	// undated means that the layer has images.UndatedRecord.
+	undated bool
 }
 
 func (u *unpacker) unpack(layer *tar.Reader) error {
@@ -60,7 +63,7 @@ func (u *unpacker) unpack(layer *tar.Reader) error {
 	}
 	for _, header := range u.folders {
 		// Later entries can have replaced the directory.
-		if err := errors.Join(setMode(header), setTime(header)); err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ENOTDIR) {
+		if err := errors.Join(setMode(header), u.setTime(header)); err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ENOTDIR) {
 			return fmt.Errorf("%s: %w", header.Name, err)
 		}
 	}
@@ -70,6 +73,7 @@ func (u *unpacker) unpack(layer *tar.Reader) error {
 func (u *unpacker) write(header *tar.Header, content io.Reader) error {
 	name := path.Clean(strings.TrimLeft(header.Name, "/"))
 	if name == "." || header.Typeflag == tar.TypeXGlobalHeader {
+		u.undated = u.undated || header.PAXRecords[images.UndatedRecord] != ""
 		return nil
 	}
 	if !filepath.IsLocal(name) {
@@ -103,7 +107,7 @@ func (u *unpacker) write(header *tar.Header, content io.Reader) error {
 		u.folders = append(u.folders, header)
 		return nil
 	}
-	return errors.Join(setMode(header), setTime(header))
+	return errors.Join(setMode(header), u.setTime(header))
 }
 
 // create creates the file of an entry, and replaces an existing one. It returns the file descriptor of a regular file,
@@ -208,7 +212,10 @@ func setMode(header *tar.Header) error {
 	return unix.Chmod(header.Name, mode)
 }
 
-func setTime(header *tar.Header) error {
+func (u *unpacker) setTime(header *tar.Header) error {
+	if u.undated {
+		return nil
+	}
 	const latest = 7_258_118_400 // the year 2200
 	changed := header.ModTime
 	if changed.Unix() < 0 || changed.Unix() > latest { // Some file systems don't support such times.

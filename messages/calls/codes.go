@@ -18,6 +18,8 @@ const (
 	CodeNotCreated = "not_created"
 	// CodeTokenExpired means that the credential is a token that has expired.
 	CodeTokenExpired = "token_expired"
+	// CodeRegistryDenied means that a registry of images has refused the credentials of an agent, or demanded some.
+	CodeRegistryDenied = "registry_denied"
 	// CodeVolumeInUse means that a task uses the volume.
 	CodeVolumeInUse = "volume_in_use"
 	// CodeVolumeMoving means that the volume is being moved to another host. The request can be repeated afterwards.

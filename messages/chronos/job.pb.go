@@ -828,6 +828,8 @@ type Volume struct {
 	File *string `protobuf:"bytes,31,opt,name=file" json:"file,omitempty"`
 	// Mode of the file, in octal. Without it, 0444 for content and 0400 for a secret. Example: "0555"
 	Permissions *string `protobuf:"bytes,32,opt,name=permissions" json:"permissions,omitempty"`
+	// Pushed image, named by its digest, that is mounted with the mode RO. troupe apply sets it for the files of a Compose project.
+	Image *string `protobuf:"bytes,33,opt,name=image" json:"image,omitempty"`
 	// RW, or RO to prevent changes. Default: RW.
 	Mode string `protobuf:"bytes,3,opt,name=mode" json:"mode,omitempty"`
 	// A volume of a storage system.
@@ -906,6 +908,13 @@ func (x *Volume) GetFile() string {
 func (x *Volume) GetPermissions() string {
 	if x != nil && x.Permissions != nil {
 		return *x.Permissions
+	}
+	return ""
+}
+
+func (x *Volume) GetImage() string {
+	if x != nil && x.Image != nil {
+		return *x.Image
 	}
 	return ""
 }
@@ -1177,14 +1186,15 @@ const file_chronos_job_proto_rawDesc = "" +
 	"\vPortMapping\x12\x1b\n" +
 	"\thost_port\x18\x01 \x01(\x05R\bhostPort\x12%\n" +
 	"\x0econtainer_port\x18\x02 \x01(\x05R\rcontainerPort\x12\x1a\n" +
-	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\xe2\x02\n" +
+	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\xff\x02\n" +
 	"\x06Volume\x12\x1b\n" +
 	"\thost_path\x18\x01 \x01(\tR\bhostPath\x12%\n" +
 	"\x0econtainer_path\x18\x02 \x01(\tR\rcontainerPath\x12\x1d\n" +
 	"\x06secret\x18\x1d \x01(\tB\x05\xaa\x01\x02\b\x01R\x06secret\x12\x1f\n" +
 	"\acontent\x18\x1e \x01(\tB\x05\xaa\x01\x02\b\x01R\acontent\x12\x19\n" +
 	"\x04file\x18\x1f \x01(\tB\x05\xaa\x01\x02\b\x01R\x04file\x12'\n" +
-	"\vpermissions\x18  \x01(\tB\x05\xaa\x01\x02\b\x01R\vpermissions\x12\x12\n" +
+	"\vpermissions\x18  \x01(\tB\x05\xaa\x01\x02\b\x01R\vpermissions\x12\x1b\n" +
+	"\x05image\x18! \x01(\tB\x05\xaa\x01\x02\b\x01R\x05image\x12\x12\n" +
 	"\x04mode\x18\x03 \x01(\tR\x04mode\x12:\n" +
 	"\bexternal\x18\x04 \x01(\v2\x1e.troupe.chronos.ExternalVolumeR\bexternal\x12@\n" +
 	"\n" +

@@ -22,7 +22,7 @@ import (
 type draft struct {
 	kind, id, group, image            string
 	confined, privileged, hostNetwork bool
-	secrets                           []string
+	secrets, mountedImages            []string
 	parameters                        []*mesos.Parameter
 	hostPaths                         []*mesos.Volume
 	volumes                           []*references.Volume
@@ -39,8 +39,10 @@ func (d *draft) mount(hostPath, name, mode string) {
 
 func (d *draft) references() *references.Definition {
 	found := &references.Definition{Kind: d.kind, Id: d.id, Secrets: secrets.UsedBy(secrets.Scope{Sources: d.secrets}.AddTo(nil)), Volumes: d.volumes}
-	if images.IsPushed(d.image) {
-		found.Images = []string{d.image}
+	for _, image := range append([]string{d.image}, d.mountedImages...) {
+		if images.IsPushed(image) {
+			found.Images = append(found.Images, image)
+		}
 	}
 	docker := &mesos.ContainerInfo_DockerInfo{Image: &d.image, Privileged: &d.privileged, Parameters: d.parameters}
 	if !d.hostNetwork {
@@ -93,6 +95,7 @@ func draftOfApp(group string, app *marathon.App) *draft {
 		d.parameters = append(d.parameters, &mesos.Parameter{Key: parameter.Key})
 	}
 	for _, volume := range app.GetContainer().GetVolumes() {
+		d.mountedImages = append(d.mountedImages, volume.GetImage())
 		names := []string{""}
 		if name := volume.GetPersistent().GetName(); name != "" {
 			names = appid.Volumes(d.id, name, app.GetMembers())
@@ -141,6 +144,7 @@ func ReferencesOfJob(job *chronos.Job) *references.Definition {
 		d.parameters = append(d.parameters, &mesos.Parameter{Key: &parameter.Key})
 	}
 	for _, volume := range container.GetVolumes() {
+		d.mountedImages = append(d.mountedImages, volume.GetImage())
 		d.mount(volume.GetHostPath(), volume.GetPersistent().GetName(), volume.GetMode())
 	}
 	return d.references()

@@ -140,8 +140,8 @@ func (w schemaWriter) defineCompose() {
 	app["domain"] = object{"type": []string{"string", "array"}, "items": object{"type": "string"}, "examples": []string{"shop.example.com"},
 		"description": "Domain, or list of domains, at which the service is served by HTTPS."}
 	app["canaries"] = object{"type": "integer", "minimum": 1, "description": "Number of instances that get a new version first, and wait for their promotion."}
-	app["release"] = object{"anyOf": []any{object{"type": "string"}, app["release"]}, "examples": []string{"shop migrate"},
-		"description": "Command that runs before each new version, such as a migration."}
+	app["release"] = object{"anyOf": []any{object{"type": []string{"string", "array"}}, app["release"]}, "examples": []string{"shop migrate"},
+		"description": "Command that runs before each new version, such as a migration. A list needs no shell."}
 	extension := func(properties object) object {
 		for name, property := range properties { // Compose replaces variables, and null removes a field.
 			about := property.(object)["description"]

@@ -82,4 +82,6 @@ type Platforms struct {
 	Usual string `json:"usual"`
 	// Agents contains their number by platform.
 	Agents map[string]int `json:"agents"`
+	// Content means that all nodes support content images.
+	Content bool `json:"content,omitempty"`
 }

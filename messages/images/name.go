@@ -7,6 +7,7 @@ package images
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -16,6 +17,9 @@ import (
 
 // Host is the registry in the names of pushed images. It is never resolved: agents send its requests to the masters.
 const Host = "troupe.internal"
+
+// ErrDenied is wrapped by errors with which a registry has refused credentials, or demanded some.
+var ErrDenied = errors.New("access denied")
 
 // The grammar is that of the OCI distribution specification.
 const component = `[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*`

@@ -464,7 +464,9 @@ type SecretInfo struct {
 	HasPrevious bool          `protobuf:"varint,4,opt,name=has_previous,json=hasPrevious" json:"has_previous,omitempty"`
 	Users       []*SecretUser `protobuf:"bytes,5,rep,name=users" json:"users,omitempty"`
 	// In the response to a change: the secret already had this value.
-	Unchanged     bool `protobuf:"varint,6,opt,name=unchanged" json:"unchanged,omitempty"`
+	Unchanged bool `protobuf:"varint,6,opt,name=unchanged" json:"unchanged,omitempty"`
+	// In a list with registries=true: the registries of images for which the value has a login.
+	Registries    []string `protobuf:"bytes,20,rep,name=registries" json:"registries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -539,6 +541,13 @@ func (x *SecretInfo) GetUnchanged() bool {
 		return x.Unchanged
 	}
 	return false
+}
+
+func (x *SecretInfo) GetRegistries() []string {
+	if x != nil {
+		return x.Registries
+	}
+	return nil
 }
 
 // An app, pod or job with active tasks that use a secret.
@@ -699,7 +708,7 @@ const file_local_secrets_proto_rawDesc = "" +
 	"SecretList\x122\n" +
 	"\asecrets\x18\x01 \x03(\v2\x18.troupe.local.SecretInfoR\asecrets\x12\x1c\n" +
 	"\tresolvers\x18\x02 \x01(\bR\tresolvers\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xc3\x01\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xe3\x01\n" +
 	"\n" +
 	"SecretInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -707,7 +716,10 @@ const file_local_secrets_proto_rawDesc = "" +
 	"\x06author\x18\x03 \x01(\tR\x06author\x12!\n" +
 	"\fhas_previous\x18\x04 \x01(\bR\vhasPrevious\x12.\n" +
 	"\x05users\x18\x05 \x03(\v2\x18.troupe.local.SecretUserR\x05users\x12\x1c\n" +
-	"\tunchanged\x18\x06 \x01(\bR\tunchanged\"b\n" +
+	"\tunchanged\x18\x06 \x01(\bR\tunchanged\x12\x1e\n" +
+	"\n" +
+	"registries\x18\x14 \x03(\tR\n" +
+	"registries\"b\n" +
 	"\n" +
 	"SecretUser\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +

@@ -85,3 +85,27 @@ func FindHostPort(labels *mesos.Labels, number uint32, protocol string) (HostPor
 	}
 	return HostPort{}, false
 }
+
+// ServicePortsPath is the endpoint of an agent that lists a ServicePort for each port of the troupe-* services on its host.
+const ServicePortsPath = "/service-ports"
+
+// ServicePort is a port of an enabled service.
+type ServicePort struct {
+	Service  string `json:"service"`
+	Number   uint16 `json:"port"`
+	Protocol string `json:"protocol"`
+	// Address is the one on which the service listens; zero: all addresses.
+	Address netip.Addr `json:"address,omitzero"`
+}
+
+// Blocks reports whether an agent refuses to publish a port because of the service. If the service listens only on loopback, a port
+// without an address is published on the other addresses.
+func (s ServicePort) Blocks(port HostPort) bool {
+	if s.Number != port.Number || s.Protocol != port.Protocol {
+		return false
+	}
+	if !port.Address.IsValid() || port.Address == ExceptLoopback {
+		return !s.Address.IsLoopback()
+	}
+	return !s.Address.IsValid() || s.Address.IsUnspecified() || s.Address == port.Address
+}

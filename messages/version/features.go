@@ -56,6 +56,7 @@ var Features = []Feature{
 	ScriptFiles,
 	VolumeMoves,
 	HostMaintenance,
+	ImageVolumes,
 }
 
 // HostMaintenance is the entry of `troupe host upgrade`, `reboot` and `remove` in the registry.
@@ -86,10 +87,10 @@ var JobFields = Feature{2, "jobs with secrets, files, named volumes or confineme
 // JobPaths are the paths of JobFields that apps don't have.
 var JobPaths = []string{"environmentVariables.secret", "container.volumes.secret", "container.pullConfig"}
 
-// jobFeatures contains JobFields once for each of its paths, and PushedImages.
-var jobFeatures = append(JobFields.at(append([]string{
+// jobFeatures contains JobFields once for each of its paths, and the features of pushed images.
+var jobFeatures = slices.Concat(JobFields.at(append([]string{
 	"container.volumes.content", "container.volumes.file", "container.volumes.persistent.name", "confined=true",
-}, JobPaths...)), PushedImages.at([]string{"container.image=troupe.internal/*"})...)
+}, JobPaths...)), PushedImages.at([]string{"container.image=troupe.internal/*"}), []Feature{ImageVolumes})
 
 // Features of Marathon that aren't fields.
 var (
@@ -115,6 +116,9 @@ var Snapshots = Feature{3, "snapshots", "", Servers | Agents}
 
 // PushedImages are the images that the masters store, and the definitions that name them.
 var PushedImages = Feature{3, "pushed images", "container.docker.image=troupe.internal/*", Servers | Agents}
+
+// ImageVolumes are the volumes of apps and jobs that mount a pushed image.
+var ImageVolumes = Feature{6, "images as volumes", "container.volumes.image", Servers | Agents}
 
 // Grants is the feature of `troupe access` and `troupe token`.
 var Grants = Feature{2, "grants and tokens", "", Servers}

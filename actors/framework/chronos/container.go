@@ -1,10 +1,12 @@
 package chronos
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	pb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/images"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -34,7 +36,7 @@ func completeContainer(job *pb.Job) *pb.Refused {
 			wrong = "a volume has no containerPath"
 		}
 		if wrong == "" {
-			wrong = checkNamedVolume(job, volume)
+			wrong = cmp.Or(checkImageVolume(volume), checkNamedVolume(job, volume))
 		}
 	}
 	if of.Image == "" && of.Type == typeDocker && wrong == "" {
@@ -51,6 +53,20 @@ func completeContainer(job *pb.Job) *pb.Refused {
 		return refuse("container of job '%s': %s", job.Name, wrong)
 	}
 	return nil
+}
+
+// checkImageVolume returns the mistake in a volume with an image; empty if there is none.
+func checkImageVolume(v *pb.Volume) string {
+	if v.Image == nil {
+		return ""
+	}
+	if v.HostPath != "" || v.External != nil || v.Persistent != nil || v.Secret != nil || v.Content != nil {
+		return "the volume at " + v.ContainerPath + " can't have both an image and another source"
+	}
+	if err := images.CheckMount(*v.Image, v.Mode); err != nil {
+		return "the volume at " + v.ContainerPath + ": " + err.Error()
+	}
+	return ""
 }
 
 // container describes the container of a job; nil if the agent's default container is sufficient.
@@ -94,6 +110,8 @@ func mount(of *pb.Volume) *mesos.Volume {
 		volume.HostPath = &of.HostPath
 	}
 	switch {
+	case of.Image != nil:
+		volume.Image = &mesos.Image{Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: of.Image}}
 	case of.Content != nil:
 		volume.Mode, volume.Source = mesos.Volume_RO.Enum(), secrets.Content(*of.Content)
 	case of.Secret != nil:

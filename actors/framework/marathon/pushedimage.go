@@ -12,11 +12,14 @@ import (
 
 // The masters keep a pushed image as long as a stored definition names it. To prune one, they first have its versions removed.
 
-// pushedImages returns those of an app or a pod.
+// pushedImages returns those of an app or a pod, including the images of its volumes.
 func pushedImages(def *pb.App) []string {
 	names := []string{definition.ImageOf(def)}
 	for _, container := range def.GetPod().GetContainers() {
 		names = append(names, container.GetImage().GetId())
+	}
+	for _, volume := range def.GetContainer().GetVolumes() {
+		names = append(names, volume.GetImage())
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return !images.IsPushed(name) })
 }

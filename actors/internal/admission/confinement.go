@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/messages/images"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -37,7 +38,7 @@ var taskFields = Fields{
 	"mesos.v1.ContainerInfo.MesosInfo":  "image",
 	"mesos.v1.Image":                    "type docker cached",
 	"mesos.v1.Image.Docker":             "name config",
-	"mesos.v1.Volume":                   "mode containerPath hostPath source",
+	"mesos.v1.Volume":                   "mode containerPath hostPath source image",
 	"mesos.v1.Volume.Source":            "type dockerVolume secret",
 	"mesos.v1.NetworkInfo":              "name groups labels",
 }
@@ -151,6 +152,9 @@ func (c *checker) checkParameters(list []*mesos.Parameter) {
 func (c *checker) checkSource(at string, volume *mesos.Volume) {
 	if source := volume.GetHostPath(); source == ".." || strings.Contains(source, "/") {
 		c.report(at+"/hostPath", errors.New("a confined task can't mount a path of the host; use a named volume or a configuration file"))
+	}
+	if volume.GetImage() != nil {
+		c.report(at+"/image", images.CheckMount(volume.Image.GetDocker().GetName(), volume.GetMode().String()))
 	}
 	_, byID := namedvolume.MountOf(volume)
 	if _, byName := volumes.NameOf(volume, c.group); volume.GetSource().GetDockerVolume() != nil && !byID && !byName {

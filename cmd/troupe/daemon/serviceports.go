@@ -19,12 +19,16 @@ var servicePorts = []struct {
 	daemon, addressFlag, portFlag, port, protocol string
 }{
 	{"master", "ip", "port", "5050", "tcp"},
+	{"agent", "ip", "port", "5051", "tcp"},
 	{"marathon", "http_address", "http_port", "8080", "tcp"},
 	{"marathon", "https_address", "https_port", "", "tcp"},
 	{"chronos", "http_address", "http_port", "8080", "tcp"},
+	{"chronos", "https_address", "https_port", "", "tcp"},
 	{"batch", "http_address", "http_port", "4500", "tcp"},
+	{"batch", "https_address", "https_port", "", "tcp"},
 	{"lb", "listener", "http_port", "80", "tcp"},
 	{"lb", "listener", "https_port", "443", "tcp"},
+	{"lb", "stats_listener", "stats_port", "9090", "tcp"},
 	{"dns", "listener", "port", "53", "tcp"},
 	{"dns", "listener", "port", "53", "udp"},
 	{"dns", "http_listener", "http_port", "8123", "tcp"},

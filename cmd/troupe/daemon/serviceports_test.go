@@ -17,7 +17,7 @@ func TestEnabledPorts(t *testing.T) {
 		"usr/share/troupe/marathon.yaml": "http_address: 127.0.0.1\nhttp_port: 8080",
 		"usr/share/troupe/chronos.yaml":  "http_port: 4400",
 		"etc/troupe/marathon.yaml":       "http_port: 8081",
-		"etc/troupe/lb.yaml":             "https_port: 0",
+		"etc/troupe/lb.yaml":             "https_port: 0\nstats_listener: 127.0.0.1",
 		"etc/troupe/dns.json":            `{"listener": "192.0.2.1", "httpport": 8124}`,
 	} {
 		file := filepath.Join(root, name)
@@ -32,7 +32,8 @@ func TestEnabledPorts(t *testing.T) {
 	for port, service := range enabledPorts(root) {
 		got = append(got, fmt.Sprint(port, " ", service))
 	}
-	want := []string{"53/tcp@192.0.2.1 troupe-dns", "53/udp@192.0.2.1 troupe-dns", "80/tcp troupe-lb", "8081/tcp@127.0.0.1 troupe-marathon", "8124/tcp troupe-dns"}
+	want := []string{"53/tcp@192.0.2.1 troupe-dns", "53/udp@192.0.2.1 troupe-dns", "80/tcp troupe-lb", "8081/tcp@127.0.0.1 troupe-marathon", "8124/tcp troupe-dns",
+		"9090/tcp@127.0.0.1 troupe-lb"}
 	if slices.Sort(got); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -18,6 +18,8 @@ const (
 	Secret = "secret"
 	// Overlay mounts an overlay at the directory Source, like Spec.Overlay, and then binds it to Target.
 	Overlay = "overlay"
+	// OverlayEntry is like Overlay, but Source is a file or directory in the root of the overlay. It stays visible like a Volume.
+	OverlayEntry = "overlay-entry"
 	// Shared is like a bind mount, but later mounts below Target are also visible on the host below Source.
 	Shared = "shared"
 	// Detached moves a mount that is attached nowhere to Target. Source is its file descriptor in the host's /proc.
@@ -81,9 +83,9 @@ func (s *Spec) mount() error {
 		case "tmpfs":
 			err = s.mountOne(s.withModeOfTarget(m))
 		case Overlay:
-			if err = inDirectory(m.Source, func() error { return mountOverlay(m.Options) }); err == nil {
-				err = s.mountOne(Mount{Source: m.Source, Target: m.Target, Flags: m.Flags | syscall.MS_BIND})
-			}
+			err = s.bindFromOverlay(m.Source, m)
+		case OverlayEntry:
+			err = s.bindFromOverlay(m.Source[:startOfName(m.Source)-1], m)
 		default:
 			err = s.mountOne(m)
 		}
@@ -97,12 +99,26 @@ func (s *Spec) mount() error {
 	return nil
 }
 
-// resolveParent opens the directory that contains a target, and returns the target's name in it.
-func (s *Spec) resolveParent(target string) (parent int, name string, err error) {
-	start := len(target)
-	for start > 0 && target[start-1] != '/' {
+// bindFromOverlay mounts an overlay at a directory, and then binds the source of a mount.
+func (s *Spec) bindFromOverlay(directory string, m Mount) error {
+	if err := inDirectory(directory, func() error { return mountOverlay(m.Options) }); err != nil {
+		return err
+	}
+	return s.mountOne(Mount{Source: m.Source, Target: m.Target, Flags: m.Flags | syscall.MS_BIND})
+}
+
+// startOfName returns the index of the last element of a path.
+func startOfName(path string) int {
+	start := len(path)
+	for start > 0 && path[start-1] != '/' {
 		start--
 	}
+	return start
+}
+
+// resolveParent opens the directory that contains a target, and returns the target's name in it.
+func (s *Spec) resolveParent(target string) (parent int, name string, err error) {
+	start := startOfName(target)
 	parent, err = s.resolve(target[:start], inroot.Nothing)
 	return parent, target[start:], err
 }

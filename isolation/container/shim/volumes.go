@@ -19,7 +19,7 @@ type mountedVolume struct {
 
 // keepVisible undoes what the latest mount has hidden, and adds it if it is a volume.
 func (v *volumes) keepVisible(s *Spec, latest Mount) (err error) {
-	isVolume := latest.Type == Volume || latest.Type == Shared || latest.Type == Detached
+	isVolume := latest.Type == Volume || latest.Type == Shared || latest.Type == Detached || latest.Type == OverlayEntry
 	if s.Root == "" || !isVolume && (latest.Type != "tmpfs" || len(*v) == 0) {
 		return nil
 	}

@@ -25,10 +25,16 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/messages/egress"
+	"github.com/troupe-project/troupe/messages/images"
 )
 
 // ErrDenied is wrapped by errors with which a registry has refused credentials, or demanded some.
-var ErrDenied = errors.New("access denied")
+var ErrDenied = images.ErrDenied
+
+// LoginAdvice ends the error about a registry that demands credentials.
+func LoginAdvice(registry string) string {
+	return "for a private image, run `troupe secret set GROUP/pull --registry=" + registry + " --user=USER`, and apply the Compose file again, or name that secret in pullConfig"
+}
 
 // AgentLogin stands for the agent's own credentials, which all groups share. A helper can return other ones each time.
 const AgentLogin = "agent"

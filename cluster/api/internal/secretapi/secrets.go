@@ -117,6 +117,9 @@ func (s *Server) list(w http.ResponseWriter, r *http.Request) error {
 	list.Secrets = slices.DeleteFunc(all, func(secret *local.SecretInfo) bool {
 		return !strings.HasPrefix(secret.Name, prefix) || secrets.IsInternal(secret.Name) != internal || who.Level(secrets.Owner(secret.Name)) < rights.Viewer
 	})
+	if web.Query(r).Get("registries") == "true" {
+		s.addRegistries(r.Context(), list.Secrets)
+	}
 	s.View.AddSecretUsers(list.Secrets, s.ServicePrincipals)
 	if err := s.Store.Check(r.Context()); err != nil {
 		list.Problem = err.Error()

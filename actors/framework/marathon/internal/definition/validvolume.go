@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/messages/images"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -33,8 +34,12 @@ func validateVolumes(p *refusal.Problems, a *pb.App) {
 			p.Add(at+"/mode", "expected RO or RW, not '%s'", mode)
 		}
 		switch {
-		case values.CountTrue(volume.HostPath != nil, volume.Persistent != nil, volume.External != nil, volume.Secret != nil, volume.Content != nil || volume.File != nil) != 1:
+		case values.CountTrue(volume.HostPath != nil, volume.Persistent != nil, volume.External != nil, volume.Secret != nil, volume.Content != nil || volume.File != nil, volume.Image != nil) != 1:
 			p.Add(at, "expected one of hostPath, persistent, external, secret and content")
+		case volume.Image != nil:
+			if err := images.CheckMount(volume.GetImage(), volume.GetMode()); err != nil {
+				p.Report(at+"/image", err)
+			}
 		case volume.Persistent != nil:
 			validatePersistent(p, at, a, volume)
 		case volume.Secret != nil && a.Secrets[volume.GetSecret()] == nil:

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
@@ -17,7 +18,8 @@ import (
 
 // Violations returns those of the tasks of a definition. stored is the one that it replaces; it can be nil.
 func Violations(def, stored *pb.App, author rights.Set) []admission.Violation {
-	if author == nil && !def.GetConfined() && !images.IsPushed(definition.ImageOf(def)) {
+	mountsImage := slices.ContainsFunc(def.GetContainer().GetVolumes(), func(v *pb.Volume) bool { return v.Image != nil })
+	if author == nil && !def.GetConfined() && !mountsImage && !images.IsPushed(definition.ImageOf(def)) {
 		return nil
 	}
 	return admission.Check(admission.Request{Task: draftTask(def), Stored: draftTask(stored), Author: author})

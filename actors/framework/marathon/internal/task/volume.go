@@ -63,6 +63,8 @@ func mount(def *pb.App, volume *pb.Volume) *mesos.Volume {
 		info.Mode = mesos.Volume_RO.Enum()
 	}
 	switch external := volume.GetExternal(); {
+	case volume.Image != nil:
+		info.Image = &mesos.Image{Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: volume.Image}}
 	case volume.Content != nil:
 		info.Mode, info.Source = mesos.Volume_RO.Enum(), secrets.Content(volume.GetContent())
 	case volume.Secret != nil:
