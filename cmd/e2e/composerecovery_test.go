@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -210,21 +211,17 @@ func TestComposeFolderWithOlderVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, filepath.Join(folder, "site.conf"), "first")
-	p.succeeds("", "apply", file)
+	p.succeeds("(?s)warning: ./conf has changed since.*apply once with --content=", "apply", file)
+	p.fails("", "exec", "shop/web", "--", "cat", "/cfg/site.conf")
+	p.succeeds("", "apply", "--content=./conf", file)
 	p.succeeds("(?m)^empty$", "exec", "shop/web", "--", "ls", "/cfg/sites")
 
 	write(t, filepath.Join(folder, "logo"), "\xff")
-	p.fails(`older files in the volume /shop/conf.*copy: tar -cf - -C \S+ \S+ \| troupe volume restore /shop/conf -`, "apply", file)
-	archive := filepath.Join(t.TempDir(), "conf.tar")
-	if output, err := exec.Command("tar", "-cf", archive, "-C", folder, ".").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
-	}
-	p.succeeds("", "volume", "restore", "/shop/conf", archive)
 	p.succeeds("", "apply", file)
 	p.succeeds("^first$", "exec", "shop/web", "--", "cat", "/cfg/site.conf")
 
-	write(t, filepath.Join(folder, "site.conf"), "second")
-	p.succeeds("warning: ./conf has changed since.*troupe app stop --group /shop", "plan", file)
+	p.with(`services: {web: {BASE, command: sleep 999, volumes: ["./conf:/cfg"]}}`)
+	p.fails(`older files in the volume /shop/conf.*copy: tar -cf - -C \S+ \S+ \| troupe volume restore /shop/conf -`, "apply", file)
 }
 
 // The advice for deploying a changed folder runs the migration in it before the services start.
@@ -237,7 +234,10 @@ func TestComposeRefilledFolderOfMigration(t *testing.T) {
 	if err := os.Mkdir(folder, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	write(t, filepath.Join(folder, "cache"), "\xff")
+	key := filepath.Join(folder, "key") // With a private file of another user, the folder needs a volume.
+	if err := errors.Join(os.WriteFile(key, nil, 0o600), os.Chown(key, 999, 999)); err != nil {
+		t.Fatal(err)
+	}
 	write(t, filepath.Join(folder, "schema"), "first")
 	file := p.with(`volumes: {rows: {}}, services: {migrate: {BASE, %s, command: busybox cp /code/schema /rows/schema},
   web: {BASE, %[1]s, command: "sh -c 'busybox cp /rows/schema /seen && exec sleep 999'", healthcheck: {test: [CMD, cat, /seen], interval: 1s},

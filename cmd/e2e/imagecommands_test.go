@@ -236,7 +236,8 @@ func TestBuildAndDeploy(t *testing.T) {
 	c := newSecretCluster(t)
 	c.env = []string{"DOCKER_HOST=unix://" + engine.Socket, "XDG_CACHE_HOME=" + c.dir}
 	c.startSingleMaster()
-	c.startAgent("--isolation=filesystem/linux,docker/runtime", "--image_providers=docker", "--docker_store_dir="+filepath.Join(c.dir, "store"))
+	c.startAgent("--isolation=filesystem/linux,docker/runtime", "--image_providers=docker", "--docker_store_dir="+filepath.Join(c.dir, "store"),
+		"--docker_registry="+imagetest.Serve(t, nil).URL)
 	c.marathon, c.chronos = c.startService("marathon"), c.startService("chronos")
 	base, err := imagetest.Busybox(t).Uncompressed()
 	if err != nil {
@@ -312,7 +313,8 @@ func TestBuildAndDeploy(t *testing.T) {
 	c.run(0, "", "plan compose.yaml", "keeps the image that was built earlier", "1 to create")
 
 	c.write("compose.yaml", "name: news\nservices: {web: {image: troupe.internal/news/web:1, network_mode: host, build: shop/src}}")
-	c.run(6, "", "apply compose.yaml", "To build the image troupe.internal/news/web:1 from its source code, add --build")
+	c.run(0, "", "apply compose.yaml", "the image troupe.internal/news/web:1 is built, because its registry")
+	c.run(0, "", "apply compose.yaml", "keeps the image that was built earlier", "nothing to change")
 	c.run(0, "", "app delete --force news/web")
 
 	// A job shares the build of its service, and a purge also deletes the images of earlier versions.
@@ -325,7 +327,7 @@ func TestBuildAndDeploy(t *testing.T) {
 	c.run(0, "", "job run pr-1_report")
 	c.await("job logs pr-1_report", "second")
 	c.run(0, "", "app delete --group pr-1 --purge --yes", "repository pr-1/web: deleted", "repository pr-1/pr-1-report_job: deleted")
-	c.run(0, "", "plan preview.yaml --group=pr-1", "the image code is pulled, not built")
+	c.run(0, "", "plan preview.yaml --group=pr-1", "the image code is built, because its registry")
 
 	// A base image is built first, and the release step follows a rollback.
 	c.write("compose.yaml", `name: wiki

@@ -286,7 +286,12 @@ func refusePorts(h *host) map[string]int {
 	h.Await("grep -i ':1b58 ' /proc/net/tcp /proc/net/tcp6")
 	ports := map[string]int{"secure": 443, "taken": 7000}
 	for app, reason := range map[string]string{"secure": "belongs to the service troupe-lb", "taken": "a program of the host listens on it"} {
-		h.MustRun(applyServices("--group=/ --detach", webService(app, fmt.Sprintf(`ports: ["%d:80"]`, ports[app]))))
+		apply := applyServices("--group=/ --detach", webService(app, fmt.Sprintf(`ports: ["%d:80"]`, ports[app])))
+		if app == "secure" { // Only with --compose does the app wait for another host.
+			apply += ` 2> error && exit 1
+				grep 'systemctl disable --now troupe-lb' error && ! troupe app show secure && troupe apply --compose=compose.yaml --group=/ --detach`
+		}
+		h.MustRun(apply)
 		h.Await("troupe why /" + app + " > why; cat why; grep -q '" + reason + "' why && grep -q -e --domain why")
 	}
 	return ports

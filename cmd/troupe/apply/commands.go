@@ -36,6 +36,7 @@ type common struct {
 	prune, allowEmpty        *bool
 	composeFile              *string
 	compose                  composeFlags
+	content                  []string
 	builder                  builder
 }
 
@@ -60,6 +61,8 @@ func defineCommon(set *flags.Set) *common {
 	}
 	set.BoolVar(&c.pull, "pull", "ask the registries for the tags of all images, and deploy those that have changed")
 	c.builder.define(set)
+	defer set.Section("Compose files")()
+	set.FlagSet.StringArrayVar(&c.content, "content", nil, "read-only path of the project to deploy from now on, instead of its volume; can be repeated")
 	return c
 }
 

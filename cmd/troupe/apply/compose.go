@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // This file connects the translation of Compose files with the flags and the cluster.
@@ -162,13 +163,16 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 	}
 	c.project, c.plannedBuilds = converted, c.builder.planned
 	defer printProjectNotes(log, translated)
-	return others, converted, c.adaptProject(ctx)
+	if err := c.adaptProject(ctx); err != nil {
+		return nil, nil, err
+	}
+	return others, converted, c.pushContents(ctx, log)
 }
 
 // translate converts the documents of a project. It returns the project even after an error, so that the caller can print its notes.
 func (c *common) translate(ctx context.Context, documents []document.Source) (*compose.Project, error) {
 	options := c.compose.options()
-	options.ByFlag, options.BuildAll, options.Pull = *c.composeFile != "", c.builder.always, c.pull
+	options.ByFlag, options.BuildAll, options.Pull, options.Content = *c.composeFile != "", c.builder.always, c.pull, c.content
 	project, err := compose.Load(ctx, documents, options)
 	if err != nil {
 		return project, err
@@ -176,6 +180,9 @@ func (c *common) translate(ctx context.Context, documents []document.Source) (*c
 	existing, unavailable := c.existingFor(ctx, project.Group)
 	if unavailable == nil && !c.withoutCluster && project.HasJobs() {
 		existing.Jobs, unavailable = builtin.AfterStart(ctx, c.existingJobs)
+	}
+	if unavailable == nil && !c.withoutCluster {
+		unavailable = c.addImageSources(ctx, project, &existing)
 	}
 	return project, cmp.Or(project.Translate(existing), unavailable) // Mistakes in the files come first.
 }
@@ -237,7 +244,7 @@ func withRefusalStatus(err error) error {
 	return err
 }
 
-// composeCluster implements compose.Cluster for the planner's project. Only the lookups of images need the agents.
+// composeCluster implements compose.Cluster for the planner's project. Only the lookups of images and ports need the agents.
 type composeCluster struct {
 	planner planner
 	agents  preflight.Agents
@@ -265,6 +272,10 @@ func (c composeCluster) OutdatedDefinition(ctx context.Context, id string) (obje
 
 func (c composeCluster) MissingNetwork(ctx context.Context) error {
 	return preflight.RequireNetwork(ctx, c.planner.marathon.Service) // If the masters can't be asked, Marathon decides.
+}
+
+func (c composeCluster) ServicePorts(ctx context.Context) map[string][]routing.ServicePort {
+	return c.agents.ServicePorts(ctx)
 }
 
 func (c composeCluster) ImagesOf(ctx context.Context, id string) ([]string, error) {

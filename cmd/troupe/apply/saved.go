@@ -62,10 +62,10 @@ func save(path string, changes []change, force bool) error {
 	plan := savedPlan{Format: 1, Force: force, Changes: []savedChange{}}
 	services := 0
 	for _, c := range changes {
-		if c.Kind == builtImage {
+		if c.Kind == builtImage && !c.definition.fromCompose {
 			return fmt.Errorf("a saved plan can't build the %s; push it with `troupe image push --build`, and name it in the file", c.title())
 		}
-		if c.Kind == storedSecret || c.Kind == filledVolume {
+		if c.Kind == storedSecret || c.Kind == filledVolume || c.Kind == builtImage {
 			return fmt.Errorf("a saved plan can't contain the data of the %s; apply the Compose file itself", c.title())
 		}
 		if c.isOne() {

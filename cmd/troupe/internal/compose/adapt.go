@@ -34,6 +34,9 @@ func (p *Project) Adapt(ctx context.Context, cluster Cluster, agents Agents, pen
 			return err // The file is invalid in any cluster.
 		}
 	}
+	if err := p.checkServicePorts(ctx, cluster); err != nil {
+		return Refusal{err}
+	}
 	p.noteHostPaths(agents.Hosts)
 	// A stack that doesn't use the network stays as it is, because its services could otherwise not reach each other.
 	staysOnBridge := false

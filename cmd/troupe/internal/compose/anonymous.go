@@ -38,6 +38,11 @@ func (s *composeService) setAnonymousVolumes() {
 // isReleaseStep reports whether an app only runs to completion.
 func isReleaseStep(app object) bool { return app["release"] != nil && document.Instances(app) == 0 }
 
+// addsInstances reports whether Marathon can give an app several instances, whatever its field instances is.
+func addsInstances(app object) bool {
+	return app["members"] != nil || app["everyAgent"] == true || app["autoscale"] != nil || field(app, "upgradeStrategy", "canary") != nil
+}
+
 // keepPaths adds anonymous volumes to an app.
 func (p *Project) keepPaths(place string, app object, paths []string) {
 	id := fmt.Sprint(app["id"])
@@ -52,7 +57,7 @@ func (p *Project) keepPaths(place string, app object, paths []string) {
 	} else if !found {
 		instances = max(instances, document.Instances(stored))
 	}
-	if instances > 1 || app["members"] != nil || app["everyAgent"] == true || app["autoscale"] != nil || field(app, "upgradeStrategy", "canary") != nil {
+	if instances > 1 || addsInstances(app) {
 		p.note(place, "%s loses the files in %s at each restart, because it can have several instances", id, strings.Join(paths, " and "))
 		if stored != nil && len(anonymousPaths(stored)) == 0 { // The label would restart it without a benefit.
 			return

@@ -17,7 +17,7 @@ import (
 
 // builds reports whether the command runs the build of a service.
 func (p *Project) builds(service types.ServiceConfig) bool {
-	return service.Image == "" || p.options.BuildAll || service.PullPolicy == types.PullPolicyBuild
+	return service.Image == "" || p.options.BuildAll || service.PullPolicy == types.PullPolicyBuild || slices.Contains(p.existing.Unpublished, service.Image)
 }
 
 // formerBuild returns the image that an earlier command has built for the key `image` of a service; empty if there is none.
@@ -78,6 +78,9 @@ func (s *composeService) setBuild() {
 			s.remark("build", "keeps the image that was built earlier; `troupe apply --build` builds it again, and `pull_policy: always` pulls %s", s.Image)
 		}
 		return
+	}
+	if s.Build != nil && slices.Contains(s.existing.Unpublished, s.Image) {
+		s.remark("build", "the image %s is built, because its registry doesn't provide it; `troupe apply --build` builds it again later", s.Image)
 	}
 	config, fields := builder.Build, object{}
 	context, platform := config.Context, builder.Platform

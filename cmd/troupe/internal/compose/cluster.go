@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // This file defines what a translation knows about a cluster.
@@ -26,6 +27,12 @@ type Existing struct {
 	Builds map[string]string
 	// Confined means that the user's apps in the project's group are confined.
 	Confined bool
+	// LacksContent means that the cluster can't use content images.
+	LacksContent bool
+	// Logins contains the registries for which each secret has a login, by the name of the secret; nil if they are unknown.
+	Logins map[string][]string
+	// Unpublished contains the results of Project.BuildableImages that neither a registry nor an agent provides.
+	Unpublished []string
 }
 
 // hasVolume reports whether a volume with this full name exists.
@@ -61,6 +68,9 @@ type Cluster interface {
 	OutdatedDefinition(ctx context.Context, id string) (map[string]any, error)
 	// MissingNetwork returns the reason why the cluster has no network for service names; nil if it has one, or that is unknown.
 	MissingNetwork(ctx context.Context) error
+
+	// ServicePorts returns the ports of the troupe-* services, by host. A host that doesn't respond has none.
+	ServicePorts(ctx context.Context) map[string][]routing.ServicePort
 
 	// ImagesOf returns the images that an app runs. Like the next two methods, it names them as NAME@DIGEST.
 	ImagesOf(ctx context.Context, id string) ([]string, error)

@@ -10,8 +10,8 @@
 //	err = project.Adapt(ctx, cluster, agents, nil)
 //	volumes, err := project.PlanVolumes(ctx, cluster)
 //
-// Then store project.SecretValues, create the volumes, and send project.Apps to Marathon. Each step can add notes and warnings to the
-// project, also if it fails. AdjustEffects completes Marathon's plan for the volumes.
+// Then push project.Contents, store project.SecretValues, create the volumes, and send project.Apps to Marathon. Each step can add notes
+// and warnings to the project, also if it fails. AdjustEffects completes Marathon's plan for the volumes.
 //
 // An unchanged file yields unchanged apps, also if an earlier version has translated it. For this purpose, the translation reads its own
 // labels on the existing apps.
@@ -19,7 +19,7 @@
 // The steps and their files:
 //
 //	Load         files.go finds the files, and load.go runs Compose's loader
-//	Translate    keys.go refuses keys, volumenames.go chooses volumes, and service.go and jobs.go convert each service
+//	Translate    keys.go refuses keys, content.go and volumenames.go choose volumes, and service.go and jobs.go convert each service
 //	Adapt        adapt.go
 //	PlanVolumes  newvolumes.go and folders.go
 package compose
@@ -56,6 +56,8 @@ type Options struct {
 	Skip bool
 	// BuildAll means that services with both build and image are built. Pull means that the registries are asked for all tags.
 	BuildAll, Pull bool
+	// Content lists paths of the project that become content, although they are deployed as volumes.
+	Content []string
 	// Importing means that the result is only printed, so no volumes are filled.
 	Importing bool
 	// ByFlag means that the file was named with --compose. No override files are added then, and the lenient rules of earlier releases
@@ -82,6 +84,8 @@ type Project struct {
 	Variables diff.Secrets
 	// Images are those that Adapt has chosen for the tags that are new in the project, as NAME@DIGEST.
 	Images []string
+	// Contents are the images for the files of the project, by their names in the definitions.
+	Contents map[string]Content
 	// FinalGroups contains the wanted network groups of the apps that move to other networks, by ID. Adapt also leaves these apps in their
 	// former groups. After the deployment, the caller sets the final groups with SetNetworkGroups, and deploys the apps again.
 	FinalGroups map[string][]string
@@ -107,6 +111,7 @@ type Project struct {
 
 	addresses map[string]map[string]netip.Prefix // by service and network
 
+	kinds       map[string]pathKind // by path
 	volumeNames map[volumeSource]string
 	// keptFolders have a volume in the cluster, although the files now mount only their subfolders.
 	keptFolders []string
@@ -150,6 +155,7 @@ func (a App) place() string { return a.Source.Place(a.Node) }
 func Load(ctx context.Context, documents []document.Source, options Options) (p *Project, err error) {
 	p = &Project{
 		SecretValues: map[string][]byte{}, options: options, documents: documents, moves: map[string][]string{},
+		Contents: map[string]Content{}, kinds: map[string]pathKind{},
 		anchors: map[string]*anchor{}, folderUses: map[string]folderUse{}, folders: map[string]string{}, external: map[string]string{},
 	}
 	if p.folder, err = filepath.Abs(filepath.Dir(documents[0].Path)); err != nil {
@@ -183,6 +189,8 @@ func (p *Project) Translate(existing Existing) error {
 	for _, name := range sortedKeys(p.model.Services) {
 		p.convert(p.model.Services[name])
 	}
+	p.shareLoopback()
+	p.checkContentFlag()
 	p.checkAddresses()
 	p.checkSharedNames()
 	p.checkGeneratedNames()

@@ -2,6 +2,7 @@ package compose
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // TestComposeScripts runs testdata/*.txt in the folder shop:
@@ -36,7 +38,9 @@ import (
 //	                       and the apps. With former, the apps exist as in the file former.json. With confined, they are
 //	                       adapted to agents with the ports from 31000 to 32000. With stored, the cluster has the apps in
 //	                       stored.json, by ID. With import, the notes are those of `troupe import compose`. With hosts, the
-//	                       replicas must fit on so many hosts.
+//	                       replicas must fit on so many hosts. With existing, the cluster is as in existing.json. With ports, its hosts have
+//	                       the services in ports.json. With deploy, the apps are written to stored.json. content is --content.
+//	remove NAME            deletes a file or folder
 func TestComposeScripts(t *testing.T) {
 	hosttest.Long(t)
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -54,6 +58,12 @@ func TestComposeScripts(t *testing.T) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.Cmd == "link" {
 				if err := os.Symlink(d.Input, filepath.Join(folder, d.CmdArgs[0].Key)); err != nil {
+					t.Fatal(err)
+				}
+				return ""
+			}
+			if d.Cmd == "remove" {
+				if err := os.RemoveAll(filepath.Join(folder, d.CmdArgs[0].Key)); err != nil {
 					t.Fatal(err)
 				}
 				return ""
@@ -94,12 +104,23 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 	for _, name := range values("volumes") {
 		existing.Volumes = append(existing.Volumes, Volume{ID: name, Name: name})
 	}
+	if d.HasArg("existing") {
+		readJSON("existing.json", &existing)
+	}
 	if d.HasArg("stored") {
 		readJSON("stored.json", &existing.Apps)
 	}
-	p, err := Load(t.Context(), documents, Options{Environ: values("env"), Skip: d.HasArg("skip"), Importing: d.HasArg("import"), BuildAll: d.HasArg("build")})
+	p, err := Load(t.Context(), documents, Options{Environ: values("env"), Skip: d.HasArg("skip"), Importing: d.HasArg("import"), BuildAll: d.HasArg("build"),
+		Content: values("content")})
 	if err == nil {
+		missing := existing.Unpublished
+		existing.Unpublished = nil
+		existing.Unpublished = slices.DeleteFunc(p.BuildableImages(existing), func(image string) bool { return !slices.Contains(missing, image) })
 		err = p.Translate(existing)
+	}
+	if cluster := (withPorts{}); d.HasArg("ports") {
+		readJSON("ports.json", &cluster.ports)
+		err = errors.Join(err, p.checkServicePorts(t.Context(), cluster))
 	}
 	for i := 0; existing.Confined && i < len(p.Apps); i++ {
 		err = errors.Join(err, p.confine(p.Apps[i], resources.Ranges{{Begin: 31000, End: 32000}}))
@@ -141,8 +162,26 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 	for _, name := range sortedKeys(p.SecretValues) {
 		fmt.Fprintf(&out, "secret %s: %s\n", name, p.SecretValues[name])
 	}
+	if d.HasArg("deploy") {
+		byID := map[string]object{}
+		for _, one := range p.Apps {
+			byID[one.ID] = one.Fields
+		}
+		stored, _ := json.Marshal(byID)
+		if err := os.WriteFile(filepath.Join(filepath.Dir(path), "stored.json"), stored, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
 	return out.String(), checkWithMarathon(t, p.Apps)
 }
+
+// withPorts is a cluster that is only asked for the ports of its services.
+type withPorts struct {
+	Cluster
+	ports map[string][]routing.ServicePort
+}
+
+func (w withPorts) ServicePorts(context.Context) map[string][]routing.ServicePort { return w.ports }
 
 // translated returns the project of a valid file.
 func translated(t *testing.T, file string, existing Existing) *Project {

@@ -29,6 +29,9 @@ func (s *composeService) setExtension() {
 		if added, isMap := value.(object); isMap && own != nil && (name == "labels" || name == "env") {
 			maps.Copy(own, added)
 			maps.DeleteFunc(own, isNull)
+		} else if docker, _ := added["docker"].(object); name == "container" && docker != nil && docker["image"] == nil && docker["build"] == nil {
+			maps.Copy(s.docker, docker) // Without an image, it can't replace the container.
+			maps.Copy(s.container, with(added, "docker", s.docker))
 		} else {
 			s.app[name] = value
 		}
@@ -41,10 +44,13 @@ func (s *composeService) setExtension() {
 	s.expandShortForms()
 }
 
-// expandShortForms converts the short forms to fields of the app. They are domain, canaries, and release with a text as its value.
+// expandShortForms converts the short forms to fields of the app. They are domain, canaries, and release with a text or a list.
 func (s *composeService) expandShortForms() {
-	if command, isText := s.app["release"].(string); isText {
+	switch command := s.app["release"].(type) {
+	case string:
 		s.app["release"] = object{"cmd": command}
+	case []any:
+		s.app["release"] = object{"args": s.releaseArguments(command)}
 	}
 	if given := s.app["domain"]; given != nil {
 		list, isList := given.([]any)
@@ -68,6 +74,17 @@ func (s *composeService) expandShortForms() {
 	}
 	delete(s.app, "domain")
 	delete(s.app, "canaries")
+}
+
+// releaseArguments converts a list that takes the place of the service's command, after its entrypoint.
+func (s *composeService) releaseArguments(command []any) (arguments []any) {
+	if len(command) == 0 || slices.ContainsFunc(command, func(word any) bool { _, isText := word.(string); return !isText }) {
+		s.invalid("x-troupe.release", `expected a command, or a list of texts such as [migrate, --steps, "1"]`)
+	}
+	for _, word := range s.Entrypoint[min(1, len(s.Entrypoint)):] { // See setProgram.
+		arguments = append(arguments, word)
+	}
+	return append(arguments, command...)
 }
 
 // with returns a copy of an object, which can be nil, with one more field.

@@ -44,17 +44,17 @@ func (s *composeService) useFolder(volume, root string, at types.ServiceVolumeCo
 	s.folderUses[volume] = use
 }
 
-// hasConfigurationAt reports whether a service's app in the cluster has configuration files at a path or below it.
+// hasConfigurationAt reports whether a service's app in the cluster has content at a path or below it.
 func (p *Project) hasConfigurationAt(service, target string) bool {
 	return slices.ContainsFunc(listAt(p.stored(service), "container", "volumes"), func(mount any) bool {
-		return field(mount, "content") != nil && strings.HasPrefix(fmt.Sprint(field(mount, "containerPath"))+"/", target+"/")
+		return hasContent(mount) && strings.HasPrefix(fmt.Sprint(field(mount, "containerPath"))+"/", target+"/")
 	})
 }
 
 // warnOfCopy warns if a mount gets a copy of local files, although they are also in a volume to which services write or have
 // written. The project's own folder doesn't count, because it contains all configuration files.
 func (s *composeService) warnOfCopy(at types.ServiceVolumeConfig, source volumeSource) {
-	if s.hasConfigurationAt(s.Name, at.Target) && s.writtenAround(s.Name, at.Source) == "" {
+	if s.hasConfigurationAt(s.Name, at.Target) && s.writtenAround(s.Name, at.Source) == "" || s.isNamedAsContent(at.Source) {
 		return
 	}
 	for folder := at.Source; folder != filepath.Dir(folder); folder = filepath.Dir(folder) {
@@ -131,6 +131,9 @@ func (p *Project) checkFolder(volume Volume) error {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the volume %s lacks the edits of %s, because it is filled only once; "+
 				"if the services only read %s, add :ro to its mounts", volume.ID, texts, folder))
 		}
+	case isOutdated && p.kinds[use.root].keepsVolume:
+		p.Warnings = append(p.Warnings, fmt.Sprintf("%s has changed since the volume %s was created, so the services have other files%s",
+			folder, volume.ID, p.explainVolume(use.root)))
 	case isOutdated && (hasFiles || volume.Restored):
 		p.Warnings = append(p.Warnings, fmt.Sprintf("%s has changed since the volume %s was created, so the services have other files; "+
 			"to deploy it, which keeps a copy of the volume: %s", folder, volume.ID, refill))

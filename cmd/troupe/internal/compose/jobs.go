@@ -81,7 +81,7 @@ func (s *composeService) job() object {
 		parts := constraint.([]any)
 		add(job, "constraints", append([]any{strings.TrimPrefix(parts[0].(string), "@")}, parts[1:]...))
 	}
-	for _, step := range []func(job object){s.setRetries, s.setJobExtension, s.setJobResources, s.setJobVariables, s.setJobVolumes, s.setJobNetwork} {
+	for _, step := range []func(job object){s.setRetries, s.setJobExtension, s.setJobResources, s.setJobVariables, s.setJobVolumes, s.setJobNetwork, s.setJobLogin} {
 		step(job)
 	}
 	return job

@@ -127,7 +127,7 @@ func TestRefillChangesReleaseStep(t *testing.T) {
 	if err := errors.Join(os.WriteFile("compose.yaml", []byte(file), 0o600), os.Mkdir("sql", 0o700), os.WriteFile("sql/dump", []byte{0xff}, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	existing := Existing{Apps: map[string]object{}}
+	existing := Existing{Apps: map[string]object{}, LacksContent: true}
 	for _, test := range []struct {
 		generation int // 0: the volume doesn't exist
 		want       any

@@ -12,9 +12,12 @@ import (
 // This file handles the files of a project that not all users can read. Programs such as PostgreSQL refuse a key with another
 // owner or mode. Configuration files keep neither, and volumes keep both.
 
-// needsVolume reports whether a file or folder that services only read can't become configuration files. Files with a special
+// needsVolume reports whether a file or folder that services only read can't be part of their definitions. Files with a special
 // owner remain copies if a service already has them as such, or if a volume would keep several instances on one host.
 func (p *Project) needsVolume(source string) bool {
+	if kind := p.kindOf(source); kind.isContent || kind.keepsVolume {
+		return kind.keepsVolume
+	}
 	if p.checkFiles(source) != nil {
 		return true
 	}

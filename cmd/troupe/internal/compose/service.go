@@ -66,7 +66,7 @@ func (p *Project) convert(config types.ServiceConfig) {
 	for _, step := range []func(){
 		s.setProgram, s.setEnvironment, s.labelEntrypoint, s.setBuild, s.setPullPolicy, s.setParameters, s.setResources, s.setGPUs,
 		s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts, s.setVolumes, s.stayWithNeighbors, s.stayWithHostPaths, s.setFiles,
-		s.setInstances, s.setPlacement, s.setStrategy, s.setExtension, s.setResourceRules, s.setMembers,
+		s.setInstances, s.setPlacement, s.setStrategy, s.setExtension, s.setLogin, s.setResourceRules, s.setMembers,
 		s.setAnonymousVolumes, s.checkTraefikLabels, s.checkLabelNames,
 	} {
 		step()

@@ -20,7 +20,7 @@ import (
 )
 
 // This file converts the volumes, configuration files and secrets of a service. Paths of the project don't exist on the
-// agents, so their files become part of the definition, and their folders become named volumes.
+// agents, so they become part of the definition, or fill named volumes; see content.go.
 
 func (s *composeService) setVolumes() {
 	for i, volume := range s.Volumes {
@@ -260,12 +260,12 @@ func (s *composeService) fill(key, name, folder string, at types.ServiceVolumeCo
 	s.useFolder(name, folder, at)
 	entries, err := os.ReadDir(folder) // It fails for a file.
 	if len(entries) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) {
-		s.remark(key, "%s becomes the volume %s", s.relative(folder), name)
+		s.remark(key, "%s becomes the volume %s%s", s.relative(folder), name, s.explainVolume(folder))
 		return
 	}
 	s.folders[name] = folder
 	if !s.options.Importing {
-		s.remark(key, "%s becomes the volume %s, which is filled from it once; later changes of it have no effect", s.relative(folder), name)
+		s.remark(key, "%s becomes the volume %s, which is filled from it once; later changes of it have no effect%s", s.relative(folder), name, s.explainVolume(folder))
 		return
 	}
 	s.remark(key, "%s becomes the volume %s; before the first apply, fill it with: %s | troupe volume restore %[2]s -", s.relative(folder), name, packCommand(folder))
@@ -287,7 +287,7 @@ func (p *Project) relative(absolute string) string {
 func (s *composeService) mountProjectPath(key string, volume types.ServiceVolumeConfig, source volumeSource) {
 	info, err := os.Stat(volume.Source)
 	if errors.Is(err, fs.ErrNotExist) && s.hasStoredFiles(volume.Target) {
-		s.invalid(key, "%s doesn't exist, so an empty folder would replace the configuration files at %s; restore it, or remove the mount",
+		s.invalid(key, "%s doesn't exist, so an empty folder would replace the files at %s; restore it, or remove the mount",
 			s.relative(volume.Source), volume.Target)
 		return
 	}
@@ -310,6 +310,9 @@ func (s *composeService) mountProjectPath(key string, volume types.ServiceVolume
 		return
 	}
 	switch {
+	case s.kindOf(volume.Source).isContent && s.needsImage(volume):
+		s.mountImage(key, volume.Source, volume.Target)
+		return
 	case !isFile:
 		s.parameter("tmpfs", volume.Target+":mode=755,size=64k") // It hides the files of the image, like a mounted folder.
 		for _, empty := range emptyFolders(volume.Source) {
@@ -323,11 +326,11 @@ func (s *composeService) mountProjectPath(key string, volume types.ServiceVolume
 	s.mountCopies(key, volume.Source, volume.Target, volume.Target)
 }
 
-// hasStoredFiles reports whether the service in the cluster has configuration files at or below a path, which no other mount has.
+// hasStoredFiles reports whether the service in the cluster has content at or below a path, which no other mount has.
 func (s *composeService) hasStoredFiles(target string) bool {
 	return slices.ContainsFunc(listAt(s.stored(s.Name), "container", "volumes"), func(volume any) bool {
 		at, _ := field(volume, "containerPath").(string)
-		return field(volume, "content") != nil && strings.HasPrefix(at+"/", path.Clean(target)+"/") && !s.isCovered(at, target) &&
+		return hasContent(volume) && strings.HasPrefix(at+"/", path.Clean(target)+"/") && !s.isCovered(at, target) &&
 			!slices.ContainsFunc(s.Configs, func(config types.ServiceConfigObjConfig) bool { return config.Target == at })
 	})
 }
@@ -406,7 +409,7 @@ func (s *composeService) setFiles() {
 	for i, reference := range s.Configs {
 		config, target := s.model.Configs[reference.Source], path.Join("/", cmp.Or(reference.Target, reference.Source))
 		if mode := modeOf(types.FileReferenceConfig(reference)); config.File != "" {
-			s.mountFile(fmt.Sprint("configs.", i), config.File, target, mode)
+			s.mountConfig(fmt.Sprint("configs.", i), config.File, target, mode)
 		} else if _, isSet := s.model.Environment[config.Environment]; config.Environment != "" && !isSet && config.Content == "" {
 			s.without(fmt.Sprint("configs.", i), "config %s: the variable %s is not set", reference.Source, config.Environment)
 		} else if !config.External {
@@ -414,21 +417,25 @@ func (s *composeService) setFiles() {
 		}
 	}
 	for i, reference := range s.Secrets {
-		target := cmp.Or(reference.Target, reference.Source)
-		if !path.IsAbs(target) {
-			target = path.Join("/run/secrets", target)
-		}
 		if file := s.model.Secrets[reference.Source].File; file != "" && s.hasOwnedFile(file) {
 			s.remark(fmt.Sprint("secrets.", i), "the secret %s doesn't keep the owner and mode of %s; if the program requires them, mount that file with :ro instead",
 				reference.Source, s.relative(file))
 		}
 		s.addSecret(reference.Source, s.readSecret(fmt.Sprint("secrets.", i), reference.Source))
-		s.mountReadOnly(target, modeOf(types.FileReferenceConfig(reference)), object{"secret": reference.Source})
+		s.mountReadOnly(secretTarget(reference), modeOf(types.FileReferenceConfig(reference)), object{"secret": reference.Source})
 	}
 	s.readDomainSecrets("labels", s.Labels)
 	if s.Deploy != nil {
 		s.readDomainSecrets("deploy.labels", s.Deploy.Labels)
 	}
+}
+
+func secretTarget(reference types.ServiceSecretConfig) string {
+	target := cmp.Or(reference.Target, reference.Source)
+	if path.IsAbs(target) {
+		return target
+	}
+	return path.Join("/run/secrets", target)
 }
 
 // readDomainSecrets notes the secrets of the project that labels name for the load balancers. The service doesn't get them.

@@ -130,7 +130,7 @@ func (p *Project) sourceOf(service types.ServiceConfig, n int) volumeSource {
 	if volume.Type == types.VolumeTypeVolume {
 		return volumeSource{volume: volume.Source}
 	}
-	if !p.isOfProject(service, n) {
+	if !p.isOfProject(service, n) || p.kindOf(volume.Source).isContent {
 		return volumeSource{}
 	}
 	switch info, err := os.Stat(volume.Source); {

@@ -14,7 +14,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
@@ -70,6 +72,17 @@ func (a Agents) ImageDigest(ctx context.Context, image, group string, preferred 
 	var answer struct{ Digest string }
 	err := a.lookUp(ctx, preferred, "/image-digest?"+url.Values{"image": {image}, "group": {group}}.Encode(), &answer)
 	return answer.Digest, err
+}
+
+// IsUnpublished reports whether a registry has responded that it doesn't provide an image, and no agent has it. Public registries deny the
+// access to a repository that doesn't exist.
+func (a Agents) IsUnpublished(ctx context.Context, image, group string) bool {
+	_, err := a.ImageDigest(ctx, image, group, nil)
+	if code := rest.CodeOf(err); code != calls.CodeNotFound && code != calls.CodeRegistryDenied {
+		return false
+	}
+	_, isStored := a.StoredImage(ctx, image, group)
+	return !isStored
 }
 
 // PushedDigest asks the leading master for the digest of an image. It returns an empty text if that fails.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/url"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/routing"
 )
@@ -12,4 +14,22 @@ import (
 func AppPorts(ctx context.Context, service cli.Service, app string) (ports []routing.AppPort) {
 	get(ctx, service, routing.AppPortsPath+"?app="+url.QueryEscape(app), &ports)
 	return ports
+}
+
+// ServicePorts returns the ports of the troupe-* services, by host. A host that doesn't respond has none.
+func (a Agents) ServicePorts(ctx context.Context) map[string][]routing.ServicePort {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	ports := make([][]routing.ServicePort, len(a.list))
+	var requests errgroup.Group
+	requests.SetLimit(concurrentAgents)
+	for i, one := range a.list {
+		requests.Go(func() error { return one.get(ctx, a.access, routing.ServicePortsPath, &ports[i]) })
+	}
+	requests.Wait()
+	byHost := map[string][]routing.ServicePort{}
+	for i, one := range a.list {
+		byHost[one.Hostname] = ports[i]
+	}
+	return byHost
 }

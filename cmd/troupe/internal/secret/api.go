@@ -27,6 +27,18 @@ func List(ctx context.Context, leader cli.Endpoint) (*local.SecretList, error) {
 	return list, err
 }
 
+// Logins returns the registries of images for which the secrets have logins, by the name of the secret. Earlier masters report none.
+func Logins(ctx context.Context, leader cli.Endpoint) (map[string][]string, error) {
+	list, logins := &local.SecretList{}, map[string][]string{}
+	if err := leader.Get(ctx, secretstore.Path+"?registries=true", list); err != nil {
+		return nil, err
+	}
+	for _, secret := range list.Secrets {
+		logins[secret.Name] = secret.Registries
+	}
+	return logins, nil
+}
+
 func unsupported(leader cli.Endpoint) error {
 	return cli.NotFound(fmt.Errorf("%s stores no secrets: it isn't a master of Troupe, or is an older version", leader.Name()))
 }

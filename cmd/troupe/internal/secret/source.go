@@ -26,7 +26,7 @@ type source struct{ file, registry, user *string }
 func defineSource(set *flags.Set) source {
 	return source{
 		file:     set.Path("file", "", "file whose exact content is the value; -: standard input"),
-		registry: set.Text("registry", "", "store the value as the password for this registry of images, for pullConfig"),
+		registry: set.Text("registry", "", "store the value as the password of this registry of images, for Compose files and pullConfig"),
 		user:     set.Text("user", "", "user name for --registry"),
 	}
 }
