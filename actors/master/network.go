@@ -136,7 +136,7 @@ func (m *Master) joinNetwork(ctx actors.Context, from caller, request *wire.Join
 		joined.Refusal = err.Error()
 		return joined
 	}
-	joined.Range = n.table.Range
+	joined.Range, joined.Silent = n.table.Range, m.silentAgents(ctx.Now(), request.GetWatched())
 	if joined.AgentsVersion = m.info.GetId() + "/" + fmt.Sprint(m.reviewOpenAgents()); joined.AgentsVersion != request.GetAgentsVersion() {
 		joined.Agents = n.open
 	}

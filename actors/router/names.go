@@ -86,7 +86,7 @@ func (r *Router) resolveName(client *routing.Member, name string) *local.NameRes
 	}
 	own, service := client.GetService(), r.table.Resolve(client.GetGroups(), name)
 	switch {
-	case own != "" && (name == path.Base(own) || service.GetId() == own): // so that the instance can listen on its name
+	case own != "" && !service.GetExclusive() && (name == path.Base(own) || service.GetId() == own): // so that the instance can listen on its name
 		resolved.Addresses = []string{client.Address}
 	case service != nil:
 		resolved.Addresses = []string{r.virtual[service.Id]}

@@ -135,7 +135,7 @@ func (r *Router) updateTargets(change *local.ChangeKernel, services []string) {
 		address := ""
 		if service := r.table.Services[id]; service != nil {
 			address = routing.VirtualAddress(network, service.Number).String()
-			current = append(current, &local.VirtualTargets{Address: address, Targets: r.targets(id)})
+			current = append(current, &local.VirtualTargets{Address: address, Targets: r.targets(id), Exclusive: service.Exclusive})
 		}
 		change.LostMembers = append(change.LostMembers, r.lostMembers(id)...)
 		if former := r.virtual[id]; former != "" && former != address {
@@ -163,9 +163,10 @@ func (r *Router) targets(service string) (addresses []string) {
 }
 
 // lostMembers returns the addresses of a service's instances that Marathon has given up, and whose host doesn't answer. Either
-// alone keeps their connections: the instance may be shutting down, or its host may return.
+// alone keeps their connections: the instance may be shutting down, or its host may return. The standbys of an exclusive service never
+// have endpoints.
 func (r *Router) lostMembers(service string) (addresses []string) {
-	if len(r.skipped) == 0 || r.table.Services[service].GetHostname() != "" {
+	if entry := r.table.Services[service]; len(r.skipped) == 0 || entry.GetHostname() != "" || entry.GetExclusive() {
 		return nil
 	}
 	for _, member := range r.table.MembersOf(service) {

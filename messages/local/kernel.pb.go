@@ -415,8 +415,10 @@ type VirtualTargets struct {
 	// The virtual address of a service.
 	Address string `protobuf:"bytes,1,opt,name=address" json:"address,omitempty"`
 	// Addresses of the members that get new connections. Without any, connections are refused.
-	Targets       []string `protobuf:"bytes,2,rep,name=targets" json:"targets,omitempty"`
-	Removed       bool     `protobuf:"varint,3,opt,name=removed" json:"removed,omitempty"`
+	Targets []string `protobuf:"bytes,2,rep,name=targets" json:"targets,omitempty"`
+	// If there are targets, connections through the address to other members are reset.
+	Exclusive     bool `protobuf:"varint,4,opt,name=exclusive" json:"exclusive,omitempty"`
+	Removed       bool `protobuf:"varint,3,opt,name=removed" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -463,6 +465,13 @@ func (x *VirtualTargets) GetTargets() []string {
 		return x.Targets
 	}
 	return nil
+}
+
+func (x *VirtualTargets) GetExclusive() bool {
+	if x != nil {
+		return x.Exclusive
+	}
+	return false
 }
 
 func (x *VirtualTargets) GetRemoved() bool {
@@ -1125,10 +1134,11 @@ const file_local_kernel_proto_rawDesc = "" +
 	"\vClassPermit\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\rR\x06client\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\rR\x06target\x12\x18\n" +
-	"\aremoved\x18\x03 \x01(\bR\aremoved\"^\n" +
+	"\aremoved\x18\x03 \x01(\bR\aremoved\"|\n" +
 	"\x0eVirtualTargets\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x18\n" +
-	"\atargets\x18\x02 \x03(\tR\atargets\x12\x18\n" +
+	"\atargets\x18\x02 \x03(\tR\atargets\x12\x1c\n" +
+	"\texclusive\x18\x04 \x01(\bR\texclusive\x12\x18\n" +
 	"\aremoved\x18\x03 \x01(\bR\aremoved\"*\n" +
 	"\n" +
 	"ProbeHosts\x12\x1c\n" +

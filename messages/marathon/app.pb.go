@@ -50,6 +50,9 @@ type App struct {
 	Members *int32 `protobuf:"varint,93,opt,name=members" json:"members,omitempty"`
 	// How the members share hosts and names.
 	MemberPolicy *MemberPolicy `protobuf:"bytes,94,opt,name=member_policy,json=memberPolicy" json:"member_policy,omitempty"`
+	// Command that succeeds only in the member that accepts writes. /bin/sh runs it in each member every second, and the name of the
+	// app leads to the member that passes. Example: curl -fs localhost:8008/primary
+	Primary *string `protobuf:"bytes,96,opt,name=primary" json:"primary,omitempty"`
 	// Priority from -100 to 100. If an instance finds no room, instances with lower priorities are stopped. Without it,
 	// this is 0.
 	Priority *int32 `protobuf:"varint,92,opt,name=priority" json:"priority,omitempty"`
@@ -241,6 +244,13 @@ func (x *App) GetMemberPolicy() *MemberPolicy {
 		return x.MemberPolicy
 	}
 	return nil
+}
+
+func (x *App) GetPrimary() string {
+	if x != nil && x.Primary != nil {
+		return *x.Primary
+	}
+	return ""
 }
 
 func (x *App) GetPriority() int32 {
@@ -534,7 +544,7 @@ var File_marathon_app_proto protoreflect.FileDescriptor
 
 const file_marathon_app_proto_rawDesc = "" +
 	"\n" +
-	"\x12marathon/app.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\x1a\x12marathon/pod.proto\x1a\x16marathon/scaling.proto\"\xb4\x13\n" +
+	"\x12marathon/app.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\x1a\x12marathon/pod.proto\x1a\x16marathon/scaling.proto\"\xce\x13\n" +
 	"\x03App\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03cmd\x18\x02 \x01(\tR\x03cmd\x12\x12\n" +
@@ -546,7 +556,8 @@ const file_marathon_app_proto_rawDesc = "" +
 	"everyAgent\x128\n" +
 	"\tautoscale\x18[ \x01(\v2\x1a.troupe.marathon.AutoscaleR\tautoscale\x12\x18\n" +
 	"\amembers\x18] \x01(\x05R\amembers\x12B\n" +
-	"\rmember_policy\x18^ \x01(\v2\x1d.troupe.marathon.MemberPolicyR\fmemberPolicy\x12\x1a\n" +
+	"\rmember_policy\x18^ \x01(\v2\x1d.troupe.marathon.MemberPolicyR\fmemberPolicy\x12\x18\n" +
+	"\aprimary\x18` \x01(\tR\aprimary\x12\x1a\n" +
 	"\bpriority\x18\\ \x01(\x05R\bpriority\x12\x12\n" +
 	"\x04cpus\x18\a \x01(\x01R\x04cpus\x12\x10\n" +
 	"\x03mem\x18\b \x01(\x01R\x03mem\x12\x12\n" +

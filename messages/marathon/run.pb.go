@@ -279,7 +279,9 @@ type RunRecord struct {
 	// The definition of the task; only until it has ended.
 	Definition *App `protobuf:"bytes,2,opt,name=definition" json:"definition,omitempty"`
 	// Number of launches. A launch is repeated if the master has rejected it, or if a release with retries has failed.
-	Launches      int32 `protobuf:"varint,3,opt,name=launches" json:"launches,omitempty"`
+	Launches int32 `protobuf:"varint,3,opt,name=launches" json:"launches,omitempty"`
+	// The number of the member whose volumes a one-off command gets.
+	Member        *int32 `protobuf:"varint,10,opt,name=member" json:"member,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -335,11 +337,19 @@ func (x *RunRecord) GetLaunches() int32 {
 	return 0
 }
 
+func (x *RunRecord) GetMember() int32 {
+	if x != nil && x.Member != nil {
+		return *x.Member
+	}
+	return 0
+}
+
 // Runs a one-off command with the running version of an app. Unless it is detached, the run is killed after a minute
 // without RenewRun. Response: RunsFound.
 type StartRun struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	AppId string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	// An app, or a member such as /shop/db-1.
+	AppId string `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
 	// Without cmd and args, the app's own command runs.
 	Cmd  string   `protobuf:"bytes,2,opt,name=cmd" json:"cmd,omitempty"`
 	Args []string `protobuf:"bytes,3,rep,name=args" json:"args,omitempty"`
@@ -740,13 +750,15 @@ const file_marathon_run_proto_rawDesc = "" +
 	"\x0ftimeout_seconds\x18\x0f \x01(\x01R\x0etimeoutSeconds\x12\x1a\n" +
 	"\bdetached\x18\x10 \x01(\bR\bdetached\x12A\n" +
 	"\vtermination\x18\x11 \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\x12'\n" +
-	"\x0fomitted_volumes\x18\x12 \x03(\tR\x0eomittedVolumes\"\x85\x01\n" +
+	"\x0fomitted_volumes\x18\x12 \x03(\tR\x0eomittedVolumes\"\xa4\x01\n" +
 	"\tRunRecord\x12&\n" +
 	"\x03run\x18\x01 \x01(\v2\x14.troupe.marathon.RunR\x03run\x124\n" +
 	"\n" +
 	"definition\x18\x02 \x01(\v2\x14.troupe.marathon.AppR\n" +
 	"definition\x12\x1a\n" +
-	"\blaunches\x18\x03 \x01(\x05R\blaunches\"\xba\x02\n" +
+	"\blaunches\x18\x03 \x01(\x05R\blaunches\x12\x1d\n" +
+	"\x06member\x18\n" +
+	" \x01(\x05B\x05\xaa\x01\x02\b\x01R\x06member\"\xba\x02\n" +
 	"\bStartRun\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x10\n" +
 	"\x03cmd\x18\x02 \x01(\tR\x03cmd\x12\x12\n" +

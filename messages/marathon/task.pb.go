@@ -49,8 +49,10 @@ type Task struct {
 	Canary  *bool `protobuf:"varint,30,opt,name=canary" json:"canary,omitempty"`
 	Leaving *bool `protobuf:"varint,31,opt,name=leaving" json:"leaving,omitempty"`
 	// Only for apps with members: the number of the member, and its name, such as etcd-1. Not stored; see InstanceRecord.member.
-	Member        *int32  `protobuf:"varint,32,opt,name=member" json:"member,omitempty"`
-	MemberName    *string `protobuf:"bytes,33,opt,name=member_name,json=memberName" json:"member_name,omitempty"`
+	Member     *int32  `protobuf:"varint,32,opt,name=member" json:"member,omitempty"`
+	MemberName *string `protobuf:"bytes,33,opt,name=member_name,json=memberName" json:"member_name,omitempty"`
+	// Only for members with App.primary: whether the name of the app leads to this one. Not stored; see InstanceRecord.primary.
+	Primary       *bool `protobuf:"varint,36,opt,name=primary" json:"primary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -230,6 +232,13 @@ func (x *Task) GetMemberName() string {
 		return *x.MemberName
 	}
 	return ""
+}
+
+func (x *Task) GetPrimary() bool {
+	if x != nil && x.Primary != nil {
+		return *x.Primary
+	}
+	return false
 }
 
 // The last result of App.check. Exactly one field is set.
@@ -872,6 +881,8 @@ type InstanceRecord struct {
 	FirstStaged *int64 `protobuf:"varint,73,opt,name=first_staged,json=firstStaged" json:"first_staged,omitempty"`
 	// Only for apps with members: the number of the member.
 	Member *int32 `protobuf:"varint,74,opt,name=member" json:"member,omitempty"`
+	// The name of the app leads to this member; see App.primary.
+	Primary *bool `protobuf:"varint,80,opt,name=primary" json:"primary,omitempty"`
 	// An update has asked the master to stop the member, so the end of its task is not a failure.
 	StopRequested *bool `protobuf:"varint,75,opt,name=stop_requested,json=stopRequested" json:"stop_requested,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1074,6 +1085,13 @@ func (x *InstanceRecord) GetMember() int32 {
 		return *x.Member
 	}
 	return 0
+}
+
+func (x *InstanceRecord) GetPrimary() bool {
+	if x != nil && x.Primary != nil {
+		return *x.Primary
+	}
+	return false
 }
 
 func (x *InstanceRecord) GetStopRequested() bool {
@@ -1350,7 +1368,7 @@ var File_marathon_task_proto protoreflect.FileDescriptor
 
 const file_marathon_task_proto_rawDesc = "" +
 	"\n" +
-	"\x13marathon/task.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1dtermination/termination.proto\"\xc7\x05\n" +
+	"\x13marathon/task.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1dtermination/termination.proto\"\xe1\x05\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\x12\x19\n" +
@@ -1375,7 +1393,8 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\aleaving\x18\x1f \x01(\bR\aleaving\x12\x16\n" +
 	"\x06member\x18  \x01(\x05R\x06member\x12\x1f\n" +
 	"\vmember_name\x18! \x01(\tR\n" +
-	"memberName\"\xa7\x01\n" +
+	"memberName\x12\x18\n" +
+	"\aprimary\x18$ \x01(\bR\aprimary\"\xa7\x01\n" +
 	"\vCheckResult\x120\n" +
 	"\x04http\x18\x01 \x01(\v2\x1c.troupe.marathon.CheckStatusR\x04http\x12.\n" +
 	"\x03tcp\x18\x02 \x01(\v2\x1c.troupe.marathon.CheckStatusR\x03tcp\x126\n" +
@@ -1425,7 +1444,7 @@ const file_marathon_task_proto_rawDesc = "" +
 	"started_at\x18\t \x01(\tR\tstartedAt\x12!\n" +
 	"\fcontainer_id\x18\n" +
 	" \x01(\tR\vcontainerId\x12A\n" +
-	"\vtermination\x18\v \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\xd6\b\n" +
+	"\vtermination\x18\v \x01(\v2\x1f.troupe.termination.TerminationR\vtermination\"\xf0\b\n" +
 	"\x0eInstanceRecord\x12)\n" +
 	"\x04task\x18\x01 \x01(\v2\x15.troupe.marathon.TaskR\x04task\x123\n" +
 	"\n" +
@@ -1457,7 +1476,8 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\n" +
 	"stop_order\x18H \x01(\x03R\tstopOrder\x12!\n" +
 	"\ffirst_staged\x18I \x01(\x03R\vfirstStaged\x12\x16\n" +
-	"\x06member\x18J \x01(\x05R\x06member\x12%\n" +
+	"\x06member\x18J \x01(\x05R\x06member\x12\x18\n" +
+	"\aprimary\x18P \x01(\bR\aprimary\x12%\n" +
 	"\x0estop_requested\x18K \x01(\bR\rstopRequested\x1a]\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x128\n" +

@@ -335,6 +335,8 @@ type Service struct {
 	Id string `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
 	// Position of its virtual address in the last /18 of the range, from 1. See VirtualAddress.
 	Number uint32 `protobuf:"varint,2,opt,name=number" json:"number,omitempty"`
+	// Only its current targets may have connections through its address, as with the primary of a database.
+	Exclusive bool `protobuf:"varint,5,opt,name=exclusive" json:"exclusive,omitempty"`
 	// Short names in lower case: the last part of the ID, and then the aliases.
 	Names  []string `protobuf:"bytes,3,rep,name=names" json:"names,omitempty"`
 	Groups []string `protobuf:"bytes,4,rep,name=groups" json:"groups,omitempty"`
@@ -389,6 +391,13 @@ func (x *Service) GetNumber() uint32 {
 		return x.Number
 	}
 	return 0
+}
+
+func (x *Service) GetExclusive() bool {
+	if x != nil {
+		return x.Exclusive
+	}
+	return false
 }
 
 func (x *Service) GetNames() []string {
@@ -1079,10 +1088,11 @@ const file_routing_routing_proto_rawDesc = "" +
 	"\avolumes\x18\b \x03(\v2\x1d.troupe.routing.WrittenVolumeR\avolumes\"?\n" +
 	"\rWrittenVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
-	"\bdecision\x18\x02 \x01(\x04R\bdecision\"\x97\x01\n" +
+	"\bdecision\x18\x02 \x01(\x04R\bdecision\"\xb5\x01\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\rR\x06number\x12\x14\n" +
+	"\x06number\x18\x02 \x01(\rR\x06number\x12\x1c\n" +
+	"\texclusive\x18\x05 \x01(\bR\texclusive\x12\x14\n" +
 	"\x05names\x18\x03 \x03(\tR\x05names\x12\x16\n" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\x12\x1a\n" +
 	"\bhostname\x18\n" +

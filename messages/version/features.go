@@ -57,6 +57,8 @@ var Features = []Feature{
 	VolumeMoves,
 	HostMaintenance,
 	ImageVolumes,
+	{6, "checks for the primary", "primary", Servers | Agents},
+	MemberRuns,
 }
 
 // HostMaintenance is the entry of `troupe host upgrade`, `reboot` and `remove` in the registry.
@@ -96,6 +98,8 @@ var jobFeatures = slices.Concat(JobFields.at(append([]string{
 var (
 	Runs  = Feature{2, "one-off commands of apps", "", Servers}
 	Moves = Feature{2, "moves of instances", "", Servers}
+
+	MemberRuns = Feature{6, "one-off commands of members", "", Servers}
 )
 
 // Network is the network "troupe", whose first use adds entries to the registry.

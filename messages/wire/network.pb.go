@@ -485,6 +485,8 @@ type JoinNetwork struct {
 	Services *routing.Change `protobuf:"bytes,3,opt,name=services" json:"services,omitempty"`
 	// NetworkJoined.agents_version of the last response; empty if there was none.
 	AgentsVersion string `protobuf:"bytes,4,opt,name=agents_version,json=agentsVersion" json:"agents_version,omitempty"`
+	// IDs of agents whose members connect to each other, by the ID of their service. See NetworkJoined.silent.
+	Watched       map[string]*AgentList `protobuf:"bytes,5,rep,name=watched" json:"watched,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -547,6 +549,57 @@ func (x *JoinNetwork) GetAgentsVersion() string {
 	return ""
 }
 
+func (x *JoinNetwork) GetWatched() map[string]*AgentList {
+	if x != nil {
+		return x.Watched
+	}
+	return nil
+}
+
+type AgentList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ids           []string               `protobuf:"bytes,1,rep,name=ids" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AgentList) Reset() {
+	*x = AgentList{}
+	mi := &file_wire_network_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AgentList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AgentList) ProtoMessage() {}
+
+func (x *AgentList) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_network_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AgentList.ProtoReflect.Descriptor instead.
+func (*AgentList) Descriptor() ([]byte, []int) {
+	return file_wire_network_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *AgentList) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
 type NetworkJoined struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Sequence uint64                 `protobuf:"varint,1,opt,name=sequence" json:"sequence,omitempty"`
@@ -563,14 +616,16 @@ type NetworkJoined struct {
 	// `agents` is set only if this differs from the version in the request.
 	AgentsVersion string `protobuf:"bytes,7,opt,name=agents_version,json=agentsVersion" json:"agents_version,omitempty"`
 	// IDs of the agents that have a router and a free address.
-	Agents        []string `protobuf:"bytes,8,rep,name=agents" json:"agents,omitempty"`
+	Agents []string `protobuf:"bytes,8,rep,name=agents" json:"agents,omitempty"`
+	// The watched agents that don't respond to the master, or to the routers of most others in their list.
+	Silent        map[string]*AgentList `protobuf:"bytes,9,rep,name=silent" json:"silent,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NetworkJoined) Reset() {
 	*x = NetworkJoined{}
-	mi := &file_wire_network_proto_msgTypes[8]
+	mi := &file_wire_network_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -582,7 +637,7 @@ func (x *NetworkJoined) String() string {
 func (*NetworkJoined) ProtoMessage() {}
 
 func (x *NetworkJoined) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_network_proto_msgTypes[8]
+	mi := &file_wire_network_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -595,7 +650,7 @@ func (x *NetworkJoined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkJoined.ProtoReflect.Descriptor instead.
 func (*NetworkJoined) Descriptor() ([]byte, []int) {
-	return file_wire_network_proto_rawDescGZIP(), []int{8}
+	return file_wire_network_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *NetworkJoined) GetSequence() uint64 {
@@ -654,6 +709,13 @@ func (x *NetworkJoined) GetAgents() []string {
 	return nil
 }
 
+func (x *NetworkJoined) GetSilent() map[string]*AgentList {
+	if x != nil {
+		return x.Silent
+	}
+	return nil
+}
+
 var File_wire_network_proto protoreflect.FileDescriptor
 
 const file_wire_network_proto_rawDesc = "" +
@@ -694,12 +756,18 @@ const file_wire_network_proto_rawDesc = "" +
 	"PortProbed\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x18\n" +
-	"\arefused\x18\x03 \x01(\bR\arefused\"\xa7\x01\n" +
+	"\arefused\x18\x03 \x01(\bR\arefused\"\xbc\x02\n" +
 	"\vJoinNetwork\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x122\n" +
 	"\bservices\x18\x03 \x01(\v2\x16.troupe.routing.ChangeR\bservices\x12%\n" +
-	"\x0eagents_version\x18\x04 \x01(\tR\ragentsVersion\"\xf3\x01\n" +
+	"\x0eagents_version\x18\x04 \x01(\tR\ragentsVersion\x12?\n" +
+	"\awatched\x18\x05 \x03(\v2%.troupe.wire.JoinNetwork.WatchedEntryR\awatched\x1aR\n" +
+	"\fWatchedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.troupe.wire.AgentListR\x05value:\x028\x01\"\x1d\n" +
+	"\tAgentList\x12\x10\n" +
+	"\x03ids\x18\x01 \x03(\tR\x03ids\"\x86\x03\n" +
 	"\rNetworkJoined\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1a\n" +
@@ -708,7 +776,11 @@ const file_wire_network_proto_rawDesc = "" +
 	"\x0eneeds_services\x18\x05 \x01(\bR\rneedsServices\x12\x14\n" +
 	"\x05range\x18\x06 \x01(\tR\x05range\x12%\n" +
 	"\x0eagents_version\x18\a \x01(\tR\ragentsVersion\x12\x16\n" +
-	"\x06agents\x18\b \x03(\tR\x06agentsB:Z3github.com/troupe-project/troupe/messages/wire;wire\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\x06agents\x18\b \x03(\tR\x06agents\x12>\n" +
+	"\x06silent\x18\t \x03(\v2&.troupe.wire.NetworkJoined.SilentEntryR\x06silent\x1aQ\n" +
+	"\vSilentEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.troupe.wire.AgentListR\x05value:\x028\x01B:Z3github.com/troupe-project/troupe/messages/wire;wire\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_wire_network_proto_rawDescOnce sync.Once
@@ -722,7 +794,7 @@ func file_wire_network_proto_rawDescGZIP() []byte {
 	return file_wire_network_proto_rawDescData
 }
 
-var file_wire_network_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_wire_network_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_wire_network_proto_goTypes = []any{
 	(*UpdateRouter)(nil),         // 0: troupe.wire.UpdateRouter
 	(*UpdateMembers)(nil),        // 1: troupe.wire.UpdateMembers
@@ -732,23 +804,30 @@ var file_wire_network_proto_goTypes = []any{
 	(*ProbePort)(nil),            // 5: troupe.wire.ProbePort
 	(*PortProbed)(nil),           // 6: troupe.wire.PortProbed
 	(*JoinNetwork)(nil),          // 7: troupe.wire.JoinNetwork
-	(*NetworkJoined)(nil),        // 8: troupe.wire.NetworkJoined
-	(*routing.RouterReport)(nil), // 9: troupe.routing.RouterReport
-	(*routing.Certificate)(nil),  // 10: troupe.routing.Certificate
-	(*routing.Member)(nil),       // 11: troupe.routing.Member
-	(*routing.Change)(nil),       // 12: troupe.routing.Change
+	(*AgentList)(nil),            // 8: troupe.wire.AgentList
+	(*NetworkJoined)(nil),        // 9: troupe.wire.NetworkJoined
+	nil,                          // 10: troupe.wire.JoinNetwork.WatchedEntry
+	nil,                          // 11: troupe.wire.NetworkJoined.SilentEntry
+	(*routing.RouterReport)(nil), // 12: troupe.routing.RouterReport
+	(*routing.Certificate)(nil),  // 13: troupe.routing.Certificate
+	(*routing.Member)(nil),       // 14: troupe.routing.Member
+	(*routing.Change)(nil),       // 15: troupe.routing.Change
 }
 var file_wire_network_proto_depIdxs = []int32{
-	9,  // 0: troupe.wire.UpdateRouter.report:type_name -> troupe.routing.RouterReport
-	10, // 1: troupe.wire.UpdateRouter.certificate:type_name -> troupe.routing.Certificate
-	11, // 2: troupe.wire.UpdateMembers.members:type_name -> troupe.routing.Member
-	12, // 3: troupe.wire.ChangeTable.change:type_name -> troupe.routing.Change
-	12, // 4: troupe.wire.JoinNetwork.services:type_name -> troupe.routing.Change
-	5,  // [5:5] is the sub-list for method output_type
-	5,  // [5:5] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	12, // 0: troupe.wire.UpdateRouter.report:type_name -> troupe.routing.RouterReport
+	13, // 1: troupe.wire.UpdateRouter.certificate:type_name -> troupe.routing.Certificate
+	14, // 2: troupe.wire.UpdateMembers.members:type_name -> troupe.routing.Member
+	15, // 3: troupe.wire.ChangeTable.change:type_name -> troupe.routing.Change
+	15, // 4: troupe.wire.JoinNetwork.services:type_name -> troupe.routing.Change
+	10, // 5: troupe.wire.JoinNetwork.watched:type_name -> troupe.wire.JoinNetwork.WatchedEntry
+	11, // 6: troupe.wire.NetworkJoined.silent:type_name -> troupe.wire.NetworkJoined.SilentEntry
+	8,  // 7: troupe.wire.JoinNetwork.WatchedEntry.value:type_name -> troupe.wire.AgentList
+	8,  // 8: troupe.wire.NetworkJoined.SilentEntry.value:type_name -> troupe.wire.AgentList
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_wire_network_proto_init() }
@@ -762,7 +841,7 @@ func file_wire_network_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_network_proto_rawDesc), len(file_wire_network_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -73,7 +74,7 @@ func (d *demand) isOneOff() bool { return d.purpose == forRun || d.purpose == fo
 
 // joinsService reports whether the tasks get the connections to their app's name on the network "troupe".
 func (d *demand) joinsService() bool {
-	return !d.isOneOff() && (!d.isMember() || d.version.GetMemberPolicy().GetCommonName())
+	return !d.isOneOff() && (!d.isMember() || definition.HasAppName(d.version))
 }
 
 // peers returns the instances that count for constraints and spreading.

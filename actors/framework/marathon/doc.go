@@ -44,6 +44,7 @@
 //	requests               change.go, group.go, declare.go, access.go, limits.go
 //	deployments            plan.go, deployment.go, rollout.go, canary.go, release.go, abort.go
 //	numbers of instances   balance.go, memberset.go, everyagent.go, autoscale.go
+//	members of databases   member.go, primary.go, memberhealth.go, memberrun.go
 //	waiting tasks          demand.go, queue.go, formerqueue.go, role.go, volumewait.go
 //	running tasks          health.go, readiness.go, visitor.go, unreachable.go, move.go, run.go
 //	images                 image.go, pull.go

@@ -59,6 +59,9 @@ func (i *instance) shown() *pb.Task {
 	if number, isMember := i.member(); isMember {
 		task.Member, task.MemberName = &number, new(definition.MemberName(i.app.id(), number))
 	}
+	if i.checksPrimary() {
+		task.Primary = new(i.isPrimary())
+	}
 	if at := i.agent.Domain.GetFaultDomain(); at != nil {
 		task.Region, task.Zone = new(at.GetRegion().GetName()), new(at.GetZone().GetName())
 	}

@@ -369,8 +369,10 @@ func (m *Marathon) settle(s *framework.Session) {
 			if a := m.apps.Get(id); a != nil {
 				m.publishService(a)
 				m.followPolicies(s, a)
+				m.followMemberRuns(s, a)
 				m.balance(s, a)
 			}
+			m.followPrimary(s, id)
 			m.reviewVersions(id)
 			m.noteProgress(id)
 			m.noteShortfall(s, id)

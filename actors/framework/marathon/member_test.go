@@ -23,10 +23,12 @@ import (
 
 // members is the master's part in scripts with members.
 type members struct {
-	hosts   []*wire.VolumeHost
-	granted []string // task IDs
-	table   routing.Table
-	asked   string // the tasks in the last request for stops
+	hosts    []*wire.VolumeHost
+	granted  []string // task IDs
+	asked    string   // the tasks in the last request for stops
+	silent   []string // agent IDs
+	table    routing.Table
+	troubles *wire.ReportTroubles
 }
 
 // runMembers runs the commands of scripts for members; false if this is another command:
@@ -39,6 +41,9 @@ type members struct {
 //	members ID            prints the members in the tasks of an app
 //	services              prints the published services
 //	renumber ID N         changes the stored number of an app's service
+//	silent [HOST…]        sets the agents that the master reports as silent
+//	endpoints             prints the tasks to which the names of apps lead
+//	problems              prints the last reported problems of apps
 func (w *world) runMembers(d *datadriven.TestData) bool {
 	switch d.Cmd {
 	case "hosts":
@@ -77,6 +82,24 @@ func (w *world) runMembers(d *datadriven.TestData) bool {
 			}
 		}
 		w.see(w.rt.Advance(time.Second))
+	case "silent":
+		w.members.silent = nil
+		for _, arg := range d.CmdArgs {
+			w.members.silent = append(w.members.silent, "S-"+arg.Key)
+		}
+		w.see(w.rt.Advance(time.Second))
+	case "endpoints":
+		for _, task := range w.tasks {
+			if endpoint := w.members.table.Endpoints[task.TaskId.GetValue()]; endpoint != nil {
+				fmt.Fprintln(&w.out, task.GetName(), "exclusive:", w.members.table.Services[endpoint.Service].Exclusive)
+			}
+		}
+	case "problems":
+		for _, one := range w.members.troubles.GetTroubles() {
+			if noun, _ := one.Object(); noun == "app" {
+				fmt.Fprintln(&w.out, one.Severity, one.Kind, one.Text)
+			}
+		}
 	case "member":
 		if n, _ := strconv.Atoi(d.CmdArgs[0].Key); n <= len(w.tasks) {
 			w.showMember(w.tasks[n-1])
@@ -129,9 +152,24 @@ func (w *world) showMember(task *mesos.TaskInfo) {
 			fmt.Fprintf(&w.out, "%s at %s, single writer: %t\n", mount.ID[:strings.LastIndexByte(mount.ID, '#')], volume.GetContainerPath(), mount.SingleWriter)
 		}
 	}
+	if check := task.Check; check != nil {
+		fmt.Fprintf(&w.out, "checks %q every %v s\n", check.GetCommand().GetCommand().GetValue(), check.GetIntervalSeconds())
+	}
 	if check := task.HealthCheck; check != nil {
 		fmt.Fprintln(&w.out, "killed after failures:", check.GetConsecutiveFailures())
 	}
+}
+
+// checkStatus returns the result of a command with an exit status or a timeout; nil for an empty text.
+func checkStatus(text string) *mesos.CheckStatusInfo {
+	if text == "" {
+		return nil
+	}
+	result := &mesos.CheckStatusInfo_Command{}
+	if status, err := strconv.Atoi(text); err == nil {
+		result.ExitCode = new(int32(status))
+	}
+	return &mesos.CheckStatusInfo{Type: mesos.CheckInfo_COMMAND.Enum(), Command: result}
 }
 
 // seeMembers responds to requests for stops and for the network, and prints changes of the former.
@@ -145,6 +183,10 @@ func (w *world) seeMembers(msg actors.Message) bool {
 		joined := &wire.NetworkJoined{Sequence: msg.Sequence, AgentsVersion: fmt.Sprint(len(w.members.hosts))}
 		for _, host := range w.members.hosts {
 			joined.Agents = append(joined.Agents, host.AgentId)
+		}
+		joined.Silent = map[string]*wire.AgentList{}
+		for id := range msg.Watched {
+			joined.Silent[id] = &wire.AgentList{Ids: w.members.silent}
 		}
 		w.receive(master, joined)
 	case *wire.StopMembers:
@@ -171,7 +213,9 @@ func (w *world) seeMembers(msg actors.Message) bool {
 				fmt.Fprintf(&w.out, "%s: %s\n", problem.Path, text)
 			}
 		}
-	case *wire.ReportTroubles, *pb.AppsChanged: // The scripts of members omit these.
+	case *wire.ReportTroubles:
+		w.members.troubles = msg
+	case *pb.AppsChanged: // The scripts of members omit these.
 	default:
 		return false
 	}

@@ -190,7 +190,9 @@ func (a *app) nextMember() string {
 			return ""
 		case !i.stale(current):
 		case i.ready():
-			healthy = i
+			if healthy == nil || !i.isPrimary() { // The primary is last, so that the database fails over only once.
+				healthy = i
+			}
 		default:
 			unready = i
 		}

@@ -151,7 +151,7 @@ func (p placedDemand) ColdCost(agentID string) int { return p.d.coldCost(agentID
 func (p placedDemand) Has(obstacle placement.Obstacle, offer *mesos.Offer) bool {
 	switch m, d := p.m, p.d; obstacle {
 	case placement.MissingVolumes:
-		return !m.fitsVolumes(d.definition(), offer) || m.formerWriter(d) != ""
+		return !m.fitsVolumes(d.definition(), offer) || m.formerWriter(d) != "" || m.memberInUse(d) != ""
 	case placement.MissingFeature:
 		return m.isOutdated(p.s, d, offer)
 	case placement.MissingNetwork:

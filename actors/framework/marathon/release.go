@@ -96,7 +96,7 @@ func (m *Marathon) startRelease(s *framework.Session, d *deployment, id string) 
 	if timeout == 0 && !definition.IsComposeService(def) { // Compose never interrupts a migration.
 		timeout = defaultReleaseTimeout
 	}
-	d.releases[id] = m.addRun(s, definition.ForRun(def, release.GetCmd(), release.Args), &pb.Run{DeploymentId: d.id(), TimeoutSeconds: timeout})
+	d.releases[id] = m.addRun(s, definition.ForRun(def, release.GetCmd(), release.Args), nil, &pb.Run{DeploymentId: d.id(), TimeoutSeconds: timeout})
 }
 
 // hasRetries reports whether a run whose task has failed is launched again.

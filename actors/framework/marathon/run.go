@@ -71,12 +71,14 @@ func (r *run) isOver() bool { return r.hasResult() && !r.record.Run.Active }
 
 func (r *run) due(kind pb.RunDue_Kind) *pb.RunDue { return &pb.RunDue{Id: r.id(), Kind: kind} }
 
-// addRun creates a run. settings contains its deployment, timeout and whether it is detached.
-func (m *Marathon) addRun(s *framework.Session, def *pb.App, settings *pb.Run) *run {
-	r := &run{record: &pb.RunRecord{Run: settings, Definition: def}}
+// addRun creates a run. settings contains its deployment, timeout and whether it is detached. member is nil unless it is for a member.
+func (m *Marathon) addRun(s *framework.Session, def *pb.App, member *int32, settings *pb.Run) *run {
+	r := &run{record: &pb.RunRecord{Run: settings, Definition: def, Member: member}}
 	settings.Id = strings.Join(definition.Segments(def.GetId()), "_") + runInfix + s.NewID()
 	settings.AppId, settings.Version, settings.Cmd, settings.Args = def.GetId(), def.GetVersion(), def.GetCmd(), def.Args
-	settings.CreatedAt, settings.OmittedVolumes = timestamp(s), m.volumeView().OmitHeldVolumes(def)
+	if settings.CreatedAt = timestamp(s); member == nil {
+		settings.OmittedVolumes = m.volumeView().OmitHeldVolumes(def)
+	}
 	if def.GetConfined() && confine.Size(settings) > maxShownCommand {
 		settings.Cmd, settings.Args = fmt.Sprintf("%.200s…", cmp.Or(settings.Cmd, strings.Join(settings.Args, " "))), nil
 	}
@@ -147,6 +149,7 @@ func (m *Marathon) launchRun(s *framework.Session, r *run, offer *mesos.Offer, f
 	m.setRunState(s, r, runStarting, "")
 	task := m.taskOf(d, &instance{taskID: of.TaskId}, offer, found.Taken, nil)
 	task.Name, task.Discovery = new("run."+task.GetName()), nil // The app's name in DNS is only for its instances.
+	m.beginMemberRun(s, r, task)
 	return task
 }
 
@@ -259,6 +262,7 @@ func (m *Marathon) giveUpRun(s *framework.Session, r *run) {
 
 // closeRun records that a run with a result has no task, which allows the next release.
 func (m *Marathon) closeRun(s *framework.Session, r *run) {
+	m.endMemberRun(r)
 	r.record.Run.Active, r.record.Definition = false, nil
 	m.journal.Keep(keyRun+r.id(), r.record)
 	m.runs.Delete(r.id()) // Finished runs are in the order of their ends.
@@ -324,7 +328,7 @@ func (m *Marathon) runDue(s *framework.Session, msg *pb.RunDue) {
 // waitReason describes what a waiting run is waiting for.
 func (m *Marathon) waitReason(r *run) string {
 	if r.request != nil {
-		return r.request.waitReason()
+		return cmp.Or(m.memberInUse(r.request), r.request.waitReason())
 	}
 	earlier := m.releaseInTheWay(r)
 	if earlier == nil { // It waits for a retry.

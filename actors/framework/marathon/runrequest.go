@@ -22,29 +22,36 @@ import (
 const maxOneOffs = 100
 
 func (m *Marathon) startRun(s *framework.Session, msg *pb.StartRun) {
-	definition, refused := m.oneOffDefinition(msg)
+	a, member := m.runTarget(appid.Absolute(msg.AppId))
+	definition, refused := m.oneOffDefinition(a, member, msg)
 	if refused != nil {
 		s.Reply(refused)
 		return
 	}
-	m.answerWithRun(s, m.addRun(s, definition, &pb.Run{TimeoutSeconds: msg.TimeoutSeconds, Detached: msg.Detached}))
+	m.answerWithRun(s, m.addRun(s, definition, member, &pb.Run{TimeoutSeconds: msg.TimeoutSeconds, Detached: msg.Detached}))
 }
 
 // oneOffDefinition returns the definition for a one-off command, or the reason why it can't run.
-func (m *Marathon) oneOffDefinition(msg *pb.StartRun) (*pb.App, *pb.Refused) {
+func (m *Marathon) oneOffDefinition(a *app, member *int32, msg *pb.StartRun) (*pb.App, *pb.Refused) {
 	id := appid.Absolute(msg.AppId)
-	a := m.apps.Get(id)
-	switch {
-	case a.definition() == nil || definition.IsPod(a.definition()):
+	if a.definition() == nil || definition.IsPod(a.definition()) {
 		return nil, refusal.NoSuchApp(id, false)
+	}
+	source, feature := a.current(), version.Runs
+	if member != nil {
+		source, feature = a.set.queues[*member].version, version.MemberRuns
+	}
+	switch {
 	case a.current() == nil:
 		return nil, refusal.Conflict("App '%s' has no released version yet; wait for its deployment", id)
-	case !a.current().GetConfined() && m.rights().Level("/") < rights.Admin:
+	case !source.GetConfined() && m.rights().Level("/") < rights.Admin:
 		return nil, refusal.Forbidden("Not authorized: %s is not confined, so only an admin of / can run commands with its settings", id)
-	case m.oneOffsOf(id) >= maxOneOffs:
+	case m.oneOffsOf(a.id()) >= maxOneOffs:
 		return nil, refusal.Conflict("App '%s' already has %d unfinished one-off commands, which is the limit; /v2/runs lists them", id, maxOneOffs)
+	case member != nil && a.servingMember(*member) != "":
+		return nil, refusal.Conflict("The command can't start: %s", a.servingMember(*member))
 	}
-	def := definition.ForCommand(a.current(), msg.Cmd, msg.Args)
+	def := definition.ForCommand(source, msg.Cmd, msg.Args)
 	if msg.Tty {
 		def.Tty = new(true)
 	}
@@ -72,7 +79,7 @@ func (m *Marathon) oneOffDefinition(msg *pb.StartRun) (*pb.App, *pb.Refused) {
 	if refused := p.Refusal(); refused != nil {
 		return nil, refused
 	}
-	return def, m.checkUpgraded(version.Runs)
+	return def, m.checkUpgraded(feature)
 }
 
 func (m *Marathon) oneOffsOf(id string) (n int) {

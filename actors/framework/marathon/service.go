@@ -68,7 +68,7 @@ func (m *Marathon) publishService(a *app) {
 		m.noteFreeID(a.id())
 	} else {
 		link.Publish(&routing.Change{Services: []*routing.Service{{
-			Id: a.id(), Number: a.record.GetServiceNumber(), Groups: definition.NetworkGroups(def),
+			Id: a.id(), Number: a.record.GetServiceNumber(), Groups: definition.NetworkGroups(def), Exclusive: definition.HasPrimary(def),
 			Names: routing.Names(a.id(), definition.SharedNetwork(def).Labels[routing.AliasesLabel]),
 		}}})
 	}
@@ -151,7 +151,7 @@ func (m *Marathon) sendServices(s *framework.Session) {
 			m.services.changed.Delete(id)
 			i := m.instances[id]
 			if i != nil && i.taskID == id && (i.runs() || i.isUnreachable()) && !i.record.GetKilling() && !i.record.GetInactive() &&
-				link.Services().Services[i.app.id()] != nil {
+				link.Services().Services[i.app.id()] != nil && i.hasAppName() {
 				change.Endpoints = append(change.Endpoints, &routing.Endpoint{Instance: id, Service: i.app.id(), Ready: i.ready()})
 			} else {
 				change.RemovedEndpoints = append(change.RemovedEndpoints, id)
@@ -165,6 +165,9 @@ func (m *Marathon) sendServices(s *framework.Session) {
 
 // receiveNetwork handles the messages of the link, and requests offers for the apps that have waited for its answer.
 func (m *Marathon) receiveNetwork(s *framework.Session, msg actors.Message) {
+	for _, id := range m.services.link.Watched() { // A host may have become silent.
+		m.markDirty(id)
+	}
 	if !m.services.link.Receive(s, msg) {
 		return
 	}

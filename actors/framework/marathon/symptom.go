@@ -69,7 +69,10 @@ func (i *instance) noteUnhealthy() {
 	}
 }
 
-func (a *app) isUsable() bool { return slices.ContainsFunc(a.instances, (*instance).serves) }
+// isUsable reports whether an app has an instance that serves, or a majority of such members.
+func (a *app) isUsable() bool {
+	return slices.ContainsFunc(a.instances, (*instance).serves) && !a.lacksMajority()
+}
 
 // wanted returns the number of instances that should be ready now.
 func (a *app) wanted() int { return int(a.target().GetInstances()) }

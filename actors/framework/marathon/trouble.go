@@ -31,6 +31,8 @@ type troubles struct {
 	outages  ordered.Map[string, *outages]  // by app ID; see flapping.go
 	unserved map[string]moment              // since when a domain hasn't been served, by app ID
 	starts   map[string]moment              // see addStarts
+	// primaries contains the apps that don't have exactly one primary, and since when.
+	primaries ordered.Map[string, moment]
 	// recovering contains the apps that have recently had a problem, with the remaining checks; see followRecoveries.
 	recovering ordered.Map[string, int]
 	// published contains the apps with published ports, and since when one of them is not served; 0 if all are.
@@ -98,7 +100,7 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 
 // watchTroubles schedules the next check if there may be problems.
 func (m *Marathon) watchTroubles(s *framework.Session) {
-	m.troubles.Await(s, len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.recovering.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.NeedsChecks() || m.troubles.published.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.volumes.Catalog().Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.primaries.Len() > 0 || m.troubles.recovering.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.NeedsChecks() || m.troubles.published.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.volumes.Catalog().Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
@@ -145,6 +147,11 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 	add := func(a *app, one *trouble.Trouble) {
 		if one == nil {
 			return
+		}
+		for _, note := range m.healthNotes(a) {
+			if one.Text += "; " + note.GetText(); one.Summary != "" {
+				one.Summary += "; " + note.GetText()
+			}
 		}
 		if m.isHeld(a.current()) {
 			one = heldTrouble(a)
@@ -198,6 +205,9 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 		a := m.apps.Get(id)
 		add(a, m.unreadyTrouble(s, a, symptomDelay))
 	}
+	for id := range m.troubles.primaries.All() {
+		add(m.apps.Get(id), m.primaryTrouble(s, id))
+	}
 	for id, o := range m.troubles.outages.All() {
 		if o.prune(momentOf(s.Now())); len(o.recent) == 0 {
 			m.troubles.outages.Delete(id)
@@ -248,7 +258,7 @@ func (f *failures) trouble(s *framework.Session, a *app) *trouble.Trouble {
 		Text: fmt.Sprintf("app %s fails repeatedly, last on %s", a.id(), last.GetHost()), Reason: end.GetCause(),
 	}
 	one.Quote(cmp.Or(last.GetMessage(), last.GetState()), end.Summary(last.GetMessage()))
-	if slices.ContainsFunc(a.instances, func(i *instance) bool {
+	if a.isUsable() && slices.ContainsFunc(a.instances, func(i *instance) bool {
 		return i.serves() && (i.made.configuration != f.configuration && a.holdsSlots() || i.started.time().Before(f.first) || i.started.time().Before(f.last) && i.ranFor(s, wellAgain))
 	}) {
 		one.Severity = trouble.Severity_WARNING

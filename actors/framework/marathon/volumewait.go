@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
@@ -70,7 +71,7 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 	if problem != "" {
 		return problem, ""
 	}
-	if why := m.formerWriter(d); why != "" {
+	if why := cmp.Or(m.formerWriter(d), m.memberInUse(d)); why != "" {
 		return why, ""
 	}
 	why := d.offers.WorstAtVolumes(first == nil)

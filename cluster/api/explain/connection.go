@@ -103,7 +103,9 @@ func (c *connectionCheck) name(who rights.Set) bool {
 }
 
 func (c *connectionCheck) instances() bool {
-	if c.targets = c.table.Targets(c.target.Id, nil); len(c.targets) == 0 {
+	if c.targets = c.table.Targets(c.target.Id, nil); len(c.targets) == 0 && c.target.Exclusive {
+		return c.fail("no_instances", "Run `"+command("why", c.target.Id)+"`.", "%s is %s, which has no primary, so connections are refused", c.Name, c.target.Id)
+	} else if len(c.targets) == 0 {
 		return c.fail("no_instances", "Run `"+command("why", c.target.Id)+"`.", "%s is %s, which has no running instance, so connections are refused", c.Name, c.target.Id)
 	}
 	return true

@@ -111,6 +111,9 @@ func (k *kernel) change(change *local.ChangeKernel) {
 		if lostTargets := k.filter.setTargets(virtual, targets); lostTargets || change.All {
 			k.flows.restrict(destination{address: virtual}, targets)
 		}
+		if service.Exclusive && len(targets) > 0 {
+			k.flows.evict(virtual, targets)
+		}
 		if service.Removed {
 			k.filter.removeService(virtual)
 		}

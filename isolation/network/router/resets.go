@@ -21,8 +21,9 @@ import (
 // resetMark differs from the marks that connections get for their classes.
 const resetMark = 1<<32 - 1
 
-// resetConnections resets the established TCP connections of removed members. It runs in the namespace.
-func resetConnections(removed map[netip.Addr]bool) error {
+// resetConnections resets the established TCP connections of removed members, and both ends of those that evictions exclude. It
+// runs in the namespace.
+func resetConnections(removed map[netip.Addr]bool, evictions remainingTargets) error {
 	all, err := netlink.ConntrackTableList(netlink.ConntrackTable, unix.AF_INET)
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
 		return err
@@ -37,7 +38,7 @@ func resetConnections(removed map[netip.Addr]bool) error {
 			continue
 		}
 		for _, direction := range []netlink.IPTuple{flow.Forward, flow.Reverse} {
-			if sender, _ := netip.AddrFromSlice(direction.SrcIP.To4()); !removed[sender] {
+			if sender, _ := netip.AddrFromSlice(direction.SrcIP.To4()); !removed[sender] && !evictions.excludes(flow) {
 				continue
 			}
 			flow.Mark, flow.ProtoInfo = resetMark, nil

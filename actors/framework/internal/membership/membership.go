@@ -41,6 +41,11 @@ type Link struct {
 	services            routing.Table
 	unsent              routing.Pending
 
+	// watched contains the arguments of Watch, and silent the master's last answer. Both are replaced, never modified.
+	watched, silent map[string]*wire.AgentList
+	// unasked means that watched has changed since the last request.
+	unasked bool
+
 	sequence uint64
 	timer    actors.Timer
 	// waiting means that a response is outstanding, and failed that the last request had no effect.
@@ -101,6 +106,8 @@ func (l *Link) Receive(s *framework.Session, msg actors.Message) (changed bool) 
 		pause := longPause
 		if l.haste > 0 {
 			l.haste, pause = l.haste-1, shortPause
+		} else if len(l.watched) > 0 {
+			pause = watchPause
 		} else if !l.used && !l.rejected && !l.failed {
 			pause = idlePause
 		}
@@ -116,6 +123,7 @@ func (l *Link) record(msg *wire.NetworkJoined) (changed bool) {
 	if !l.answered || l.agentsVersion != msg.AgentsVersion || msg.NeedsServices && msg.Range != "" {
 		l.haste = 5 // The master is storing the first blocks, or agents are returning after a failover.
 	}
+	l.silent = msg.Silent
 	l.answered, l.disabled, l.refusal, l.addressRange = true, msg.Disabled, msg.Refusal, cmp.Or(msg.Range, l.addressRange)
 	if l.agentsVersion != msg.AgentsVersion {
 		l.agentsVersion, l.agents = msg.AgentsVersion, map[string]bool{}
@@ -129,12 +137,13 @@ func (l *Link) record(msg *wire.NetworkJoined) (changed bool) {
 // Send sends a request if services have changed, the pause is over, or the list of agents is needed again. Only one
 // request is outstanding, so changes are combined while the master is busy.
 func (l *Link) Send(s *framework.Session) {
-	urgent := l.publishes && !l.failed && (!l.complete || !l.unsent.IsEmpty()) || l.idle && l.used
+	urgent := l.publishes && !l.failed && (!l.complete || !l.unsent.IsEmpty()) || l.idle && l.used || l.unasked
 	if !l.joined || l.waiting || l.timer != 0 && !urgent {
 		return
 	}
 	l.sequence++
-	request := &wire.JoinNetwork{Sequence: l.sequence, AgentsVersion: l.agentsVersion}
+	request := &wire.JoinNetwork{Sequence: l.sequence, AgentsVersion: l.agentsVersion, Watched: l.watched}
+	l.unasked = false
 	if l.publishes {
 		if !l.complete {
 			l.unsent.Add(&routing.Change{AllServices: true}, routing.Touched{})

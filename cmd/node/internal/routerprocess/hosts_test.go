@@ -14,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest/guest"
@@ -348,4 +349,39 @@ func TestConnectionsOfLostHost(t *testing.T) {
 	}
 	s.run(s.Outside, "ip link set "+lost.ID+" up")
 	continues("a member that was not given up keeps its connections")
+}
+
+// When an exclusive service gets another target, only the connections through its address to the former one are reset.
+func TestConnectionsOfFormerPrimary(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	a, b := s.AddHost(1500), s.AddHost(1500)
+	former, next, virtual := s.server(b, "/shop/db"), s.server(a, "/shop/db"), s.Service("/shop/db")
+	service := proto.CloneOf(s.Table.Services["/shop/db"])
+	service.Exclusive = true
+	s.Apply(&routing.Change{Services: []*routing.Service{service}, RemovedEndpoints: []string{next.Member.Instance}})
+	client := s.job(a, "/shop")
+	waiting := map[string]net.Conn{}
+	for name, from := range map[string]routertest.Namespace{"another host": client.Namespace, "its host": s.job(b, "/shop").Namespace, "itself": former.Namespace} {
+		hosttest.Eventually(t, "connect", func() (err error) {
+			waiting[name], err = from.DialAddress("tcp", virtual.String()+":5432")
+			return err
+		})
+		defer waiting[name].Close()
+		s.check(waiting[name].(*net.TCPConn).SetKeepAlive(false))
+		readLine(waiting[name], hosttest.Patience)
+	}
+	direct, byName := s.connect(client.Namespace, former.Address, 5432), s.connect(client.Namespace, virtual, 5432)
+
+	s.Apply(&routing.Change{RemovedEndpoints: []string{former.Member.Instance}})
+	byName("connections stay until there is a successor")
+	s.Apply(&routing.Change{Endpoints: []*routing.Endpoint{{Instance: next.Member.Instance, Service: service.Id, Ready: true}}})
+	byName = s.connect(client.Namespace, virtual, 5432)
+	for name, connection := range waiting {
+		if got := readLine(connection, hosttest.Patience); !strings.Contains(got, "reset by peer") {
+			t.Errorf("the connection from %s: %s", name, got)
+		}
+	}
+	direct("connections to the member's own address stay")
+	byName("so do those to the successor")
 }

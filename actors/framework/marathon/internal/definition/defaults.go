@@ -96,6 +96,9 @@ func dropUnusedPolicies(a *pb.App) {
 	if !a.GetEveryAgent() {
 		a.EveryAgent = nil
 	}
+	if !HasPrimary(a) {
+		a.Primary = nil
+	}
 	if policy := a.MemberPolicy; policy != nil {
 		if !policy.GetShareHosts() {
 			policy.ShareHosts = nil

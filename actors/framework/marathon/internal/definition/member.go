@@ -15,6 +15,23 @@ import (
 // HasMembers reports whether an app is a replicated database.
 func HasMembers(a *pb.App) bool { return a.GetMembers() > 0 }
 
+// HasPrimary reports whether the name of an app leads only to the member that passes a check.
+func HasPrimary(a *pb.App) bool { return a.GetPrimary() != "" }
+
+// HasAppName reports whether members can be reached by the name of their app.
+func HasAppName(a *pb.App) bool { return HasPrimary(a) || a.GetMemberPolicy().GetCommonName() }
+
+// CheckOf returns the check whose result a task only reports; nil if there is none.
+func CheckOf(a *pb.App) *pb.Check {
+	if !HasPrimary(a) {
+		return a.GetCheck()
+	}
+	return &pb.Check{
+		Exec:         &pb.ExecCheck{Command: &pb.ShellOrArguments{Shell: a.Primary}},
+		DelaySeconds: new(0.0), IntervalSeconds: new(1.0), TimeoutSeconds: new(10.0),
+	}
+}
+
 // MemberCount returns the number of members. It clamps the number, because the definition may not be validated yet.
 func MemberCount(a *pb.App) int32 { return min(max(a.GetMembers(), 0), appid.MaxMembers) }
 

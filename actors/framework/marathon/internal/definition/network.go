@@ -124,5 +124,5 @@ func NetworkGroups(definition *pb.App) []string {
 // IsService reports whether the name of an app resolves. An app with members has a common name only on request, because clients of that
 // name could split their writes between unconnected databases.
 func IsService(definition *pb.App) bool {
-	return SharedNetwork(definition) != nil && (!HasMembers(definition) || definition.GetMemberPolicy().GetCommonName())
+	return SharedNetwork(definition) != nil && (!HasMembers(definition) || HasAppName(definition))
 }

@@ -21,6 +21,9 @@ func (s Settings) validateMembers(p *refusal.Problems, a *pb.App) {
 		if a.MemberPolicy != nil {
 			p.Add("/memberPolicy", "requires members")
 		}
+		if HasPrimary(a) {
+			p.Add("/primary", "requires members")
+		}
 		return
 	}
 	if !HasMembers(a) || a.GetMembers() > appid.MaxMembers {
@@ -52,6 +55,19 @@ func (s Settings) validateMembers(p *refusal.Problems, a *pb.App) {
 			strings.Join(protocols[3:7], ", "))
 	}
 	validateMemberVolumes(p, a)
+	validatePrimary(p, a)
+}
+
+func validatePrimary(p *refusal.Problems, a *pb.App) {
+	switch {
+	case !HasPrimary(a):
+	case strings.TrimSpace(a.GetPrimary()) == "" || strings.ContainsRune(a.GetPrimary(), 0):
+		p.Add("/primary", "expected a command that succeeds only in the primary, such as curl -fs localhost:8008/primary")
+	case a.Check != nil:
+		p.Add("/primary", "can't be combined with check: a task has only one; remove check")
+	case a.GetMemberPolicy().GetCommonName():
+		p.Add("/primary", "can't be combined with commonName, which leads the same name to any member; remove one of them")
+	}
 }
 
 func validateMemberVolumes(p *refusal.Problems, a *pb.App) {

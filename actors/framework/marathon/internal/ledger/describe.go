@@ -290,17 +290,24 @@ func (l *Ledger) Note(g *Entry) string {
 	return ""
 }
 
-// Troubles reports the volumes that are kept for a person to decide about.
-func (l *Ledger) Troubles() (found []*trouble.Trouble) {
+// Troubles reports the volumes that are kept for a person to decide about. The late writes of replaced members give only one notice for
+// each host, because their database has continued with the other members.
+func (l *Ledger) Troubles(isReplicated func(name string) bool) (found []*trouble.Trouble) {
 	add := func(name, text string) {
 		found = append(found, &trouble.Trouble{
 			Kind: "volume_unused", Severity: trouble.Severity_WARNING, Text: text, Next: "troupe volume list", Affected: []string{"volume " + name}, AffectedCount: 1,
 		})
 	}
+	var former ordered.Map[string, []*Entry] // by host
 	for g := range l.All {
-		if note := l.Note(g); note != "" {
+		if l.hasLaterWrites(g) && !l.IsHidden(g) && isReplicated(g.Name) {
+			former.Set(g.Host, append(former.Get(g.Host), g))
+		} else if note := l.Note(g); note != "" {
 			add(g.Name, note)
 		}
+	}
+	for host, copies := range former.All() {
+		found = append(found, l.formerCopies(host, copies))
 	}
 	for _, c := range l.report.GetRefused() {
 		first := "another machine"
@@ -318,6 +325,18 @@ func (l *Ledger) Troubles() (found []*trouble.Trouble) {
 			"to continue with its older files", app, c.Host, cause))
 	}
 	return found
+}
+
+// formerCopies reports the volumes of replaced members on a host. The text has no names, because they can belong to different groups.
+func (l *Ledger) formerCopies(host string, copies []*Entry) *trouble.Trouble {
+	one := &trouble.Trouble{
+		Kind: "volume_former", Severity: trouble.Severity_NOTICE, Next: "troupe volume list", Reason: host, AffectedCount: uint32(len(copies)),
+		Text: host + " has the former volumes of members that were replaced; when their databases have all data, delete them with `troupe volume delete`",
+	}
+	for _, g := range copies {
+		one.Affected = append(one.Affected, "volume "+l.ID(g))
+	}
+	return one
 }
 
 // IsDisputed reports whether a person must decide about the current entry, whether or not a task waits for it.

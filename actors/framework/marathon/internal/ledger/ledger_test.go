@@ -200,6 +200,8 @@ func TestSameDiskOnAnotherAgent(t *testing.T) {
 	}
 }
 
+func unreplicated(string) bool { return false }
+
 func TestCloneWhileOriginalRestarts(t *testing.T) {
 	w := newWorld(t)
 	clone := w.snapshot("h1")
@@ -209,8 +211,8 @@ func TestCloneWhileOriginalRestarts(t *testing.T) {
 	w.disks["h2"] = clone
 	w.expect("is on h1, which is not available")
 	w.disks["h1"] = original
-	if w.expect("h1"); len(w.Troubles()) != 1 {
-		t.Errorf("got %v", w.Troubles())
+	if w.expect("h1"); len(w.Troubles(unreplicated)) != 1 {
+		t.Errorf("got %v", w.Troubles(unreplicated))
 	}
 	w.Ledger = &Ledger{}
 	w.expect("h1")
@@ -431,8 +433,11 @@ func TestReplacedCopyWithLaterWrites(t *testing.T) {
 			for range 2 { // The disks suffice.
 				w.expect("h2")
 				w.expectState("h1", test.want)
-				if found := w.Troubles(); (len(found) == 1) != (test.want == "copy") {
+				if found := w.Troubles(unreplicated); (len(found) == 1) != (test.want == "copy") {
 					t.Errorf("the problems are %v", found)
+				}
+				if found := w.Troubles(func(string) bool { return true }); test.want == "copy" && (len(found) != 1 || found[0].Kind != "volume_former") {
+					t.Errorf("the problems of a member's volume are %v", found)
 				}
 				w.Ledger = &Ledger{}
 			}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
@@ -161,6 +162,24 @@ func memberEffects(c definition.Change) (effects volumeWarnings) {
 		effects.add(appid.Member(c.ID, last), "adds the member %s; the database must also add it, unless the member registers itself", definition.MemberName(c.ID, last))
 	case after < before:
 		effects.add(appid.Member(c.ID, last), "removes the member %s; remove it from the database first, which otherwise counts it as failed", definition.MemberName(c.ID, last))
+	}
+	return effects
+}
+
+// readOnlyEffects warns if members begin to mount a volume that they can't fill. Each member gets its own, and not the one of that name.
+func (v View) readOnlyEffects(c definition.Change) (effects volumeWarnings) {
+	for _, volume := range c.After.GetContainer().GetVolumes() {
+		if !definition.HasMembers(c.After) || !definition.IsNamed(volume) {
+			continue
+		}
+		if slices.ContainsFunc(definition.NamesOfVolume(c.After, volume), func(name string) bool {
+			_, writes := appdata.MountOf(c.After, name)
+			return !writes && !v.ledger.Current(name).GetUsed() && !slices.Contains(definition.VolumeNames(c.Before), name)
+		}) {
+			name := appid.Volume(c.ID, volume.Persistent.GetName())
+			effects.add(name, "doesn't get the files of the volume %s, because each member has its own, empty volume at %s; "+
+				"pass files that all members need as secrets", name, volume.GetContainerPath())
+		}
 	}
 	return effects
 }

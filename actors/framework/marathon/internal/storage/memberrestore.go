@@ -28,6 +28,12 @@ func (v View) writingMember(name string) (set *pb.App, number int32) {
 	return set, number
 }
 
+// isReplicated reports whether a member writes to a volume.
+func (v View) isReplicated(name string) bool {
+	set, _ := v.writingMember(name)
+	return set.GetMembers() > 1
+}
+
 // isConfirmed reports whether a request for a restore has the confirmation that a member's volume may need.
 func isConfirmed(msg *pb.ChangeVolume) bool {
 	return msg.Empty && msg.Confirmed || !msg.Empty && msg.WholeSet

@@ -119,7 +119,7 @@ func (v View) problemOf(g *pb.VolumeRecord) string {
 // Troubles reports the volumes that can't be used, unless the problem of a waiting app names them, and those that nobody uses.
 // The result includes the scheduler's problems with reclaimed volumes. unused returns that of an app that lacks its data in a volume.
 func (v View) Troubles(now time.Time, ofApps, reclaimed []*trouble.Trouble, unused func(*pb.VolumeRecord) *trouble.Trouble) []*trouble.Trouble {
-	found := slices.Concat(v.ledger.Troubles(), reclaimed, v.copyTroubles())
+	found := slices.Concat(v.ledger.Troubles(v.isReplicated), reclaimed, v.copyTroubles())
 	var users map[string][]App
 	for g := range v.ledger.All {
 		if one := unused(g); one != nil { // It replaces the general note on an orphaned volume.

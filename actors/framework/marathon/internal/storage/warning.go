@@ -53,7 +53,7 @@ func (v View) AddWarnings(planned []*pb.PlannedChange, changes []definition.Chan
 		}
 		inherited, predecessor := v.recreationEffects(c, changes)
 		planned[n].PredecessorImage = predecessor.GetContainer().GetDocker().GetImage()
-		planned[n].Volumes = slices.Concat(planned[n].Volumes, memberEffects(c), v.hostEffects(c),
+		planned[n].Volumes = slices.Concat(planned[n].Volumes, memberEffects(c), v.readOnlyEffects(c), v.hostEffects(c),
 			v.variableEffects(c.Before, c.After), inherited, copies[n], v.singleWriterEffects(c), releaseEffects(c), v.overlapEffects(c, planned[n].Restart))
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(definition.VolumeNames(c.Before)))) {
 			if _, wrote := appdata.MountOf(c.Before, name); !wrote && c.After != nil && v.ledger.Current(name).GetUsed() && !slices.Contains(definition.VolumeNames(c.After), name) {

@@ -80,7 +80,7 @@ func ipProtocol(check *pb.HealthCheck) *mesos.NetworkInfo_Protocol {
 
 // mesosCheck returns the check that the task's executor performs; nil if there is none.
 func mesosCheck(def *pb.App, ports []int32) *mesos.CheckInfo {
-	check := def.GetCheck()
+	check := definition.CheckOf(def)
 	if check == nil {
 		return nil
 	}

@@ -105,6 +105,11 @@ func AsMember(task *mesos.TaskInfo, set, member *pb.App, number int32, state str
 	if !definition.SharesHost(member) {
 		task.Container.Hostname = new(definition.MemberName(set.GetId(), number))
 	}
+	AddMemberVariables(task, set, number, state)
+}
+
+// AddMemberVariables describes a member to its task, or to a one-off command with its volumes.
+func AddMemberVariables(task *mesos.TaskInfo, set *pb.App, number int32, state string) {
 	environment := task.Command.Environment
 	environment.Variables = slices.Concat(environment.Variables, []*mesos.Environment_Variable{
 		newVariable(definition.MemberVariable, strconv.Itoa(int(number))),
