@@ -93,9 +93,9 @@ const countsOf = (app) => [`${number(app.tasksRunning)} of ${number(app.instance
  * Returns where clients reach an app: at its domains, by its names on the network troupe, or at the ports of its first instance.
  * @param {App} app @param {import('./domains.js').Domain[]} [domains] @param {string[]} [names]
  */
-function addressOf({tasks = [], members}, domains, names) {
+function addressOf({tasks = [], members, primary}, domains, names) {
   const first = tasks.find(({state, ports}) => state === 'TASK_RUNNING' && ports?.length);
-  const internal = members ? tasks.map(({memberName}) => memberName).sort(compare).join(', ') : names?.[0];
+  const internal = members && !primary ? tasks.map(({memberName}) => memberName).sort(compare).join(', ') : names?.[0];
   return domains?.map(domainAddress) ?? (internal ? [h('code', null, internal), h('small', null, ' for other apps')] :
     first && [portLinks(first), tasks.length > 1 && h('small', null, `and ${number(tasks.length - 1)} more`)]);
 }

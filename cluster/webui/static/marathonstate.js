@@ -6,7 +6,7 @@ import {noteLevels} from './rights.js';
 /**
  * @typedef {{id: string, state?: string, instances: number, cpus: number, mem: number, disk: number, gpus: number, cmd?: string, container?: any, labels?: Record<string, string>,
  *   env?: any, secrets?: Record<string, {source: string}>, healthChecks?: any[], portDefinitions?: {port: number}[], version: string, versionInfo?: {lastConfigChangeAt: string}, tasks?: any[], deployments: {id: string}[], lastTaskFailure?: any,
- *   tasksRunning: number, tasksStaged: number, tasksHealthy: number, tasksUnhealthy: number, members?: number, confined?: boolean,
+ *   tasksRunning: number, tasksStaged: number, tasksHealthy: number, tasksUnhealthy: number, members?: number, primary?: string, confined?: boolean,
  *   everyAgent?: boolean, autoscale?: any, release?: {cmd?: string, args?: string[]}}} App
  */
 

@@ -28,7 +28,8 @@ func newExecCommand() *cobra.Command {
 		Use:   "exec [FRAMEWORK] TASK -- COMMAND [ARGUMENT]…",
 		Short: "Run a command inside a running task",
 		Long: `Run a command inside a running task, with the task's files, environment and permissions. Input and output are connected to this
-terminal. troupe exec exits with the status of the command, and stops the command when it is interrupted.`,
+terminal. troupe exec exits with the status of the command, and stops the command when it is interrupted. The name of a replicated
+database means its primary.`,
 		Example: `  troupe exec web -- sh                       open a shell
   troupe exec web -- cat access.log | wc -l   pipe the output; no terminal is allocated
   troupe exec --all web -- hostname           run the command in all instances of an app
@@ -37,6 +38,7 @@ terminal. troupe exec exits with the status of the command, and stops the comman
 	set := flags.On(command.Flags())
 	master, way := cli.DefineMasterFlags(set), cli.DefineAccessFlags(set)
 	command.ValidArgsFunction = completeTasks(master, way)
+	primaries := primariesIn(cli.ClusterOf(set, master, way))
 	interactive := command.Flags().BoolP("interactive", "i", true, "connect standard input")
 	all := command.Flags().Bool("all", false, "run the command in all tasks with this name, without input, and label their output")
 	terminal := command.Flags().BoolP("tty", "t", false, "allocate a terminal (default: if input and output are terminals)")
@@ -56,6 +58,14 @@ terminal. troupe exec exits with the status of the command, and stops the comman
 			return execInAll(command, leader, framework, id, program)
 		}
 		agent, container, err := containerOf(command.Context(), leader, framework, id)
+		if err != nil {
+			if primary, failure := primaries.find(command.Context(), leader, framework, id); failure != nil {
+				err = failure
+			} else if primary != "" {
+				id = primary
+				agent, container, err = containerOf(command.Context(), leader, framework, id)
+			}
+		}
 		if err != nil {
 			return sandbox.LookupFailure{Err: err}
 		}

@@ -128,7 +128,7 @@ the output and exits with the status of the command. The command gets standard i
 	set.JSONFunc("labels", "labels of the task, as a JSON object", flags.Into(&f.labels, flags.Variables))
 	f.secretVariables = secretflag.Define(set)
 	f.group = set.Text("group", "", "group to which the task belongs, such as /lab (default: the only group of a deployer)")
-	f.app = set.Text("app", "", "app of Marathon whose settings the command uses")
+	f.app = set.Text("app", "", "app of Marathon whose settings the command uses, or a stopped member for its volumes")
 	f.marathon = builtin.Marathon.DefineAddress(set)
 	f.marathon.Cluster = cli.ClusterOf(set, f.master, f.way)
 	set.Section("Container")

@@ -30,7 +30,8 @@ func newForwardCommand() *cobra.Command {
 		Use:   "forward TASK PORT[:PORT]...",
 		Short: "Forward a local port to a running task",
 		Long: `Forward a port of 127.0.0.1 to a port inside a running task, through its agent. The second port is that in the task (default: the same one if
-the task has it, or its first port). If the task of an app ends, new connections go to another instance. Ctrl-C ends the command.`,
+the task has it, or its first port). If the task of an app ends, new connections go to another instance. The name of a replicated
+database means its primary, also after a failover. Ctrl-C ends the command.`,
 		Example: `  troupe forward web 8080
   troupe forward db 5432 8081:81`,
 		Args: cli.Arguments(2, cli.Any, "a task id and a port, as in: web 8080"),
@@ -38,14 +39,18 @@ the task has it, or its first port). If the task of an app ends, new connections
 	set := flags.On(command.Flags())
 	master, way := cli.DefineMasterFlags(set), cli.DefineAccessFlags(set)
 	framework := set.Text("framework", "", "id of the framework (default: that of the newest task with this id)")
+	primaries := primariesIn(cli.ClusterOf(set, master, way))
 	command.ValidArgsFunction = completeTasks(master, way)
 	command.RunE = func(command *cobra.Command, args []string) error {
 		ctx := command.Context()
-		f := &forwarding{framework: *framework, given: args[0], out: command.ErrOrStderr(),
+		f := &forwarding{framework: *framework, given: args[0], out: command.ErrOrStderr(), primaries: primaries,
 			leader: func() (cli.Endpoint, error) { return master.Leader(ctx, way) }}
 		target, err := f.target(ctx)
 		if err != nil {
 			return cli.ForScripts(err)
+		}
+		if target.isPrimary {
+			go f.followPrimary(ctx, args[0])
 		}
 		ended := make(chan error, len(args))
 		for _, ports := range args[1:] {
@@ -127,6 +132,9 @@ type forwarding struct {
 	leader           func() (cli.Endpoint, error)
 	framework, given string
 	out              io.Writer
+	primaries        primaries
+	// open contains the ID of the task of each connection.
+	open sync.Map
 
 	mu      sync.Mutex
 	current *forwardTarget
@@ -139,6 +147,8 @@ type forwardTarget struct {
 	task      cli.TaskState
 	agent     cli.Endpoint
 	container string
+	// isPrimary means that the user has named its app.
+	isPrimary bool
 }
 
 // port returns the port in the task for a local one, if the user has not specified it.
@@ -162,6 +172,15 @@ func (f *forwarding) target(ctx context.Context) (*forwardTarget, error) {
 		return nil, err
 	}
 	task, _, err := bestTask(ctx, leader, f.framework, f.given)
+	var primary string
+	if err != nil {
+		var failure error
+		if primary, failure = f.primaries.find(ctx, leader, f.framework, f.given); failure != nil {
+			err = failure
+		} else if primary != "" {
+			task, err = runningTask(ctx, leader, f.framework, primary)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -169,12 +188,34 @@ func (f *forwarding) target(ctx context.Context) (*forwardTarget, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.current = &forwardTarget{task, agent, containerText(container)}
+	f.current = &forwardTarget{task, agent, containerText(container), primary != ""}
 	if f.lost != "" && f.lost != task.ID {
 		fmt.Fprintf(f.out, "forwarding to %s\n", cli.Printable(task.ID))
 	}
-	f.framework, f.given = task.FrameworkID, task.Name // Other instances of an app have the same name.
+	if primary == "" {
+		f.framework, f.given = task.FrameworkID, task.Name // Other instances of an app have the same name.
+	}
 	return f.current, nil
+}
+
+// followPrimary closes the connections to a former primary when another member has the app's name, as the routers do.
+func (f *forwarding) followPrimary(ctx context.Context, app string) {
+	for sleep.For(ctx, time.Second) {
+		primary, _ := f.primaries.current(ctx, app) // Without an answer, the target stays.
+		if primary == "" {
+			continue
+		}
+		f.mu.Lock()
+		if f.current != nil && f.current.task.ID != primary {
+			f.current, f.lost = nil, f.current.task.ID
+		}
+		f.mu.Unlock()
+		for connection, task := range f.open.Range {
+			if task != primary {
+				connection.(io.Closer).Close()
+			}
+		}
+	}
 }
 
 // forget looks for another task from now on, because one has ended or its agent is unreachable. Until the master notices
@@ -210,6 +251,7 @@ func (f *forwarding) serve(ctx context.Context, listener net.Listener, remote in
 				return
 			}
 			defer task.Close()
+			defer f.open.Delete(task)
 			go func() {
 				io.Copy(task, client)
 				if half, ok := task.(interface{ CloseWrite() error }); ok {
@@ -233,6 +275,7 @@ func (f *forwarding) connect(ctx context.Context, local, remote int) (io.ReadWri
 		if err == nil {
 			var connection io.ReadWriteCloser
 			if connection, err = to.dial(cmp.Or(remote, to.port(local))); err == nil {
+				f.open.Store(connection, to.task.ID)
 				return connection, nil
 			}
 			if cli.IsNotFound(err) || errors.As(err, new(*url.Error)) {

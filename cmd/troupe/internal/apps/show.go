@@ -67,8 +67,8 @@ func (a shownApp) print(out io.Writer, waits map[string]string) error {
 	for _, problem := range a.UnusedVolumes {
 		fmt.Fprintln(out, "warning:", cli.Printable(problem))
 	}
-	if len(a.Tasks) == 0 {
-		return nil
+	if err := a.printMembers(out); err != nil || len(a.Tasks) == 0 {
+		return err
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "TASK\tSTATE\tHOST\tPORTS\tVERSION\tOPEN TO")

@@ -38,6 +38,9 @@ func explainMember(ctx context.Context, client marathonapi.Client, id string, mi
 		isHealthy = task.State == "TASK_RUNNING" && len(task.HealthCheckResults) > 0 && task.HealthCheckResults[0].Alive && app.FailedCheck() == ""
 		e.Summary = "Its task " + task.ID + " on " + task.Host + " is " + strings.ToLower(strings.TrimPrefix(task.State, "TASK_")) +
 			map[bool]string{true: " and healthy.", false: "."}[isHealthy]
+		if task.IsPrimary() {
+			e.Summary += " It is the primary."
+		}
 	}
 	app.explainUnreachable(e)
 	explainVolumes(e, app.volumes)

@@ -60,6 +60,7 @@ type Task struct {
 	ID, AppID, State, Host, SlaveID, Version string
 	Ports                                    []int
 	MemberName                               string
+	Primary                                  *bool // nil unless it has the check for the primary
 	Canary, Leaving                          bool
 	LocalVolumes                             []LocalVolume
 	HealthCheckResults                       []struct {
@@ -67,6 +68,9 @@ type Task struct {
 		FirstSuccess, LastFailure, LastFailureCause string
 	}
 }
+
+// IsPrimary reports whether the name of an app with members leads to this task.
+func (t Task) IsPrimary() bool { return t.Primary != nil && *t.Primary }
 
 // LocalVolume is a persistent volume without a name, which belongs to one instance.
 type LocalVolume struct{ ContainerPath, PersistenceID string }

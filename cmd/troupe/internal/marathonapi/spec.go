@@ -16,6 +16,7 @@ type Spec struct {
 	CPUs, Mem, Disk float64
 	Instances       int
 	Members         int
+	Primary         string
 	EveryAgent      bool
 	Autoscale       *struct{}
 	Constraints     [][]string

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -8,30 +9,80 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-func (b beforeRestore) isOfMember(name string) bool {
-	return slices.ContainsFunc(b.volumes, func(v marathonapi.Volume) bool { return v.Name == name && v.MemberOf != "" })
+// memberVolumes returns the volumes that a name means: all writable ones for a member such as /shop/db-1, or else the member's volume with
+// this name. The result is empty for other names. A volume that doesn't belong to the member takes precedence over it.
+func (b beforeRestore) memberVolumes(name string) (names []string) {
+	for _, set := range b.sets {
+		number := slices.Index(appid.Volumes(set.ID, set.ID, int32(set.Members)), name)
+		for _, mount := range set.Container.Volumes {
+			if number >= 0 && mount.Persistent != nil && mount.Mode != "RO" {
+				names = append(names, appid.Member(appid.Volume(set.ID, mount.Persistent.Name), int32(number)))
+			}
+		}
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	switch at := slices.IndexFunc(b.volumes, func(v marathonapi.Volume) bool { return v.Name == name }); {
+	case at < 0 || slices.Contains(names, name):
+		return names
+	case b.volumes[at].MemberOf != "":
+		return []string{name}
+	}
+	return nil
 }
 
-// restoreMember restores the volume of a member while the other members run. It asks the user if Marathon requires a confirmation.
-func (c client) restoreMember(ctx context.Context, name string, settings marathonapi.VolumeSettings, archive io.Reader, yes bool) (marathonapi.Volume, error) {
+// restoreMember restores volumes of a member while the other members run, and switches to all of them at once. It asks the user if Marathon
+// requires a confirmation.
+func (c client) restoreMember(ctx context.Context, names []string, settings marathonapi.VolumeSettings, archive io.Reader, yes bool) ([]marathonapi.Volume, error) {
 	settings.Confirmed = yes
-	volume, err := c.restoreVolume(ctx, name, settings, archive, true)
+	volumes, err := c.restoreOnline(ctx, names, settings, archive)
 	if rest.CodeOf(err) != calls.CodeUnconfirmed {
-		return volume, err
+		return volumes, err
 	}
 	if !terminal.IsAttended() {
-		return volume, fmt.Errorf("%w, or confirm with --yes", err)
+		return volumes, fmt.Errorf("%w, or confirm with --yes", err)
 	}
 	if err := terminal.Confirm(cli.Printable(err.Error()) + ".\nReplace the member anyway?"); err != nil {
-		return volume, err
+		return volumes, err
 	}
-	return c.restoreMember(ctx, name, settings, archive, true)
+	return c.restoreMember(ctx, names, settings, archive, true)
+}
+
+// restoreOnline replaces volumes that can be in use. Marathon stops their instances for the switch.
+func (c client) restoreOnline(ctx context.Context, names []string, settings marathonapi.VolumeSettings, archive io.Reader) ([]marathonapi.Volume, error) {
+	var filled []marathonapi.Volume
+	for _, name := range names {
+		volume, err := c.fillFromArchive(ctx, c.BeginOnlineRestore, name, settings, archive)
+		if err != nil {
+			for _, earlier := range filled {
+				c.abandon(ctx, earlier.ID)
+			}
+			return nil, err
+		}
+		filled, settings.Host = append(filled, volume), volume.AgentID // One task mounts all of them.
+	}
+	return c.switchTo(ctx, filled)
+}
+
+// chooseMember returns the volume whose snapshot restores a whole set. Among the members' volumes for the same mount as name, it is that
+// with the newest snapshot of a healthy member. Without such a snapshot, it is name.
+func chooseMember(status *snapshots.Status, users restoreplan.Definitions, name, choice string) string {
+	set, _ := users.Writer(name)
+	var newest *snapshots.Snapshot
+	for _, volume := range slices.Insert(appid.Volumes(set, strings.TrimSuffix(withoutNumber(name), "-"), users[set].GetMembers()), 0, name) {
+		if one, err := (snapshotOptions{choice: choice}).choose(status, volume); set != "" && err == nil && one.Volume == volume && one.Time > newest.GetTime() {
+			newest = one
+		}
+	}
+	return cmp.Or(newest.GetVolume(), name)
 }
 
 // withEmptied appends the volumes that Marathon has emptied during the restore of a set. These include the volumes of removed members.

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -35,8 +37,9 @@ The apps use the new generation once it is complete. The former one is kept as N
 to it. While a task runs on the volume, the restore of an archive is refused. With --snapshot, the apps run until the
 new generation is complete, and are then restarted.
 
-For a member of a replicated database, --empty replaces that member, and needs a healthy majority of the others or a confirmation.
-An archive or snapshot needs --whole_set, which stops all members, and empties the volumes of the others.
+NAME can be a member of a replicated database. --empty then replaces all its volumes, and needs a healthy majority of the others or a
+confirmation. An archive or snapshot needs --whole_set, which stops all members, restores one, and empties the volumes of the others.
+With --snapshot, that is the member with the newest snapshot at which it was healthy.
 
 The command waits for the apps. If one fails, it exits with status 6, and prints the commands that undo the restore.`,
 		Example: `  troupe volume restore shop/data db.tar --host=host2
@@ -91,22 +94,33 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		if err := c.checkTarget(ctx, command.ErrOrStderr(), appid.Absolute(args[0]), archive); err != nil {
-			return err
-		}
 		before, err := c.readBeforeRestore(ctx)
 		if err != nil {
 			return cli.ForScripts(err)
+		}
+		name := appid.Absolute(args[0])
+		ofMember := before.memberVolumes(name)
+		if len(ofMember) > 0 && !slices.Contains(ofMember, name) {
+			if len(ofMember) > 1 && !*empty && !o.together {
+				return cli.Refused(errors.New(cli.Printable("the member " + name + " has the volumes " + strings.Join(ofMember, ", ") +
+					"; name one of them, or restore their snapshots with --together")))
+			}
+			name = ofMember[0]
+		}
+		if err := c.checkTarget(ctx, command.ErrOrStderr(), name, archive); err != nil {
+			return err
 		}
 		settings.WholeSet = *wholeSet
 		volumes := make([]marathonapi.Volume, 1)
 		switch {
 		case o.choice != "":
-			volumes, err = c.restoreChosen(ctx, out, args[0], settings, o, restoreplan.Define(before.apps))
-		case before.isOfMember(appid.Absolute(args[0])):
-			volumes[0], err = c.restoreMember(ctx, args[0], settings, archive, o.yes)
+			volumes, err = c.restoreChosen(ctx, out, name, settings, o, restoreplan.Define(before.apps))
+		case len(ofMember) > 0 && *empty:
+			volumes, err = c.restoreMember(ctx, ofMember, settings, nil, o.yes)
+		case len(ofMember) > 0:
+			volumes, err = c.restoreMember(ctx, []string{name}, settings, archive, o.yes)
 		default:
-			volumes[0], err = c.restoreVolume(ctx, args[0], settings, archive, false)
+			volumes[0], err = c.restoreVolume(ctx, args[0], settings, archive)
 		}
 		if err == nil && *wholeSet {
 			volumes, err = c.withEmptied(ctx, before, volumes)
@@ -142,17 +156,15 @@ The command waits for the apps. If one fails, it exits with status 6, and prints
 
 // RestoreArchive creates a named volume with the files of a tar archive. If the volume exists, it is replaced.
 func RestoreArchive(ctx context.Context, marathon marathonapi.Client, name string, settings marathonapi.VolumeSettings, archive io.Reader) (marathonapi.Volume, error) {
-	return client{Client: marathon}.restoreVolume(ctx, name, settings, archive, false)
+	return client{Client: marathon}.restoreVolume(ctx, name, settings, archive)
 }
 
-// restoreVolume adds a generation, fills it from the archive, and makes it the current generation. A nil archive leaves it empty. With
-// online, the volume can be in use, and Marathon stops its instances for the switch.
-func (c client) restoreVolume(ctx context.Context, name string, settings marathonapi.VolumeSettings, archive io.Reader, online bool) (marathonapi.Volume, error) {
+// beginRestore is a request that adds a generation.
+type beginRestore func(context.Context, string, marathonapi.VolumeSettings) (marathonapi.Volume, error)
+
+// fillFromArchive adds a generation with the files of an archive. A nil archive leaves it empty.
+func (c client) fillFromArchive(ctx context.Context, begin beginRestore, name string, settings marathonapi.VolumeSettings, archive io.Reader) (marathonapi.Volume, error) {
 	settings.Empty = archive == nil
-	begin := c.BeginRestore
-	if online {
-		begin = c.BeginOnlineRestore
-	}
 	volume, err := c.afterMove(ctx, func() (marathonapi.Volume, error) { return begin(ctx, name, settings) })
 	if err != nil {
 		return volume, err
@@ -174,12 +186,14 @@ func (c client) restoreVolume(ctx context.Context, name string, settings maratho
 		c.abandon(ctx, volume.ID)
 		return volume, fmt.Errorf("%w\n%s was not replaced", err, cli.Printable(volume.Name))
 	}
-	if online {
-		switched, err := c.switchTo(ctx, []marathonapi.Volume{volume})
-		if err != nil {
-			return volume, err
-		}
-		return switched[0], nil
+	return volume, nil
+}
+
+// restoreVolume replaces a volume that isn't in use by a new generation; see fillFromArchive.
+func (c client) restoreVolume(ctx context.Context, name string, settings marathonapi.VolumeSettings, archive io.Reader) (marathonapi.Volume, error) {
+	volume, err := c.fillFromArchive(ctx, c.BeginRestore, name, settings, archive)
+	if err != nil {
+		return volume, err
 	}
 	now, err := c.CommitRestore(ctx, volume.ID)
 	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {

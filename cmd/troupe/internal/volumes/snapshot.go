@@ -27,7 +27,8 @@ type snapshotOptions struct {
 	discard, yes, together, alone bool
 }
 
-// restoreChosen implements `troupe volume restore --snapshot`. The first result is the volume with this name.
+// restoreChosen implements `troupe volume restore --snapshot`. The first result is the volume with this name or, for a whole set,
+// that of the chosen member.
 func (c client) restoreChosen(ctx context.Context, out io.Writer, name string, settings marathonapi.VolumeSettings, o snapshotOptions, users restoreplan.Definitions) ([]marathonapi.Volume, error) {
 	leader, err := c.Leader(ctx)
 	if err != nil {
@@ -36,6 +37,14 @@ func (c client) restoreChosen(ctx context.Context, out io.Writer, name string, s
 	status, err := snapshot.Status(ctx, leader)
 	if err != nil {
 		return nil, err
+	}
+	if settings.WholeSet {
+		chosen := chooseMember(status, users, name, o.choice)
+		if chosen != name && (settings.Host != "" || o.discard) {
+			return nil, cli.Refused(errors.New(cli.Printable("the snapshot to restore is that of " + chosen + ", but --host and --discard_current apply to " + name +
+				"; name that volume instead, or choose a snapshot of this one by its ID")))
+		}
+		name = chosen
 	}
 	one, err := o.choose(status, appid.Absolute(name))
 	if err != nil {
@@ -193,7 +202,7 @@ type Restore struct {
 func RestoreLost(ctx context.Context, marathon marathonapi.Client, restores []Restore, waiting func(string)) ([]marathonapi.Volume, error) {
 	c := client{marathon, waiting}
 	if restores[0].Snapshot == nil {
-		volume, err := c.restoreVolume(ctx, restores[0].Name, marathonapi.VolumeSettings{}, nil, false)
+		volume, err := c.restoreVolume(ctx, restores[0].Name, marathonapi.VolumeSettings{}, nil)
 		return []marathonapi.Volume{volume}, err
 	}
 	return c.restoreSnapshots(ctx, restores, false)

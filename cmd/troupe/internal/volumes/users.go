@@ -57,6 +57,7 @@ func (u *volumeUser) explain(ctx context.Context, failed *launchError) string {
 type beforeRestore struct {
 	volumes []marathonapi.Volume
 	apps    []restoreplan.App
+	sets    []marathonapi.App // the apps with members
 	// isMove is true if the volumes are moved instead of restored, so that their files don't change.
 	isMove bool
 }
@@ -64,6 +65,10 @@ type beforeRestore struct {
 func (c client) readBeforeRestore(ctx context.Context) (before beforeRestore, err error) {
 	before.volumes, _ = c.Volumes(ctx) // The restore reports this error.
 	before.apps, err = builtin.Apps[restoreplan.App](ctx, c.MarathonClient, "")
+	if err == nil && slices.ContainsFunc(before.apps, func(app restoreplan.App) bool { return app.Members != nil }) {
+		before.sets, err = c.Apps(ctx)
+		before.sets = slices.DeleteFunc(before.sets, func(app marathonapi.App) bool { return app.Members == 0 })
+	}
 	return before, err
 }
 
