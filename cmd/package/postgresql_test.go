@@ -24,29 +24,31 @@ const databaseGuide, databaseProcedures = "databases", "database-recovery"
 // writerFiles is an absolute path, because tests that build packages change the directory.
 var writerFiles, _ = filepath.Abs("testdata/postgresql")
 
-// The files in docs/examples/postgresql run on three hosts, while a client on each host writes numbered rows. None that was
-// acknowledged may be missing after any step. With INSPECT=1, the machines of a failed test keep running.
+// The files in docs/examples/postgresql run on three hosts, while a pool of node-postgres on each host writes numbered rows to db. None that
+// was acknowledged may be missing after any step. With INSPECT=1, the machines of a failed test keep running.
 func TestPostgreSQLWithPatroni(t *testing.T) {
 	hosttest.Slow(t, "databases")
 	d := &database{site: newSite(t)}
 	d.recorded, d.ledger = true, newLedger(t)
-	d.serveImages(map[string]v1.Image{"patroni": patroniImage(t)})
+	d.serveImages(map[string]v1.Image{
+		"patroni": patroniImage(t), "node": imagetest.Image(t, v1.Config{Env: []string{"PATH=/usr/bin:/bin"}}, storedLayer(t, "node")),
+	})
 	d.serveRepository()
 	d.installCluster()
 	d.step("apply the file", d.deploy)
 	d.step("update both services", d.update)
-	d.step("drain each host in turn", d.drain)
-	var lost *host
-	if gap := d.step("lose the primary's host", func() { lost = d.losePrimary() }); gap > 45*time.Second {
-		t.Errorf("writes resume after %v, want at most 45 s", gap)
-	}
+	d.step("reboot each host in turn", d.reboot)
+	d.reconnect(d.failOver("partition the primary's host", false, d.partition))
+	d.reconnect(d.failOver("partition it with the leaders", true, d.partition))
+	d.reconnect(d.failOver("lose the primary's host", false, (*host).PowerOff))
+	lost := d.failOver("lose it with the leaders", true, (*host).PowerOff)
 	d.step("replace its members", func() { d.replace(lost) })
 	d.step("cut the power of all hosts", d.failPower)
 	d.step("restore from the kit on new hosts", d.restoreFromKit)
 	d.step("return the set to a snapshot, and undo that", d.restoreSet)
 }
 
-// patroniImage stands for the result of the Dockerfile, which needs a mirror of Debian. .ci/setup reads its packages.
+// patroniImage stands for the result of the Dockerfile, without the files that would slow down each host. .ci/setup reads its packages.
 func patroniImage(t *testing.T) v1.Image {
 	dockerfile, err := os.ReadFile(filepath.Join(documentation, "examples/postgresql/Dockerfile"))
 	if err != nil {
@@ -64,9 +66,8 @@ type database struct {
 	saved time.Time
 }
 
-// step runs a part of the test. Afterwards, the primary must have a synchronous standby and all acknowledged rows. It returns the longest
-// time without a commit.
-func (d *database) step(name string, run func()) time.Duration {
+// step runs a part of the test. Afterwards, the primary must have a synchronous standby and all acknowledged rows.
+func (d *database) step(name string, run func()) {
 	d.t.Helper()
 	began := time.Now()
 	d.t.Log(name)
@@ -83,7 +84,6 @@ func (d *database) step(name string, run func()) time.Duration {
 	if lost := slices.DeleteFunc(commits, func(c commit) bool { return stored[strconv.FormatInt(c.row, 10)] }); len(lost) > 0 {
 		d.t.Fatalf("%s: %d acknowledged rows are lost, first %d of %v", name, len(lost), lost[0].row, lost[0].acknowledged)
 	}
-	return gap
 }
 
 func (d *database) describeFailure() {
@@ -97,6 +97,7 @@ func (d *database) describeFailure() {
 // memberTask is a task in the output of `troupe app show`.
 type memberTask struct {
 	ID, Host, MemberName string
+	Primary              bool
 	HealthCheckResults   []struct{ Alive bool }
 }
 
@@ -132,13 +133,13 @@ func psql(m memberTask, statement string) string {
 func (d *database) awaitPrimary() (primary memberTask) {
 	d.t.Helper()
 	d.awaitMembers("shop/etcd")
-	members := d.awaitMembers("shop/db")
 	const standbys = "SELECT count(*), count(*) FILTER (WHERE sync_state = 'sync') FROM pg_stat_replication WHERE state = 'streaming'"
 	hosttest.Eventually(d.t, "a primary with its standbys", func() error {
 		var outputs []string
+		members := d.awaitMembers("shop/db")
 		for _, primary = range members {
 			output, _, _ := d.hosts[0].Run(psql(primary, standbys))
-			if output == fmt.Sprintf("%d|1\n", len(members)-1) {
+			if primary.Primary && output == fmt.Sprintf("%d|1\n", len(members)-1) {
 				return nil
 			}
 			outputs = append(outputs, output)
@@ -193,8 +194,11 @@ func (d *database) deploy() {
 	d.t.Log(d.inProject("troupe apply compose.yaml"))
 	d.query("CREATE TABLE rows (n bigint PRIMARY KEY)")
 	d.t.Log(d.inProject("troupe exec shop/db-0 -- patronictl list"))
+	d.t.Log(d.inProject("troupe app show shop/db"))
+	h.MustRun(`troupe exec shop/db -- sh -c 'PGPASSWORD=$(cat /run/secrets/password) psql --command="DELETE FROM rows" ` +
+		`"postgresql://postgres@` + shown(d.t, databaseGuide, "db-0,db-1,db-2") + `/postgres?target_session_attrs=read-write"'`)
 
-	for _, name := range []string{"compose.override.yaml", "writer.py"} {
+	for _, name := range []string{"compose.override.yaml", "writer.js"} {
 		h.Put(filepath.Join(writerFiles, name), "/home/eve/shop/"+name)
 	}
 	h.MustRun("sed 's/^/    /' >> /home/eve/shop/compose.override.yaml <<'END'\n" + firstYAML(d.t, databaseGuide) + "END")
@@ -210,7 +214,7 @@ func firstYAML(t *testing.T, page string) string {
 
 func (d *database) update() {
 	tasks := func() []memberTask { return append(d.awaitMembers("shop/etcd"), d.awaitMembers("shop/db")...) }
-	before := tasks()
+	before, timeline := tasks(), d.queryNumber(currentTimeline)
 	d.hosts[0].MustRun("cd /home/eve/shop && sed -i 's/shared_buffers: 128MB/shared_buffers: 64MB/' db.sh && sed -i s/retention=1h/retention=2h/ etcd.sh")
 	d.t.Log(d.inProject("troupe apply compose.yaml"))
 	for n, m := range tasks() {
@@ -218,28 +222,24 @@ func (d *database) update() {
 			d.t.Errorf("the update has replaced %+v by %+v", before[n], m)
 		}
 	}
+	if failovers := d.queryNumber(currentTimeline) - timeline; failovers != 1 {
+		d.t.Errorf("the update has caused %d failovers, want 1", failovers)
+	}
 	if value := d.query("SHOW shared_buffers"); value != "64MB\n" {
 		d.t.Errorf("shared_buffers is %s after the update", value)
 	}
 }
 
-// drain doesn't wait for the members of the former host, because the master must do that.
-func (d *database) drain() {
+// reboot doesn't wait for the members of the former host, because the master must do that.
+func (d *database) reboot() {
 	for _, h := range d.hosts {
-		for _, command := range []string{"troupe drain 10.0.0.2", "troupe reactivate 10.0.0.2"} {
-			d.t.Log(d.withHost(h, command))
-			d.ledger.awaitCommit()
-		}
+		d.t.Log(d.withHost(h, "troupe drain 10.0.0.2"))
+		h.ShutDown()
+		d.ledger.awaitCommit()
+		h.PowerOn()
+		d.awaitServers()
+		d.t.Log(d.withHost(h, "troupe reactivate 10.0.0.2"))
 	}
-}
-
-func (d *database) losePrimary() *host {
-	primary := d.awaitPrimary()
-	n := slices.IndexFunc(d.hosts, func(h *host) bool { return h.address == primary.Host })
-	lost := d.hosts[n]
-	lost.PowerOff()
-	d.hosts = slices.Delete(d.hosts, n, n+1)
-	return lost
 }
 
 func (d *database) replace(lost *host) {

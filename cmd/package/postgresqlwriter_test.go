@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
-// ledger hands out numbers to the instances of testdata/postgresql/writer.py, and records which ones they have committed. It is outside
+// ledger hands out numbers to the instances of testdata/postgresql/writer.js, and records which ones they have committed. It is outside
 // the cluster, so it survives the loss of all hosts.
 type ledger struct {
 	t    *testing.T

@@ -11,7 +11,9 @@ x-member: &member
 services:
   db:
     <<: *member
-    x-troupe: {members: 3}
+    x-troupe:
+      members: 3
+      primary: curl -fs --max-time 9 --output /dev/null localhost:8008/primary
     volumes: ["db:/data", "./db.sh:/start.sh:ro"]
     networks: [default, patroni]
     secrets: [password]

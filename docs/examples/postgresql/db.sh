@@ -32,9 +32,8 @@ postgresql:
     shared_buffers: 128MB
 END
 
-case $TROUPE_MEMBER_STATE in
-new)
-	# Without this section, Patroni never creates a database. Afterwards, "patronictl edit-config" changes the settings in "dcs".
+# Without this section, Patroni never creates a database. Afterwards, "patronictl edit-config" changes the settings in "dcs".
+add_bootstrap() {
 	cat >> /tmp/patroni.yaml <<END
 bootstrap:
   initdb: [data-checksums, encoding: UTF8, locale: C.UTF-8]
@@ -46,8 +45,23 @@ bootstrap:
     retry_timeout: 9
     postgresql: {use_pg_rewind: true, parameters: {wal_keep_size: 1GB}}
 END
+}
+
+case $TROUPE_MEMBER_STATE in
+new)
+	add_bootstrap
 	;;
 restored)
+	if [ -e /data/PG_VERSION ]; then # The files are those of a single instance. This file moves last, in case of a crash.
+		mkdir -p /data/postgresql
+		for file in /data/*; do
+			case $file in /data/postgresql | /data/PG_VERSION) ;; *) mv "$file" /data/postgresql ;; esac
+		done
+		mv /data/PG_VERSION /data/postgresql
+	fi
+	if [ -e /data/postgresql/PG_VERSION ]; then # Patroni uses these settings if the files have none.
+		add_bootstrap
+	fi
 	# Patroni promotes only the members that etcd lists as synchronous, and these may now be empty.
 	until etcdctl --endpoints=etcd:2379 del --prefix /service/db/; do sleep 1; done
 	;;

@@ -1,9 +1,9 @@
 # The test adds the environment that the manual shows.
 services:
   writer:
-    image: ${PATRONI_IMAGE}
-    command: [python3, /writer.py]
+    image: node
+    command: [node, /writer.js]
     init: true
     deploy: {mode: global}
-    volumes: ["./writer.py:/writer.py:ro"]
+    volumes: ["./writer.js:/writer.js:ro"]
     secrets: [password]
