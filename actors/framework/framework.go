@@ -28,6 +28,7 @@ type Framework struct {
 	outbox     outbox
 	references publisher
 	stops      stopTable
+	revisions  revisionWatch
 	waits      waits
 	// volumeRequests is the number of requests that all VolumeLocators have sent.
 	volumeRequests uint64
@@ -55,6 +56,7 @@ func (f *Framework) Receive(ctx actors.Context, msg actors.Message) {
 		f.receiveWhileFinishing(ctx, msg)
 	}
 	f.requestStops(ctx)
+	f.watchRevisions(ctx)
 	if f.publishReferences(ctx); f.outcome != nil {
 		f.abandonHeld()
 	}
@@ -96,6 +98,10 @@ func (f *Framework) receive(ctx actors.Context, msg actors.Message) {
 		f.stopsDecided(ctx, msg)
 	case *local.StopsDue:
 		f.stops.timer, f.stops.due = 0, true
+	case *wire.RevisionsChanged:
+		f.revisionsChanged(ctx, msg)
+	case *local.RevisionsDue:
+		f.revisions.timer, f.revisions.due = 0, true
 	case *wire.SchedulerCallRefused:
 		f.callRefused(ctx, msg)
 	case *schedulerv1.Event:

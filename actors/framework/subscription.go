@@ -107,6 +107,7 @@ func (f *Framework) subscribed(ctx actors.Context, event *schedulerv1.Event_Subs
 	f.link.subscribed, f.link.used = true, false
 	f.references.reset(ctx)
 	f.references.unsupported, f.stops.due = false, true
+	f.revisions.received, f.revisions.due = 0, f.revisions.used
 	f.link.backoff = 0
 	ctx.Cancel(f.link.retry)
 	f.link.heartbeat = time.Duration(event.GetHeartbeatIntervalSeconds() * float64(time.Second))

@@ -34,6 +34,9 @@ type Master struct {
 	startTime     time.Time
 	registry      pendingRegistry
 	referenceGate referenceGate
+	// revisionWatchers is indexed by the ID of the framework. hasNewRevisions means that one may need a response in this turn.
+	revisionWatchers ordered.Map[string, *revisionWatcher]
+	hasNewRevisions  bool
 
 	// Invariant: an agent's ID is in at most one of these four collections, and also in transitions during a write to
 	// the registry. An agent becomes unreachable or gone only after that write has succeeded.
@@ -190,6 +193,7 @@ func (m *Master) Receive(ctx actors.Context, msg actors.Message) {
 	m.sendPorts(ctx)
 	m.divideBatches()
 	m.releaseVolumeRequests(ctx)
+	m.releaseRevisionRequests()
 	m.publishFacts(ctx)
 	m.sendQueued(ctx)
 }
@@ -232,6 +236,10 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.publishReferences(ctx, caller{pid: ctx.Sender()}, msg)
 	case *local.HandlePublishReferences:
 		m.publishReferences(ctx, caller{principal: msg.Principal, http: true, streamID: msg.StreamId}, msg.Request)
+	case *wire.WatchRevisions:
+		m.watchRevisions(ctx, caller{pid: ctx.Sender()}, msg)
+	case *local.HandleWatchRevisions:
+		m.watchRevisions(ctx, caller{principal: msg.Principal, http: true, streamID: msg.StreamId}, msg.Request)
 	case *wire.StopMembers:
 		m.stopMembers(ctx, caller{pid: ctx.Sender()}, msg)
 	case *local.HandleStopMembers:

@@ -207,6 +207,7 @@ func (f *framework) checkReferences(group string, definition *references.Definit
 
 func (m *Master) setReferences(f *framework, group *references.Group) {
 	f.references.sets = nil
+	m.noteRevisions(group.Name, f.references.groups.Get(group.Name), group.Definitions)
 	if f.references.groups.Set(group.Name, group.Definitions); len(group.Definitions) == 0 {
 		f.references.groups.Delete(group.Name)
 	}
@@ -321,6 +322,10 @@ func (m *Master) forgetReferences(ctx actors.Context, f *framework) {
 	var keys []string
 	for list := range f.references.keys.Values() {
 		keys = append(keys, list...)
+	}
+	m.revisionWatchers.Delete(f.id)
+	for group, definitions := range f.references.groups.All() {
+		m.noteRevisions(group, definitions, nil)
 	}
 	f.references = publishedReferences{}
 	m.changeReferences(ctx, nil, keys)

@@ -163,6 +163,7 @@ func messages() map[string]Rule {
 		"troupe.wire.PortProbed":            {},
 		"troupe.wire.ConsultMember":         {}, // only from masters, whose addresses are known
 		"troupe.wire.PublishReferences":     {}, // only from a subscribed framework
+		"troupe.wire.WatchRevisions":        {}, // only from a subscribed framework
 		"troupe.wire.StopMembers":           {}, // only from a subscribed framework
 		"troupe.wire.SyncVolumes":           {}, // only from a subscribed framework
 		"troupe.wire.Resubscribe":           {}, // has a rule as a call

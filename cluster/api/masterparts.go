@@ -46,6 +46,7 @@ func (m *Master) connectParts() {
 		Store: c.Secrets, View: m.view, Messenger: c.Messenger, Actor: c.Actor, Agents: m.toAgents, Inputs: m.workloads, Versions: m.versions,
 		Access: c.Access, Principal: c.Principal, ServicePrincipals: c.ServicePrincipals, Log: c.Log,
 	}
+	m.secrets.WatchRevisions()
 	m.grants = &grantapi.Server{Store: c.Grants, Access: c.Access, View: m.view, Versions: m.versions, Inputs: m.workloads.ServeInputs, Now: c.Now, Joined: c.Joined}
 	m.snapshots = snapshotapi.New(snapshotapi.Config{
 		View: m.view, Messenger: c.Messenger, Snapshotter: c.Snapshotter, Agents: m.toAgents, Services: m.services, Secrets: m.secrets, Images: c.Images,
@@ -64,6 +65,7 @@ func (m *Master) connectParts() {
 	m.instances = &instances.Server{
 		View: m.view, Messenger: c.Messenger, Actor: c.Actor, Quorum: c.Quorum, Known: c.Services, IsRevoked: c.IsRevoked, Versions: m.versions,
 		KindByName: m.services.KindByName, Firewalls: m.firewalls, Leads: m.leads, Ready: m.ready, NameMasters: m.nameMasters, Principal: c.Principal, BodyLimit: c.BodyLimit,
+		Published: m.secrets.CommitRevisions,
 	}
 	m.terminals = &terminal.Server{View: m.view, Access: c.Access, Agents: m.toAgents}
 	m.logins = &login.Server{View: m.view, Access: c.Access, Provider: c.Provider, Leads: m.leads, Log: c.Log}

@@ -94,7 +94,8 @@ func (s *Scheduler) askInstances(call *local.InstanceCall, known, stream string,
 		return nil, "", err
 	}
 	defer response.Body.Close()
-	if call.GetSyncVolumes() == nil && call.GetVolumes() == nil && call.GetPublishReferences() == nil && call.GetStopMembers() == nil { // A subscription finds its master by itself.
+	// A subscription finds its master by itself.
+	if call.GetSyncVolumes() == nil && call.GetVolumes() == nil && call.GetPublishReferences() == nil && call.GetStopMembers() == nil && call.GetWatchRevisions() == nil {
 		s.learnMasters(response.Header.Get(calls.MastersHeader))
 	}
 	content, err := io.ReadAll(response.Body)

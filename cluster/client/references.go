@@ -64,3 +64,22 @@ func (s *Scheduler) stopMembers(messenger actors.Messenger, from actors.PID, req
 		messenger.Send(from, response)
 	}()
 }
+
+// revisionsTimeout is longer than the time after which a framework replaces its request.
+const revisionsTimeout = time.Minute
+
+// watchRevisions sends a request in the background, like publishReferences.
+func (s *Scheduler) watchRevisions(messenger actors.Messenger, from actors.PID, request *wire.WatchRevisions) {
+	stream, _ := s.subscription()
+	go func() {
+		call := &local.InstanceCall{Call: &local.InstanceCall_WatchRevisions{WatchRevisions: request}}
+		answer, _, err := s.askInstances(call, "", stream, revisionsTimeout)
+		response := &wire.RevisionsChanged{Sequence: request.Sequence, Error: new("unexpected response")}
+		if err != nil {
+			response.Error = new(err.Error())
+		} else if answer.GetRevisionsChanged() != nil {
+			response = answer.GetRevisionsChanged()
+		}
+		messenger.Send(from, response)
+	}()
+}

@@ -128,6 +128,8 @@ func (s *Scheduler) Receive(messenger actors.Messenger, from actors.PID, msg act
 		go func(name string) { messenger.Send(from, s.syncVolumes(msg, name)) }(s.frameworkName)
 	case *wire.PublishReferences:
 		s.publishReferences(messenger, from, msg)
+	case *wire.WatchRevisions:
+		s.watchRevisions(messenger, from, msg)
 	case *wire.StopMembers:
 		s.stopMembers(messenger, from, msg)
 	case *wire.ReportTroubles:

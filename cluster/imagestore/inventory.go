@@ -108,14 +108,15 @@ func (i *item) tagNames() (names []string) {
 
 func (i *item) name() string { return shortName(i.Repository, append(i.tagNames(), i.Name)[0]) }
 
-// usersOf returns each user once. Tasks are omitted if their definition is listed.
+// usersOf returns each user once. Tasks are omitted if their definition is listed, and revisions if any definition is.
 func usersOf(uses []Use) (users []images.User) {
 	defined := map[string]bool{}
 	for _, use := range uses {
 		defined[use.ID] = defined[use.ID] || use.Kind == images.App || use.Kind == images.Job
 	}
+	isDefined := slices.ContainsFunc(uses, func(use Use) bool { return defined[use.ID] })
 	for _, use := range uses {
-		if use.Kind != images.Task || !defined[use.ID] {
+		if (use.Kind != images.Task || !defined[use.ID]) && (use.Kind != images.Revision || !isDefined) {
 			users = append(users, use.User)
 		}
 	}

@@ -113,6 +113,8 @@ func (i *item) checkDeletion(reference string) error {
 	for _, user := range usersOf(uses) {
 		if user.Kind == images.Version {
 			user.Kind = "earlier versions of"
+		} else if user.Kind == images.Revision {
+			user.Kind = "a revision of"
 		}
 		users = append(users, user.Kind+" "+user.ID)
 	}
@@ -120,8 +122,10 @@ func (i *item) checkDeletion(reference string) error {
 		users = append(users[:maxAffected], "and others")
 	}
 	advice := "`troupe image prune --keep=N` releases the images of earlier versions"
-	if slices.ContainsFunc(uses, isCurrent) {
+	if slices.ContainsFunc(uses, func(use Use) bool { return isCurrent(use) && use.Kind != images.Revision }) {
 		advice = "deploy another image first"
+	} else if slices.ContainsFunc(uses, isCurrent) {
+		advice = "a project keeps the images of its last ten revisions until its group is deleted"
 	}
 	return refuse(http.StatusConflict, "DENIED", "%s is used by %s; %s", name, strings.Join(users, ", "), advice)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/internal/registrycache"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -36,6 +37,7 @@ const (
 type Store struct {
 	ask        registrycache.Registrar
 	protection Protection
+	published  func(context.Context) map[string][]*references.Definition // see Follow
 
 	cache     registrycache.Cache[contents]
 	*contents      // of the cache, while it is locked
@@ -44,8 +46,16 @@ type Store struct {
 
 // contents is a copy of the registry's entries, which are never modified.
 type contents struct {
-	secrets map[string]*local.StoredSecret
-	stored  *local.DataKey // nil: none was needed yet
+	secrets  map[string]*local.StoredSecret
+	stored   *local.DataKey  // nil: none was needed yet
+	prepared map[string]bool // the names of the secrets with prepared values
+}
+
+func (c *contents) put(secret *local.StoredSecret) {
+	c.secrets[secret.Name] = secret
+	if delete(c.prepared, secret.Name); len(secret.Prepared) > 0 {
+		c.prepared[secret.Name] = true
+	}
 }
 
 // New returns a store that sends its messages to the registrar with ask.
@@ -60,6 +70,9 @@ func locked[T any](ctx context.Context, s *Store, do func() (T, error)) (result 
 	if s.contents, err = s.cache.Load(func() (*contents, error) { return s.read(ctx) }); err != nil {
 		return result, err
 	}
+	if err := s.follow(ctx); err != nil {
+		return result, err
+	}
 	return do()
 }
 
@@ -68,9 +81,9 @@ func (s *Store) read(ctx context.Context) (*contents, error) {
 	if err != nil {
 		return nil, refuse(http.StatusServiceUnavailable, "failed to read the masters' state: %v", err)
 	}
-	read := &contents{map[string]*local.StoredSecret{}, listed.Key}
+	read := &contents{map[string]*local.StoredSecret{}, listed.Key, map[string]bool{}}
 	for _, secret := range listed.Secrets {
-		read.secrets[secret.Name] = secret
+		read.put(secret)
 	}
 	return read, nil
 }
@@ -82,9 +95,10 @@ func (s *Store) write(ctx context.Context, change *local.ChangeSecrets) error {
 	}
 	for _, name := range change.Delete {
 		delete(s.secrets, name)
+		delete(s.prepared, name)
 	}
 	for _, secret := range change.Put {
-		s.secrets[secret.Name] = secret
+		s.put(secret)
 	}
 	if change.Key != nil {
 		s.stored = change.Key
@@ -103,8 +117,12 @@ func (s *Store) List(ctx context.Context) ([]*local.SecretInfo, error) {
 }
 
 func infoOf(secret *local.StoredSecret) *local.SecretInfo {
-	return &local.SecretInfo{Name: secret.Name, Changed: float64(secret.ChangedNanos/1e3) / 1e6, Author: secret.Author, HasPrevious: secret.Previous != nil}
+	return &local.SecretInfo{
+		Name: secret.Name, Changed: seconds(secret.ChangedNanos), Author: secret.Author, HasPrevious: secret.Previous != nil, Revisions: revisionsOf(secret),
+	}
 }
+
+func seconds(nanos int64) float64 { return float64(nanos/1e3) / 1e6 }
 
 func (s *Store) find(name string) (*local.StoredSecret, error) {
 	if secret := s.secrets[name]; secret != nil {
@@ -121,6 +139,11 @@ func (s *Store) Get(ctx context.Context, name string) ([]byte, error) {
 
 // GetWithTime also returns the time of the last change, in nanoseconds since 1970.
 func (s *Store) GetWithTime(ctx context.Context, name string) (value []byte, changed int64, err error) {
+	return s.GetForRevision(ctx, name, "", "")
+}
+
+// GetForRevision is like GetWithTime, but prefers the value that a revision of a group has prepared.
+func (s *Store) GetForRevision(ctx context.Context, name, group, key string) (value []byte, changed int64, err error) {
 	value, err = locked(ctx, s, func() ([]byte, error) {
 		secret, err := s.find(name)
 		if err != nil {
@@ -129,7 +152,11 @@ func (s *Store) GetWithTime(ctx context.Context, name string) (value []byte, cha
 		if err := s.unlock(ctx); err != nil {
 			return nil, err
 		}
-		value, err := s.key.open(name, secret.Current.GetSealed())
+		stored := secret.Current
+		if at := slices.IndexFunc(secret.Prepared, isOf(group, key)); at >= 0 {
+			stored = secret.Prepared[at].Value
+		}
+		value, err := s.key.open(name, stored.GetSealed())
 		if err != nil {
 			return nil, refuse(http.StatusConflict, "the stored value of %s is damaged; set it again with `troupe secret set %[1]s`", name)
 		}
@@ -152,7 +179,7 @@ func (s *Store) Supersede(ctx context.Context, name string, changed int64) error
 	return err
 }
 
-// Set stores a new value, and keeps the current one for Rollback. Setting the current value again changes nothing.
+// Set stores a new value, and keeps the current one for Rollback. It drops all prepared values, which is its only effect for the current value.
 func (s *Store) Set(ctx context.Context, name string, value []byte, author string) (*local.SecretInfo, error) {
 	return s.SetAs(ctx, nil, name, value, author)
 }
@@ -179,7 +206,10 @@ func (s *Store) set(ctx context.Context, who rights.Set, name string, value []by
 			return nil, err
 		}
 		before := s.secrets[name]
-		if s.contains(before, value) {
+		if s.equals(name, before.GetCurrent(), value) {
+			if len(before.Prepared) > 0 {
+				return s.dropPrepared(ctx, before, author, false)
+			}
 			return unchanged(before), nil
 		}
 		next := &local.StoredSecret{
@@ -219,17 +249,21 @@ func (s *Store) Compare(ctx context.Context, name string, value []byte) (*local.
 		if err := s.unlock(ctx); err != nil {
 			return nil, err
 		}
-		if s.contains(secret, value) {
-			return unchanged(secret), nil
+		info, isCurrent := infoOf(secret), s.equals(name, secret.Current, value)
+		info.Unchanged = isCurrent && !hasOtherValueInUse(secret)
+		for _, p := range secret.Prepared {
+			if info.Revisions.EqualsCurrent = isCurrent; s.equals(name, p.Value, value) {
+				info.Revisions.Equal = append(info.Revisions.Equal, p.Key)
+			}
 		}
-		return infoOf(secret), nil
+		return info, nil
 	})
 }
 
-// contains reports whether a secret, which can be nil, has this value. The key must be unlocked.
-func (s *Store) contains(secret *local.StoredSecret, value []byte) bool {
-	current, err := s.key.open(secret.GetName(), secret.GetCurrent().GetSealed())
-	return err == nil && subtle.ConstantTimeCompare(current, value) == 1
+// equals compares a stored value, which can be nil, with a plain one. The key must be unlocked.
+func (s *Store) equals(name string, stored *local.SealedValue, value []byte) bool {
+	plain, err := s.key.open(name, stored.GetSealed())
+	return err == nil && subtle.ConstantTimeCompare(plain, value) == 1
 }
 
 func unchanged(secret *local.StoredSecret) *local.SecretInfo {
@@ -241,14 +275,14 @@ func unchanged(secret *local.StoredSecret) *local.SecretInfo {
 // checkShares returns an error if a secret would exceed a limit of its group. A value can always be replaced by one that is
 // not longer, so that a leaked password can be changed.
 func (s *Store) checkShares(who rights.Set, next *local.StoredSecret) error {
-	if next.Previous != nil && len(next.Current.Sealed) <= len(next.Previous.Sealed) {
+	if next.Previous != nil && next.Prepared == nil && len(next.Current.Sealed) <= len(next.Previous.Sealed) {
 		return nil
 	}
 	for _, share := range who.Shares(rights.Deployer, secrets.Owner(next.Name)) {
-		count, total := 1, len(next.Current.Sealed)
+		count, total := 1, len(next.Current.Sealed)+preparedSize(next)
 		for name, other := range s.secrets {
 			if name != next.Name && share.Contains(secrets.Owner(name)) {
-				count, total = count+1, total+max(len(other.GetCurrent().GetSealed()), len(other.GetPrevious().GetSealed()))
+				count, total = count+1, total+max(len(other.GetCurrent().GetSealed()), len(other.GetPrevious().GetSealed()))+preparedSize(other)
 			}
 		}
 		if count > share.Limit(maxSecretsOfGroup) && next.Previous == nil || total > share.Limit(maxBytesOfGroup) {
@@ -262,7 +296,7 @@ func (s *Store) checkShares(who rights.Set, next *local.StoredSecret) error {
 // checkRoom returns an error if a secret would exceed a limit.
 func (s *Store) checkRoom(next *local.StoredSecret) error {
 	size := func(secret *local.StoredSecret) int {
-		return len(secret.Current.GetSealed()) + len(secret.Previous.GetSealed())
+		return len(secret.Current.GetSealed()) + len(secret.Previous.GetSealed()) + preparedSize(secret)
 	}
 	count, total := 1, size(next)
 	for name, other := range s.secrets {
@@ -277,13 +311,15 @@ func (s *Store) checkRoom(next *local.StoredSecret) error {
 }
 
 // Rollback makes the previous value current. A second rollback changes nothing, so a repeated command doesn't restore the
-// value that the first one withdrew.
+// value that the first one withdrew. If the secret has prepared values, these are its last change, so Rollback only withdraws them.
 func (s *Store) Rollback(ctx context.Context, name, author string) (*local.SecretInfo, error) {
 	return locked(ctx, s, func() (*local.SecretInfo, error) {
 		secret, err := s.find(name)
 		switch {
 		case err != nil:
 			return nil, err
+		case len(secret.Prepared) > 0:
+			return s.dropPrepared(ctx, secret, author, true)
 		case secret.RolledBack:
 			return unchanged(secret), nil
 		case secret.Previous == nil:
@@ -291,7 +327,7 @@ func (s *Store) Rollback(ctx context.Context, name, author string) (*local.Secre
 		}
 		next := proto.CloneOf(secret)
 		next.Current, next.Previous, next.RolledBack = secret.Previous, secret.Current, true
-		next.ChangedNanos, next.Author = time.Now().UnixNano(), author
+		next.ChangedNanos, next.Author, next.CommittedNanos, next.Holders = time.Now().UnixNano(), author, 0, nil
 		return infoOf(next), s.write(ctx, &local.ChangeSecrets{Put: []*local.StoredSecret{next}})
 	})
 }

@@ -67,6 +67,7 @@ var rules = []transport.Rule{{
 	From: "master", Dialled: true, To: []string{frameworkName},
 	Messages: []string{
 		"troupe.wire.SchedulerCallRefused", "troupe.wire.ReferencesPublished", "troupe.wire.StopsDecided", "troupe.wire.VolumesSynced", "mesos.v1.scheduler.Event",
+		"troupe.wire.RevisionsChanged",
 	},
 }}
 

@@ -42,7 +42,7 @@ var (
 			"UpdateRouter", "UpdateMembers", "TableConfirmed", "PortProbed", "UpdateVolumes", "UpdateHost")},
 		{From: kindMaster, To: []string{quorum.Name}, Messages: wireMessages("ConsultMember")},
 		{From: kindFramework, To: []string{masterName}, Messages: []string{"mesos.v1.scheduler.Call", "troupe.wire.Resubscribe", "troupe.wire.PublishReferences",
-			"troupe.wire.StopMembers", "troupe.wire.SyncVolumes"}},
+			"troupe.wire.StopMembers", "troupe.wire.SyncVolumes", "troupe.wire.WatchRevisions"}},
 	}
 	agentRules = []transport.Rule{
 		{From: kindMaster, Dialled: true, To: []string{agentName}, Messages: wireMessages("AgentRegistered", "AgentReregistered", "PingAgent", "DrainAgent",

@@ -64,6 +64,12 @@ func ChangesOf(request proto.Message) []Change {
 		if request.Job != nil {
 			return OfJob(request.Job).Writes
 		}
+	case *chronos.PrepareRevision:
+		var changes []Change
+		for _, job := range request.Jobs {
+			changes = append(changes, OfJob(job).Writes...)
+		}
+		return changes
 	case *marathon.ChangeVolume:
 		if request.Kind != marathon.ChangeVolume_DELETE { // A created volume can be filled from an archive.
 			name, _, _ := strings.Cut(appid.Absolute(request.Id), "@")

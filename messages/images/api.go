@@ -45,6 +45,8 @@ const (
 	Version = "version" // an earlier definition, which only a rollback needs
 	Job     = "job"
 	Task    = "task"
+	// Revision is a revision of the project with the ID of the user.
+	Revision = "revision"
 )
 
 // User is a definition or a task that names an image.

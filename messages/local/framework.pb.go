@@ -641,6 +641,104 @@ func (x *HandlePublishReferences) GetStreamId() string {
 	return ""
 }
 
+// Renew the request for revisions.
+type RevisionsDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevisionsDue) Reset() {
+	*x = RevisionsDue{}
+	mi := &file_local_framework_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevisionsDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevisionsDue) ProtoMessage() {}
+
+func (x *RevisionsDue) ProtoReflect() protoreflect.Message {
+	mi := &file_local_framework_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevisionsDue.ProtoReflect.Descriptor instead.
+func (*RevisionsDue) Descriptor() ([]byte, []int) {
+	return file_local_framework_proto_rawDescGZIP(), []int{12}
+}
+
+// A wire.WatchRevisions that has arrived at the master over HTTP. Response: wire.RevisionsChanged.
+type HandleWatchRevisions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Request       *wire.WatchRevisions   `protobuf:"bytes,1,opt,name=request" json:"request,omitempty"`
+	Principal     string                 `protobuf:"bytes,2,opt,name=principal" json:"principal,omitempty"`
+	StreamId      string                 `protobuf:"bytes,3,opt,name=stream_id,json=streamId" json:"stream_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandleWatchRevisions) Reset() {
+	*x = HandleWatchRevisions{}
+	mi := &file_local_framework_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandleWatchRevisions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandleWatchRevisions) ProtoMessage() {}
+
+func (x *HandleWatchRevisions) ProtoReflect() protoreflect.Message {
+	mi := &file_local_framework_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandleWatchRevisions.ProtoReflect.Descriptor instead.
+func (*HandleWatchRevisions) Descriptor() ([]byte, []int) {
+	return file_local_framework_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *HandleWatchRevisions) GetRequest() *wire.WatchRevisions {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *HandleWatchRevisions) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *HandleWatchRevisions) GetStreamId() string {
+	if x != nil {
+		return x.StreamId
+	}
+	return ""
+}
+
 var File_local_framework_proto protoreflect.FileDescriptor
 
 const file_local_framework_proto_rawDesc = "" +
@@ -681,6 +779,11 @@ const file_local_framework_proto_rawDesc = "" +
 	"\x17HandlePublishReferences\x128\n" +
 	"\arequest\x18\x01 \x01(\v2\x1e.troupe.wire.PublishReferencesR\arequest\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1b\n" +
+	"\tstream_id\x18\x03 \x01(\tR\bstreamId\"\x0e\n" +
+	"\fRevisionsDue\"\x88\x01\n" +
+	"\x14HandleWatchRevisions\x125\n" +
+	"\arequest\x18\x01 \x01(\v2\x1b.troupe.wire.WatchRevisionsR\arequest\x12\x1c\n" +
+	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1b\n" +
 	"\tstream_id\x18\x03 \x01(\tR\bstreamIdB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
@@ -695,7 +798,7 @@ func file_local_framework_proto_rawDescGZIP() []byte {
 	return file_local_framework_proto_rawDescData
 }
 
-var file_local_framework_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_local_framework_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_local_framework_proto_goTypes = []any{
 	(*FrameworkConfig)(nil),            // 0: troupe.local.FrameworkConfig
 	(*FrameworkWaiting)(nil),           // 1: troupe.local.FrameworkWaiting
@@ -709,21 +812,25 @@ var file_local_framework_proto_goTypes = []any{
 	(*StopsDue)(nil),                   // 9: troupe.local.StopsDue
 	(*HandleStopMembers)(nil),          // 10: troupe.local.HandleStopMembers
 	(*HandlePublishReferences)(nil),    // 11: troupe.local.HandlePublishReferences
-	(*v1.FrameworkInfo)(nil),           // 12: mesos.v1.FrameworkInfo
-	(*scheduler.OfferConstraints)(nil), // 13: mesos.v1.scheduler.OfferConstraints
-	(*wire.StopMembers)(nil),           // 14: troupe.wire.StopMembers
-	(*wire.PublishReferences)(nil),     // 15: troupe.wire.PublishReferences
+	(*RevisionsDue)(nil),               // 12: troupe.local.RevisionsDue
+	(*HandleWatchRevisions)(nil),       // 13: troupe.local.HandleWatchRevisions
+	(*v1.FrameworkInfo)(nil),           // 14: mesos.v1.FrameworkInfo
+	(*scheduler.OfferConstraints)(nil), // 15: mesos.v1.scheduler.OfferConstraints
+	(*wire.StopMembers)(nil),           // 16: troupe.wire.StopMembers
+	(*wire.PublishReferences)(nil),     // 17: troupe.wire.PublishReferences
+	(*wire.WatchRevisions)(nil),        // 18: troupe.wire.WatchRevisions
 }
 var file_local_framework_proto_depIdxs = []int32{
-	12, // 0: troupe.local.FrameworkConfig.info:type_name -> mesos.v1.FrameworkInfo
-	13, // 1: troupe.local.FrameworkConfig.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	14, // 2: troupe.local.HandleStopMembers.request:type_name -> troupe.wire.StopMembers
-	15, // 3: troupe.local.HandlePublishReferences.request:type_name -> troupe.wire.PublishReferences
-	4,  // [4:4] is the sub-list for method output_type
-	4,  // [4:4] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	14, // 0: troupe.local.FrameworkConfig.info:type_name -> mesos.v1.FrameworkInfo
+	15, // 1: troupe.local.FrameworkConfig.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	16, // 2: troupe.local.HandleStopMembers.request:type_name -> troupe.wire.StopMembers
+	17, // 3: troupe.local.HandlePublishReferences.request:type_name -> troupe.wire.PublishReferences
+	18, // 4: troupe.local.HandleWatchRevisions.request:type_name -> troupe.wire.WatchRevisions
+	5,  // [5:5] is the sub-list for method output_type
+	5,  // [5:5] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_local_framework_proto_init() }
@@ -737,7 +844,7 @@ func file_local_framework_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_framework_proto_rawDesc), len(file_local_framework_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

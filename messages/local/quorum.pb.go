@@ -1235,6 +1235,7 @@ type InstanceCall struct {
 	//	*InstanceCall_SyncVolumes
 	//	*InstanceCall_PublishReferences
 	//	*InstanceCall_StopMembers
+	//	*InstanceCall_WatchRevisions
 	Call          isInstanceCall_Call `protobuf_oneof:"call"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1349,6 +1350,15 @@ func (x *InstanceCall) GetStopMembers() *wire.StopMembers {
 	return nil
 }
 
+func (x *InstanceCall) GetWatchRevisions() *wire.WatchRevisions {
+	if x != nil {
+		if x, ok := x.Call.(*InstanceCall_WatchRevisions); ok {
+			return x.WatchRevisions
+		}
+	}
+	return nil
+}
+
 type isInstanceCall_Call interface {
 	isInstanceCall_Call()
 }
@@ -1385,6 +1395,10 @@ type InstanceCall_StopMembers struct {
 	StopMembers *wire.StopMembers `protobuf:"bytes,73,opt,name=stop_members,json=stopMembers,oneof"`
 }
 
+type InstanceCall_WatchRevisions struct {
+	WatchRevisions *wire.WatchRevisions `protobuf:"bytes,80,opt,name=watch_revisions,json=watchRevisions,oneof"`
+}
+
 func (*InstanceCall_Stand) isInstanceCall_Call() {}
 
 func (*InstanceCall_Read) isInstanceCall_Call() {}
@@ -1401,6 +1415,8 @@ func (*InstanceCall_PublishReferences) isInstanceCall_Call() {}
 
 func (*InstanceCall_StopMembers) isInstanceCall_Call() {}
 
+func (*InstanceCall_WatchRevisions) isInstanceCall_Call() {}
+
 type InstanceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Answer:
@@ -1413,6 +1429,7 @@ type InstanceResponse struct {
 	//	*InstanceResponse_VolumesSynced
 	//	*InstanceResponse_ReferencesPublished
 	//	*InstanceResponse_StopsDecided
+	//	*InstanceResponse_RevisionsChanged
 	Answer        isInstanceResponse_Answer `protobuf_oneof:"answer"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1527,6 +1544,15 @@ func (x *InstanceResponse) GetStopsDecided() *wire.StopsDecided {
 	return nil
 }
 
+func (x *InstanceResponse) GetRevisionsChanged() *wire.RevisionsChanged {
+	if x != nil {
+		if x, ok := x.Answer.(*InstanceResponse_RevisionsChanged); ok {
+			return x.RevisionsChanged
+		}
+	}
+	return nil
+}
+
 type isInstanceResponse_Answer interface {
 	isInstanceResponse_Answer()
 }
@@ -1563,6 +1589,10 @@ type InstanceResponse_StopsDecided struct {
 	StopsDecided *wire.StopsDecided `protobuf:"bytes,73,opt,name=stops_decided,json=stopsDecided,oneof"`
 }
 
+type InstanceResponse_RevisionsChanged struct {
+	RevisionsChanged *wire.RevisionsChanged `protobuf:"bytes,80,opt,name=revisions_changed,json=revisionsChanged,oneof"`
+}
+
 func (*InstanceResponse_Standing) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_Fetched) isInstanceResponse_Answer() {}
@@ -1578,6 +1608,8 @@ func (*InstanceResponse_VolumesSynced) isInstanceResponse_Answer() {}
 func (*InstanceResponse_ReferencesPublished) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_StopsDecided) isInstanceResponse_Answer() {}
+
+func (*InstanceResponse_RevisionsChanged) isInstanceResponse_Answer() {}
 
 // Asks the leading master for ClusterVersions.
 type ListVersions struct {
@@ -3305,7 +3337,7 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12\x1c\n" +
 	"\telsewhere\x18\x04 \x01(\bR\telsewhere\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12!\n" +
-	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\xf6\x03\n" +
+	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\xbe\x04\n" +
 	"\fInstanceCall\x126\n" +
 	"\x05stand\x18\x01 \x01(\v2\x1e.troupe.local.RegisterInstanceH\x00R\x05stand\x12/\n" +
 	"\x04read\x18\x02 \x01(\v2\x19.troupe.local.ReadEntriesH\x00R\x04read\x125\n" +
@@ -3314,8 +3346,9 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\avolumes\x18F \x01(\v2\x19.troupe.local.ListVolumesH\x00R\avolumes\x12=\n" +
 	"\fsync_volumes\x18G \x01(\v2\x18.troupe.wire.SyncVolumesH\x00R\vsyncVolumes\x12O\n" +
 	"\x12publish_references\x18H \x01(\v2\x1e.troupe.wire.PublishReferencesH\x00R\x11publishReferences\x12=\n" +
-	"\fstop_members\x18I \x01(\v2\x18.troupe.wire.StopMembersH\x00R\vstopMembersB\x06\n" +
-	"\x04call\"\xa2\x04\n" +
+	"\fstop_members\x18I \x01(\v2\x18.troupe.wire.StopMembersH\x00R\vstopMembers\x12F\n" +
+	"\x0fwatch_revisions\x18P \x01(\v2\x1b.troupe.wire.WatchRevisionsH\x00R\x0ewatchRevisionsB\x06\n" +
+	"\x04call\"\xf0\x04\n" +
 	"\x10InstanceResponse\x12>\n" +
 	"\bstanding\x18\x01 \x01(\v2 .troupe.local.InstanceRegisteredH\x00R\bstanding\x128\n" +
 	"\afetched\x18\x02 \x01(\v2\x1c.troupe.local.EntriesFetchedH\x00R\afetched\x125\n" +
@@ -3324,7 +3357,8 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\avolumes\x18F \x01(\v2\x1c.troupe.local.ClusterVolumesH\x00R\avolumes\x12C\n" +
 	"\x0evolumes_synced\x18G \x01(\v2\x1a.troupe.wire.VolumesSyncedH\x00R\rvolumesSynced\x12U\n" +
 	"\x14references_published\x18H \x01(\v2 .troupe.wire.ReferencesPublishedH\x00R\x13referencesPublished\x12@\n" +
-	"\rstops_decided\x18I \x01(\v2\x19.troupe.wire.StopsDecidedH\x00R\fstopsDecidedB\b\n" +
+	"\rstops_decided\x18I \x01(\v2\x19.troupe.wire.StopsDecidedH\x00R\fstopsDecided\x12L\n" +
+	"\x11revisions_changed\x18P \x01(\v2\x1d.troupe.wire.RevisionsChangedH\x00R\x10revisionsChangedB\b\n" +
 	"\x06answer\",\n" +
 	"\fListVersions\x12\x1c\n" +
 	"\tframework\x18\x01 \x01(\tR\tframework\"\xbd\x03\n" +
@@ -3523,13 +3557,15 @@ var file_local_quorum_proto_goTypes = []any{
 	(*wire.SyncVolumes)(nil),         // 52: troupe.wire.SyncVolumes
 	(*wire.PublishReferences)(nil),   // 53: troupe.wire.PublishReferences
 	(*wire.StopMembers)(nil),         // 54: troupe.wire.StopMembers
-	(*EntriesFetched)(nil),           // 55: troupe.local.EntriesFetched
-	(*EntriesStored)(nil),            // 56: troupe.local.EntriesStored
-	(*ClusterVolumes)(nil),           // 57: troupe.local.ClusterVolumes
-	(*wire.VolumesSynced)(nil),       // 58: troupe.wire.VolumesSynced
-	(*wire.ReferencesPublished)(nil), // 59: troupe.wire.ReferencesPublished
-	(*wire.StopsDecided)(nil),        // 60: troupe.wire.StopsDecided
-	(*v1.Value_Scalar)(nil),          // 61: mesos.v1.Value.Scalar
+	(*wire.WatchRevisions)(nil),      // 55: troupe.wire.WatchRevisions
+	(*EntriesFetched)(nil),           // 56: troupe.local.EntriesFetched
+	(*EntriesStored)(nil),            // 57: troupe.local.EntriesStored
+	(*ClusterVolumes)(nil),           // 58: troupe.local.ClusterVolumes
+	(*wire.VolumesSynced)(nil),       // 59: troupe.wire.VolumesSynced
+	(*wire.ReferencesPublished)(nil), // 60: troupe.wire.ReferencesPublished
+	(*wire.StopsDecided)(nil),        // 61: troupe.wire.StopsDecided
+	(*wire.RevisionsChanged)(nil),    // 62: troupe.wire.RevisionsChanged
+	(*v1.Value_Scalar)(nil),          // 63: mesos.v1.Value.Scalar
 }
 var file_local_quorum_proto_depIdxs = []int32{
 	45, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
@@ -3553,41 +3589,43 @@ var file_local_quorum_proto_depIdxs = []int32{
 	52, // 18: troupe.local.InstanceCall.sync_volumes:type_name -> troupe.wire.SyncVolumes
 	53, // 19: troupe.local.InstanceCall.publish_references:type_name -> troupe.wire.PublishReferences
 	54, // 20: troupe.local.InstanceCall.stop_members:type_name -> troupe.wire.StopMembers
-	15, // 21: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
-	55, // 22: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
-	56, // 23: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
-	19, // 24: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
-	57, // 25: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
-	58, // 26: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
-	59, // 27: troupe.local.InstanceResponse.references_published:type_name -> troupe.wire.ReferencesPublished
-	60, // 28: troupe.local.InstanceResponse.stops_decided:type_name -> troupe.wire.StopsDecided
-	22, // 29: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
-	43, // 30: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
-	21, // 31: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
-	20, // 32: troupe.local.ClusterVersions.firewalls:type_name -> troupe.local.HostFirewall
-	44, // 33: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
-	29, // 34: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
-	12, // 35: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
-	26, // 36: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
-	24, // 37: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
-	25, // 38: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
-	0,  // 39: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
-	48, // 40: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
-	32, // 41: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
-	48, // 42: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
-	50, // 43: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
-	48, // 44: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
-	50, // 45: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
-	32, // 46: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
-	25, // 47: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
-	37, // 48: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
-	33, // 49: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
-	61, // 50: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	51, // [51:51] is the sub-list for method output_type
-	51, // [51:51] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	55, // 21: troupe.local.InstanceCall.watch_revisions:type_name -> troupe.wire.WatchRevisions
+	15, // 22: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
+	56, // 23: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
+	57, // 24: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
+	19, // 25: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
+	58, // 26: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
+	59, // 27: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
+	60, // 28: troupe.local.InstanceResponse.references_published:type_name -> troupe.wire.ReferencesPublished
+	61, // 29: troupe.local.InstanceResponse.stops_decided:type_name -> troupe.wire.StopsDecided
+	62, // 30: troupe.local.InstanceResponse.revisions_changed:type_name -> troupe.wire.RevisionsChanged
+	22, // 31: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
+	43, // 32: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
+	21, // 33: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
+	20, // 34: troupe.local.ClusterVersions.firewalls:type_name -> troupe.local.HostFirewall
+	44, // 35: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
+	29, // 36: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
+	12, // 37: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
+	26, // 38: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
+	24, // 39: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
+	25, // 40: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
+	0,  // 41: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
+	48, // 42: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
+	32, // 43: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
+	48, // 44: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
+	50, // 45: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
+	48, // 46: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
+	50, // 47: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
+	32, // 48: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
+	25, // 49: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
+	37, // 50: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
+	33, // 51: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
+	63, // 52: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_local_quorum_proto_init() }
@@ -3606,6 +3644,7 @@ func file_local_quorum_proto_init() {
 		(*InstanceCall_SyncVolumes)(nil),
 		(*InstanceCall_PublishReferences)(nil),
 		(*InstanceCall_StopMembers)(nil),
+		(*InstanceCall_WatchRevisions)(nil),
 	}
 	file_local_quorum_proto_msgTypes[16].OneofWrappers = []any{
 		(*InstanceResponse_Standing)(nil),
@@ -3616,6 +3655,7 @@ func file_local_quorum_proto_init() {
 		(*InstanceResponse_VolumesSynced)(nil),
 		(*InstanceResponse_ReferencesPublished)(nil),
 		(*InstanceResponse_StopsDecided)(nil),
+		(*InstanceResponse_RevisionsChanged)(nil),
 	}
 	file_local_quorum_proto_msgTypes[22].OneofWrappers = []any{
 		(*QuorumCommand_BeginEpoch)(nil),

@@ -33,9 +33,13 @@ type StoredSecret struct {
 	// Principal that made the last change; empty without authentication.
 	Author string `protobuf:"bytes,5,opt,name=author" json:"author,omitempty"`
 	// The last change was a rollback, so `previous` is the value that it withdrew.
-	RolledBack    bool `protobuf:"varint,6,opt,name=rolled_back,json=rolledBack" json:"rolled_back,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RolledBack bool             `protobuf:"varint,6,opt,name=rolled_back,json=rolledBack" json:"rolled_back,omitempty"`
+	Prepared   []*PreparedValue `protobuf:"bytes,7,rep,name=prepared" json:"prepared,omitempty"`
+	// Set if the last change was a commit. From `changed_nanos` until this time, only the tasks of the revisions in `holders` got the value.
+	CommittedNanos int64    `protobuf:"varint,8,opt,name=committed_nanos,json=committedNanos" json:"committed_nanos,omitempty"`
+	Holders        []string `protobuf:"bytes,9,rep,name=holders" json:"holders,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StoredSecret) Reset() {
@@ -110,6 +114,133 @@ func (x *StoredSecret) GetRolledBack() bool {
 	return false
 }
 
+func (x *StoredSecret) GetPrepared() []*PreparedValue {
+	if x != nil {
+		return x.Prepared
+	}
+	return nil
+}
+
+func (x *StoredSecret) GetCommittedNanos() int64 {
+	if x != nil {
+		return x.CommittedNanos
+	}
+	return 0
+}
+
+func (x *StoredSecret) GetHolders() []string {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
+}
+
+// A value that only the tasks of one revision get until it is committed.
+type PreparedValue struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group" json:"group,omitempty"`
+	// The key of the revision.
+	Key string `protobuf:"bytes,2,opt,name=key" json:"key,omitempty"`
+	// Equal values of a secret have the same bytes.
+	Value         *SealedValue `protobuf:"bytes,3,opt,name=value" json:"value,omitempty"`
+	Author        string       `protobuf:"bytes,4,opt,name=author" json:"author,omitempty"`
+	PreparedNanos int64        `protobuf:"varint,5,opt,name=prepared_nanos,json=preparedNanos" json:"prepared_nanos,omitempty"`
+	// Since when no framework has published the key; 0 while one does.
+	UnlistedNanos int64 `protobuf:"varint,6,opt,name=unlisted_nanos,json=unlistedNanos" json:"unlisted_nanos,omitempty"`
+	// A version from which tasks are launched names the key.
+	InUse bool `protobuf:"varint,7,opt,name=in_use,json=inUse" json:"in_use,omitempty"`
+	// The current value has never worked, so the commit keeps the previous one.
+	KeepPrevious  bool `protobuf:"varint,8,opt,name=keep_previous,json=keepPrevious" json:"keep_previous,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreparedValue) Reset() {
+	*x = PreparedValue{}
+	mi := &file_local_secrets_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreparedValue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreparedValue) ProtoMessage() {}
+
+func (x *PreparedValue) ProtoReflect() protoreflect.Message {
+	mi := &file_local_secrets_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreparedValue.ProtoReflect.Descriptor instead.
+func (*PreparedValue) Descriptor() ([]byte, []int) {
+	return file_local_secrets_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PreparedValue) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *PreparedValue) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *PreparedValue) GetValue() *SealedValue {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *PreparedValue) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *PreparedValue) GetPreparedNanos() int64 {
+	if x != nil {
+		return x.PreparedNanos
+	}
+	return 0
+}
+
+func (x *PreparedValue) GetUnlistedNanos() int64 {
+	if x != nil {
+		return x.UnlistedNanos
+	}
+	return 0
+}
+
+func (x *PreparedValue) GetInUse() bool {
+	if x != nil {
+		return x.InUse
+	}
+	return false
+}
+
+func (x *PreparedValue) GetKeepPrevious() bool {
+	if x != nil {
+		return x.KeepPrevious
+	}
+	return false
+}
+
 // A value that is encrypted with AES-256-GCM, and bound to the name of its secret.
 type SealedValue struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -123,7 +254,7 @@ type SealedValue struct {
 
 func (x *SealedValue) Reset() {
 	*x = SealedValue{}
-	mi := &file_local_secrets_proto_msgTypes[1]
+	mi := &file_local_secrets_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -135,7 +266,7 @@ func (x *SealedValue) String() string {
 func (*SealedValue) ProtoMessage() {}
 
 func (x *SealedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_secrets_proto_msgTypes[1]
+	mi := &file_local_secrets_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -148,7 +279,7 @@ func (x *SealedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedValue.ProtoReflect.Descriptor instead.
 func (*SealedValue) Descriptor() ([]byte, []int) {
-	return file_local_secrets_proto_rawDescGZIP(), []int{1}
+	return file_local_secrets_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *SealedValue) GetKeyId() string {
@@ -179,7 +310,7 @@ type DataKey struct {
 
 func (x *DataKey) Reset() {
 	*x = DataKey{}
-	mi := &file_local_secrets_proto_msgTypes[2]
+	mi := &file_local_secrets_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -191,7 +322,7 @@ func (x *DataKey) String() string {
 func (*DataKey) ProtoMessage() {}
 
 func (x *DataKey) ProtoReflect() protoreflect.Message {
-	mi := &file_local_secrets_proto_msgTypes[2]
+	mi := &file_local_secrets_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -204,7 +335,7 @@ func (x *DataKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKey.ProtoReflect.Descriptor instead.
 func (*DataKey) Descriptor() ([]byte, []int) {
-	return file_local_secrets_proto_rawDescGZIP(), []int{2}
+	return file_local_secrets_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *DataKey) GetId() string {
@@ -242,7 +373,7 @@ type ChangeSecrets struct {
 
 func (x *ChangeSecrets) Reset() {
 	*x = ChangeSecrets{}
-	mi := &file_local_secrets_proto_msgTypes[3]
+	mi := &file_local_secrets_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -254,7 +385,7 @@ func (x *ChangeSecrets) String() string {
 func (*ChangeSecrets) ProtoMessage() {}
 
 func (x *ChangeSecrets) ProtoReflect() protoreflect.Message {
-	mi := &file_local_secrets_proto_msgTypes[3]
+	mi := &file_local_secrets_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -267,7 +398,7 @@ func (x *ChangeSecrets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSecrets.ProtoReflect.Descriptor instead.
 func (*ChangeSecrets) Descriptor() ([]byte, []int) {
-	return file_local_secrets_proto_rawDescGZIP(), []int{3}
+	return file_local_secrets_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ChangeSecrets) GetPut() []*StoredSecret {
@@ -300,7 +431,7 @@ type ListSecrets struct {
 
 func (x *ListSecrets) Reset() {
 	*x = ListSecrets{}
-	mi := &file_local_secrets_proto_msgTypes[4]
+	mi := &file_local_secrets_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -312,7 +443,7 @@ func (x *ListSecrets) String() string {
 func (*ListSecrets) ProtoMessage() {}
 
 func (x *ListSecrets) ProtoReflect() protoreflect.Message {
-	mi := &file_local_secrets_proto_msgTypes[4]
+	mi := &file_local_secrets_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -325,7 +456,7 @@ func (x *ListSecrets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecrets.ProtoReflect.Descriptor instead.
 func (*ListSecrets) Descriptor() ([]byte, []int) {
-	return file_local_secrets_proto_rawDescGZIP(), []int{4}
+	return file_local_secrets_proto_rawDescGZIP(), []int{5}
 }
 
 type SecretsListed struct {
@@ -342,7 +473,7 @@ type SecretsListed struct {
 
 func (x *SecretsListed) Reset() {
 	*x = SecretsListed{}
-	mi := &file_local_secrets_proto_msgTypes[5]
+	mi := &file_local_secrets_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -354,7 +485,7 @@ func (x *SecretsListed) String() string {
 func (*SecretsListed) ProtoMessage() {}
 
 func (x *SecretsListed) ProtoReflect() protoreflect.Message {
-	mi := &file_local_secrets_proto_msgTypes[5]
+	mi := &file_local_secrets_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -367,7 +498,7 @@ func (x *SecretsListed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretsListed.ProtoReflect.Descriptor instead.
 func (*SecretsListed) Descriptor() ([]byte, []int) {
-	return file_local_secrets_proto_rawDescGZIP(), []int{5}
+	return file_local_secrets_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SecretsListed) GetSecrets() []*StoredSecret {
@@ -405,7 +536,7 @@ type SecretList struct {
 
 func (x *SecretList) Reset() {
 	*x = SecretList{}
-	mi := &file_local_secrets_proto_msgTypes[6]
+	mi := &file_local_secrets_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -417,7 +548,7 @@ func (x *SecretList) String() string {
 func (*SecretList) ProtoMessage() {}
 
 func (x *SecretList) ProtoReflect() protoreflect.Message {
-	mi := &file_local_secrets_proto_msgTypes[6]
+	mi := &file_local_secrets_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -430,7 +561,7 @@ func (x *SecretList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretList.ProtoReflect.Descriptor instead.
 func (*SecretList) Descriptor() ([]byte, []int) {
-	return file_local_secrets_proto_rawDescGZIP(), []int{6}
+	return file_local_secrets_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SecretList) GetSecrets() []*SecretInfo {
@@ -466,14 +597,16 @@ type SecretInfo struct {
 	// In the response to a change: the secret already had this value.
 	Unchanged bool `protobuf:"varint,6,opt,name=unchanged" json:"unchanged,omitempty"`
 	// In a list with registries=true: the registries of images for which the value has a login.
-	Registries    []string `protobuf:"bytes,20,rep,name=registries" json:"registries,omitempty"`
+	Registries []string `protobuf:"bytes,20,rep,name=registries" json:"registries,omitempty"`
+	// Unset if revisions don't affect the secret.
+	Revisions     *SecretRevisions `protobuf:"bytes,7,opt,name=revisions" json:"revisions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SecretInfo) Reset() {
 	*x = SecretInfo{}
-	mi := &file_local_secrets_proto_msgTypes[7]
+	mi := &file_local_secrets_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -485,7 +618,7 @@ func (x *SecretInfo) String() string {
 func (*SecretInfo) ProtoMessage() {}
 
 func (x *SecretInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_local_secrets_proto_msgTypes[7]
+	mi := &file_local_secrets_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -498,7 +631,7 @@ func (x *SecretInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretInfo.ProtoReflect.Descriptor instead.
 func (*SecretInfo) Descriptor() ([]byte, []int) {
-	return file_local_secrets_proto_rawDescGZIP(), []int{7}
+	return file_local_secrets_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SecretInfo) GetName() string {
@@ -550,6 +683,93 @@ func (x *SecretInfo) GetRegistries() []string {
 	return nil
 }
 
+func (x *SecretInfo) GetRevisions() *SecretRevisions {
+	if x != nil {
+		return x.Revisions
+	}
+	return nil
+}
+
+// Tells by the keys of their revisions which value of a secret tasks have.
+type SecretRevisions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// These revisions have their own values.
+	Prepared []string `protobuf:"bytes,1,rep,name=prepared" json:"prepared,omitempty"`
+	// In the response to a comparison: the prepared values that are equal, and whether the current one is.
+	Equal         []string `protobuf:"bytes,2,rep,name=equal" json:"equal,omitempty"`
+	EqualsCurrent bool     `protobuf:"varint,3,opt,name=equals_current,json=equalsCurrent" json:"equals_current,omitempty"`
+	// As in StoredSecret, in seconds.
+	Committed     float64  `protobuf:"fixed64,4,opt,name=committed" json:"committed,omitempty"`
+	Holders       []string `protobuf:"bytes,5,rep,name=holders" json:"holders,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SecretRevisions) Reset() {
+	*x = SecretRevisions{}
+	mi := &file_local_secrets_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecretRevisions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecretRevisions) ProtoMessage() {}
+
+func (x *SecretRevisions) ProtoReflect() protoreflect.Message {
+	mi := &file_local_secrets_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecretRevisions.ProtoReflect.Descriptor instead.
+func (*SecretRevisions) Descriptor() ([]byte, []int) {
+	return file_local_secrets_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *SecretRevisions) GetPrepared() []string {
+	if x != nil {
+		return x.Prepared
+	}
+	return nil
+}
+
+func (x *SecretRevisions) GetEqual() []string {
+	if x != nil {
+		return x.Equal
+	}
+	return nil
+}
+
+func (x *SecretRevisions) GetEqualsCurrent() bool {
+	if x != nil {
+		return x.EqualsCurrent
+	}
+	return false
+}
+
+func (x *SecretRevisions) GetCommitted() float64 {
+	if x != nil {
+		return x.Committed
+	}
+	return 0
+}
+
+func (x *SecretRevisions) GetHolders() []string {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
+}
+
 // An app, pod or job with active tasks that use a secret.
 type SecretUser struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -565,7 +785,7 @@ type SecretUser struct {
 
 func (x *SecretUser) Reset() {
 	*x = SecretUser{}
-	mi := &file_local_secrets_proto_msgTypes[8]
+	mi := &file_local_secrets_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -577,7 +797,7 @@ func (x *SecretUser) String() string {
 func (*SecretUser) ProtoMessage() {}
 
 func (x *SecretUser) ProtoReflect() protoreflect.Message {
-	mi := &file_local_secrets_proto_msgTypes[8]
+	mi := &file_local_secrets_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -590,7 +810,7 @@ func (x *SecretUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretUser.ProtoReflect.Descriptor instead.
 func (*SecretUser) Descriptor() ([]byte, []int) {
-	return file_local_secrets_proto_rawDescGZIP(), []int{8}
+	return file_local_secrets_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SecretUser) GetKind() string {
@@ -633,7 +853,7 @@ type WrappedDataKey struct {
 
 func (x *WrappedDataKey) Reset() {
 	*x = WrappedDataKey{}
-	mi := &file_local_secrets_proto_msgTypes[9]
+	mi := &file_local_secrets_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -645,7 +865,7 @@ func (x *WrappedDataKey) String() string {
 func (*WrappedDataKey) ProtoMessage() {}
 
 func (x *WrappedDataKey) ProtoReflect() protoreflect.Message {
-	mi := &file_local_secrets_proto_msgTypes[9]
+	mi := &file_local_secrets_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -658,7 +878,7 @@ func (x *WrappedDataKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrappedDataKey.ProtoReflect.Descriptor instead.
 func (*WrappedDataKey) Descriptor() ([]byte, []int) {
-	return file_local_secrets_proto_rawDescGZIP(), []int{9}
+	return file_local_secrets_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WrappedDataKey) GetKey() *DataKey {
@@ -679,7 +899,7 @@ var File_local_secrets_proto protoreflect.FileDescriptor
 
 const file_local_secrets_proto_rawDesc = "" +
 	"\n" +
-	"\x13local/secrets.proto\x12\ftroupe.local\"\xec\x01\n" +
+	"\x13local/secrets.proto\x12\ftroupe.local\"\xe8\x02\n" +
 	"\fStoredSecret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\acurrent\x18\x02 \x01(\v2\x19.troupe.local.SealedValueR\acurrent\x125\n" +
@@ -687,7 +907,19 @@ const file_local_secrets_proto_rawDesc = "" +
 	"\rchanged_nanos\x18\x04 \x01(\x03R\fchangedNanos\x12\x16\n" +
 	"\x06author\x18\x05 \x01(\tR\x06author\x12\x1f\n" +
 	"\vrolled_back\x18\x06 \x01(\bR\n" +
-	"rolledBack\"<\n" +
+	"rolledBack\x127\n" +
+	"\bprepared\x18\a \x03(\v2\x1b.troupe.local.PreparedValueR\bprepared\x12'\n" +
+	"\x0fcommitted_nanos\x18\b \x01(\x03R\x0ecommittedNanos\x12\x18\n" +
+	"\aholders\x18\t \x03(\tR\aholders\"\x8a\x02\n" +
+	"\rPreparedValue\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12/\n" +
+	"\x05value\x18\x03 \x01(\v2\x19.troupe.local.SealedValueR\x05value\x12\x16\n" +
+	"\x06author\x18\x04 \x01(\tR\x06author\x12%\n" +
+	"\x0eprepared_nanos\x18\x05 \x01(\x03R\rpreparedNanos\x12%\n" +
+	"\x0eunlisted_nanos\x18\x06 \x01(\x03R\runlistedNanos\x12\x15\n" +
+	"\x06in_use\x18\a \x01(\bR\x05inUse\x12#\n" +
+	"\rkeep_previous\x18\b \x01(\bR\fkeepPrevious\"<\n" +
 	"\vSealedValue\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x16\n" +
 	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"O\n" +
@@ -708,7 +940,7 @@ const file_local_secrets_proto_rawDesc = "" +
 	"SecretList\x122\n" +
 	"\asecrets\x18\x01 \x03(\v2\x18.troupe.local.SecretInfoR\asecrets\x12\x1c\n" +
 	"\tresolvers\x18\x02 \x01(\bR\tresolvers\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xe3\x01\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xa0\x02\n" +
 	"\n" +
 	"SecretInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -719,7 +951,14 @@ const file_local_secrets_proto_rawDesc = "" +
 	"\tunchanged\x18\x06 \x01(\bR\tunchanged\x12\x1e\n" +
 	"\n" +
 	"registries\x18\x14 \x03(\tR\n" +
-	"registries\"b\n" +
+	"registries\x12;\n" +
+	"\trevisions\x18\a \x01(\v2\x1d.troupe.local.SecretRevisionsR\trevisions\"\xa2\x01\n" +
+	"\x0fSecretRevisions\x12\x1a\n" +
+	"\bprepared\x18\x01 \x03(\tR\bprepared\x12\x14\n" +
+	"\x05equal\x18\x02 \x03(\tR\x05equal\x12%\n" +
+	"\x0eequals_current\x18\x03 \x01(\bR\requalsCurrent\x12\x1c\n" +
+	"\tcommitted\x18\x04 \x01(\x01R\tcommitted\x12\x18\n" +
+	"\aholders\x18\x05 \x03(\tR\aholders\"b\n" +
 	"\n" +
 	"SecretUser\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
@@ -742,34 +981,39 @@ func file_local_secrets_proto_rawDescGZIP() []byte {
 	return file_local_secrets_proto_rawDescData
 }
 
-var file_local_secrets_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_local_secrets_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_local_secrets_proto_goTypes = []any{
-	(*StoredSecret)(nil),   // 0: troupe.local.StoredSecret
-	(*SealedValue)(nil),    // 1: troupe.local.SealedValue
-	(*DataKey)(nil),        // 2: troupe.local.DataKey
-	(*ChangeSecrets)(nil),  // 3: troupe.local.ChangeSecrets
-	(*ListSecrets)(nil),    // 4: troupe.local.ListSecrets
-	(*SecretsListed)(nil),  // 5: troupe.local.SecretsListed
-	(*SecretList)(nil),     // 6: troupe.local.SecretList
-	(*SecretInfo)(nil),     // 7: troupe.local.SecretInfo
-	(*SecretUser)(nil),     // 8: troupe.local.SecretUser
-	(*WrappedDataKey)(nil), // 9: troupe.local.WrappedDataKey
+	(*StoredSecret)(nil),    // 0: troupe.local.StoredSecret
+	(*PreparedValue)(nil),   // 1: troupe.local.PreparedValue
+	(*SealedValue)(nil),     // 2: troupe.local.SealedValue
+	(*DataKey)(nil),         // 3: troupe.local.DataKey
+	(*ChangeSecrets)(nil),   // 4: troupe.local.ChangeSecrets
+	(*ListSecrets)(nil),     // 5: troupe.local.ListSecrets
+	(*SecretsListed)(nil),   // 6: troupe.local.SecretsListed
+	(*SecretList)(nil),      // 7: troupe.local.SecretList
+	(*SecretInfo)(nil),      // 8: troupe.local.SecretInfo
+	(*SecretRevisions)(nil), // 9: troupe.local.SecretRevisions
+	(*SecretUser)(nil),      // 10: troupe.local.SecretUser
+	(*WrappedDataKey)(nil),  // 11: troupe.local.WrappedDataKey
 }
 var file_local_secrets_proto_depIdxs = []int32{
-	1, // 0: troupe.local.StoredSecret.current:type_name -> troupe.local.SealedValue
-	1, // 1: troupe.local.StoredSecret.previous:type_name -> troupe.local.SealedValue
-	0, // 2: troupe.local.ChangeSecrets.put:type_name -> troupe.local.StoredSecret
-	2, // 3: troupe.local.ChangeSecrets.key:type_name -> troupe.local.DataKey
-	0, // 4: troupe.local.SecretsListed.secrets:type_name -> troupe.local.StoredSecret
-	2, // 5: troupe.local.SecretsListed.key:type_name -> troupe.local.DataKey
-	7, // 6: troupe.local.SecretList.secrets:type_name -> troupe.local.SecretInfo
-	8, // 7: troupe.local.SecretInfo.users:type_name -> troupe.local.SecretUser
-	2, // 8: troupe.local.WrappedDataKey.key:type_name -> troupe.local.DataKey
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	2,  // 0: troupe.local.StoredSecret.current:type_name -> troupe.local.SealedValue
+	2,  // 1: troupe.local.StoredSecret.previous:type_name -> troupe.local.SealedValue
+	1,  // 2: troupe.local.StoredSecret.prepared:type_name -> troupe.local.PreparedValue
+	2,  // 3: troupe.local.PreparedValue.value:type_name -> troupe.local.SealedValue
+	0,  // 4: troupe.local.ChangeSecrets.put:type_name -> troupe.local.StoredSecret
+	3,  // 5: troupe.local.ChangeSecrets.key:type_name -> troupe.local.DataKey
+	0,  // 6: troupe.local.SecretsListed.secrets:type_name -> troupe.local.StoredSecret
+	3,  // 7: troupe.local.SecretsListed.key:type_name -> troupe.local.DataKey
+	8,  // 8: troupe.local.SecretList.secrets:type_name -> troupe.local.SecretInfo
+	10, // 9: troupe.local.SecretInfo.users:type_name -> troupe.local.SecretUser
+	9,  // 10: troupe.local.SecretInfo.revisions:type_name -> troupe.local.SecretRevisions
+	3,  // 11: troupe.local.WrappedDataKey.key:type_name -> troupe.local.DataKey
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_local_secrets_proto_init() }
@@ -783,7 +1027,7 @@ func file_local_secrets_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_secrets_proto_rawDesc), len(file_local_secrets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -62,7 +62,7 @@ func AppLabels() []AppLabel {
 		{ProfilesLabel, byCompose, "lists the profiles of the service, with commas"},
 		{AnonymousVolumesLabel, byCompose, "lists the paths at which an app with one instance gets volumes, with colons"},
 		{BuiltImageLabel, byCompose, "contains the key `image` of a service whose image was built instead of pulled"},
-		{SecretsLabel, byCompose, "contains the time of the last change of a secret for which the service was updated"},
+		{SecretsLabel, byCompose, "contains the time of the last change of a secret for which the service was updated, which also selects the values of an uncommitted revision"},
 		{RefilledLabel, byCompose, "lists the generations of the volumes that a release step reads, if they were filled again"},
 	}
 }

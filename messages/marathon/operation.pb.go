@@ -102,6 +102,8 @@ const (
 	Note_HOLDS_PORT Note_Kind = 3
 	// The app keeps its side of a move of a published port, whose other side has failed.
 	Note_MOVED_PORT Note_Kind = 4
+	// The rollback of a revision skips the app, because it has become ready on a writable volume with a new image.
+	Note_NEW_IMAGE_ON_VOLUME Note_Kind = 5
 )
 
 // Enum value maps for Note_Kind.
@@ -112,13 +114,15 @@ var (
 		2: "COMPUTED",
 		3: "HOLDS_PORT",
 		4: "MOVED_PORT",
+		5: "NEW_IMAGE_ON_VOLUME",
 	}
 	Note_Kind_value = map[string]int32{
-		"STOPPED":    0,
-		"INACTIVE":   1,
-		"COMPUTED":   2,
-		"HOLDS_PORT": 3,
-		"MOVED_PORT": 4,
+		"STOPPED":             0,
+		"INACTIVE":            1,
+		"COMPUTED":            2,
+		"HOLDS_PORT":          3,
+		"MOVED_PORT":          4,
+		"NEW_IMAGE_ON_VOLUME": 5,
 	}
 )
 
@@ -457,6 +461,8 @@ const (
 	Target_PREDECESSOR Target_Reason = 4
 	// A release step runs with the restored secrets.
 	Target_REPEATED Target_Reason = 5
+	// It belongs to the failed revision.
+	Target_REVISED Target_Reason = 6
 )
 
 // Enum value maps for Target_Reason.
@@ -468,6 +474,7 @@ var (
 		3: "USES_SECRET",
 		4: "PREDECESSOR",
 		5: "REPEATED",
+		6: "REVISED",
 	}
 	Target_Reason_value = map[string]int32{
 		"REQUESTED":   0,
@@ -476,6 +483,7 @@ var (
 		"USES_SECRET": 3,
 		"PREDECESSOR": 4,
 		"REPEATED":    5,
+		"REVISED":     6,
 	}
 )
 
@@ -530,8 +538,10 @@ type StartOperation struct {
 	// The settings of all deployments, without `changes`, `dry_run` and `caller`.
 	Settings *ChangeApps `protobuf:"bytes,12,opt,name=settings" json:"settings,omitempty"`
 	// For RESTART; see AppChange.together.
-	Together      bool          `protobuf:"varint,13,opt,name=together" json:"together,omitempty"`
-	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	Together bool `protobuf:"varint,13,opt,name=together" json:"together,omitempty"`
+	// For APPLY: the operation starts this revision of a project.
+	Revision      *RevisionRequest `protobuf:"bytes,20,opt,name=revision" json:"revision,omitempty"`
+	Caller        *local.Caller    `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -655,6 +665,13 @@ func (x *StartOperation) GetTogether() bool {
 		return x.Together
 	}
 	return false
+}
+
+func (x *StartOperation) GetRevision() *RevisionRequest {
+	if x != nil {
+		return x.Revision
+	}
+	return nil
 }
 
 func (x *StartOperation) GetCaller() *local.Caller {
@@ -924,7 +941,11 @@ type Operation struct {
 	// What the user should know about apps that stay as they are.
 	Notes []*Note `protobuf:"bytes,5,rep,name=notes" json:"notes,omitempty"`
 	// Empty until all parts have ended.
-	EndedAt       string `protobuf:"bytes,6,opt,name=ended_at,json=endedAt" json:"ended_at,omitempty"`
+	EndedAt string `protobuf:"bytes,6,opt,name=ended_at,json=endedAt" json:"ended_at,omitempty"`
+	// The apps that uncommitted revisions have changed before this one. A rollback also restores them.
+	Inherited []*RevisedApp `protobuf:"bytes,20,rep,name=inherited" json:"inherited,omitempty"`
+	// By app: the version from which its uncommitted changes began, if that has the definition of the current revision.
+	Baselines     map[string]string `protobuf:"bytes,21,rep,name=baselines" json:"baselines,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -999,6 +1020,20 @@ func (x *Operation) GetEndedAt() string {
 		return x.EndedAt
 	}
 	return ""
+}
+
+func (x *Operation) GetInherited() []*RevisedApp {
+	if x != nil {
+		return x.Inherited
+	}
+	return nil
+}
+
+func (x *Operation) GetBaselines() map[string]string {
+	if x != nil {
+		return x.Baselines
+	}
+	return nil
 }
 
 type Note struct {
@@ -1741,7 +1776,7 @@ var File_marathon_operation_proto protoreflect.FileDescriptor
 
 const file_marathon_operation_proto_rawDesc = "" +
 	"\n" +
-	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x13marathon/task.proto\"\xe0\x04\n" +
+	"\x18marathon/operation.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x13marathon/call.proto\x1a\x19marathon/deployment.proto\x1a\x17marathon/revision.proto\x1a\x13marathon/task.proto\"\x9e\x05\n" +
 	"\x0eStartOperation\x128\n" +
 	"\x04kind\x18\x01 \x01(\x0e2$.troupe.marathon.StartOperation.KindR\x04kind\x124\n" +
 	"\achanges\x18\x02 \x03(\v2\x1a.troupe.marathon.AppChangeR\achanges\x12\x16\n" +
@@ -1756,7 +1791,8 @@ const file_marathon_operation_proto_rawDesc = "" +
 	" \x01(\bR\brollback\x123\n" +
 	"\atimeout\x18\v \x01(\v2\x19.google.protobuf.DurationR\atimeout\x127\n" +
 	"\bsettings\x18\f \x01(\v2\x1b.troupe.marathon.ChangeAppsR\bsettings\x12\x1a\n" +
-	"\btogether\x18\r \x01(\bR\btogether\x12,\n" +
+	"\btogether\x18\r \x01(\bR\btogether\x12<\n" +
+	"\brevision\x18\x14 \x01(\v2 .troupe.marathon.RevisionRequestR\brevision\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"Z\n" +
 	"\x04Kind\x12\t\n" +
 	"\x05APPLY\x10\x00\x12\n" +
@@ -1781,17 +1817,22 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\n" +
 	"operations\x18\x01 \x03(\v2\x1a.troupe.marathon.OperationR\n" +
 	"operations\"\x0f\n" +
-	"\rOperationsDue\"\xe3\x01\n" +
+	"\rOperationsDue\"\xa5\x03\n" +
 	"\tOperation\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\x05R\x06format\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x129\n" +
 	"\arequest\x18\x03 \x01(\v2\x1f.troupe.marathon.StartOperationR\arequest\x12+\n" +
 	"\x05parts\x18\x04 \x03(\v2\x15.troupe.marathon.PartR\x05parts\x12+\n" +
 	"\x05notes\x18\x05 \x03(\v2\x15.troupe.marathon.NoteR\x05notes\x12\x19\n" +
-	"\bended_at\x18\x06 \x01(\tR\aendedAt\"\x9e\x01\n" +
+	"\bended_at\x18\x06 \x01(\tR\aendedAt\x129\n" +
+	"\tinherited\x18\x14 \x03(\v2\x1b.troupe.marathon.RevisedAppR\tinherited\x12G\n" +
+	"\tbaselines\x18\x15 \x03(\v2).troupe.marathon.Operation.BaselinesEntryR\tbaselines\x1a<\n" +
+	"\x0eBaselinesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb7\x01\n" +
 	"\x04Note\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.troupe.marathon.Note.KindR\x04kind\x12\x15\n" +
-	"\x06app_id\x18\x02 \x01(\tR\x05appId\"O\n" +
+	"\x06app_id\x18\x02 \x01(\tR\x05appId\"h\n" +
 	"\x04Kind\x12\v\n" +
 	"\aSTOPPED\x10\x00\x12\f\n" +
 	"\bINACTIVE\x10\x01\x12\f\n" +
@@ -1799,7 +1840,8 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\n" +
 	"HOLDS_PORT\x10\x03\x12\x0e\n" +
 	"\n" +
-	"MOVED_PORT\x10\x04\"\xc0\x05\n" +
+	"MOVED_PORT\x10\x04\x12\x17\n" +
+	"\x13NEW_IMAGE_ON_VOLUME\x10\x05\"\xc0\x05\n" +
 	"\x04Part\x121\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.troupe.marathon.Part.StateR\x05state\x121\n" +
 	"\atargets\x18\x02 \x03(\v2\x17.troupe.marathon.TargetR\atargets\x12\x14\n" +
@@ -1857,7 +1899,7 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\vINTERRUPTED\x10\x05\x12\r\n" +
 	"\tHELD_BACK\x10\x06\x12\x11\n" +
 	"\rNEVER_HEALTHY\x10\a\x12\f\n" +
-	"\bCANCELED\x10\b\"\xae\x06\n" +
+	"\bCANCELED\x10\b\"\xbb\x06\n" +
 	"\x06Target\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\bR\x03pod\x120\n" +
@@ -1886,7 +1928,7 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\bDEPLOYED\x10\x00\x12\v\n" +
 	"\aSTOPPED\x10\x01\x12\v\n" +
 	"\aREMOVED\x10\x02\x12\b\n" +
-	"\x04NONE\x10\x03\"d\n" +
+	"\x04NONE\x10\x03\"q\n" +
 	"\x06Reason\x12\r\n" +
 	"\tREQUESTED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -1894,7 +1936,8 @@ const file_marathon_operation_proto_rawDesc = "" +
 	"\aRELATED\x10\x02\x12\x0f\n" +
 	"\vUSES_SECRET\x10\x03\x12\x0f\n" +
 	"\vPREDECESSOR\x10\x04\x12\f\n" +
-	"\bREPEATED\x10\x05\"\xa1\x02\n" +
+	"\bREPEATED\x10\x05\x12\v\n" +
+	"\aREVISED\x10\x06\"\xa1\x02\n" +
 	"\x06Before\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12$\n" +
 	"\rconfiguration\x18\x02 \x01(\tR\rconfiguration\x12\x1c\n" +
@@ -1922,7 +1965,7 @@ func file_marathon_operation_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_operation_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_marathon_operation_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_marathon_operation_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_marathon_operation_proto_goTypes = []any{
 	(StartOperation_Kind)(0),    // 0: troupe.marathon.StartOperation.Kind
 	(Note_Kind)(0),              // 1: troupe.marathon.Note.Kind
@@ -1946,50 +1989,56 @@ var file_marathon_operation_proto_goTypes = []any{
 	(*Failure)(nil),             // 19: troupe.marathon.Failure
 	(*Target)(nil),              // 20: troupe.marathon.Target
 	(*Before)(nil),              // 21: troupe.marathon.Before
-	(*AppChange)(nil),           // 22: troupe.marathon.AppChange
-	(*durationpb.Duration)(nil), // 23: google.protobuf.Duration
-	(*ChangeApps)(nil),          // 24: troupe.marathon.ChangeApps
-	(*local.Caller)(nil),        // 25: troupe.local.Caller
-	(*Refused)(nil),             // 26: troupe.marathon.Refused
-	(*TaskFailure)(nil),         // 27: troupe.marathon.TaskFailure
-	(*Abort)(nil),               // 28: troupe.marathon.Abort
-	(*App)(nil),                 // 29: troupe.marathon.App
+	nil,                         // 22: troupe.marathon.Operation.BaselinesEntry
+	(*AppChange)(nil),           // 23: troupe.marathon.AppChange
+	(*durationpb.Duration)(nil), // 24: google.protobuf.Duration
+	(*ChangeApps)(nil),          // 25: troupe.marathon.ChangeApps
+	(*RevisionRequest)(nil),     // 26: troupe.marathon.RevisionRequest
+	(*local.Caller)(nil),        // 27: troupe.local.Caller
+	(*RevisedApp)(nil),          // 28: troupe.marathon.RevisedApp
+	(*Refused)(nil),             // 29: troupe.marathon.Refused
+	(*TaskFailure)(nil),         // 30: troupe.marathon.TaskFailure
+	(*Abort)(nil),               // 31: troupe.marathon.Abort
+	(*App)(nil),                 // 32: troupe.marathon.App
 }
 var file_marathon_operation_proto_depIdxs = []int32{
 	0,  // 0: troupe.marathon.StartOperation.kind:type_name -> troupe.marathon.StartOperation.Kind
-	22, // 1: troupe.marathon.StartOperation.changes:type_name -> troupe.marathon.AppChange
-	23, // 2: troupe.marathon.StartOperation.timeout:type_name -> google.protobuf.Duration
-	24, // 3: troupe.marathon.StartOperation.settings:type_name -> troupe.marathon.ChangeApps
-	25, // 4: troupe.marathon.StartOperation.caller:type_name -> troupe.local.Caller
-	25, // 5: troupe.marathon.FindOperations.caller:type_name -> troupe.local.Caller
-	25, // 6: troupe.marathon.CancelOperation.caller:type_name -> troupe.local.Caller
-	25, // 7: troupe.marathon.ResumeOperation.caller:type_name -> troupe.local.Caller
-	14, // 8: troupe.marathon.OperationsFound.operations:type_name -> troupe.marathon.Operation
-	8,  // 9: troupe.marathon.Operation.request:type_name -> troupe.marathon.StartOperation
-	16, // 10: troupe.marathon.Operation.parts:type_name -> troupe.marathon.Part
-	15, // 11: troupe.marathon.Operation.notes:type_name -> troupe.marathon.Note
-	1,  // 12: troupe.marathon.Note.kind:type_name -> troupe.marathon.Note.Kind
-	2,  // 13: troupe.marathon.Part.state:type_name -> troupe.marathon.Part.State
-	20, // 14: troupe.marathon.Part.targets:type_name -> troupe.marathon.Target
-	17, // 15: troupe.marathon.Part.aborts:type_name -> troupe.marathon.GatedDeployment
-	18, // 16: troupe.marathon.Part.hold:type_name -> troupe.marathon.Hold
-	19, // 17: troupe.marathon.Part.failure:type_name -> troupe.marathon.Failure
-	26, // 18: troupe.marathon.Part.refusal:type_name -> troupe.marathon.Refused
-	3,  // 19: troupe.marathon.GatedDeployment.gate:type_name -> troupe.marathon.GatedDeployment.Gate
-	4,  // 20: troupe.marathon.Hold.kind:type_name -> troupe.marathon.Hold.Kind
-	5,  // 21: troupe.marathon.Failure.kind:type_name -> troupe.marathon.Failure.Kind
-	27, // 22: troupe.marathon.Failure.task:type_name -> troupe.marathon.TaskFailure
-	28, // 23: troupe.marathon.Failure.abort:type_name -> troupe.marathon.Abort
-	6,  // 24: troupe.marathon.Target.goal:type_name -> troupe.marathon.Target.Goal
-	22, // 25: troupe.marathon.Target.change:type_name -> troupe.marathon.AppChange
-	29, // 26: troupe.marathon.Target.definition:type_name -> troupe.marathon.App
-	7,  // 27: troupe.marathon.Target.reason:type_name -> troupe.marathon.Target.Reason
-	21, // 28: troupe.marathon.Target.before:type_name -> troupe.marathon.Before
-	29, // [29:29] is the sub-list for method output_type
-	29, // [29:29] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	23, // 1: troupe.marathon.StartOperation.changes:type_name -> troupe.marathon.AppChange
+	24, // 2: troupe.marathon.StartOperation.timeout:type_name -> google.protobuf.Duration
+	25, // 3: troupe.marathon.StartOperation.settings:type_name -> troupe.marathon.ChangeApps
+	26, // 4: troupe.marathon.StartOperation.revision:type_name -> troupe.marathon.RevisionRequest
+	27, // 5: troupe.marathon.StartOperation.caller:type_name -> troupe.local.Caller
+	27, // 6: troupe.marathon.FindOperations.caller:type_name -> troupe.local.Caller
+	27, // 7: troupe.marathon.CancelOperation.caller:type_name -> troupe.local.Caller
+	27, // 8: troupe.marathon.ResumeOperation.caller:type_name -> troupe.local.Caller
+	14, // 9: troupe.marathon.OperationsFound.operations:type_name -> troupe.marathon.Operation
+	8,  // 10: troupe.marathon.Operation.request:type_name -> troupe.marathon.StartOperation
+	16, // 11: troupe.marathon.Operation.parts:type_name -> troupe.marathon.Part
+	15, // 12: troupe.marathon.Operation.notes:type_name -> troupe.marathon.Note
+	28, // 13: troupe.marathon.Operation.inherited:type_name -> troupe.marathon.RevisedApp
+	22, // 14: troupe.marathon.Operation.baselines:type_name -> troupe.marathon.Operation.BaselinesEntry
+	1,  // 15: troupe.marathon.Note.kind:type_name -> troupe.marathon.Note.Kind
+	2,  // 16: troupe.marathon.Part.state:type_name -> troupe.marathon.Part.State
+	20, // 17: troupe.marathon.Part.targets:type_name -> troupe.marathon.Target
+	17, // 18: troupe.marathon.Part.aborts:type_name -> troupe.marathon.GatedDeployment
+	18, // 19: troupe.marathon.Part.hold:type_name -> troupe.marathon.Hold
+	19, // 20: troupe.marathon.Part.failure:type_name -> troupe.marathon.Failure
+	29, // 21: troupe.marathon.Part.refusal:type_name -> troupe.marathon.Refused
+	3,  // 22: troupe.marathon.GatedDeployment.gate:type_name -> troupe.marathon.GatedDeployment.Gate
+	4,  // 23: troupe.marathon.Hold.kind:type_name -> troupe.marathon.Hold.Kind
+	5,  // 24: troupe.marathon.Failure.kind:type_name -> troupe.marathon.Failure.Kind
+	30, // 25: troupe.marathon.Failure.task:type_name -> troupe.marathon.TaskFailure
+	31, // 26: troupe.marathon.Failure.abort:type_name -> troupe.marathon.Abort
+	6,  // 27: troupe.marathon.Target.goal:type_name -> troupe.marathon.Target.Goal
+	23, // 28: troupe.marathon.Target.change:type_name -> troupe.marathon.AppChange
+	32, // 29: troupe.marathon.Target.definition:type_name -> troupe.marathon.App
+	7,  // 30: troupe.marathon.Target.reason:type_name -> troupe.marathon.Target.Reason
+	21, // 31: troupe.marathon.Target.before:type_name -> troupe.marathon.Before
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_marathon_operation_proto_init() }
@@ -2000,6 +2049,7 @@ func file_marathon_operation_proto_init() {
 	file_marathon_app_proto_init()
 	file_marathon_call_proto_init()
 	file_marathon_deployment_proto_init()
+	file_marathon_revision_proto_init()
 	file_marathon_task_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2007,7 +2057,7 @@ func file_marathon_operation_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_operation_proto_rawDesc), len(file_marathon_operation_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

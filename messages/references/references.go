@@ -17,7 +17,8 @@ const KeyPrefix = "reference/"
 
 // IsEmpty reports whether a definition refers to nothing.
 func (d *Definition) IsEmpty() bool {
-	return len(d.GetImages())+len(d.GetSecrets())+len(d.GetVolumes())+len(d.GetEarlierVersions()) == 0 && d.GetSet() == nil
+	return len(d.GetImages())+len(d.GetSecrets())+len(d.GetVolumes())+len(d.GetEarlierVersions())+len(d.GetPrepared()) == 0 &&
+		d.GetSet() == nil && d.GetRevision() == nil
 }
 
 // AllImages returns the images of a definition and of its earlier versions.
@@ -30,8 +31,8 @@ func (d *Definition) AllImages() []string {
 }
 
 // NeedConfirmation reports whether the master must know a new list before its definitions are stored. This is the case if the list adds
-// an image, because the master could otherwise remove it. It is also the case if the list adds or changes a set, or adds an input of a
-// definition with access to its host.
+// an image, because the master could otherwise remove it. It is also the case if the list adds or changes a set, adds a revision, or adds
+// an input of a definition with access to its host.
 func NeedConfirmation(before, after []*Definition) bool {
 	old := make(map[*Definition]bool, len(before))
 	for _, d := range before {
@@ -64,6 +65,9 @@ func protectionsOf(d *Definition) (list []protection) {
 	}
 	if set := d.GetSet(); set != nil {
 		list = append(list, protection{fmt.Sprintf("stop of more than %d of %d members", set.MaxUnavailable, set.Size), d.Id})
+	}
+	if revision := d.GetRevision(); revision != nil {
+		list = append(list, protection{"expiry of the revision", revision.Key})
 	}
 	if d.GetHostAccess() == "" {
 		return list

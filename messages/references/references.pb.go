@@ -92,7 +92,11 @@ type Definition struct {
 	// Only for Marathon, which removes these versions when their images are pruned.
 	EarlierVersions []*Version `protobuf:"bytes,8,rep,name=earlier_versions,json=earlierVersions" json:"earlier_versions,omitempty"`
 	// Declares a set, whose name is the ID. Of several declarations, the largest size and the smallest limit count.
-	Set           *Set `protobuf:"bytes,9,opt,name=set" json:"set,omitempty"`
+	Set *Set `protobuf:"bytes,9,opt,name=set" json:"set,omitempty"`
+	// Declares an open or a committed revision of the group.
+	Revision *Revision `protobuf:"bytes,20,opt,name=revision" json:"revision,omitempty"`
+	// The keys of the revisions whose prepared secrets its tasks may need.
+	Prepared      []string `protobuf:"bytes,21,rep,name=prepared" json:"prepared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -190,6 +194,136 @@ func (x *Definition) GetSet() *Set {
 	return nil
 }
 
+func (x *Definition) GetRevision() *Revision {
+	if x != nil {
+		return x.Revision
+	}
+	return nil
+}
+
+func (x *Definition) GetPrepared() []string {
+	if x != nil {
+		return x.Prepared
+	}
+	return nil
+}
+
+// One version of all apps, jobs and secrets of a group. Its parts are prepared on several servers, and take effect when it is committed.
+type Revision struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identifies the prepared parts. The keys of later revisions sort after it.
+	Key    string `protobuf:"bytes,1,opt,name=key" json:"key,omitempty"`
+	Number uint32 `protobuf:"varint,2,opt,name=number" json:"number,omitempty"`
+	// A commit is final, so publish it only after it is durable.
+	Committed     bool `protobuf:"varint,3,opt,name=committed" json:"committed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Revision) Reset() {
+	*x = Revision{}
+	mi := &file_references_references_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revision) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revision) ProtoMessage() {}
+
+func (x *Revision) ProtoReflect() protoreflect.Message {
+	mi := &file_references_references_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revision.ProtoReflect.Descriptor instead.
+func (*Revision) Descriptor() ([]byte, []int) {
+	return file_references_references_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Revision) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Revision) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Revision) GetCommitted() bool {
+	if x != nil {
+		return x.Committed
+	}
+	return false
+}
+
+// The open and the recently committed revisions of a group, sorted by key.
+type Project struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group" json:"group,omitempty"`
+	Revisions     []*Revision            `protobuf:"bytes,2,rep,name=revisions" json:"revisions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Project) Reset() {
+	*x = Project{}
+	mi := &file_references_references_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Project) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Project) ProtoMessage() {}
+
+func (x *Project) ProtoReflect() protoreflect.Message {
+	mi := &file_references_references_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Project.ProtoReflect.Descriptor instead.
+func (*Project) Descriptor() ([]byte, []int) {
+	return file_references_references_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Project) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Project) GetRevisions() []*Revision {
+	if x != nil {
+		return x.Revisions
+	}
+	return nil
+}
+
 // A set of tasks with a limit of disruptions; see package sets.
 type Set struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -203,7 +337,7 @@ type Set struct {
 
 func (x *Set) Reset() {
 	*x = Set{}
-	mi := &file_references_references_proto_msgTypes[1]
+	mi := &file_references_references_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -215,7 +349,7 @@ func (x *Set) String() string {
 func (*Set) ProtoMessage() {}
 
 func (x *Set) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[1]
+	mi := &file_references_references_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -228,7 +362,7 @@ func (x *Set) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Set.ProtoReflect.Descriptor instead.
 func (*Set) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{1}
+	return file_references_references_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Set) GetSize() uint32 {
@@ -259,7 +393,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_references_references_proto_msgTypes[2]
+	mi := &file_references_references_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -271,7 +405,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[2]
+	mi := &file_references_references_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -284,7 +418,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{2}
+	return file_references_references_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Volume) GetName() string {
@@ -323,7 +457,7 @@ type NewVolume struct {
 
 func (x *NewVolume) Reset() {
 	*x = NewVolume{}
-	mi := &file_references_references_proto_msgTypes[3]
+	mi := &file_references_references_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -335,7 +469,7 @@ func (x *NewVolume) String() string {
 func (*NewVolume) ProtoMessage() {}
 
 func (x *NewVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[3]
+	mi := &file_references_references_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -348,7 +482,7 @@ func (x *NewVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewVolume.ProtoReflect.Descriptor instead.
 func (*NewVolume) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{3}
+	return file_references_references_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *NewVolume) GetSize() int64 {
@@ -383,7 +517,7 @@ type Version struct {
 
 func (x *Version) Reset() {
 	*x = Version{}
-	mi := &file_references_references_proto_msgTypes[4]
+	mi := &file_references_references_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -395,7 +529,7 @@ func (x *Version) String() string {
 func (*Version) ProtoMessage() {}
 
 func (x *Version) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[4]
+	mi := &file_references_references_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -408,7 +542,7 @@ func (x *Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Version.ProtoReflect.Descriptor instead.
 func (*Version) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{4}
+	return file_references_references_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Version) GetVersion() string {
@@ -437,7 +571,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_references_references_proto_msgTypes[5]
+	mi := &file_references_references_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -449,7 +583,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[5]
+	mi := &file_references_references_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -462,7 +596,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{5}
+	return file_references_references_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Group) GetName() string {
@@ -493,7 +627,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_references_references_proto_msgTypes[6]
+	mi := &file_references_references_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -505,7 +639,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_references_references_proto_msgTypes[6]
+	mi := &file_references_references_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -518,7 +652,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_references_references_proto_rawDescGZIP(), []int{6}
+	return file_references_references_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Stored) GetKey() string {
@@ -553,7 +687,7 @@ var File_references_references_proto protoreflect.FileDescriptor
 
 const file_references_references_proto_rawDesc = "" +
 	"\n" +
-	"\x1breferences/references.proto\x12\x11troupe.references\"\xbd\x02\n" +
+	"\x1breferences/references.proto\x12\x11troupe.references\"\x92\x03\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
@@ -565,7 +699,16 @@ const file_references_references_proto_rawDesc = "" +
 	"\vhost_access\x18\a \x01(\tR\n" +
 	"hostAccess\x12E\n" +
 	"\x10earlier_versions\x18\b \x03(\v2\x1a.troupe.references.VersionR\x0fearlierVersions\x12(\n" +
-	"\x03set\x18\t \x01(\v2\x16.troupe.references.SetR\x03set\"B\n" +
+	"\x03set\x18\t \x01(\v2\x16.troupe.references.SetR\x03set\x127\n" +
+	"\brevision\x18\x14 \x01(\v2\x1b.troupe.references.RevisionR\brevision\x12\x1a\n" +
+	"\bprepared\x18\x15 \x03(\tR\bprepared\"R\n" +
+	"\bRevision\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\rR\x06number\x12\x1c\n" +
+	"\tcommitted\x18\x03 \x01(\bR\tcommitted\"Z\n" +
+	"\aProject\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x129\n" +
+	"\trevisions\x18\x02 \x03(\v2\x1b.troupe.references.RevisionR\trevisions\"B\n" +
 	"\x03Set\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\rR\x04size\x12'\n" +
 	"\x0fmax_unavailable\x18\x02 \x01(\rR\x0emaxUnavailable\"n\n" +
@@ -608,29 +751,33 @@ func file_references_references_proto_rawDescGZIP() []byte {
 }
 
 var file_references_references_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_references_references_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_references_references_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_references_references_proto_goTypes = []any{
 	(State)(0),         // 0: troupe.references.State
 	(*Definition)(nil), // 1: troupe.references.Definition
-	(*Set)(nil),        // 2: troupe.references.Set
-	(*Volume)(nil),     // 3: troupe.references.Volume
-	(*NewVolume)(nil),  // 4: troupe.references.NewVolume
-	(*Version)(nil),    // 5: troupe.references.Version
-	(*Group)(nil),      // 6: troupe.references.Group
-	(*Stored)(nil),     // 7: troupe.references.Stored
+	(*Revision)(nil),   // 2: troupe.references.Revision
+	(*Project)(nil),    // 3: troupe.references.Project
+	(*Set)(nil),        // 4: troupe.references.Set
+	(*Volume)(nil),     // 5: troupe.references.Volume
+	(*NewVolume)(nil),  // 6: troupe.references.NewVolume
+	(*Version)(nil),    // 7: troupe.references.Version
+	(*Group)(nil),      // 8: troupe.references.Group
+	(*Stored)(nil),     // 9: troupe.references.Stored
 }
 var file_references_references_proto_depIdxs = []int32{
-	3, // 0: troupe.references.Definition.volumes:type_name -> troupe.references.Volume
-	5, // 1: troupe.references.Definition.earlier_versions:type_name -> troupe.references.Version
-	2, // 2: troupe.references.Definition.set:type_name -> troupe.references.Set
-	4, // 3: troupe.references.Volume.create:type_name -> troupe.references.NewVolume
-	1, // 4: troupe.references.Group.definitions:type_name -> troupe.references.Definition
-	1, // 5: troupe.references.Stored.definition:type_name -> troupe.references.Definition
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	5, // 0: troupe.references.Definition.volumes:type_name -> troupe.references.Volume
+	7, // 1: troupe.references.Definition.earlier_versions:type_name -> troupe.references.Version
+	4, // 2: troupe.references.Definition.set:type_name -> troupe.references.Set
+	2, // 3: troupe.references.Definition.revision:type_name -> troupe.references.Revision
+	2, // 4: troupe.references.Project.revisions:type_name -> troupe.references.Revision
+	6, // 5: troupe.references.Volume.create:type_name -> troupe.references.NewVolume
+	1, // 6: troupe.references.Group.definitions:type_name -> troupe.references.Definition
+	1, // 7: troupe.references.Stored.definition:type_name -> troupe.references.Definition
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_references_references_proto_init() }
@@ -644,7 +791,7 @@ func file_references_references_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_references_references_proto_rawDesc), len(file_references_references_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   7,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -59,7 +59,11 @@ var Features = []Feature{
 	ImageVolumes,
 	{6, "checks for the primary", "primary", Servers | Agents},
 	MemberRuns,
+	Revisions,
 }
+
+// Revisions are the versions of whole projects, with their entries in the masters, Marathon and Chronos.
+var Revisions = Feature{6, "revisions of projects", "", Servers}
 
 // HostMaintenance is the entry of `troupe host upgrade`, `reboot` and `remove` in the registry.
 var HostMaintenance = Feature{5, "stored maintenances of hosts", "", Servers}

@@ -23,6 +23,7 @@ type Journal struct {
 	follows    []consequence // of the current turn
 	held       []consequence // oldest first; see PersistBeforeSend
 	references referenceTable
+	lastChange uint64
 }
 
 // Source creates the message to store. It is called once at the end of the turn, not for each change.
@@ -89,6 +90,7 @@ func (j *Journal) Write(s *framework.Session) {
 			put = append(put, &local.Entry{Key: key, Value: encoded})
 		}
 		change := s.Store(put, remove)
+		j.lastChange = change
 		if !s.Behaves(actors.PersistBeforeSend) { // Otherwise the framework delays its messages.
 			for _, follows := range j.follows {
 				follows.change = change
@@ -102,6 +104,9 @@ func (j *Journal) Write(s *framework.Session) {
 	}
 	j.follows = nil
 }
+
+// LastChange returns the number of the last change that Write has sent to the store.
+func (j *Journal) LastChange() uint64 { return j.lastChange }
 
 func (c consequence) apply(s *framework.Session) {
 	if c.offer != nil {

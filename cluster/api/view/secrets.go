@@ -88,7 +88,11 @@ func (v *OfMaster) AddSecretUsers(list []*local.SecretInfo, principals []string)
 				users[use{name, kind, id}], secret.Users = user, append(secret.Users, user)
 			}
 			user.Tasks++
-			if started, ok := task.FirstTimestamp(); ok && started < secret.Changed {
+			changed := secret.Changed
+			if !slices.Contains(secret.Revisions.GetHolders(), secrets.RevisionOf(task.Labels)) {
+				changed = max(changed, secret.Revisions.GetCommitted())
+			}
+			if started, ok := task.FirstTimestamp(); ok && started < changed {
 				user.Outdated++
 			}
 		}

@@ -121,6 +121,7 @@ var table = []Kind{
 	{"no_offers", notice, critical, Work, Outage, usual, "An app or job waits, and its framework gets no offers."},
 	{"agents_uncovered", notice, critical, Work, Outage, usual, "An app that runs on every agent lacks some of them."},
 	{"deployment_waits", notice, critical, Work, Outage, usual, "A deployment waits for instances, a release or the promotion of canaries."},
+	{"revision_incomplete", warning, warning, Work, Separate, usual, "A project is partly applied: some of its apps have a revision that its other apps or its jobs lack."},
 	{"deployment_stuck", warning, critical, Work, Outage, 6 * time.Minute, "A deployment has made no progress for five minutes."},
 	{"canary_failing", warning, warning, Work, Outage, usual, "Canaries have failed at least five requests, and their error rate is five percentage points above that of the other instances."},
 	{"app_held", notice, notice, Work, Separate, usual, "An app waits for an operator after a recovery drill."},

@@ -19,7 +19,9 @@ import (
 
 // Server handles these calls.
 type Server struct {
-	View *view.OfMaster
+	// Published is called after a framework has published references. It can be nil.
+	Published func(context.Context)
+	View      *view.OfMaster
 	// Messenger reaches Actor, the master's actor.
 	Messenger actors.Messenger
 	Actor     actors.PID
@@ -53,7 +55,7 @@ func (s *Server) ServeCall(w http.ResponseWriter, r *http.Request) {
 	if refusal == nil {
 		refusal = web.ReadCall(w, r, call, limited.BodyLimit(r, s.BodyLimit, limited.Call))
 	}
-	if refusal == nil && (call.GetSyncVolumes() != nil || call.GetPublishReferences() != nil || call.GetStopMembers() != nil) {
+	if refusal == nil && (call.GetSyncVolumes() != nil || call.GetPublishReferences() != nil || call.GetStopMembers() != nil || call.GetWatchRevisions() != nil) {
 		s.passToMaster(w, r, media, call)
 		return
 	}

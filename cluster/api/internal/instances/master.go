@@ -17,6 +17,8 @@ import (
 const (
 	volumesTimeout  = 5 * time.Second
 	registryTimeout = 20 * time.Second
+	// revisionsTimeout is longer than the time after which a framework replaces its request.
+	revisionsTimeout = time.Minute
 )
 
 // passToMaster passes the call of a subscribed framework to the master's actor.
@@ -37,11 +39,18 @@ func (s *Server) passToMaster(w http.ResponseWriter, r *http.Request, media web.
 		answer.StopsDecided, err = handler.Ask[*wire.StopsDecided](r.Context(), s.Messenger, s.Actor,
 			&local.HandleStopMembers{Request: request, Principal: principal, StreamId: streamID}, registryTimeout)
 		response.Answer = answer
+	} else if request := call.GetWatchRevisions(); request != nil {
+		answer := &local.InstanceResponse_RevisionsChanged{}
+		answer.RevisionsChanged, err = handler.Ask[*wire.RevisionsChanged](r.Context(), s.Messenger, s.Actor,
+			&local.HandleWatchRevisions{Request: request, Principal: principal, StreamId: streamID}, revisionsTimeout)
+		response.Answer = answer
 	} else {
 		answer := &local.InstanceResponse_ReferencesPublished{}
 		answer.ReferencesPublished, err = handler.Ask[*wire.ReferencesPublished](r.Context(), s.Messenger, s.Actor,
 			&local.HandlePublishReferences{Request: call.GetPublishReferences(), Principal: principal, StreamId: streamID}, registryTimeout)
-		response.Answer = answer
+		if response.Answer = answer; s.Published != nil {
+			s.Published(r.Context())
+		}
 	}
 	if err != nil {
 		web.Unavailable("the master doesn't respond: " + err.Error()).Send(w)

@@ -31,7 +31,7 @@ import (
 
 // Server handles the requests for secrets on the leading master. Its handlers return errors instead of sending them.
 type Server struct {
-	// Store is nil if this master stores no secrets. Missing is then the only method that may be called.
+	// Store is nil if this master stores no secrets. Only Missing, WatchRevisions and CommitRevisions may then be called.
 	*secretstore.Store
 	View *view.OfMaster
 	// Messenger reaches Actor, the master's actor.
@@ -154,6 +154,9 @@ func (s *Server) change(r *http.Request, name string) (*local.SecretInfo, error)
 			return info, nil
 		}
 		return nil, err
+	}
+	if web.Query(r).Has("revision") {
+		return s.prepare(r, name, value)
 	}
 	if web.Query(r).Get("keep_previous") == "true" {
 		return s.Store.Correct(r.Context(), access.Rights(r), name, value, s.Principal(r))

@@ -85,7 +85,7 @@ func (s *Server) ServeValue(w http.ResponseWriter, r *http.Request) error {
 	if err := secrets.CheckScope(request.Name, secrets.GroupOf(task.Labels), secrets.IsConfined(task.Labels) || hosttask.IsRestricted(task.Labels)); err != nil {
 		return handler.Forbid(err)
 	}
-	value, changed, err := s.Store.GetWithTime(r.Context(), secrets.Name(request.Name))
+	value, changed, err := s.Store.GetForRevision(r.Context(), secrets.Name(request.Name), secrets.GroupOf(task.Labels), secrets.RevisionOf(task.Labels))
 	if err != nil {
 		return err
 	}

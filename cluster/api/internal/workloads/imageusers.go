@@ -60,10 +60,12 @@ func (x *Index) imagesOfReferences(one view.Published) (uses []imagestore.Use) {
 	}
 	for _, group := range one.Groups {
 		for _, definition := range group.Definitions {
-			switch kind {
-			case "":
+			switch {
+			case kind == "":
 				add(images.User{Kind: imagestore.Framework, ID: name}, definition.AllImages())
-			case service.Marathon:
+			case definition.Kind == images.Revision:
+				add(images.User{Kind: images.Revision, ID: group.Name + "/"}, definition.Images) // Clients expect the users of a group inside it.
+			case kind == service.Marathon:
 				add(images.User{Kind: images.App, ID: definition.Id}, definition.Images)
 				for _, earlier := range definition.EarlierVersions {
 					add(images.User{Kind: images.Version, ID: definition.Id, Version: earlier.Version}, earlier.Images)

@@ -1,0 +1,51 @@
+package secretapi
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/references"
+	"github.com/troupe-project/troupe/messages/version"
+)
+
+// WatchRevisions makes the store follow the revisions in the view.
+func (s *Server) WatchRevisions() {
+	if s.Store != nil {
+		s.Store.Follow(s.publishedByGroup)
+	}
+}
+
+func (s *Server) publishedByGroup(ctx context.Context) map[string][]*references.Definition {
+	s.View.CatchUp(ctx) // Another framework may already know a commit.
+	byGroup := map[string][]*references.Definition{}
+	for _, framework := range s.View.References() {
+		for _, group := range framework.Groups {
+			byGroup[group.Name] = append(byGroup[group.Name], group.Definitions...)
+		}
+	}
+	return byGroup
+}
+
+// CommitRevisions makes the values of committed revisions current. After a failure, the next access to the store does that.
+func (s *Server) CommitRevisions(ctx context.Context) {
+	if s.Store == nil {
+		return
+	}
+	if err := s.Store.Commit(ctx); err != nil {
+		s.Log.Warn().Err(err).Msg("failed to commit prepared secrets")
+	}
+}
+
+// prepare stores a value for the revision in the parameters group and revision.
+func (s *Server) prepare(r *http.Request, name string, value []byte) (*local.SecretInfo, error) {
+	if err := s.Versions.Require(r.Context(), version.Revisions); err != nil {
+		return nil, err
+	}
+	query := web.Query(r)
+	return s.Store.Prepare(r.Context(), access.Rights(r), name, value, &local.PreparedValue{
+		Group: query.Get("group"), Key: query.Get("revision"), Author: s.Principal(r), KeepPrevious: query.Get("keep_previous") == "true",
+	})
+}

@@ -1,0 +1,69 @@
+package secretstore
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/references"
+)
+
+const firstKey, secondKey = "2026-01-01T00:00:01.000Z", "2026-01-01T00:00:02.000Z"
+
+func listing(key string, committed bool) *references.Definition {
+	return &references.Definition{Revision: &references.Revision{Key: key, Committed: committed}}
+}
+
+// Each case begins with the values older and old, and the prepared value new. A new leader then sees the references.
+func TestPreparedValues(t *testing.T) {
+	type published = []*references.Definition
+	commit := published{listing(firstKey, false), listing(firstKey, true)}
+	for name, test := range map[string]struct {
+		change           func(*Store)
+		published        published
+		current, ofTasks string
+	}{
+		"not started":           {nil, nil, "old", "new"},
+		"open":                  {nil, published{listing(firstKey, false)}, "old", "new"},
+		"committed":             {nil, commit, "new", "new"},
+		"replaced":              {nil, published{listing(secondKey, true)}, "old", "old"},
+		"replaced, but named":   {nil, published{listing(secondKey, true), {Prepared: []string{firstKey}}}, "old", "new"},
+		"set later":             {func(s *Store) { set(t, s, "shop/db", "later") }, commit, "later", "later"},
+		"set to the same value": {func(s *Store) { set(t, s, "shop/db", "old") }, commit, "old", "old"},
+		"rolled back":           {func(s *Store) { s.Rollback(t.Context(), "shop/db", "") }, commit, "old", "old"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			entries, protection := registry.NewMemory(), Protection{File: keyFile(t, "k")}
+			s := lead(t, entries, protection)
+			set(t, s, "shop/db", "older")
+			set(t, s, "shop/db", "old")
+			if _, err := s.Prepare(t.Context(), nil, "shop/db", []byte("new"), &local.PreparedValue{Group: "/shop", Key: firstKey}); err != nil {
+				t.Fatal(err)
+			}
+			if test.change != nil {
+				test.change(s)
+			}
+			s = lead(t, entries, protection)
+			s.Follow(func(context.Context) map[string]published {
+				return map[string]published{"/shop": test.published, "/blog": commit}
+			})
+			expect(t, s, "shop/db", test.current)
+			for group, want := range map[string]string{"/shop": test.ofTasks, "/shop/other": test.current} {
+				if got, _, err := s.GetForRevision(t.Context(), "shop/db", group, firstKey); string(got) != want {
+					t.Errorf("tasks of %s with the key get %q, %v; want %q", group, got, err, want)
+				}
+			}
+		})
+	}
+}
+
+func TestUnstartedValueExpires(t *testing.T) {
+	secret := &local.StoredSecret{Prepared: []*local.PreparedValue{{Group: "/shop", Key: firstKey, UnlistedNanos: 1}}}
+	for age, want := range map[time.Duration]int{23 * time.Hour: 1, 25 * time.Hour: 0} {
+		if got := revised(secret, nil, int64(age)).Prepared; len(got) != want {
+			t.Errorf("after %v: got %v, want %d values", age, got, want)
+		}
+	}
+}
