@@ -73,6 +73,7 @@ func largestRequests() map[string][]largeRequest {
 		"/dependency":   {{"POST", "", job("child-NUMBER", `"parents": ["small"]`)}},
 		"/job":          {{"PUT", "/small?arguments=" + padding(8<<10), ""}, {"PUT", "/success/small", ""}},
 		"/plan":         {{"POST", "", "[" + job("a", yearly) + "," + job("b", yearly) + "," + job("c", yearly) + "]"}},
+		"/revisions":    {{"PUT", "/shop?key=2026-01-01T00:00:00.000Z", `{"jobs": [` + job("a", yearly) + "," + job("b", yearly) + "," + job("c", yearly) + "]}"}},
 		"/task":         {{"DELETE", "/kill/small", ""}},
 		"/api/v1":       {{"POST", "", `{"type": "GET_STATE"` + strings.Repeat(" ", 255<<10) + `}`}},
 		"/v2":           {{"POST", "/shop/web/blobs/uploads/", padding(1 << 20)}},
@@ -84,7 +85,7 @@ func largestRequests() map[string][]largeRequest {
 		// Its requests name a volume or a snapshot, and need a repository. The invalid ones have the largest size.
 		"/snapshots": {},
 		// Deployers can't apply pods. Deployments result from the changes above.
-		"/v2/pods": {}, "/v2/deployments": {}, "/v2/queue": {}, "/v2/events": {}, "/v2/info": {}, "/v2/plugins": {}, "/v2/overview": {},
+		"/v2/pods": {}, "/v2/deployments": {}, "/v2/queue": {}, "/v2/events": {}, "/v2/info": {}, "/v2/plugins": {}, "/v2/overview": {}, "/v2/revisions": {},
 		"/calendar": {}, "/graph": {}, "/jobs": {}, "/overview": {}, "/runs": {}, "/schedule": {}, "/stats": {},
 	}
 }

@@ -33,6 +33,10 @@ func (c *Chronos) authorize(msg actors.Message) *pb.Refused {
 		return c.requireFor(rights.Viewer, msg.Name)
 	case *pb.PlanJobs: // The plan has a refusal for each job that the sender may not view.
 		return nil
+	case *pb.FindRevision:
+		return c.require(rights.Viewer, msg.Group)
+	case *pb.PrepareRevision: // Its handler checks each job.
+		return c.require(rights.Deployer, msg.Group)
 	case *pb.PutJob:
 		return c.authorizeJob(msg.Job, rights.Deployer)
 	case *pb.DeleteJob, *pb.RunJob, *pb.MarkSuccess, *pb.KillRuns, *pb.AddProgress:

@@ -52,6 +52,7 @@ type Chronos struct {
 	dirty     ordered.Map[string, bool]    `image:"own"` // jobs changed in this turn
 	waiting   ordered.Map[string, bool]    `image:"own"` // jobs that wait for an offer
 	agenda    agenda
+	revisions ordered.Map[string, []*pb.RevisionRecord] // by group
 	volumes   namedVolumes
 	levels    ordered.Map[string, int32] // stored under keyLevel, by job
 	clock     int64                      // time of the previous turn, in milliseconds since 1970
@@ -170,11 +171,15 @@ func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
 	}
 	switch msg := msg.(type) {
 	case *pb.PutJob:
-		c.answer(s, c.putJob(s, msg))
+		c.answer(s, c.overriding(msg.Job.GetName(), func() *pb.Refused { return c.putJob(s, msg) }))
 	case *pb.PlanJobs:
-		c.planJobs(s, msg)
+		s.Reply(&pb.JobsPlanned{Jobs: c.planned(s, msg.Jobs)})
 	case *pb.DeleteJob:
-		c.answer(s, c.deleteJob(s, msg))
+		c.answer(s, c.overriding(msg.Name, func() *pb.Refused { return c.deleteJob(s, msg) }))
+	case *pb.PrepareRevision:
+		c.journal.Answer(s, c.prepareRevision(s, msg))
+	case *pb.FindRevision:
+		s.Reply(c.findRevision(msg))
 	case *pb.RunJob:
 		c.answer(s, c.runJob(s, msg))
 	case *pb.MarkSuccess:
@@ -358,6 +363,10 @@ func (c *Chronos) restore(s *framework.Session, entry *local.Entry) (former *pb.
 	case strings.HasPrefix(entry.Key, keyLevel):
 		if level := (&wrapperspb.Int32Value{}); decodes(level) {
 			err = c.restoreLevel(strings.TrimPrefix(entry.Key, keyLevel), level.Value)
+		}
+	case strings.HasPrefix(entry.Key, keyRevision):
+		if r := (&pb.RevisionRecord{}); decodes(r) {
+			err = c.restoreRevision(s, r)
 		}
 	case entry.Key == keyDrill:
 		c.drill = true

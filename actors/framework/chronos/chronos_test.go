@@ -99,8 +99,9 @@ func runScripts(t *testing.T, images bool) {
 
 // world is the environment of the scheduler.
 type world struct {
-	located *wire.VolumesSynced // the response to requests about volumes
-	claims  string              // the last ones
+	watch   *wire.WatchRevisions // the last request
+	located *wire.VolumesSynced  // the response to requests about volumes
+	claims  string               // the last ones
 
 	caller   *local.Caller // of requests
 	t        *testing.T
@@ -122,6 +123,9 @@ type world struct {
 }
 
 func (w *world) run(d *datadriven.TestData) {
+	if w.runRevisions(d) {
+		return
+	}
 	argument := func(i int) string {
 		if i < len(d.CmdArgs) {
 			return d.CmdArgs[i].String()
@@ -368,6 +372,12 @@ func (w *world) see(effects actortest.Effects) {
 			w.report(msg.Troubles)
 		case *wire.SyncVolumes:
 			w.synced(msg)
+		case *wire.WatchRevisions:
+			w.watch = msg
+		case *pb.RevisionPrepared:
+			fmt.Fprintln(&w.out, len(msg.Changes), "changes, skipped", msg.Skipped)
+		case *pb.RevisionFound:
+			fmt.Fprintln(&w.out, "committed", msg.Committed, "overridden", msg.Overridden, "refused", msg.Refusals, "modified", msg.Modified)
 		case *pb.Done:
 			w.out.WriteString("done\n")
 		default:

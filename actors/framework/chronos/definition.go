@@ -287,8 +287,8 @@ func (c *Chronos) markSuccess(s *framework.Session, msg *pb.MarkSuccess) *pb.Ref
 	return nil
 }
 
-// planJobs returns the effect of changes. It makes them on a copy, so that a job can follow one that doesn't exist yet.
-func (c *Chronos) planJobs(s *framework.Session, msg *pb.PlanJobs) {
+// planned returns the effect of changes. It makes them on a copy, so that a job can follow one that doesn't exist yet.
+func (c *Chronos) planned(s *framework.Session, puts []*pb.PutJob) (planned []*pb.PlannedJob) {
 	trial := New(c.config)
 	trial.caller, trial.versions, trial.config.PublishReferences = c.caller, c.versions, false
 	for _, name := range sortedKeys(c.jobs) {
@@ -296,10 +296,9 @@ func (c *Chronos) planJobs(s *framework.Session, msg *pb.PlanJobs) {
 		trial.jobs[name] = j
 		trial.link(j)
 	}
-	planned := &pb.JobsPlanned{}
-	for _, put := range msg.Jobs {
+	for _, put := range puts {
 		if refused := trial.putJob(s, put); refused != nil {
-			planned.Jobs = append(planned.Jobs, &pb.PlannedJob{Refused: refused.Message})
+			planned = append(planned, &pb.PlannedJob{Refused: refused.Message})
 			continue
 		}
 		after := trial.jobs[put.Job.Name].record
@@ -307,9 +306,9 @@ func (c *Chronos) planJobs(s *framework.Session, msg *pb.PlanJobs) {
 		if before := c.jobs[put.Job.Name]; before != nil {
 			job.Before = definitionOf(authorizedPart(before.record))
 		}
-		planned.Jobs = append(planned.Jobs, job)
+		planned = append(planned, job)
 	}
-	s.Reply(planned)
+	return planned
 }
 
 // definitionOf returns a job without its statistics.

@@ -47,6 +47,7 @@ func (c *Chronos) findTroubles(s *framework.Session) (found []*trouble.Trouble) 
 	}
 	c.changed = c.changed || c.orphans.Len() > 0
 	found = append(found, c.orphans.Troubles(s, func(id string) bool { return c.runs[id] != nil })...)
+	found = append(found, c.revisionTroubles()...)
 	return kinds.Complete(append(found, c.outdatedTroubles()...))
 }
 

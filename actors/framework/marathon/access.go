@@ -58,7 +58,12 @@ func (m *Marathon) authorize(msg actors.Message) *pb.Refused {
 		return m.requireFor(deployer, requestedApps(msg)...)
 	case *pb.StartOperation:
 		named := slices.Concat(requestedApps(&pb.ChangeApps{Changes: msg.Changes}), msg.Remove, msg.Apps)
-		return cmp.Or(m.requireFor(deployer, named...), m.require(deployer, optional(msg.Group)...))
+		return cmp.Or(m.requireFor(deployer, named...), m.require(deployer, append(optional(msg.Group), optional(msg.Revision.GetGroup())...)...))
+	case *pb.FindRevisions:
+		if msg.NewKey {
+			return m.require(deployer, msg.Group)
+		}
+		return m.require(viewer, msg.Group)
 	case *pb.FindOperations:
 		if msg.Id == "" {
 			return nil

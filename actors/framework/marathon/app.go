@@ -71,11 +71,11 @@ func (a *app) at(version string) *pb.App {
 // current returns the definition for new tasks outside held slots; nil if there must not be any.
 func (a *app) current() *pb.App { return definition.Current(a.record) }
 
-// define adds a definition and removes the oldest unused ones.
-func (a *app) define(definition *pb.App) {
+// define adds a definition and removes the oldest unused ones, except for the versions in kept.
+func (a *app) define(definition *pb.App, kept ...string) {
 	a.record.Versions = append(a.record.Versions, definition)
 	for len(a.record.Versions) > rememberedVersions {
-		oldest := slices.IndexFunc(a.record.Versions, func(v *pb.App) bool { return !a.uses(v.GetVersion()) })
+		oldest := slices.IndexFunc(a.record.Versions, func(v *pb.App) bool { return !a.uses(v.GetVersion()) && !slices.Contains(kept, v.GetVersion()) })
 		if oldest < 0 {
 			return
 		}

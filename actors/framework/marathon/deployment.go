@@ -186,7 +186,7 @@ func (m *Marathon) apply(s *framework.Session, c definition.Change, version stri
 	a.queue.crashed = false
 	if c.After == nil {
 		if c.Before != nil {
-			a.define(&pb.App{Id: new(c.ID), Version: &version})
+			a.define(&pb.App{Id: new(c.ID), Version: &version}, m.revisedVersions(c.ID)...)
 		}
 		a.record.Deleted, a.record.Rollout = new(true), nil
 		return
@@ -209,7 +209,7 @@ func (m *Marathon) apply(s *framework.Session, c definition.Change, version stri
 		a.record.Running = nil
 	}
 	a.record.Deleted = nil
-	a.define(c.After)
+	a.define(c.After, m.revisedVersions(c.ID)...)
 	m.recordImages(a, c)
 }
 

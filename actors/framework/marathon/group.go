@@ -42,6 +42,7 @@ func (m *Marathon) changeGroup(s *framework.Session, msg *pb.ChangeGroup) {
 	case msg.Kind == pb.AppChange_CREATE && m.apps.Get(id).definition() != nil:
 		m.refuseChange(s, id, refusal.Conflict("An app with the path %s already exists.", id))
 		return
+	case msg.Kind == pb.AppChange_DELETE && m.projectsIn(id) != nil: // A project can have only jobs.
 	case !exists && (msg.Kind == pb.AppChange_DELETE || msg.Kind == pb.AppChange_UPDATE || msg.Group.GetScaleBy() != 0 || msg.Group.GetVersion() != "" && len(m.histories(id)) == 0):
 		m.refuseChange(s, id, refusal.NotFound("Group '%s' does not exist", id))
 		return
@@ -89,6 +90,9 @@ func (m *Marathon) changeGroup(s *framework.Session, msg *pb.ChangeGroup) {
 		}
 		s.Reply(&pb.DeploymentsFound{Deployments: []*pb.Deployment{planned}})
 		return
+	}
+	if msg.Kind == pb.AppChange_DELETE {
+		m.forgetProjects(id)
 	}
 	for _, group := range next.gone {
 		delete(m.groups, group)

@@ -56,6 +56,7 @@ type Marathon struct {
 	past        ordered.Map[string, *pb.AppRecord] // deleted apps, oldest deletion first
 	deployments ordered.Map[string, *deployment]   // by ID
 	operations  operations
+	projects    projects
 	runs        ordered.Map[string, *run]  // by ID
 	pulling     ordered.Map[string, *pull] // active pulls by task ID
 	// freedPorts is indexed by the number of the port; see takePorts.
@@ -249,6 +250,8 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.killTasks(s, msg)
 	case *pb.StartOperation:
 		m.startOperation(s, msg)
+	case *pb.FindRevisions:
+		m.findRevisions(s, msg)
 	case *pb.FindOperations:
 		m.findOperations(s, msg)
 	case *pb.CancelOperation:
@@ -384,6 +387,7 @@ func (m *Marathon) settle(s *framework.Session) {
 	m.ingress.Settle(s, &m.journal, routedApps{m})
 	m.updateReferences()
 	m.journal.Write(s)
+	m.numberCommits()
 	m.sendServices(s)
 	m.volumeView().Sync(s)
 	m.wantOffers(s)

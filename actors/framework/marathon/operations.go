@@ -43,8 +43,9 @@ type operations struct {
 func (o *operations) get(id string) *pb.Operation { return cmp.Or(o.open.Get(id), o.ended.Get(id)) }
 
 func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) {
-	op, refused := m.newOperation(s, msg)
-	if refused == nil {
+	revised, op, refused := m.newOperation(s, msg)
+	hasOnlyRevision := revised != nil && len(op.GetParts()) == 0
+	if refused == nil && !hasOnlyRevision {
 		refused = m.makeRoomFor(op)
 	}
 	if refused != nil {
@@ -63,12 +64,30 @@ func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) 
 		}
 	}
 	m.operations.newest = s.Now()
-	m.keepOperation(op)
+	if !hasOnlyRevision {
+		m.keepOperation(op)
+	}
+	if revised != nil {
+		m.startRevision(s, revised, op)
+	}
 	m.answerWithOperations(s, op)
 }
 
-func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) (*pb.Operation, *pb.Refused) {
-	var planned []*pb.PlannedChange
+// newOperation also returns the revision that the request starts, if there is one.
+func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) (*pb.Revision, *pb.Operation, *pb.Refused) {
+	if msg.Revision != nil {
+		return m.newRevision(s, msg)
+	}
+	planned, refused := m.planOperation(s, msg)
+	if refused != nil {
+		return nil, nil, refused
+	}
+	op, refused := operation.New(msg, planned, appsView{m, s})
+	return nil, op, refused
+}
+
+// planOperation returns the effects of the changes of APPLY.
+func (m *Marathon) planOperation(s *framework.Session, msg *pb.StartOperation) (planned []*pb.PlannedChange, _ *pb.Refused) {
 	if msg.Kind == pb.StartOperation_APPLY && len(msg.Changes) > 0 {
 		trial := &pb.ChangeApps{DryRun: true, Images: msg.Settings.GetImages()}
 		for _, requested := range msg.Changes {
@@ -85,7 +104,7 @@ func (m *Marathon) newOperation(s *framework.Session, msg *pb.StartOperation) (*
 		}
 		planned = m.planned(s, changes).Changes
 	}
-	return operation.New(msg, planned, appsView{m, s})
+	return planned, nil
 }
 
 // onlyRefusal returns the refusal of an operation's first part if all other parts were skipped; nil otherwise. Such an operation has
@@ -237,14 +256,14 @@ func (m *Marathon) restoreOperation(s *framework.Session, op *pb.Operation) erro
 // watchOperations sets the timer at the end of a turn.
 func (m *Marathon) watchOperations(s *framework.Session) {
 	o := &m.operations
-	wait := operationRetention
+	wait, open := operationRetention, o.open.Len()+m.projects.open.Len()
 	switch {
-	case o.open.Len() > 0 && o.isUrgent:
+	case open > 0 && o.isUrgent:
 		wait = 0
-	case o.open.Len() > 0:
+	case open > 0:
 		wait = min(max(s.Now().Sub(o.newest)/100, minOperationInterval), maxOperationInterval)
 	}
-	if o.isUrgent = false; o.open.Len()+o.ended.Len() == 0 || o.timer != 0 && !s.Now().Add(wait).Before(o.due) {
+	if o.isUrgent = false; open+o.ended.Len() == 0 || o.timer != 0 && !s.Now().Add(wait).Before(o.due) {
 		return
 	}
 	if o.timer != 0 {
@@ -263,6 +282,7 @@ func (m *Marathon) operationsDue(s *framework.Session) {
 			m.keepOperation(op)
 		}
 	}
+	m.followRevisions(s)
 	for _, op := range slices.Collect(m.operations.ended.Values()) {
 		if s.Now().Sub(parseMoment(op.EndedAt).time()) >= operationRetention {
 			m.forgetOperation(op)

@@ -27,7 +27,7 @@ func (m *Marathon) reviewReferences(id string) {
 
 // reviewVersions marks an app whose instances, runs or deployment have changed. This can change which versions of its images are in use.
 func (m *Marathon) reviewVersions(id string) {
-	if slices.ContainsFunc(m.journal.References(id), func(d *references.Definition) bool { return len(d.Images)+len(d.EarlierVersions) > 0 }) {
+	if slices.ContainsFunc(m.journal.References(id), func(d *references.Definition) bool { return len(d.Images)+len(d.EarlierVersions)+len(d.Prepared) > 0 }) {
 		m.unreviewed.Set(id, true)
 	}
 }
@@ -51,7 +51,7 @@ func (m *Marathon) updateReferences() {
 		if a != nil {
 			record = a.record
 		}
-		versions := &references.Definition{Kind: images.App, Id: id}
+		versions := &references.Definition{Kind: images.App, Id: id, Prepared: m.preparedKeys(record)}
 		for _, one := range m.imagesOfVersions(record) {
 			if one.Current {
 				versions.Images = append(versions.Images, one.Images...)

@@ -128,6 +128,10 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 		m.drill, m.ingress.ReadOnly = string(entry.Value), true
 	case strings.HasPrefix(entry.Key, snapshots.DrillKey+"/"):
 		m.startedInDrill.Set(strings.TrimPrefix(entry.Key, snapshots.DrillKey), true)
+	case strings.HasPrefix(entry.Key, keyProject):
+		if project := (&pb.ProjectRecord{}); decodes(project) {
+			return m.restoreProject(project)
+		}
 	case strings.HasPrefix(entry.Key, keyOperation):
 		if op := (&pb.Operation{}); decodes(op) {
 			return m.restoreOperation(s, op)
@@ -157,12 +161,16 @@ const (
 	keyRelease    = "marathon/release/"
 	keyRun        = "marathon/run/"
 	keyLevel      = "marathon/level"
+	keyProject    = "marathon/project"
 	// Earlier versions delete the entries with this prefix. After a downgrade and a later upgrade, no outdated operation continues.
 	keyOperation = ingress.KeyPrefix + "operation/"
 )
 
 // Stored carries out actions that waited for this change.
-func (m *Marathon) Stored(s *framework.Session, change uint64) { m.journal.Stored(s, change) }
+func (m *Marathon) Stored(s *framework.Session, change uint64) {
+	m.journal.Stored(s, change)
+	m.publishCommits(s, change)
+}
 
 // Whole implements journal.Source.
 func (i *instance) Whole() proto.Message { return i.whole() }

@@ -100,7 +100,7 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 
 // watchTroubles schedules the next check if there may be problems.
 func (m *Marathon) watchTroubles(s *framework.Session) {
-	m.troubles.Await(s, len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.primaries.Len() > 0 || m.troubles.recovering.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.NeedsChecks() || m.troubles.published.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.volumes.Catalog().Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, m.projects.changed || len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.primaries.Len() > 0 || m.troubles.recovering.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.NeedsChecks() || m.troubles.published.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.volumes.Catalog().Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
@@ -123,6 +123,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	found = append(found, m.troubles.orphans.Troubles(s, func(id string) bool {
 		return m.instances[id] != nil && !m.instances[id].record.GetSuspended()
 	})...)
+	found = append(found, m.projectTroubles(s)...)
 	found = append(found, m.outdatedTroubles()...)
 	m.troubles.addStarts(s, kinds.Complete(found))
 	return found

@@ -132,13 +132,14 @@ var resources = map[string]handler{
 	"operations":  (*Gateway).operations,
 	"overview":    gateway.ReadOnly((*Gateway).overview),
 	"plan":        (*Gateway).plan,
+	"revisions":   gateway.ReadOnly((*Gateway).revisions),
 	"apply":       (*Gateway).apply,
 	"volumes":     (*Gateway).volumes,
 }
 
 // byGroup are the resources whose handlers or requests to the scheduler check the caller's levels in groups. The others
 // require a level in /.
-var byGroup = []string{"apps", "apply", "deployments", "events", "groups", "info", "moves", "operations", "overview", "plan", "plugins", "pods", "queue", "runs", "tasks", "volumes"}
+var byGroup = []string{"apps", "apply", "deployments", "events", "groups", "info", "moves", "operations", "overview", "plan", "plugins", "pods", "queue", "revisions", "runs", "tasks", "volumes"}
 
 // All resources require authentication, except for those that show whether Marathon responds. Guard.Admit authorizes
 // the requests.

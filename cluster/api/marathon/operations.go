@@ -64,6 +64,11 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 		Apps, Remove, Profiles, Secrets, Revocable []string
 		Rollback, Together                         bool
 		TimeoutSeconds                             float64
+		Revision                                   *struct {
+			Group, Key                                        string
+			Apps, Jobs, ChangedJobs, Secrets, AwaitedRemovals []string
+			Restores                                          uint32
+		}
 	}
 	if !g.readStrictly(w, r, &body) { // A misspelled rollback must not be ignored.
 		return
@@ -85,6 +90,12 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 		Profiles: body.Profiles, Secrets: body.Secrets, Revocable: body.Revocable, Rollback: body.Rollback, Together: body.Together,
 		Timeout: durationpb.New(time.Duration(min(max(body.TimeoutSeconds, 0), maxTimeoutSeconds) * float64(time.Second))),
 	}
+	if v := body.Revision; v != nil {
+		request.Revision = &pb.RevisionRequest{
+			Group: appid.Absolute(v.Group), Key: v.Key, Apps: web.Convert(v.Apps, appid.Absolute), Jobs: v.Jobs, ChangedJobs: v.ChangedJobs,
+			Secrets: v.Secrets, AwaitedRemovals: web.Convert(v.AwaitedRemovals, appid.Absolute), Restores: v.Restores,
+		}
+	}
 	var ok bool
 	switch body.Kind {
 	case "apply":
@@ -99,7 +110,7 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	}
 	if ok {
 		named := slices.Concat(web.Convert(request.Changes, func(change *pb.AppChange) string { return change.App.GetId() }), request.Apps, request.Remove)
-		access.Note(r, slices.DeleteFunc(append(named, body.Group), func(id string) bool { return id == "" })...)
+		access.Note(r, slices.DeleteFunc(append(named, body.Group, request.Revision.GetGroup()), func(id string) bool { return id == "" })...)
 		g.sendOperation(w, r, http.StatusCreated, request)
 	}
 }
@@ -116,4 +127,20 @@ func operationJSON(op *pb.Operation) object {
 		delete(shown, "endedAt")
 	}
 	return shown
+}
+
+// revisions handles /v2/revisions/GROUP, which Marathon doesn't have.
+func (g *Gateway) revisions(w http.ResponseWriter, r *http.Request, path []string) {
+	call := &pb.FindRevisions{Group: appid.Absolute(strings.ToValidUTF8(strings.Join(path, "/"), "?")), NewKey: flag(r, "newKey", false), Force: flag(r, "force", false)}
+	if query := r.URL.Query(); query.Has("rollback") {
+		number, err := strconv.ParseUint(query.Get("rollback"), 10, 32)
+		if err != nil {
+			sendError(w, http.StatusUnprocessableEntity, "rollback: expected the number of a revision, or 0 for the former one")
+			return
+		}
+		call.Rollback = new(uint32(number))
+	}
+	if found, ok := gateway.Ask[*pb.RevisionsFound](g.API, w, r, call); ok {
+		web.Value(w, http.StatusOK, gateway.ObjectOf(found))
+	}
 }

@@ -226,6 +226,9 @@ func (p *project) tiesOf(s *service) (ties []string) {
 			add("volume", appid.Volumes(s.target.Id, name, s.After.GetMembers())...)
 		}
 	}
+	if (p.Request.Rollback || p.Request.Revision.GetRestores() != 0) && p.isRevised(s.target) {
+		add("revision", "")
+	}
 	add("app", s.steps...)
 	for _, former := range s.predecessors {
 		add("app", former.Id)

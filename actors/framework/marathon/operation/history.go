@@ -22,11 +22,12 @@ type History struct {
 
 // LastWorking returns the newest earlier version that worked and differs from the current one; empty if there is none. Versions of a
 // deleted app with the same ID don't count, because they may use other data. Versions without instances count only if stopped is true.
-// Among these, a configuration that has run is preferred to one that never has.
+// Among these, a configuration that has run is preferred to one that never has. It skips the versions that a rollback has left.
 func (h History) LastWorking(stopped bool) string {
 	var untried string
 	for i, def := range h.Versions {
 		switch {
+		case h.wasLeft(i):
 		case i == 0 || !h.IsComplete(i) || h.haveSameConfiguration(i, 0) && (definition.Computed(def) || def.GetInstances() == h.Versions[0].GetInstances()):
 		case !h.isStopped(i), stopped && h.wasStarted(i):
 			return def.GetVersion()
@@ -45,7 +46,7 @@ func (h History) BeforeScaling(version string) string {
 		switch same := h.haveSameConfiguration(0, i); {
 		case !same && i == at:
 			return ""
-		case !same && h.IsComplete(i) && !h.isStopped(i):
+		case !same && h.IsComplete(i) && !h.isStopped(i) && !h.wasLeft(i):
 			return h.Versions[i].GetVersion()
 		}
 	}
@@ -95,6 +96,16 @@ func (h History) until(version string) History {
 // haveSameConfiguration reports whether two versions differ at most in their numbers of instances.
 func (h History) haveSameConfiguration(i, j int) bool {
 	return definition.SameExceptSize(h.Versions[i], h.Versions[j]) && !h.HasOtherImages(i, j)
+}
+
+// wasLeft reports whether a later version has successfully restored a configuration from before that of the ith one.
+func (h History) wasLeft(i int) bool {
+	for j, later := range h.Versions[:i] {
+		if h.IsComplete(j) && definition.ConfigurationOf(later) < definition.ConfigurationOf(h.Versions[i]) {
+			return true
+		}
+	}
+	return false
 }
 
 // isStopped reports whether the ith version runs nothing.

@@ -64,3 +64,15 @@ func TestScaledPodKeepsItsConfiguration(t *testing.T) {
 		t.Errorf("got the version %q, want 1", got)
 	}
 }
+
+// A second rollback doesn't return to the version that the first one has left.
+func TestLastWorkingSkipsLeftVersions(t *testing.T) {
+	h, names := historyOf("a1 b1 c1 b1")
+	for _, version := range h.Versions {
+		version.VersionInfo = &pb.VersionInfo{LastConfigChangeAt: version.Version}
+	}
+	h.Versions[0].VersionInfo = h.Versions[2].VersionInfo
+	if got := names[h.LastWorking(false)]; got != "a1" {
+		t.Errorf("got %q, want a1", got)
+	}
+}

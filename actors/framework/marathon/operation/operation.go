@@ -67,10 +67,17 @@ type Step struct {
 // New returns the operation for a request, in which no part has begun. planned contains the effects of the changes of APPLY.
 func New(request *pb.StartOperation, planned []*pb.PlannedChange, c Cluster) (*pb.Operation, *pb.Refused) {
 	o := &operation{&pb.Operation{Format: Format, Request: proto.CloneOf(request)}, c}
+	if refused := o.plan(planned); refused != nil {
+		return nil, refused
+	}
+	return o.Operation, nil
+}
+
+// plan divides the request into parts.
+func (o *operation) plan(planned []*pb.PlannedChange) (refused *pb.Refused) {
 	changes := o.Request.Changes
 	o.Request.Changes = nil
-	var refused *pb.Refused
-	switch request.Kind {
+	switch o.Request.Kind {
 	case pb.StartOperation_APPLY:
 		o.planApply(changes, planned)
 	case pb.StartOperation_CHANGE:
@@ -86,17 +93,17 @@ func New(request *pb.StartOperation, planned []*pb.PlannedChange, c Cluster) (*p
 	case pb.StartOperation_PROMOTE:
 		refused = o.planPromotion()
 	default:
-		refused = refuse(invalid, "Unknown kind of operation: %v", request.Kind)
+		refused = refuse(invalid, "Unknown kind of operation: %v", o.Request.Kind)
 	}
 	if refused != nil {
-		return nil, refused
+		return refused
 	}
 	for _, part := range o.Parts {
 		for _, t := range part.Targets {
-			t.Before = beforeOf(c.App(t.Id))
+			t.Before = beforeOf(o.cluster.App(t.Id))
 		}
 	}
-	return o.Operation, nil
+	return nil
 }
 
 // Advance takes the steps that are possible now, by calling send. It reports whether the operation must be stored again. The success of a

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/task"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -16,7 +17,7 @@ import (
 )
 
 // This file decides what a rollback restores. An app whose update is complete keeps its new version, which may already have changed its
-// data. The exception is an app that is related to a restored app, for example by an image or a port.
+// data. The exception is an app that is related to a restored app, for example by an image, a port or a revision.
 
 // secretsWait is how long a rollback waits for the client to restore secrets. The versions of apps don't contain their values.
 const secretsWait = 10 * time.Second
@@ -69,11 +70,15 @@ func wasUndone(t *pb.Target, app *pb.AppStatus) bool {
 // undo adds the rollback of a failing part. It waits while the client restores secrets, or a new instance is starting on a volume.
 func (o *operation) undo(n int) {
 	part := o.Parts[n]
+	targets := slices.Concat(part.Targets, o.inheritedTargets(part))
+	if revised := o.Request.Revision.GetSecrets(); len(revised) > 0 && slices.ContainsFunc(targets, o.isRevised) {
+		part.Secrets, part.SecretsRestored = revised, true
+	}
 	if len(part.Secrets) > 0 && !part.SecretsRestored && o.elapsed(part.Since) < secretsWait {
 		return
 	}
-	reasons := o.toRestore(part)
-	for _, t := range part.Targets {
+	reasons := o.toRestore(part, targets)
+	for _, t := range targets {
 		if _, isRestored := reasons[t.Id]; isRestored && o.isStartingOnVolume(t) {
 			part.Hold = &pb.Hold{Kind: pb.Hold_STARTING_ON_VOLUME, AppId: t.Id}
 			return
@@ -83,14 +88,17 @@ func (o *operation) undo(n int) {
 	rollback := &pb.Part{Undoes: new(int32(n)), SecretsRestored: part.SecretsRestored}
 	withdrawn := o.withdrawnVersions(part)
 	var deleted, undone []string
-	for _, t := range part.Targets {
+	for _, t := range targets {
 		reason, isRestored := reasons[t.Id]
 		if !isRestored {
+			if o.mayHaveConverted(part, t) {
+				o.note(pb.Note_NEW_IMAGE_ON_VOLUME, t.Id)
+			}
 			continue
 		}
 		if t.Before == nil {
 			deleted, undone = append(deleted, t.Id), append(undone, t.Id)
-		} else if restored := o.restoring(part, t, reason, withdrawn); restored != nil {
+		} else if restored := o.restoring(part, t, reason, slices.Concat(withdrawn, o.uncommittedVersions(t.Id))); restored != nil {
 			rollback.Targets, undone = append(rollback.Targets, restored), append(undone, t.Id)
 		}
 	}
@@ -134,7 +142,7 @@ func endedWithHost(app *pb.AppStatus) bool {
 
 func (o *operation) isStartingOnVolume(t *pb.Target) bool {
 	app := o.cluster.App(t.Id)
-	return hasStartingTask(t, app) && writesData(app.App) && app.Rollout.GetFailures() < Tolerated
+	return hasStartingTask(t, app) && appdata.Writes(app.App) && app.Rollout.GetFailures() < Tolerated
 }
 
 // hasStartingTask reports whether a task of the awaited configuration runs, and isn't ready.
@@ -149,24 +157,28 @@ func hasStartingTask(t *pb.Target, app *pb.AppStatus) bool {
 }
 
 // toRestore returns the apps that the rollback of a part includes, with the reasons.
-func (o *operation) toRestore(part *pb.Part) map[string]pb.Target_Reason {
+func (o *operation) toRestore(part *pb.Part, targets []*pb.Target) map[string]pb.Target_Reason {
 	reasons := map[string]pb.Target_Reason{}
 	definitions := map[string]*pb.App{}
 	var restored, kept, steps []*pb.Target
-	for _, t := range part.Targets {
+	for _, t := range targets {
 		app := o.cluster.App(t.Id)
 		definitions[t.Id] = app.GetApp()
 		isUndone := app == nil || wasUndone(t, app)
 		switch {
-		case t.Goal != pb.Target_DEPLOYED || t.Pod, !isUndone && app.App.GetVersion() > t.Version:
+		case t.Goal != pb.Target_DEPLOYED || t.Pod, !isUndone && app.App.GetVersion() > t.Version, o.mayHaveConverted(part, t):
 		case part.SecretsRestored && usesSecret(app.GetApp(), part.Secrets) && (t.Complete || isUndone):
 			reasons[t.Id], restored = pb.Target_USES_SECRET, append(restored, t)
+		case isUndone && app != nil && o.inherited(t.Id) != nil: // The abort has returned it to an uncommitted version.
+			reasons[t.Id], restored = pb.Target_REVISED, append(restored, t)
 		case isUndone:
 			restored = append(restored, t)
 		case !t.Complete:
 			reasons[t.Id], restored = pb.Target_INCOMPLETE, append(restored, t)
 		case isReversibleSuccessor(part, app.App):
 			reasons[t.Id], restored = pb.Target_PREDECESSOR, append(restored, t)
+		case o.isRevised(t):
+			reasons[t.Id], restored = pb.Target_REVISED, append(restored, t)
 		case definition.RunsItself(app.App):
 			steps = append(steps, t)
 		default:
@@ -206,7 +218,7 @@ func isReversibleSuccessor(part *pb.Part, app *pb.App) bool {
 }
 
 func canRevertTo(successor, former *pb.App) bool {
-	return !writesData(successor) || definition.ImageOf(successor) == definition.ImageOf(former)
+	return !appdata.Writes(successor) || definition.ImageOf(successor) == definition.ImageOf(former)
 }
 
 func isSuccessor(former *pb.Target, app *pb.App) bool {
@@ -236,6 +248,9 @@ func (o *operation) restoring(part *pb.Part, t *pb.Target, reason pb.Target_Reas
 	hasOtherSecrets := part.SecretsRestored && len(h.Versions) > 0 && usesSecret(h.Versions[0], part.Secrets)
 	if hasOtherSecrets && (version == "" || !t.Before.GetDeploying() && !slices.Contains(withdrawn, t.Before.GetVersion())) { // The secret has caused its failures.
 		version = t.Before.GetVersion()
+	}
+	if baseline := o.Baselines[t.Id]; o.isRevised(t) && h.index(baseline) >= 0 {
+		version = baseline
 	}
 	at := h.index(version)
 	if at < 0 {

@@ -48,13 +48,6 @@ func needsResourceOf(app, removed *pb.App) bool {
 	return takes
 }
 
-// writesData reports whether an app can write to files that outlive its tasks.
-func writesData(a *pb.App) bool {
-	return appdata.HostPaths(a) != nil || slices.ContainsFunc(a.GetContainer().GetVolumes(), func(volume *pb.Volume) bool {
-		return (volume.Persistent != nil || volume.External != nil) && volume.GetMode() != "RO"
-	})
-}
-
 // routesOf returns the domains and redirects of an app with their paths, in the form in which Marathon compares them.
 func routesOf(a *pb.App) (routes []string) {
 	for _, label := range []string{pb.DomainLabel, pb.RedirectLabel} {

@@ -61,6 +61,13 @@ func HostPaths(a *pb.App) (paths []string) {
 	return slices.Compact(paths)
 }
 
+// Writes reports whether an app can write to files that outlive its tasks.
+func Writes(a *pb.App) bool {
+	return HostPaths(a) != nil || slices.ContainsFunc(a.GetContainer().GetVolumes(), func(volume *pb.Volume) bool {
+		return (volume.Persistent != nil || volume.External != nil) && volume.GetMode() != "RO"
+	})
+}
+
 // Command returns what the container of an app runs.
 func Command(a *pb.App) volumes.Command {
 	return volumes.Command{Image: a.GetContainer().GetDocker().GetImage(), Entrypoint: Parameter(a, "entrypoint"), Shell: a.GetCmd(), Args: a.GetArgs()}

@@ -1,0 +1,336 @@
+package chronos
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/exposure"
+	"github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/references"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/version"
+)
+
+// The jobs of a Compose project change with its revision. A client prepares them, and Chronos applies them when the master reports the
+// commit. They stay for rollbacks while the master lists the revision.
+
+const (
+	keyRevision    = "chronos/revision"
+	revisionFormat = 1
+	// maxRevisionBytes applies to each top-level group, except for the admins of /. An empty revision counts as minRevisionBytes.
+	maxRevisionBytes, minRevisionBytes = 32 << 20, 4 << 10
+)
+
+func keyOf(r *pb.RevisionRecord) string { return keyRevision + r.Group + "@" + r.Key }
+
+func (c *Chronos) revision(group, key string) *pb.RevisionRecord {
+	return ordered.First(c.revisions.Get(group), func(r *pb.RevisionRecord) bool { return r.Key == key })
+}
+
+func noSuchRevision(group string) *pb.Refused {
+	return refuse("Chronos doesn't have the jobs of this revision of %s; apply its files", group)
+}
+
+// prepareRevision returns the response to a request.
+func (c *Chronos) prepareRevision(s *framework.Session, msg *pb.PrepareRevision) proto.Message {
+	r := &pb.RevisionRecord{
+		Format: revisionFormat, Group: msg.Group, Key: msg.Key, Jobs: slices.Clone(msg.Jobs), Remove: msg.Remove, Author: c.caller, Unlisted: s.Now().UnixMilli(),
+	}
+	prepared := &pb.RevisionPrepared{}
+	if msg.Restores != "" {
+		earlier := c.revision(msg.Group, msg.Restores)
+		if !earlier.GetCommitted() {
+			return noSuchRevision(msg.Group)
+		}
+		r.Jobs, prepared.Skipped = c.restoredJobs(earlier, msg.Force)
+	}
+	if refused := c.admitRevision(s, r); refused != nil {
+		return refused
+	}
+	var puts []*pb.PutJob
+	for _, job := range r.Jobs {
+		puts = append(puts, putOf(job))
+	}
+	for n, planned := range c.planned(s, puts) {
+		if planned.Refused != "" {
+			return refuse("%s", planned.Refused)
+		}
+		if r.Jobs[n] = proto.CloneOf(planned.After); !proto.Equal(planned.Before, planned.After) {
+			prepared.Changes = append(prepared.Changes, planned)
+		}
+	}
+	c.addRevision(s, r)
+	c.keepRevision(r)
+	return prepared
+}
+
+func putOf(job *pb.Job) *pb.PutJob { return &pb.PutJob{Job: job, Dependent: len(job.Parents) > 0} }
+
+func (c *Chronos) admitRevision(s *framework.Session, r *pb.RevisionRecord) (refused *pb.Refused) {
+	switch err := references.CheckRevision(r.Group, r.Key); {
+	case err != nil:
+		return refuse("%v", err)
+	case version.Outdated(c.versions, version.Revisions.Level) != "":
+		return refuse("%v", version.Revisions.Check(c.versions))
+	case c.revision(r.Group, r.Key).GetNumber() != 0:
+		return refuse("the revision of %s with the key %s has already started", r.Group, r.Key)
+	}
+	for _, job := range r.Jobs {
+		if job.Group() != r.Group {
+			return refuse("job '%s' is not in the group %s of the revision", job.Name, r.Group)
+		}
+		refused = cmp.Or(refused, c.authorize(putOf(job)))
+	}
+	for _, name := range r.Remove {
+		refused = cmp.Or(refused, c.authorize(&pb.DeleteJob{Name: name}))
+	}
+	for _, share := range c.rights().Shares(rights.Deployer, r.Group) {
+		size := proto.Size(r)
+		for group, all := range c.revisions.All() {
+			for _, other := range all {
+				if share.Contains(group) && !isObsolete(s, other, nil) {
+					size += max(proto.Size(other), minRevisionBytes)
+				}
+			}
+		}
+		if size > share.Limit(maxRevisionBytes) {
+			return &pb.Refused{Status: unprocessable, Message: fmt.Sprintf("the jobs in the revisions of %s exceed the limit of %d MB; "+
+				"those of deleted projects and of revisions that never started expire after a day", share.Group, share.Limit(maxRevisionBytes)>>20)}
+		}
+	}
+	return refused
+}
+
+// restoredJobs returns the jobs of a rollback, and why some of them keep their present definitions.
+func (c *Chronos) restoredJobs(earlier *pb.RevisionRecord, force bool) (jobs []*pb.Job, skipped map[string]string) {
+	skipped = map[string]string{}
+	for _, job := range proto.CloneOf(earlier).Jobs {
+		var latest *pb.Job
+		if j := c.jobs[job.Name]; j != nil {
+			latest = definitionOf(j.record.Job)
+			job.Disabled = latest.Disabled
+		}
+		if reason := rollbackObstacle(latest, job); reason != "" && !force {
+			skipped[job.Name] = reason
+			job = latest
+		}
+		if job != nil && job.Group() == earlier.Group {
+			jobs = append(jobs, job)
+		}
+	}
+	return jobs, skipped
+}
+
+// rollbackObstacle returns why a job is restored only with force; empty if nothing speaks against it.
+func rollbackObstacle(latest, earlier *pb.Job) string {
+	writes := slices.ContainsFunc(dataVolumes(earlier), func(v *pb.Volume) bool { return v.Mode != "RO" })
+	switch {
+	case latest == nil && writes:
+		return "it was deleted, and would write to its volume again"
+	case latest == nil:
+		return ""
+	case latest.Group() != earlier.Group():
+		return "it belongs to another group now"
+	case !slices.EqualFunc(dataVolumes(latest), dataVolumes(earlier), func(a, b *pb.Volume) bool { return proto.Equal(a, b) }):
+		return "its volumes would change"
+	case writes && latest.Container.Image != earlier.Container.Image:
+		return "its image would change on a writable volume"
+	case latest.GetConfined() && !earlier.GetConfined():
+		return "it would lose a restriction"
+	}
+	return ""
+}
+
+func dataVolumes(job *pb.Job) []*pb.Volume {
+	return slices.DeleteFunc(slices.Clone(job.GetContainer().GetVolumes()), func(v *pb.Volume) bool {
+		return v.Persistent == nil && v.External == nil && v.HostPath == ""
+	})
+}
+
+// addRevision adds or replaces a record. Those of a group are sorted by key.
+func (c *Chronos) addRevision(s *framework.Session, r *pb.RevisionRecord) {
+	all := append(slices.DeleteFunc(c.revisions.Get(r.Group), func(other *pb.RevisionRecord) bool { return other.Key == r.Key }), r)
+	slices.SortFunc(all, func(a, b *pb.RevisionRecord) int { return cmp.Compare(a.Key, b.Key) })
+	c.revisions.Set(r.Group, all)
+	s.WatchRevisions()
+}
+
+func (c *Chronos) restoreRevision(s *framework.Session, r *pb.RevisionRecord) error {
+	if r.Format > revisionFormat {
+		return fmt.Errorf("the revision has the format %d of a newer version; upgrade this instance", r.Format)
+	}
+	c.addRevision(s, r)
+	c.referToRevision(r)
+	return nil
+}
+
+func (c *Chronos) keepRevision(r *pb.RevisionRecord) {
+	c.journal.Keep(keyOf(r), r)
+	c.referToRevision(r)
+}
+
+// referToRevision keeps the images of a listed revision.
+func (c *Chronos) referToRevision(r *pb.RevisionRecord) {
+	needed := &references.Definition{Kind: images.Revision, Id: r.Group}
+	for _, job := range r.Jobs {
+		if r.Unlisted == 0 && c.config.PublishReferences {
+			needed.Images = append(needed.Images, exposure.ReferencesOfJob(job).Images...)
+		}
+	}
+	c.journal.Refer(keyOf(r), r.Group, needed)
+}
+
+// Revised implements framework.Revising.
+func (c *Chronos) Revised(s *framework.Session, projects []*references.Project, complete bool) {
+	byGroup := map[string]*references.Project{}
+	for _, project := range projects {
+		byGroup[project.Group] = project
+	}
+	for group, all := range c.revisions.All() {
+		project := byGroup[group]
+		var kept []*pb.RevisionRecord
+		for _, r := range all {
+			if project != nil || complete {
+				c.followRevision(s, r, project.Find(r.Key))
+			}
+			if isObsolete(s, r, project) {
+				c.journal.Forget(keyOf(r))
+			} else {
+				kept = append(kept, r)
+			}
+		}
+		if c.revisions.Set(group, kept); kept == nil {
+			c.revisions.Delete(group)
+		}
+	}
+	c.settle(s)
+}
+
+func isObsolete(s *framework.Session, r *pb.RevisionRecord, project *references.Project) bool {
+	return r.Unlisted != 0 && project.IsObsolete(r.Key, s.Now().Sub(time.UnixMilli(r.Unlisted)))
+}
+
+// followRevision applies the master's entry for a revision; nil if it isn't listed.
+func (c *Chronos) followRevision(s *framework.Session, r *pb.RevisionRecord, listed *references.Revision) {
+	switch {
+	case listed == nil && r.Unlisted == 0:
+		r.Unlisted = s.Now().UnixMilli()
+	case listed != nil && (r.Unlisted != 0 || listed.Committed && !r.Committed):
+		if r.Unlisted, r.Number = 0, listed.Number; listed.Committed && !r.Committed {
+			c.commit(s, r)
+		}
+	default:
+		return
+	}
+	c.changed = true
+	c.keepRevision(r)
+}
+
+// commit changes the jobs with the permissions of the author. The preparation has checked the versions of the servers.
+func (c *Chronos) commit(s *framework.Session, r *pb.RevisionRecord) {
+	versions := c.versions
+	c.caller, c.versions, r.Refusals = r.Author, nil, map[string]string{}
+	change := func(name string, request proto.Message, handle func() *pb.Refused) {
+		if slices.Contains(r.Overridden, name) {
+			return
+		}
+		refused := c.authorize(request)
+		if refused == nil {
+			refused = handle()
+		}
+		if refused != nil {
+			r.Refusals[name] = refused.Message
+		}
+	}
+	for _, job := range r.Jobs {
+		if j := c.jobs[job.Name]; j == nil || !proto.Equal(definitionOf(authorizedPart(j.record)), job) {
+			change(job.Name, putOf(job), func() *pb.Refused { return c.putJob(s, putOf(job)) })
+		}
+	}
+	for _, name := range r.Remove {
+		if request := (&pb.DeleteJob{Name: name}); c.jobs[name] != nil {
+			change(name, request, func() *pb.Refused { return c.deleteJob(s, request) })
+		}
+	}
+	c.caller, c.versions, r.Committed, r.Author = nil, versions, true, nil
+}
+
+// overriding handles the request for a single job, and keeps prepared revisions from undoing it. A job that is only disabled or enabled
+// still gets its new definition.
+func (c *Chronos) overriding(name string, handle func() *pb.Refused) *pb.Refused {
+	before := c.stored(name)
+	if refused := handle(); refused != nil {
+		return refused
+	}
+	after := c.stored(name)
+	for all := range c.revisions.Values() {
+		for _, r := range all {
+			prepared := ordered.First(r.Jobs, func(job *pb.Job) bool { return job.Name == name })
+			switch {
+			case r.Refusals[name] != "":
+				delete(r.Refusals, name)
+			case r.Committed, prepared == nil && !slices.Contains(r.Remove, name), slices.Contains(r.Overridden, name):
+				continue
+			case before == nil || after == nil || !onlyPauses(before, after):
+				r.Overridden = append(r.Overridden, name)
+			case prepared != nil:
+				prepared.Disabled = after.Disabled
+			}
+			c.keepRevision(r)
+		}
+	}
+	return nil
+}
+
+// stored returns nil if a job doesn't exist.
+func (c *Chronos) stored(name string) *pb.Job {
+	if j := c.jobs[name]; j != nil {
+		return j.record.Job
+	}
+	return nil
+}
+
+// findRevision returns the response to a request.
+func (c *Chronos) findRevision(msg *pb.FindRevision) proto.Message {
+	r := c.revision(msg.Group, msg.Key)
+	if r == nil {
+		return noSuchRevision(msg.Group)
+	}
+	found := &pb.RevisionFound{Committed: r.Committed, Overridden: slices.Clone(r.Overridden), Refusals: maps.Clone(r.Refusals)}
+	for _, job := range r.Jobs {
+		if latest := c.stored(job.Name); latest == nil || latest.Group() != r.Group || !proto.Equal(definitionOf(latest), job) {
+			found.Modified = append(found.Modified, job.Name)
+		}
+	}
+	return found
+}
+
+// revisionTroubles reports the jobs that the last commit of a project couldn't change.
+func (c *Chronos) revisionTroubles() (found []*trouble.Trouble) {
+	for group, all := range c.revisions.All() {
+		var last *pb.RevisionRecord
+		for _, r := range all {
+			if r.Committed && r.Unlisted == 0 {
+				last = r
+			}
+		}
+		for _, name := range sortedKeys(last.GetRefusals()) {
+			found = append(found, &trouble.Trouble{
+				Kind: "revision_incomplete", Group: group, Affected: []string{"job " + name}, AffectedCount: 1,
+				Text: fmt.Sprintf("project %s is partly applied: job %s lacks revision %d: %s. Apply the file again", group, name, last.Number, last.Refusals[name]),
+				Next: text.ShellLine("troupe", "app", "versions", "--group", group),
+			})
+		}
+	}
+	return found
+}

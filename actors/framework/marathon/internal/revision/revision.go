@@ -1,0 +1,199 @@
+// Package revision gives a Compose project one version, although its apps, jobs and secrets are on different servers.
+//
+// A client gets a key from Marathon, and prepares the secrets and jobs under this key, which has no effect. One request then starts the
+// revision, with the operation that changes its apps:
+//
+//	next, refused := project.Next(request, cluster)
+//	project.Start(next)
+//	for project.IsOpen() {
+//		project.Follow(op, cluster)
+//	}
+//
+// Marathon publishes a commit with its references after it is durable. The masters and Chronos then make their parts current. These
+// invariants hold:
+//
+//   - Only the last revision of a project can be open, and only an open one can be committed.
+//   - Keys increase with the numbers, so a key starts at most one revision.
+//   - A revision is committed only after each app that it has changed has worked with its definition. This includes the apps that it
+//     has inherited from uncommitted revisions.
+package revision
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/references"
+)
+
+const (
+	// Format is the number of the format of stored projects.
+	Format = 1
+	// kept is the number of revisions that a project keeps. Its last two commits stay even if they are older.
+	kept = 10
+	// keyLifetime is much shorter than the time for which the other servers keep a part whose revision hasn't started.
+	keyLifetime = time.Hour
+)
+
+// Cluster is the state of the apps.
+type Cluster interface {
+	Now() time.Time
+	// Definition returns the latest definition of an app; nil if it doesn't exist.
+	Definition(id string) *pb.App
+	// Version returns a stored definition, also of a deleted app; nil if there is none.
+	Version(id, version string) *pb.App
+	// Images returns the images of a stored definition, as NAME@DIGEST if the digest is known.
+	Images(def *pb.App) []string
+	Condition(id string) Condition
+	// LiftsRestrictions reports whether an earlier definition is less restricted than the latest one.
+	LiftsRestrictions(latest, earlier *pb.App) bool
+}
+
+// Condition is the state of an app's latest definition. The worst one has the highest value.
+type Condition int
+
+// The conditions of apps.
+const (
+	Works Condition = iota
+	Deploying
+	Paused
+	Failing
+)
+
+// Project contains the revisions of a group. The methods that only read accept one without a record.
+type Project struct{ *pb.ProjectRecord }
+
+// Last returns the newest revision; nil if there is none.
+func (p Project) Last() *pb.Revision {
+	if all := p.GetRevisions(); len(all) > 0 {
+		return all[len(all)-1]
+	}
+	return nil
+}
+
+// IsOpen reports whether the last revision can still be committed.
+func (p Project) IsOpen() bool { return p.Last() != nil && p.Last().State < pb.Revision_FAILED }
+
+func isCommitted(r *pb.Revision) bool { return r.GetState() == pb.Revision_COMMITTED }
+
+// newest returns the newest matching revision; nil if there is none.
+func (p Project) newest(matches func(*pb.Revision) bool) *pb.Revision {
+	for _, r := range slices.Backward(p.GetRevisions()) {
+		if matches(r) {
+			return r
+		}
+	}
+	return nil
+}
+
+func appOf(r *pb.Revision, id string) *pb.RevisedApp {
+	return ordered.First(r.GetApps(), func(a *pb.RevisedApp) bool { return a.Id == id })
+}
+
+// Versions returns the versions of an app that the revisions name.
+func (p Project) Versions(id string) (versions []string) {
+	for _, r := range p.GetRevisions() {
+		if a := appOf(r, id); a != nil {
+			versions = append(versions, a.Version, a.FormerVersion)
+		}
+	}
+	return versions
+}
+
+// Next returns the revision that a request would start, before its operation has changed anything.
+func (p Project) Next(request *pb.StartOperation, c Cluster) (*pb.Revision, *pb.Refused) {
+	if refused := p.check(request, c); refused != nil {
+		return nil, refused
+	}
+	asked, last := request.Revision, p.Last()
+	next := &pb.Revision{
+		Number: last.GetNumber() + 1, Key: asked.Key, Author: request.Caller.GetPrincipal(), StartedAt: c.Now().UTC().Format(values.TimeFormat),
+		Jobs: asked.Jobs, ChangedJobs: asked.ChangedJobs, Secrets: asked.Secrets, Restores: asked.Restores, AwaitedRemovals: asked.AwaitedRemovals,
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(asked.Apps))) {
+		a := &pb.RevisedApp{Id: id, Version: c.Definition(id).GetVersion()}
+		if earlier := appOf(last, id); !isCommitted(last) && hasMoved(earlier, c) && has(id, earlier.Version, c) {
+			a.Changed, a.FormerVersion, a.Awaited = true, earlier.FormerVersion, true
+		}
+		next.Apps = append(next.Apps, a)
+	}
+	return next, nil
+}
+
+func (p Project) check(request *pb.StartOperation, c Cluster) *pb.Refused {
+	asked, last := request.Revision, p.Last()
+	if err := references.CheckRevision(asked.Group, asked.Key); err != nil {
+		return refusal.Invalid("%v", err)
+	}
+	for _, id := range slices.Concat(asked.Apps, asked.AwaitedRemovals) {
+		if !appid.Inside(id, asked.Group) {
+			return refusal.Invalid("The app %s is not in the group %s of the revision", id, asked.Group)
+		}
+	}
+	switch issued, _ := time.Parse(values.TimeFormat, asked.Key); {
+	case asked.Key <= last.GetKey():
+		return refusal.Outdated("Revision %d of %s has started meanwhile; run the command again", last.Number, asked.Group)
+	case c.Now().Sub(issued) > keyLifetime:
+		return refusal.Outdated("The prepared revision of %s has expired; run the command again", asked.Group)
+	case !p.IsOpen() || last.State == pb.Revision_FAILING || request.Settings.GetForce():
+		return nil
+	}
+	// A revision in progress is replaced only by one that continues it.
+	for _, a := range last.Apps {
+		if a.Awaited && !slices.Contains(asked.Apps, a.Id) && !slices.Contains(request.Remove, a.Id) {
+			return refusal.Conflict("Revision %d of %s is still deploying %s; wait for it, or replace it with --force", last.Number, asked.Group, a.Id)
+		}
+	}
+	return nil
+}
+
+// Baselines returns the versions to which a failure of the next revision returns its apps, as far as the current revision has shown that
+// they work.
+func (p Project) Baselines(next *pb.Revision, c Cluster) map[string]string {
+	versions, current := map[string]string{}, p.newest(isCommitted)
+	for _, a := range next.Apps {
+		if version := cmp.Or(a.FormerVersion, a.Version); areAlike(c.Version(a.Id, version), c.Version(a.Id, appOf(current, a.Id).GetVersion()), c) {
+			versions[a.Id] = version
+		}
+	}
+	return versions
+}
+
+// Start adds the result of Next, which replaces an open revision.
+func (p Project) Start(next *pb.Revision) {
+	if last := p.Last(); last.GetState() == pb.Revision_FAILING {
+		last.State = pb.Revision_FAILED
+	} else if p.IsOpen() {
+		last.State = pb.Revision_REPLACED
+	}
+	p.Revisions = append(p.Revisions, next)
+	current := p.newest(isCommitted)
+	former := p.newest(func(r *pb.Revision) bool { return isCommitted(r) && r != current })
+	p.Revisions = slices.DeleteFunc(p.Revisions, func(r *pb.Revision) bool { return r.Number+kept <= next.Number && r != current && r != former })
+}
+
+// has reports whether an app differs from one of its versions at most in its size.
+func has(id, version string, c Cluster) bool {
+	return areAlike(c.Definition(id), c.Version(id, version), c)
+}
+
+func areAlike(a, b *pb.App, c Cluster) bool {
+	return a != nil && b != nil && (a == b || definition.SameExceptSize(a, b) && slices.EqualFunc(c.Images(a), c.Images(b), isSameImage))
+}
+
+// isSameImage compares digests only if both are known.
+func isSameImage(a, b string) bool {
+	return strings.HasPrefix(a+"@", b+"@") || strings.HasPrefix(b, a+"@")
+}
+
+// hasMoved reports whether a changed app exists, and hasn't returned to its former version. a can be nil.
+func hasMoved(a *pb.RevisedApp, c Cluster) bool {
+	return a.GetChanged() && c.Definition(a.Id) != nil && !has(a.Id, a.FormerVersion, c)
+}

@@ -1,0 +1,107 @@
+package revision
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// oneApp is a cluster with the app /shop/web, whose versions are its commands.
+type oneApp struct {
+	latest    *pb.App
+	condition Condition
+	lifts     bool
+}
+
+var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func web(version string, instances int32) *pb.App {
+	return &pb.App{Id: new("/shop/web"), Cmd: &version, Version: &version, Instances: &instances}
+}
+
+func (oneApp) Now() time.Time                        { return epoch }
+func (c oneApp) Definition(string) *pb.App           { return c.latest }
+func (oneApp) Version(_, version string) *pb.App     { return web(version, 1) }
+func (oneApp) Images(*pb.App) []string               { return nil }
+func (c oneApp) Condition(string) Condition          { return c.condition }
+func (c oneApp) LiftsRestrictions(_, _ *pb.App) bool { return c.lifts }
+
+func keyAt(offset time.Duration) string { return epoch.Add(offset).Format(values.TimeFormat) }
+
+// awaiting returns a project whose revision waits for the version new, after the end of its operation.
+func awaiting(state pb.Revision_State) Project {
+	return Project{&pb.ProjectRecord{Group: "/shop", Revisions: []*pb.Revision{{
+		Number: 1, Key: keyAt(-3 * time.Hour), State: state, ChangedJobs: []string{"report"},
+		Apps: []*pb.RevisedApp{{Id: "/shop/web", Version: "new", Changed: true, FormerVersion: "old", Awaited: true}},
+	}}}}
+}
+
+func TestOutcomeAfterFailure(t *testing.T) {
+	for name, test := range map[string]struct {
+		cluster    oneApp
+		want       pb.Revision_State
+		hasTrouble bool
+	}{
+		"recovered":       {oneApp{latest: web("new", 1)}, pb.Revision_COMMITTED, false},
+		"scaled":          {oneApp{latest: web("new", 3)}, pb.Revision_COMMITTED, false},
+		"retried":         {oneApp{latest: web("new", 1), condition: Deploying}, pb.Revision_FAILING, true},
+		"stopped":         {oneApp{latest: web("new", 0)}, pb.Revision_FAILING, true},
+		"rolled back":     {oneApp{latest: web("old", 1)}, pb.Revision_FAILED, false},
+		"updated by hand": {oneApp{latest: web("other", 1)}, pb.Revision_FAILED, true},
+		"deleted":         {oneApp{}, pb.Revision_FAILED, false},
+	} {
+		p := awaiting(pb.Revision_FAILING)
+		p.Follow(nil, test.cluster)
+		if got, problem := p.Last().State, p.Trouble(test.cluster); got != test.want || (problem != nil) != test.hasTrouble {
+			t.Errorf("%s: got %v with the problem %v, want %v", name, got, problem, test.want)
+		}
+	}
+}
+
+func TestRefusedStarts(t *testing.T) {
+	for want, asked := range map[string]*pb.RevisionRequest{
+		"invalid key":           {Key: "1"},
+		"has started meanwhile": {Key: keyAt(-3 * time.Hour)},
+		"has expired":           {Key: keyAt(-2 * time.Hour)},
+		"is not in the group":   {Key: keyAt(0), Apps: []string{"/blog/web"}},
+		"is still deploying":    {Key: keyAt(0)},
+	} {
+		asked.Group = "/shop"
+		if _, refused := awaiting(pb.Revision_PAUSED).Next(&pb.StartOperation{Revision: asked}, oneApp{}); !strings.Contains(refused.GetMessage(), want) {
+			t.Errorf("%v: got %v, want %q", asked, refused, want)
+		}
+	}
+}
+
+// In a history, + is a commit, - a failure, and a digit a rollback to that revision.
+func TestFormerRevision(t *testing.T) {
+	for history, want := range map[string]uint32{"+": 0, "+-+": 1, "++1": 0, "+++2": 1, "++1+": 3, "+++13": 1, "+++------------": 2} {
+		p := Project{&pb.ProjectRecord{}}
+		for i, sign := range history {
+			r := &pb.Revision{Number: uint32(i + 1), State: pb.Revision_COMMITTED, Restores: uint32(max(sign-'0', 0))}
+			if sign == '-' {
+				r.State = pb.Revision_FAILED
+			}
+			p.Start(r)
+		}
+		if got := p.former(oneApp{}).GetNumber(); got != want || len(p.Revisions) != min(len(history), kept+2) {
+			t.Errorf("%s: got %d of %d revisions, want %d", history, got, len(p.Revisions), want)
+		}
+	}
+}
+
+func TestRollbackSkipsServices(t *testing.T) {
+	withVolume := web("later", 3)
+	withVolume.Container = &pb.Container{Volumes: []*pb.Volume{{Persistent: &pb.PersistentVolume{Name: new("data")}}}}
+	for want, c := range map[string]oneApp{
+		"": {latest: web("later", 3)}, "its volumes would change": {latest: withVolume}, "it would lose a restriction": {latest: web("later", 3), lifts: true},
+	} {
+		plan, _ := awaiting(pb.Revision_COMMITTED).PlanRollback(1, false, c)
+		if got := plan.Apps[0]; got.Skipped != want || got.After.GetCmd() != "new" || got.After.GetInstances() != 3 {
+			t.Errorf("got %v, want the version new with 3 instances, and the reason %q", got, want)
+		}
+	}
+}

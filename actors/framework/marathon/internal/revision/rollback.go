@@ -1,0 +1,132 @@
+package revision
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// This file plans the return to an earlier revision. It changes code and settings, but no data.
+
+// PlanRollback returns the changes that restore the revision with a number; 0 means the former one. With force, it skips no app.
+func (p Project) PlanRollback(number uint32, force bool, c Cluster) (*pb.RollbackPlan, *pb.Refused) {
+	target := p.numbered(number)
+	if number == 0 {
+		target = p.former(c)
+	}
+	switch {
+	case target == nil && number == 0:
+		return nil, refusal.Invalid("%s has no earlier revision that worked; see `troupe app versions --group %[1]s`", p.Group)
+	case target == nil:
+		return nil, refusal.NotFound("%s has no revision %d; see `troupe app versions --group %[1]s`", p.Group, number)
+	case !isCommitted(target):
+		return nil, refusal.Invalid("Revision %d of %s has never been current; to try it again, apply its files", number, p.Group)
+	}
+	plan, uncommitted := &pb.RollbackPlan{Revision: proto.CloneOf(target)}, p.uncommitted(c)
+	for _, a := range target.Apps {
+		latest, earlier := c.Definition(a.Id), c.Version(a.Id, a.Version)
+		if a.Version == "" {
+			continue
+		} else if earlier == nil {
+			return nil, refusal.Conflict("Marathon no longer has the version of %s in revision %d; apply the files of that revision instead", a.Id, target.Number)
+		}
+		restored := &pb.RestoredApp{Before: latest, After: withSizeOf(latest, earlier)}
+		// The time of a secret's change matters only while it selects a prepared value.
+		if areAlike(latest, restored.After, c) || !slices.Contains(uncommitted, a.Id) && areAlike(withoutRotation(latest), withoutRotation(restored.After), c) {
+			continue
+		}
+		if !force {
+			restored.Skipped = obstacle(latest, restored.After, c)
+		}
+		plan.Apps = append(plan.Apps, restored)
+	}
+	for _, r := range p.Revisions {
+		if r.Number > target.Number {
+			plan.Releases = append(plan.Releases, r.Releases...)
+		}
+	}
+	plan.Releases = slices.Compact(slices.Sorted(slices.Values(plan.Releases)))
+	return plan, nil
+}
+
+func (p Project) numbered(number uint32) *pb.Revision {
+	return p.newest(func(r *pb.Revision) bool { return r.Number == number })
+}
+
+// former returns the current revision of a partly applied project, and otherwise the one before it. It skips the revisions that a
+// rollback has left.
+func (p Project) former(c Cluster) *pb.Revision {
+	origin := p.newest(isCommitted)
+	if p.uncommitted(c) != nil {
+		return origin
+	}
+	for origin.GetRestores() != 0 {
+		origin = p.numbered(origin.Restores)
+	}
+	return p.newest(func(r *pb.Revision) bool {
+		hasLeft := func(later *pb.Revision) bool {
+			return isCommitted(later) && later.Restores != 0 && later.Restores < r.Number && r.Number < later.Number
+		}
+		return isCommitted(r) && r.Number < origin.GetNumber() && p.newest(hasLeft) == nil
+	})
+}
+
+// withSizeOf returns a copy of an earlier definition with the present numbers of instances and members. latest can be nil.
+func withSizeOf(latest, earlier *pb.App) *pb.App {
+	earlier = proto.CloneOf(earlier)
+	if latest != nil && definition.RunsItself(latest) == definition.RunsItself(earlier) && definition.HasMembers(latest) == definition.HasMembers(earlier) {
+		definition.SetInstances(earlier, latest.GetInstances())
+		earlier.Members = latest.Members
+		definition.AdjustAnonymousVolumes(earlier)
+	}
+	return earlier
+}
+
+func withoutRotation(def *pb.App) *pb.App {
+	def = proto.CloneOf(def)
+	delete(def.GetLabels(), pb.SecretsLabel)
+	return def
+}
+
+// obstacle returns why an app is restored only with force; empty if nothing speaks against it.
+func obstacle(latest, earlier *pb.App, c Cluster) string {
+	switch {
+	case latest == nil && appdata.Writes(earlier):
+		return "it was deleted, and would write to its volume again"
+	case latest == nil:
+		return ""
+	case !slices.Equal(volumesOf(latest), volumesOf(earlier)):
+		return "its volumes would change"
+	case appdata.Writes(latest) && !isSameImage(mainImage(latest, c), mainImage(earlier, c)):
+		return "its image would change on a writable volume"
+	case c.LiftsRestrictions(latest, earlier):
+		return "it would lose a restriction"
+	}
+	return ""
+}
+
+func mainImage(def *pb.App, c Cluster) string {
+	for _, image := range c.Images(def) {
+		if isSameImage(image, definition.ImageOf(def)) {
+			return image
+		}
+	}
+	return ""
+}
+
+// volumesOf describes the mounts whose data outlives the tasks.
+func volumesOf(def *pb.App) (mounts []string) {
+	for _, v := range def.GetContainer().GetVolumes() {
+		if v.Persistent != nil || v.External != nil || v.GetHostPath() != "" {
+			mounts = append(mounts, fmt.Sprintln(v.GetContainerPath(), v.GetMode(), v.GetHostPath(), v.Persistent.GetName(), v.External.GetName()))
+		}
+	}
+	slices.Sort(mounts)
+	return mounts
+}

@@ -1,0 +1,336 @@
+package marathon
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/revision"
+	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
+	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/images"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/references"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/version"
+)
+
+// This file stores the revisions of projects, and publishes them. Package revision has their rules.
+
+// maxRevisionBytes limits the names in a request. maxProjectBytes applies to each top-level group, except for the admins of /.
+const maxRevisionBytes, maxProjectBytes = 32 << 10, 4 << 20
+
+// projects contains the groups that have revisions.
+type projects struct {
+	byGroup ordered.Map[string, *pb.ProjectRecord]
+	open    ordered.Map[string, bool] // the groups with an open revision
+	// storing contains the commits that aren't durable yet, oldest first.
+	storing []pendingCommit
+	// changed means that a project has changed since the last check for problems.
+	changed bool
+}
+
+type pendingCommit struct {
+	group, key string
+	change     uint64 // 0 until the end of the turn
+}
+
+func (m *Marathon) project(group string) revision.Project {
+	return revision.Project{ProjectRecord: cmp.Or(m.projects.byGroup.Get(group), &pb.ProjectRecord{Format: revision.Format, Group: group})}
+}
+
+// checkRevisions returns why revisions can't be used. Until the master has reported the versions, existing projects show that they can.
+func (m *Marathon) checkRevisions() error {
+	if !m.config.PublishReferences {
+		return errors.New("revisions can't be used, because Marathon publishes no references")
+	}
+	if len(m.versions.GetServers()) == 0 && m.projects.byGroup.Len() > 0 {
+		return nil
+	}
+	return version.Revisions.Check(m.versions)
+}
+
+func (m *Marathon) findRevisions(s *framework.Session, msg *pb.FindRevisions) {
+	p, view := m.project(msg.Group), projectView{m, s}
+	found := &pb.RevisionsFound{Revisions: proto.CloneOf(p.ProjectRecord).Revisions, Modified: p.Modified(view)}
+	if slices.Reverse(found.Revisions); msg.NewKey && msg.Group != "/" && m.checkRevisions() == nil {
+		found.Key = m.version(s)
+	}
+	if msg.Rollback != nil {
+		var refused *pb.Refused
+		if found.Rollback, refused = p.PlanRollback(msg.GetRollback(), msg.Force, view); refused != nil {
+			s.Reply(refused)
+			return
+		}
+	}
+	s.Reply(found)
+}
+
+// newRevision returns the revision of a request with its operation, or why it can't start.
+func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*pb.Revision, *pb.Operation, *pb.Refused) {
+	if refused := m.admitRevision(s, msg); refused != nil {
+		return nil, nil, refused
+	}
+	m.followRevision(s, msg.Revision.Group)
+	p, view := m.project(msg.Revision.Group), projectView{m, s}
+	if msg.Revision.Restores != 0 {
+		plan, refused := p.PlanRollback(msg.Revision.Restores, msg.Settings.GetForce(), view)
+		if refused != nil {
+			return nil, nil, refused
+		}
+		msg = withRestoredApps(msg, plan)
+	}
+	next, refused := p.Next(msg, view)
+	if refused != nil {
+		return nil, nil, refused
+	}
+	planned, refused := m.planOperation(s, msg)
+	if refused != nil {
+		return nil, nil, refused
+	}
+	for _, change := range planned {
+		next.Releases = append(next.Releases, change.Releases...)
+	}
+	next.Releases = slices.Compact(slices.Sorted(slices.Values(next.Releases)))
+	op, refused := operation.NewForRevision(msg, planned, next, appsView{m, s})
+	if refused == nil {
+		op.Baselines = p.Baselines(next, view)
+	}
+	return next, op, refused
+}
+
+func withRestoredApps(msg *pb.StartOperation, plan *pb.RollbackPlan) *pb.StartOperation {
+	msg = proto.CloneOf(msg)
+	for _, a := range plan.Revision.Apps {
+		msg.Revision.Apps = append(msg.Revision.Apps, a.Id)
+	}
+	for _, a := range plan.Apps {
+		if a.Skipped == "" {
+			msg.Changes = append(msg.Changes, &pb.AppChange{App: a.After, Kind: pb.AppChange_RESTORE, AcceptedWriters: msg.Revision.Apps})
+		}
+	}
+	return msg
+}
+
+func (m *Marathon) admitRevision(s *framework.Session, msg *pb.StartOperation) *pb.Refused {
+	asked := msg.Revision
+	switch err := m.checkRevisions(); {
+	case err != nil:
+		return refusal.Conflict("%v", err)
+	case msg.Kind != pb.StartOperation_APPLY, asked.Restores != 0 && len(msg.Changes)+len(msg.Remove) > 0:
+		return refusal.Invalid("A revision needs the kind apply, and one that restores another can't have definitions or remove")
+	case proto.Size(asked) > maxRevisionBytes:
+		return refusal.Invalid("The names in the revision exceed the limit of %d KB; split the project", maxRevisionBytes>>10)
+	case asked.Key > m.version(s):
+		return refusal.Outdated("The key of the revision is not from this Marathon; run the command again")
+	case !m.connected:
+		return refusal.Unavailable("The master must confirm the revision of %s, but Marathon is not connected to it; see `troupe trouble`", asked.Group)
+	}
+	for _, share := range m.rights().Shares(rights.Deployer, asked.Group) {
+		size := 0
+		for group, record := range m.projects.byGroup.All() {
+			if share.Contains(group) && group != asked.Group {
+				size += proto.Size(record)
+			}
+		}
+		if size > share.Limit(maxProjectBytes) {
+			return refusal.Conflict("The revisions in %s exceed the limit of %d MB; remove unused projects with `troupe app delete --group`", share.Group, share.Limit(maxProjectBytes)>>20)
+		}
+	}
+	return m.checkName(asked.Group)
+}
+
+// startRevision adds a revision whose operation has begun.
+func (m *Marathon) startRevision(s *framework.Session, next *pb.Revision, op *pb.Operation) {
+	p := m.project(op.Request.Revision.Group)
+	next.OperationId = op.Id
+	p.Start(next)
+	p.Follow(op, projectView{m, s})
+	m.keepProject(p)
+}
+
+func (m *Marathon) followRevisions(s *framework.Session) {
+	for group := range m.projects.open.All() {
+		m.followRevision(s, group)
+	}
+}
+
+func (m *Marathon) followRevision(s *framework.Session, group string) {
+	if p := m.project(group); p.IsOpen() && p.Follow(m.operations.get(p.Last().OperationId), projectView{m, s}) {
+		m.keepProject(p)
+	}
+}
+
+func (m *Marathon) keepProject(p revision.Project) {
+	if p.Last().State == pb.Revision_COMMITTED {
+		m.projects.storing = append(m.projects.storing, pendingCommit{group: p.Group, key: p.Last().Key})
+	}
+	m.journal.Keep(keyProject+p.Group, p.ProjectRecord)
+	m.indexProject(p)
+}
+
+func (m *Marathon) indexProject(p revision.Project) {
+	m.projects.byGroup.Set(p.Group, p.ProjectRecord)
+	if m.projects.changed = true; p.IsOpen() {
+		m.projects.open.Set(p.Group, true)
+	} else {
+		m.projects.open.Delete(p.Group)
+	}
+	m.referToRevisions(p)
+}
+
+func (m *Marathon) restoreProject(record *pb.ProjectRecord) error {
+	p := revision.Project{ProjectRecord: record}
+	if record.Format > revision.Format || p.Last() == nil {
+		return fmt.Errorf("the project has the format %d of a newer version; upgrade this instance", record.Format)
+	}
+	if at := parseMoment(p.Last().Key).time().UTC(); at.After(m.latest) {
+		m.latest = at
+	}
+	m.indexProject(p)
+	return nil
+}
+
+// projectsIn returns the groups with revisions at and below a group.
+func (m *Marathon) projectsIn(group string) (groups []string) {
+	for id := range m.projects.byGroup.All() {
+		if id == group || appid.Inside(id, group) {
+			groups = append(groups, id)
+		}
+	}
+	return groups
+}
+
+// forgetProjects deletes the revisions of a deleted group.
+func (m *Marathon) forgetProjects(group string) {
+	for _, id := range m.projectsIn(group) {
+		m.projects.byGroup.Delete(id)
+		m.projects.open.Delete(id)
+		m.journal.Forget(keyProject + id)
+		m.journal.Refer(keyProject+id, "")
+	}
+}
+
+// referToRevisions publishes the committed revisions with their images, and the last one. References reach the master before their change
+// is stored, so a commit appears as open until then.
+func (m *Marathon) referToRevisions(p revision.Project) {
+	var all []*references.Definition
+	for _, r := range p.Revisions {
+		isCommitted := r.State == pb.Revision_COMMITTED
+		if !isCommitted && r != p.Last() {
+			continue
+		}
+		isStoring := slices.ContainsFunc(m.projects.storing, func(c pendingCommit) bool { return c.group == p.Group && c.key == r.Key })
+		one := &references.Definition{Kind: images.Revision, Id: p.Group, Revision: &references.Revision{Key: r.Key, Number: r.Number, Committed: isCommitted && !isStoring}}
+		for _, a := range r.Apps {
+			one.Images = append(one.Images, a.Images...)
+		}
+		one.Images = slices.DeleteFunc(one.Images, func(image string) bool { return !images.IsPushed(image) })
+		all = append(all, one)
+	}
+	m.journal.Refer(keyProject+p.Group, p.Group, all...)
+}
+
+// numberCommits gives the commits of this turn the number of their change.
+func (m *Marathon) numberCommits() {
+	for n, c := range m.projects.storing {
+		m.projects.storing[n].change = cmp.Or(c.change, m.journal.LastChange())
+	}
+}
+
+// publishCommits is called when a change is durable.
+func (m *Marathon) publishCommits(s *framework.Session, change uint64) {
+	for len(m.projects.storing) > 0 && m.projects.storing[0].change <= change {
+		group := m.projects.storing[0].group
+		m.projects.storing = slices.Delete(m.projects.storing, 0, 1)
+		m.referToRevisions(m.project(group))
+		m.journal.Write(s)
+	}
+}
+
+// revisedVersions returns the versions of an app that the revisions of its project need.
+func (m *Marathon) revisedVersions(id string) []string {
+	return revision.Project{ProjectRecord: m.projects.byGroup.Get(appid.Parent(id))}.Versions(id)
+}
+
+// preparedKeys returns the keys with which the tasks of an app ask for secrets.
+func (m *Marathon) preparedKeys(record *pb.AppRecord) (keys []string) {
+	if record == nil || !m.projects.byGroup.Has(appid.Parent(record.GetId())) {
+		return nil
+	}
+	for _, needed := range m.currentVersions(record) {
+		if key := definition.At(record, needed).GetLabels()[pb.SecretsLabel]; parseMoment(key) != 0 {
+			keys = append(keys, key)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(keys)))
+}
+
+func (m *Marathon) projectTroubles(s *framework.Session) (found []*trouble.Trouble) {
+	m.projects.changed = false
+	for group := range m.projects.byGroup.All() {
+		if one := m.project(group).Trouble(projectView{m, s}); one != nil {
+			found = append(found, one)
+		}
+	}
+	return found
+}
+
+// projectView implements revision.Cluster.
+type projectView struct {
+	m *Marathon
+	s *framework.Session
+}
+
+func (v projectView) Now() time.Time { return v.s.Now() }
+
+func (v projectView) Definition(id string) *pb.App { return v.m.apps.Get(id).definition() }
+
+func (v projectView) record(id string) *pb.AppRecord {
+	if a := v.m.apps.Get(id); a != nil {
+		return a.record
+	}
+	return v.m.past.Get(id)
+}
+
+func (v projectView) Version(id, version string) *pb.App { return definition.At(v.record(id), version) }
+
+func (v projectView) Images(def *pb.App) (names []string) {
+	for _, name := range append([]string{definition.ImageOf(def)}, pushedImages(def)...) {
+		if image := pinned(v.record(def.GetId()), def, name); image != nil {
+			name += "@" + image.GetDigest()
+		}
+		if name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (v projectView) Condition(id string) revision.Condition {
+	a, d := v.m.apps.Get(id), v.m.locks[id]
+	switch {
+	case d != nil && d.halted:
+		return revision.Failing
+	case d != nil && d.isInCanaryStep():
+		return revision.Paused
+	case a.phase() == pb.RolloutRecord_FAILED, a.fails(), a.isBetweenCrashes(v.s), v.m.hasInterruptedUpdate(a):
+		return revision.Failing
+	case d != nil, !definition.Computed(a.definition()) && v.m.rollout(v.s, a).GetReady() < a.definition().GetInstances():
+		return revision.Deploying
+	}
+	return revision.Works
+}
+
+func (projectView) LiftsRestrictions(latest, earlier *pb.App) bool {
+	return liftsRestrictions(latest, earlier) || opensDomains(latest, earlier)
+}
