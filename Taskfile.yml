@@ -112,6 +112,7 @@ tasks:
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=0 --snapshotter --hours=2 --pause=1mins --calm=30mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --members --hours=0.25 --pause=1mins --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --masters=2 --agents=3 --frameworks=0 --rollouts --hours=0.05 --pause=1mins --calm=20mins {{.CLI_ARGS}}
+      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=2 --frameworks=0 --revisions --hours=0.04 --pause=1mins --calm=15mins {{.CLI_ARGS}}
 
   release-check:
     desc: Run the checks that take too long for CI, except those that have passed at this commit (root)

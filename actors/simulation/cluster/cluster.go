@@ -38,6 +38,7 @@ type Cluster struct {
 	rollouts     *rolloutWorkload   // nil without Options.Rollouts
 	alerts       *alertWorkload     // nil without Options.Alerts
 	operations   *operationWorkload // nil without Options.Operations
+	revisions    *revisionWorkload  // nil without Options.Revisions
 	snapshotter  *snapshotWorkload  // nil without Options.Snapshotter
 }
 
@@ -71,6 +72,10 @@ func New(options Options) (*Cluster, error) {
 	if options.Rollouts {
 		c.rollouts = newRolloutWorkload(c)
 		options.Recorders = append(options.Recorders, c.rollouts)
+	}
+	if options.Revisions {
+		c.revisions = newRevisionWorkload(c)
+		options.Recorders = append(options.Recorders, c.revisions)
 	}
 	network := &networkChecker{cluster: c, removed: map[string]bool{}}
 	ports := &portChecker{cluster: c, terms: map[actors.PID]*portTerm{}}
@@ -135,6 +140,9 @@ func New(options Options) (*Cluster, error) {
 	}
 	if c.rollouts != nil {
 		c.rollouts.start()
+	}
+	if c.revisions != nil {
+		c.revisions.start()
 	}
 	if len(options.NamedVolumes) > 0 {
 		c.requireMarathon()

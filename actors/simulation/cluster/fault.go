@@ -85,7 +85,7 @@ func (f Fault) String() string { return faultKinds[f].name }
 func (f Fault) impossible(o Options) string {
 	switch f {
 	case Duplicate, Reorder, FrameworkFailover:
-		if o.Frameworks == 0 && !o.Marathon && !o.Chronos && !o.Volumes && !o.Operations && !o.Sets && !o.Members && !o.Rollouts && o.Alerts == nil {
+		if o.Frameworks == 0 && !o.Marathon && !o.Chronos && !o.Volumes && !o.Operations && !o.Sets && !o.Members && !o.Rollouts && !o.Revisions && o.Alerts == nil {
 			return "they require a framework"
 		}
 	case Crash, TornDisk, Executor:

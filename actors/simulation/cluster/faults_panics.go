@@ -51,7 +51,7 @@ type panicChecker struct {
 
 // hasOnlyPanics also considers the workloads that power off hosts by themselves.
 func (o Options) hasOnlyPanics() bool {
-	return o.Faults == 1<<Panic && o.Alerts == nil && !o.Volumes && !o.Operations && !o.Rollouts
+	return o.Faults == 1<<Panic && o.Alerts == nil && !o.Volumes && !o.Operations && !o.Rollouts && !o.Revisions
 }
 
 type hostedTask struct{ address, framework, task string }

@@ -49,6 +49,9 @@ type Options struct {
 	// Rollouts adds Marathon with an operator whose updates of an app fail. Marathon also fails at their steps. The cluster has its own
 	// checks, and no other frameworks. The calm ends as soon as the checks pass.
 	Rollouts bool
+	// Revisions adds Marathon and Chronos with a client that applies a project, and dies between its requests. Servers also fail at the
+	// steps of revisions. The cluster has its own checks, and no other frameworks. The calm ends as soon as the checks pass.
+	Revisions bool
 	// Secrets contains the names of the secrets that exist, such as lab/token. A task fails if it uses another one.
 	Secrets []string
 	// NamedVolumes contains the names of volumes, such as lab/data, that an operator creates on the host agent-0. It adds Marathon
@@ -128,6 +131,9 @@ func (o Options) validateSizes() error {
 	case o.Rollouts && (o.Agents < 3 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Operations || o.Sets || o.Snapshotter ||
 		o.Members || len(o.NamedVolumes) > 0 || o.Frameworks > 0):
 		return errors.New("the checks of rollouts require at least three agents, and no other frameworks")
+	case o.Revisions && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Volumes || o.Alerts != nil || o.Operations || o.Sets || o.Snapshotter ||
+		o.Members || o.Rollouts || len(o.NamedVolumes) > 0 || o.Frameworks > 0):
+		return errors.New("the checks of revisions require at least one agent, and no other frameworks")
 	case o.Snapshots && !o.Volumes:
 		return errors.New("snapshots require the operator of volumes")
 	case o.Frameworks > 0 && o.Agents == 0:

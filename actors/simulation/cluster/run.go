@@ -62,6 +62,9 @@ func (c *Cluster) Run(ctx context.Context, tell func(Progress)) error {
 	if c.rollouts != nil {
 		return c.rollouts.finish(ctx, tell)
 	}
+	if c.revisions != nil {
+		return c.passUntil(ctx, c.revisions.finish, tell)
+	}
 	if c.apps != nil {
 		c.apps.Rest()
 	}
@@ -105,6 +108,18 @@ func (c *Cluster) satisfied() error {
 		return fmt.Errorf("%v after the last fault, %d requirements of frameworks are not met: %s", c.Options.Calm, len(missing), strings.Join(missing, "; "))
 	}
 	return nil
+}
+
+// passUntil ends the calm as soon as a check passes, which it repeats each minute.
+func (c *Cluster) passUntil(ctx context.Context, check func() error, tell func(Progress)) error {
+	for left := c.Options.Calm; ; left -= time.Minute {
+		if err := c.pass(ctx, min(left, time.Minute), tell); err != nil {
+			return err
+		}
+		if err := check(); err == nil || left <= time.Minute {
+			return err
+		}
+	}
 }
 
 func (c *Cluster) pass(ctx context.Context, d time.Duration, tell func(Progress)) error {

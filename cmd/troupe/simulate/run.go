@@ -101,7 +101,7 @@ func (f *simulateFlags) record(ctx context.Context, options cluster.Options, tal
 
 // runCluster simulates one cluster with all checkers. If out is not nil, it receives a recording.
 func runCluster(ctx context.Context, options cluster.Options, out io.Writer, tally *tally) (err error) {
-	if !options.Volumes && options.Alerts == nil && !options.Snapshotter && !options.Rollouts { // These workloads add their own checkers.
+	if !options.Volumes && options.Alerts == nil && !options.Snapshotter && !options.Rollouts && !options.Revisions { // These workloads add their own checkers.
 		options.Recorders = []actors.Recorder{checks.New()}
 	}
 	if out != nil {
@@ -158,7 +158,7 @@ func (f *simulateFlags) command(o cluster.Options) string {
 			line += " --" + name + "=" + flag.Value.String()
 		}
 	}
-	for name := range strings.FieldsSeq("quorum marathon network chronos volumes snapshots alerts operations members rollouts sets snapshotter twice encode") {
+	for name := range strings.FieldsSeq("quorum marathon network chronos volumes snapshots alerts operations members rollouts revisions sets snapshotter twice encode") {
 		if f.set.Lookup(name).Value.String() == "true" {
 			line += " --" + name
 		}

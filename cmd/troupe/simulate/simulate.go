@@ -35,6 +35,7 @@ type simulateFlags struct {
 	alerts, operations, sets    *bool
 	snapshotter, members        *bool
 	rollouts                    *bool
+	revisions                   *bool
 }
 
 func NewCommand() *cobra.Command {
@@ -62,6 +63,7 @@ status 1, the reason, and a recording of the run (see "troupe trace").`,
 		snapshots:   set.Bool("snapshots", false, "let the operator of --volumes also restore snapshots while the apps run"),
 		alerts:      set.Bool("alerts", false, "check notifications about problems that begin and end at random; requires --frameworks=0"),
 		operations:  set.Bool("operations", false, "check renames, rollbacks, and stops and starts of groups; requires --frameworks=0"),
+		revisions:   set.Bool("revisions", false, "check that the apps and jobs of a project get one version; requires --frameworks=0"),
 		sets:        set.Bool("sets", false, "include frameworks that update the members of sets, with more drains and failovers"),
 		snapshotter: set.Bool("snapshotter", false, "check which snapshots are removed from a failing repository; requires --frameworks=0"),
 		members:     set.Bool("members", false, "check an app with members under a random operator; requires --frameworks=0"),
@@ -93,7 +95,7 @@ func (f *simulateFlags) options() (cluster.Options, error) {
 		Masters: int(*f.masters), Agents: int(*f.agents), Frameworks: int(*f.frameworks),
 		Storm: time.Duration(*f.hours * float64(time.Hour)), Calm: *f.calm, Pause: *f.pause, Encode: *f.encode,
 		Quorum: *f.quorum, Marathon: *f.marathon, Chronos: *f.chronos, Network: *f.network, Volumes: *f.volumes, Snapshots: *f.snapshots,
-		Operations: *f.operations, Sets: *f.sets, Snapshotter: *f.snapshotter, Members: *f.members, Rollouts: *f.rollouts,
+		Operations: *f.operations, Sets: *f.sets, Snapshotter: *f.snapshotter, Members: *f.members, Rollouts: *f.rollouts, Revisions: *f.revisions,
 	}
 	if *f.alerts {
 		options.Alerts = newProblemLister
