@@ -102,7 +102,7 @@ func TestComposeRepairedSecret(t *testing.T) {
   command: "sh -c 'grep -q good /run/secrets/key && exec sleep 999'"}}`)
 	}
 	p.succeeds("", "apply", with("good"))
-	p.fails("troupe secret rollback /?shop/key", "apply", with("bad"))
+	p.fails("secret shop/key: keeps its previous value", "apply", with("bad"))
 	p.succeeds("app /shop/web: running", "apply", with("good"))
 	p.succeeds("^good$", "exec", "shop/web", "--", "cat", "/run/secrets/key")
 }
@@ -189,11 +189,11 @@ func TestComposeSecretWithStep(t *testing.T) {
 	has("good2")
 	p.succeeds("^nothing to change", "plan", with("good2"))
 
-	p.fails("(?s)Restored the previous value of the secret shop/key.*/shop/web: Restored.*/shop/render: Restored.*It has run again", "apply", "--rollback", with("bad"))
+	p.fails("(?s)/shop/web: Restored.*/shop/render: Restored.*It has run again.*secret shop/key: keeps its previous value", "apply", "--rollback", with("bad"))
 	has("good2")
 
-	for range 2 { // The second command finds the value stored, and must still run the step.
-		p.fails("(?s)the release of /shop/render failed.*troupe secret rollback shop/key", "apply", with("broken"))
+	for range 2 { // The second command finds the value prepared, and must still run the step.
+		p.fails("(?s)the release of /shop/render failed.*secret shop/key: keeps its previous value", "apply", with("broken"))
 	}
 	p.succeeds("^secret shop/key: rolled back\napp /shop/web: restarted\n.*the release step /shop/render doesn't run now", "secret", "rollback", "shop/key")
 }
@@ -299,14 +299,14 @@ func TestComposeWrongSecret(t *testing.T) {
   web: {BASE, secrets: [key], environment: [X=%s], command: "sh -c 'grep -q good /run/secrets/key && exec sleep 999'"}}`, variable)
 	}
 	p.succeeds("", "apply", with("good", "1"))
-	p.fails("(?s)Restored the previous value.*/shop/web: Restored version", "apply", "--rollback", with("bad", "2"))
+	p.fails("(?s)/shop/web: Restored version.*secret shop/key: keeps its previous value", "apply", "--rollback", with("bad", "2"))
 	p.succeeds("running, 1 of 1", "app", "restart", "shop/web")
 	p.succeeds("^good$", "exec", "shop/worker", "--", "cat", "/run/secrets/key")
 	for range 2 {
-		p.fails("(?s)/shop/web: failed.*troupe secret rollback shop/key\n$", "apply", with("bad", "1"))
+		p.fails("(?s)/shop/web: failed.*troupe secret set shop/key\n$", "apply", with("bad", "1"))
 	}
 	// The worker has accepted the value, so it isn't part of the next change.
-	p.fails("Restored the previous value", "apply", "--rollback", with("bad", "1"))
+	p.fails("/shop/worker: .*Restored version", "apply", "--rollback", with("bad", "1"))
 	p.await("^good$", "exec", "shop/worker", "--", "cat", "/run/secrets/key")
 }
 
@@ -398,8 +398,8 @@ func TestComposeSeveralWrongSecrets(t *testing.T) {
 	p.succeeds("", "apply", "--force", with("good", "echo second"))
 
 	for _, second := range []string{"wrong", "bad"} {
-		p.fails("troupe secret rollback shop/key", "apply", with("bad", "echo second"))
-		p.fails("Restored the previous value of the secret shop/key", "apply", "--rollback", with(second, "echo second"))
+		p.fails("secret shop/key: keeps its previous value", "apply", with("bad", "echo second"))
+		p.fails("(?s)/shop/db: Restored version.*secret shop/key: keeps its previous value", "apply", "--rollback", with(second, "echo second"))
 		p.succeeds("unchanged", "secret", "set", "--no_restart", "shop/key", "--file="+writeTemporary(t, []byte("good")))
 		p.succeeds(`(?s)"echo",\s*"second"`, "app", "show", "shop/web", "--output=json")
 		p.succeeds("", "apply", with("good", "echo second"))

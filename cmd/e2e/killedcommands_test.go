@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -230,11 +231,15 @@ func (c *sharedCluster) checkNoOperation(group string) error {
 	return err
 }
 
-// killer is a proxy for the master and Marathon that kills one command. The server has then responded, and the command has not
+// killer is a proxy for the servers that kills one command. The server has then responded, and the command has not
 // received the response.
 type killer struct {
 	// point is the number of the request in points after which the command is killed; 0 means none.
 	point int
+	// request, unless it is empty, begins a request after which the command is killed, once it has changed something.
+	request string
+	// server is killed with the command. It can be nil.
+	server *daemon
 
 	mu      sync.Mutex
 	command *exec.Cmd
@@ -251,6 +256,11 @@ func (k *killer) run(t *testing.T, c *sharedCluster, folder, line string) result
 	var stdout, stderr bytes.Buffer
 	command := exec.Command(binary, strings.Fields(line)...)
 	command.Env = append(os.Environ(), "MESOS_MASTER="+master.Listener.Addr().String(), "MARATHON_URL="+marathon.URL)
+	if c.chronos != nil {
+		chronos := k.serve(c.chronos)
+		defer chronos.Close()
+		command.Args = append(command.Args, "--chronos="+chronos.URL)
+	}
 	command.Dir, command.Stdout, command.Stderr = folder, &stdout, &stderr
 	k.mu.Lock()
 	k.command = command
@@ -281,7 +291,7 @@ func (k *killer) serve(server *daemon) *httptest.Server {
 
 // isChange reports whether a request asks for a change. These commands only read with the calls of /api/v1.
 func isChange(r *http.Request) bool {
-	return r.Method != http.MethodGet && r.URL.Path != "/api/v1" && !strings.HasSuffix(r.URL.Path, "/v2/plan") && !r.URL.Query().Has("dry_run")
+	return r.Method != http.MethodGet && r.URL.Path != "/api/v1" && !strings.HasSuffix(r.URL.Path, "/plan") && !r.URL.Query().Has("dry_run")
 }
 
 // count is called before each response.
@@ -291,6 +301,12 @@ func (k *killer) count(request string, changes bool) {
 	if changes || k.changed {
 		if k.points = append(k.points, request); len(k.points) == k.point {
 			k.command.Process.Kill()
+		}
+	}
+	if k.request != "" && k.points != nil && strings.HasPrefix(request, k.request) {
+		k.command.Process.Kill()
+		if k.server != nil {
+			k.server.kill(syscall.SIGKILL)
 		}
 	}
 	k.changed = changes

@@ -611,14 +611,14 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 	b := openBrowser(t)
 	b.must("Page.navigate", map[string]any{"url": "http://" + c.marathon.address + "/#/apps/shop/own"}, nil)
 	b.awaitText("App /shop/own")
-	b.press("Destroy…")
+	b.press("Delete…")
 	b.awaitText("these volumes and their data are deleted: files of /shop/own")
 	b.fits("app-destroy-volumes", os.Getenv("PICTURES"))
 	if valid := b.eval("String(document.querySelector('dialog form').checkValidity())"); valid != "false" {
 		t.Error("the app can be destroyed without a confirmation for its volumes")
 	}
 	b.eval("document.querySelector('dialog [name=volumes]').click()")
-	b.press("Destroy")
+	b.press("Delete")
 	b.awaitGone("/shop/own")
 	b.clickOn("nav a", "Volumes")
 	b.awaitText("Named volumes", "/shop/data", "ready", "no limit")

@@ -16,6 +16,9 @@ type sharedCluster struct {
 	registry                *imagetest.Registry
 	// image contains BusyBox.
 	image string
+	// start starts another daemon, such as chronos, which is otherwise nil.
+	start   func(name string, args ...string) *daemon
+	chronos *daemon
 }
 
 // startSharedCluster runs the daemons of a program.
@@ -32,6 +35,7 @@ func startSharedCluster(t *testing.T, program string, masterFlags ...string) *sh
 		d.restart()
 		return d
 	}
+	c.start = start
 	c.master = start("master", append([]string{"--allocation_interval=10ms", "--service_principals=marathon"}, masterFlags...)...)
 	c.agent = start("agent", "--master="+c.master.address, "--resources=cpus:200;mem:65536;disk:1024", "--registration_backoff_factor=10ms",
 		"--isolation=filesystem/linux,docker/runtime,namespaces/pid,network/cni,volume/secret", "--image_providers=docker")

@@ -61,7 +61,7 @@ func (c *shared) testPages(t *testing.T) {
 	b.press("Log out")
 
 	logIn("ann", "secret")
-	visit("#/apps/shop/web", "Instances", "New app", "Scale…", "Restart…", "Edit…", "Suspend…", "Destroy…", "Kill…")
+	visit("#/apps/shop/web", "Instances", "New app", "Scale…", "Restart…", "Edit…", "Stop…", "Delete…", "Kill…")
 	if terminals := b.eval(`document.querySelectorAll('a[href*=terminal]').length + ''`); terminals != "0" {
 		t.Errorf("an unconfined app has %s terminals", terminals)
 	}

@@ -126,8 +126,8 @@ func TestMarathonWebUIActions(t *testing.T) {
 	settled(t, marathon, "/shop/web", 2)
 
 	b.visit("#/group/shop")
-	b.press("Destroy…")
-	b.press("Destroy")
+	b.press("Delete…")
+	b.press("Delete")
 	b.awaitText("No apps yet")
 }
 

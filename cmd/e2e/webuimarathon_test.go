@@ -82,8 +82,8 @@ func TestMarathonWebUI(t *testing.T) {
 	b.visit("#/deployments")
 	b.awaitText("No running deployments.")
 	b.visit("#/apps/%2Fshop%2Fweb") // the URL in Marathon's own web UI
-	b.press("Suspend…")
-	b.press("Suspend")
+	b.press("Stop…")
+	b.press("Stop")
 	b.awaitText("suspended", "Instances 0")
 	b.press("Scale…")
 	b.fill("instances", "1")
@@ -97,8 +97,8 @@ func TestMarathonWebUI(t *testing.T) {
 	b.eval("history.back()")
 	marathon.request("PUT", "/v2/apps/shop/web", `{"cpus": 1000}`, 200, nil)
 	b.awaitText("Running deployments") // It waits for resources, and doesn't prevent the removal.
-	b.press("Destroy…")
-	b.press("Destroy")
+	b.press("Delete…")
+	b.press("Delete")
 	b.awaitText("No apps yet")
 }
 

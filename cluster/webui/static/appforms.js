@@ -28,7 +28,7 @@ export const scale = (app, warning) => ask({
 
 /** @param {App} app */
 export const suspend = (app) => ask({
-  title: `Suspend ${app.id}?`, button: 'Suspend', about: 'All instances are stopped. The app’s configuration is kept; use “Scale…” to start it again.', fields: force(app),
+  title: `Stop ${app.id}?`, button: 'Stop', about: 'All instances are stopped. The app’s configuration is kept; use “Scale…” to start it again.', fields: force(app),
   act: (values) => send('PUT', `${appPath(app.id)}?${parameters(values)}`, {instances: 0}),
 });
 
@@ -40,7 +40,7 @@ export const restart = (app, warning) => ask({
 
 /** @param {App} app */
 export const destroy = (app) => ask({
-  title: `Destroy ${app.id}?`, button: 'Destroy', danger: true, about: 'All instances are stopped, and the app’s configuration is deleted. This can’t be undone.', fields: [volumeWarning([app]), force(app)],
+  title: `Delete ${app.id}?`, button: 'Delete', danger: true, about: 'All instances are stopped, and the app’s configuration is deleted. This can’t be undone.', fields: [volumeWarning([app]), force(app)],
   async act(values) {
     await send('DELETE', `${appPath(app.id)}?${parameters(values)}`);
     location.hash = '#/apps';
@@ -65,7 +65,7 @@ export const scaleGroup = (id) => ask({
 
 /** @param {string} id */
 export const destroyGroup = async (id) => ask({
-  title: `Destroy group ${id}?`, button: 'Destroy', danger: true, about: 'All apps in the group are stopped and deleted. This can’t be undone.',
+  title: `Delete group ${id}?`, button: 'Delete', danger: true, about: 'All apps in the group are stopped and deleted. This can’t be undone.',
   fields: volumeWarning([...marathon.apps.values()].filter((app) => app.id.startsWith(`${id}/`)), (await read('/v2/pods')).filter((/** @type {any} */ pod) => pod.id.startsWith(`${id}/`))),
   async act() {
     await send('DELETE', groupPath(id));

@@ -6,6 +6,7 @@ import {domainsOf} from './domains.js';
 import {ago, bytes, megabytes, number, seconds, stateName} from './format.js';
 import {appStates, hasFailed, marathon, stateOf, taskName} from './marathonstate.js';
 import {apart, badge, breakable, button, heading, link, logSearchLink, related} from './parts.js';
+import {groupJobs, noProject, readProject, revisionTable} from './project.js';
 import {at, read} from './request.js';
 import {mayAnywhere, mayIn} from './rights.js';
 import {scalingLabel} from './scaling.js';
@@ -118,10 +119,17 @@ export const appList = () => ({
 });
 
 /** @param {string} id @returns {Page} */
-export const groupOf = (id) => ({
-  title: id,
-  show: (changed) => [
-    heading(['Group ', id], undefined, logSearchLink('group', id), mayIn('deployer', id) && [button('Scale…', () => scaleGroup(id)), button('Destroy…', () => destroyGroup(id), true)]),
-    appTable('Apps in the group', [...marathon.apps.values()].filter((app) => app.id.startsWith(`${id}/`)), changed),
-  ],
-});
+export function groupOf(id) {
+  let project = noProject;
+  return {
+    title: id,
+    async read() {
+      project = await readProject(id);
+    },
+    show: (changed) => [
+      heading(['Group ', id], undefined, logSearchLink('group', id), mayIn('deployer', id) && [button('Scale…', () => scaleGroup(id)), button('Delete…', () => destroyGroup(id), true)]),
+      appTable('Apps in the group', [...marathon.apps.values()].filter((app) => app.id.startsWith(`${id}/`)), changed),
+      h('div', null, groupJobs(id, changed)), h('div', null, revisionTable(project, changed)),
+    ],
+  };
+}

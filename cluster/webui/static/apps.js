@@ -3,7 +3,7 @@
 import {withoutEscapes} from './ansi.js';
 import {create, destroy, edit, restart, scale, suspend, useVersion} from './appforms.js';
 import {appList, groupOf, shortImage} from './applist.js';
-import {changeList, differences, masked} from './changes.js';
+import {changeList, differences, masked, rotatedLabel} from './changes.js';
 import {tasksNamed} from './cluster.js';
 import {deploymentList, deploymentTable} from './deployments.js';
 import {domainAddress, domainTable} from './domains.js';
@@ -29,7 +29,7 @@ import {readVolumes, volumePage, volumeProblems, volumeTable} from './volumes.js
 /** @typedef {import('./shell.js').Page} Page */
 
 /** @param {App} app */
-const labelsOf = ({labels = {}}) => breakable(Object.entries(labels).map(([key, value]) => `${key}=${value}`).join(', '));
+const labelsOf = ({labels = {}}) => breakable(Object.entries(labels).filter(([key]) => key !== rotatedLabel).map(([key, value]) => `${key}=${value}`).join(', '));
 
 /** Returns the last lines that a failed instance wrote to stderr. @param {string} framework @param {any} failure */
 async function lastErrors(framework, {slaveId, taskId}) {
@@ -58,7 +58,7 @@ const versionTable = (app, {versions, definitions, failed, authors}, changed) =>
   title: 'Versions', rows: versions.map((version, i) => ({version, i})), first: 10, changed, columns: [
     {title: 'Created', cell: ({version}) => h('span', {title: `Version ${version}`}, ago(seconds(version)))},
     ...authors ? [{title: 'Author', wide: true, cell: (/** @type {{version: string}} */ {version}) => authors[version]}] : [],
-    {title: 'Result', cell: ({version}) => failed.includes(version) ? badge('unfinished', 'bad') : version !== app.version || stateOf(app)[1] !== 'bad' && app.deployments.length === 0 ? badge('worked', 'good') : badge(...stateOf(app))},
+    {title: 'Result', cell: ({version}) => failed.includes(version) ? badge('failed', 'bad') : version !== app.version || stateOf(app)[1] !== 'bad' && app.deployments.length === 0 ? badge('worked', 'good') : badge(...stateOf(app))},
     {title: 'Changes', cell({i}) {
       if (i === versions.length - 1) return 'created';
       const all = differences(definitions[i + 1], definitions[i]);
@@ -157,7 +157,7 @@ export function oneApp(id) {
         heading(['App ', id], badge(...stateOf(app)),
           framework && h('a', {class: 'button', href: logsOf(framework, taskName(id), failingTask(app))}, 'Logs'),
           mayChange(id) && [!app.everyAgent && !(app.members && app.instances > 0) && button('Scale…', () => scale(app, unused)), button('Restart…', () => restart(app, unused)), button('Edit…', () => edit(app)),
-            app.instances > 0 && !isComputed(app) && button('Suspend…', () => suspend(app)), button('Destroy…', () => destroy(app), true)]),
+            app.instances > 0 && !isComputed(app) && button('Stop…', () => suspend(app)), button('Delete…', () => destroy(app), true)]),
         h('div', {class: 'lead'}, facts([
           [app.members ? 'Members' : 'Instances', countsOf(app)],
           ['Address', addressOf(app, domains, names?.names)],
@@ -176,6 +176,7 @@ export function oneApp(id) {
           ['Health checks', app.healthChecks?.map((check) => `${check.protocol} ${check.path ?? check.command?.value ?? ''}`).join(', ')],
           ['Names', names && `${names.names.join(', ')}${names.address && ` (${names.address})`}`], ['Network groups', names?.groups.join(', ')],
           ['Service port', servicePortText(app, served)],
+          ['Secret changed', app.labels?.[rotatedLabel] && ago(seconds(app.labels[rotatedLabel]))],
           ['Labels', labelsOf(app)],
           ['Release', app.release && h('code', null, app.release.cmd ?? app.release.args?.join(' ') ?? 'its own command')],
           ['Command', app.cmd && h('code', null, app.cmd)],

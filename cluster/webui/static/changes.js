@@ -58,8 +58,11 @@ function shown(value, other) {
   return (start > 0 ? '…' : '') + text.slice(start, start + longest) + (text.length > start + longest ? '…' : '');
 }
 
+/** The label by which the change of a secret updates a service. */
+export const rotatedLabel = 'TROUPE_ROTATED_AT';
+
 /** Returns a list of fields with their former and new values. @param {Difference[]} all */
-export const changeList = (all) => h('ul', {class: 'changes'}, all.map(({path, before, after}) => h('li', null,
+export const changeList = (all) => h('ul', {class: 'changes'}, all.map(({path, before, after}) => path === `labels.${rotatedLabel}` ? h('li', null, 'secret changed') : h('li', null,
   h('strong', null, path), ' ', h('del', null, shown(before, after)), ' → ', h('ins', null, shown(after, before)), before === hidden && after === hidden && ' (changed)')));
 
 /** Describes what a job's definition would change. @param {any} definition */

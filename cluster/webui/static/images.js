@@ -28,7 +28,8 @@ function usedBy({users = [], expires}) {
   if (users.length === 0) return h('span', {class: 'empty'}, expires ? `unused, expires ${time(seconds(expires)).slice(0, 10)}` : 'unused');
   return [...Map.groupBy(users, ({id}) => id)].map(([id, uses]) => {
     const kinds = new Set(uses.map(({kind}) => kind));
-    return h('div', null, kinds.has('job') ? link(to('jobs', id), `job ${id}`) : kinds.has('app') || kinds.has('version') ? link(`#/apps${id}`, breakable(id)) : id,
+    return h('div', null, kinds.has('job') ? link(to('jobs', id), `job ${id}`) : kinds.has('app') || kinds.has('version') ? link(`#/apps${id}`, breakable(id)) :
+      kinds.has('revision') ? ['a revision of ', link(`#/group${id}`, id)] : id,
       kinds.size === 1 && kinds.has('version') && h('small', null, ' for a rollback'));
   });
 }

@@ -28,6 +28,7 @@ const taskColumns = (app, framework) => [
   {title: 'Host', wide: true, cell: (task) => task.ports?.length ? portLinks(task) : task.host},
   {title: 'State', cell: (task) => [stateBadge(task.state), marks(task)]},
   {title: 'Health', cell: (task) => !!app.healthChecks?.length && health(task)},
+  {title: 'Version', wide: true, cell: ({version}) => h('span', {title: `Version ${version}`}, version < (app.versionInfo?.lastConfigChangeAt ?? '') ? ['of ', ago(seconds(version))] : 'latest')},
   {title: 'Started', wide: true, cell: (task) => ago(seconds(task.startedAt ?? task.stagedAt))},
   {title: 'Output', cell: (task) => outputLinks(framework, task.slaveId, task.id)},
   {title: 'Terminal', wide: true, cell: (task) => servicesOf('marathon').length > 0 && task.state === 'TASK_RUNNING' && mayEnter(app.id, !!app.confined) && terminalLink(framework, task.id)},

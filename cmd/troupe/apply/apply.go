@@ -11,14 +11,15 @@ import (
 )
 
 // apply makes the changes. It first changes what apps need, then the apps, and then what depends on the apps. In this order, an
-// interruption is harmless, and a repeated command continues.
+// interruption is harmless, and a repeated command continues. The revision of a Compose project needs no repetition.
 func (p planner) apply(ctx context.Context, out io.Writer, changes []change) error {
 	if err := checkCompared(changes); err != nil {
 		return err
 	}
+	var revised *revision
 	of := func(kinds ...string) (some []change) {
 		for _, c := range changes {
-			if (c.isOne() || c.unfinished) && c.Action != remove && slices.Contains(kinds, c.Kind) {
+			if (c.isOne() || c.unfinished) && c.Action != remove && slices.Contains(kinds, c.Kind) && !revised.defers(c) {
 				some = append(some, c)
 			}
 		}
@@ -36,20 +37,28 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err := p.applyGroups(ctx, out, of(group), "enforceRole"); err != nil {
 		return err
 	}
+	revised, err := p.newRevision(ctx, changes)
+	if err != nil {
+		return err
+	}
 	if err := p.applyData(ctx, out, of(storedSecret, filledVolume)); err != nil {
+		return err
+	}
+	if err := p.prepare(ctx, revised); err != nil {
 		return err
 	}
 	if err := p.tags.moveNeeded(ctx, of(app, pod)); err != nil {
 		return err
 	}
 	removed := func(kinds ...string) []change {
-		return slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return c.Action != remove || !slices.Contains(kinds, c.Kind) })
+		return slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return c.Action != remove || !slices.Contains(kinds, c.Kind) || revised.defers(c) })
 	}
 	if err := p.removeJobs(ctx, out, removed(job), true); err != nil {
 		return err
 	}
-	services, err := p.applyServices(ctx, out, of(app, pod), removed(app, pod), of(storedSecret))
-	all := []error{err, p.tags.settle(ctx, services.undeployed, app, pod), p.applyGroups(ctx, out, of(group), "dependencies")}
+	services, err := p.applyServices(ctx, out, of(app, pod), removed(app, pod), of(storedSecret), revised)
+	committed, other := p.conclude(ctx, out, revised, err != nil)
+	all := []error{err, other, p.tags.settle(ctx, services.undeployed, app, pod), p.applyGroups(ctx, out, of(group), "dependencies")}
 	for _, c := range of(job) {
 		if ctx.Err() != nil {
 			all = append(all, notDone(c))
@@ -71,7 +80,7 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err := p.tags.settle(ctx, nil, job); err != nil {
 		return err
 	}
-	if err := p.restartOutdated(ctx, out, of(storedSecret)); err != nil {
+	if err := p.restartOutdated(ctx, out, append(of(storedSecret), committed...)); err != nil {
 		return err
 	}
 	if !p.marathon.IsDetached() {

@@ -17,7 +17,8 @@ import (
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// This file plans and stores the secrets of a Compose project, and restores them after a failure.
+// This file plans and stores the secrets of a Compose project, and restores them after a failure. In an upgraded cluster,
+// changed values belong to a revision instead; see revision.go.
 
 func (p planner) planSecrets(ctx context.Context) (changes []change, err error) {
 	if err := errors.Join(p.project.UnreadableSecrets...); err != nil || len(p.project.SecretValues) == 0 {
@@ -35,12 +36,14 @@ func (p planner) planSecrets(ctx context.Context) (changes []change, err error) 
 		if isUntried(info) || secret.IsRejected(ctx, p.marathon, info) {
 			p.project.rejected = append(p.project.rejected, name)
 		}
-		c := change{Kind: storedSecret, ID: name, Action: modify, Note: "changed", newValue: !info.Unchanged}
+		c := change{Kind: storedSecret, ID: name, Action: modify, Note: "changed", newValue: !info.Unchanged, revisions: info.Revisions}
 		switch {
 		case info.Unchanged && len(outdatedApps(info)) == 0:
 			continue
 		case info.Unchanged:
 			c.Note = "instances still have an earlier value"
+		case info.Revisions.GetEqualsCurrent():
+			c.Note = "instances have the value of an uncommitted revision"
 		case info.Changed == 0:
 			c.Action, c.Note = create, ""
 		}
@@ -90,7 +93,7 @@ func (p planner) describeSecrets(ctx context.Context, data []change) error {
 	}
 	for _, c := range data {
 		if c.newValue {
-			byName[c.ID] = compose.Secret{ChangedAt: compose.Pending}
+			byName[c.ID] = compose.Secret{ChangedAt: compose.Pending, Revisions: c.revisions}
 		}
 	}
 	p.project.LabelSecretUsers(byName)
@@ -232,7 +235,7 @@ func (p planner) withSecretAdvice(ctx context.Context, failure error, services [
 	}
 	list, _ := p.listSecrets(ctx) // The failure matters more.
 	for _, info := range list.GetSecrets() {
-		if info.HasPrevious && slices.ContainsFunc(services, func(c change) bool {
+		if info.HasPrevious && info.Revisions.GetPrepared() == nil && slices.ContainsFunc(services, func(c change) bool {
 			return slices.Contains(c.secrets, info.Name) && field(c.definition.fields, "labels", pb.SecretsLabel) != nil
 		}) {
 			failure = fmt.Errorf("%w\nThe secret %s keeps its new value. If that is the cause, correct it and run the command again, "+

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -59,6 +60,8 @@ type change struct {
 	secrets []string
 	// newValue means that a secret gets another value.
 	newValue bool
+	// revisions compares that value with those of uncommitted revisions.
+	revisions *local.SecretRevisions
 
 	// unfinished means that an earlier change to this definition is incomplete. apply waits for it.
 	unfinished bool

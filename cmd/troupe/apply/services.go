@@ -23,14 +23,20 @@ type servicesResult struct {
 	unremoved []string
 }
 
-// applyServices changes and removes apps and pods in one operation. stored are the secrets that have just been set.
-func (p planner) applyServices(ctx context.Context, out io.Writer, changes, removals, stored []change) (result servicesResult, err error) {
+// applyServices changes and removes apps and pods in one operation. stored are the secrets that have just been set. The operation
+// starts the revision, unless that is nil.
+func (p planner) applyServices(ctx context.Context, out io.Writer, changes, removals, stored []change, revised *revision) (result servicesResult, err error) {
 	result.undeployed, result.unremoved = slices.Clone(changes), idsOf(removals)
-	if len(changes)+len(removals) == 0 {
+	if len(changes)+len(removals) == 0 && revised == nil {
 		return result, nil
 	}
 	revoked := revokedSecrets{planner: p, holders: map[string][]string{}}
 	request := apps.Request{Remove: idsOf(removals), Secrets: idsOf(stored), Revocable: p.revocableSecrets(stored), RestoreSecrets: revoked.restore}
+	if revised != nil {
+		if request.Revision = &revised.Revision; revised.Secrets != nil {
+			request.Secrets, request.Revocable, request.RestoreSecrets = append(request.Secrets, revised.Secrets...), nil, nil
+		}
+	}
 	var writers, images []string
 	byID := map[string]change{}
 	for _, c := range slices.Concat(changes, removals) {

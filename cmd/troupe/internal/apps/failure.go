@@ -110,7 +110,7 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 		explanation += "\n" + c.advise(ctx, part, failed)
 	}
 	all := []error{errors.New(explanation), c.secretResults[n]}
-	if c.request.Rollback && part.Secrets != nil && c.secretResults[n] == nil && rollback != nil {
+	if c.request.Rollback && part.Secrets != nil && !part.SecretsRestored && c.secretResults[n] == nil && rollback != nil {
 		all = append(all, fmt.Errorf("the rollback has kept the new value of the secret %s; to restore it: troupe secret rollback %[1]s", part.Secrets[0]))
 	}
 	hasRolledBack := rollback.GetState() == pb.Part_SUCCEEDED || rollback.GetState() == pb.Part_PAUSED
@@ -119,6 +119,8 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 		all = append(all, rollbackFailure(c.explainFailedRollback(ctx, rollback)))
 	case restored != nil:
 		all = append(all, errors.New(failed.Id+": "+describeRestored(restored)))
+	case slices.Contains(c.notes(pb.Note_NEW_IMAGE_ON_VOLUME), failed.Id):
+		all = append(all, errors.New(failed.Id+": "+keepsNewImage))
 	case isVerdict && c.request.Rollback && !failed.Pod:
 		all = append(all, rollbackFailure("no earlier version worked"))
 	}
@@ -131,6 +133,11 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 		}
 	}
 	if hasRolledBack {
+		for _, t := range rollback.Targets {
+			if t.RestoredVersion != "" && targetOf(part, t.Id) == nil { // An earlier revision has changed it.
+				all = append(all, errors.New(t.Id+": "+describeRestored(t)))
+			}
+		}
 		all = append(all, c.explainPredecessors(ctx, rollback))
 	}
 	return errors.Join(append(all, c.explainRemoved(ctx, part))...)
@@ -188,6 +195,8 @@ func describeRestored(t *pb.Target) string {
 	switch {
 	case t.Goal == pb.Target_REMOVED && t.Reason == pb.Target_PREDECESSOR:
 		return "Deleted the app, because the one that it has replaced returns."
+	case t.Goal == pb.Target_REMOVED && t.Reason == pb.Target_REVISED:
+		return "Deleted the app, because the failed revision has added it."
 	case t.Goal == pb.Target_REMOVED:
 		return "Deleted the app, because it has no version that worked."
 	case t.Reason == pb.Target_REPEATED:
@@ -196,13 +205,15 @@ func describeRestored(t *pb.Target) string {
 	return restored
 }
 
+const keepsNewImage = "keeps its new version, because its new image may have converted the files on its volume"
+
 // describeOther returns what the failure of one app means for the app t in the same deployment; empty if t is unaffected. restored is the
 // target for t in the rollback, or nil if the rollback doesn't include t.
 func (c *Change) describeOther(ctx context.Context, part *pb.Part, t, restored *pb.Target, failed string) string {
 	app, err := c.App(ctx, t.Id, marathonapi.EmbedRollout)
 	incomplete := "not complete, because it is deployed together with " + failed + "."
 	switch abort := app.Rollout.Abort; {
-	case restored.GetReason() == pb.Target_RELATED && app.IsReleaseStep():
+	case (restored.GetReason() == pb.Target_RELATED || restored.GetReason() == pb.Target_REVISED) && app.IsReleaseStep():
 		return describeRestored(restored) + " What its new version has done is not undone."
 	case restored.GetReason() == pb.Target_RELATED:
 		return describeRestored(restored) + " It shares its image or a port with a service that was restored."
@@ -210,6 +221,8 @@ func (c *Change) describeOther(ctx context.Context, part *pb.Part, t, restored *
 		return incomplete + " " + describeRestored(restored)
 	case restored != nil:
 		return describeRestored(restored)
+	case slices.Contains(c.notes(pb.Note_NEW_IMAGE_ON_VOLUME), t.Id):
+		return keepsNewImage
 	case cli.IsNotFound(err) && !t.Pod, abort != nil && abort.DeploymentID == t.DeploymentId:
 		return "not changed, because it is deployed together with " + failed
 	case slices.Contains(c.notes(pb.Note_MOVED_PORT), t.Id) && part.Failure.Kind != pb.Failure_ABORTED:

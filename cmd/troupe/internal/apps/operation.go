@@ -39,11 +39,12 @@ type Request struct {
 	Version     string           `json:"version,omitempty"`
 	Profiles    []string         `json:"profiles,omitempty"`
 	// Secrets names the secrets that the command has just changed. Revocable names those that RestoreSecrets can restore.
-	Secrets        []string `json:"secrets,omitempty"`
-	Revocable      []string `json:"revocable,omitempty"`
-	Rollback       bool     `json:"rollback,omitempty"`
-	Together       bool     `json:"together,omitempty"`
-	TimeoutSeconds float64  `json:"timeoutSeconds,omitempty"`
+	Secrets        []string  `json:"secrets,omitempty"`
+	Revocable      []string  `json:"revocable,omitempty"`
+	Rollback       bool      `json:"rollback,omitempty"`
+	Together       bool      `json:"together,omitempty"`
+	TimeoutSeconds float64   `json:"timeoutSeconds,omitempty"`
+	Revision       *Revision `json:"revision,omitempty"`
 
 	// RestoreSecrets is called before a rollback, to return secrets to their previous values. Its text tells the user what it has done.
 	RestoreSecrets func(ctx context.Context, names []string) (string, error) `json:"-"`
@@ -288,7 +289,7 @@ func (c *Change) interruption(ctx context.Context) error {
 	switch {
 	case c.request.Kind == "stop" && c.request.Group != "":
 		advice = "; `troupe app start --group " + cli.Printable(c.request.Group) + "` undoes it when it is complete"
-	case c.request.Revocable != nil || c.request.Secrets != nil:
+	case c.request.Revocable != nil || c.request.Secrets != nil && c.request.Revision == nil:
 		advice = ""
 	}
 	if c.request.Rollback && c.former == nil {

@@ -90,7 +90,7 @@ func (p marathonAddress) purgeGroup(command *cobra.Command, id string, members [
 		}
 	}
 	// A group also looks empty to a user who may not view it. The request makes a script with such credentials fail.
-	if exists || yes {
+	if !isEmpty || yes {
 		if err := p.change(ctx, http.MethodDelete, "/v2/groups"+id, nil); err != nil && !cli.IsNotFound(err) {
 			return fmt.Errorf("%w\nThe jobs, volumes, secrets and images of %s still exist; run the command again to delete them", err, cli.Printable(id))
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // versions contains all definitions of an app, newest first.
@@ -108,9 +109,13 @@ func newAppVersionsCommand() *cobra.Command {
 	}
 	set := flags.On(command.Flags())
 	way, listing := defineMarathonPlace(set), cli.DefineListing(set)
+	isGroup := command.Flags().Bool("group", false, "list the revisions of the Compose project with this ID")
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
+			if *isGroup {
+				return way.listRevisions(ctx, command.ErrOrStderr(), appid.Absolute(args[0]))
+			}
 			app, err := way.App(ctx, args[0])
 			if err != nil {
 				return cli.Listed{}, err
@@ -203,8 +208,20 @@ func newAppRollbackCommand() *cobra.Command {
 		Args:  cli.Arguments(1, 2, "an app id"),
 	}
 	way := defineRollouts(flags.On(command.Flags()))
+	isGroup := command.Flags().Bool("group", false, "restore the apps and jobs of the Compose project with this ID")
+	revision := command.Flags().Int("revision", 0, "with --group, the number of the revision (default: the former one)")
+	yes := command.Flags().BoolP("yes", "y", false, "with --group, don't ask for confirmation")
+	command.Flag("force").Usage += "; with --group, also restore the services that the plan skips"
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
+		switch {
+		case command.Flags().Changed("revision") && (!*isGroup || *revision < 1):
+			return cli.UsageError{Err: errors.New("--revision needs --group, and a number from `troupe app versions --group`")}
+		case *isGroup && len(args) > 1:
+			return cli.UsageError{Err: errors.New("with --group, name the revision with --revision=N")}
+		case *isGroup:
+			return cli.ForScripts(way.rollBackProject(command, appid.Absolute(args[0]), *revision, *yes))
+		}
 		defer way.watchInterruptions(command)()
 		return way.rollBack(command, args[0], strings.Join(args[1:], ""), len(args) == 1)
 	}
@@ -245,7 +262,10 @@ func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool
 	}
 	app := c.before[request.Apps[0]]
 	if len(app.Secrets) > 0 && app.Labels[pb.SecretsLabel] > version { // Both are times.
-		fmt.Fprintf(&notes, "%s: its secrets keep their new values; to restore one: troupe secret rollback NAME\n", cli.Printable(id))
+		found, _ := readRevisions(ctx, f.api, appid.Parent(app.ID), "") // It only decides about a note.
+		if r := revisionWithKey(found, app.Labels[pb.SecretsLabel]); r == nil || r.State == pb.Revision_COMMITTED {
+			fmt.Fprintf(&notes, "%s: its secrets keep their new values; to restore one: troupe secret rollback NAME\n", cli.Printable(id))
+		}
 	}
 	fmt.Fprint(c.out, notes.String())
 	c.printIncluded(app.ID)

@@ -3,6 +3,7 @@ package compose
 import (
 	"slices"
 
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -16,6 +17,16 @@ type Secret struct {
 	ChangedAt string
 	// IsOutdated contains the apps whose tasks have the secret, by ID. It is true if a task has an earlier value.
 	IsOutdated map[string]bool
+	// Revisions compares the value of a pending change with those of uncommitted revisions. It can be nil.
+	Revisions *local.SecretRevisions
+}
+
+// reaches reports whether the services with a label already get the value of a pending change.
+func (s Secret) reaches(label string) bool {
+	if slices.Contains(s.Revisions.GetPrepared(), label) {
+		return slices.Contains(s.Revisions.Equal, label)
+	}
+	return s.Revisions.GetEqualsCurrent()
 }
 
 // Pending is the time of a change that isn't stored yet. It sorts after all times.
@@ -40,6 +51,9 @@ func (p *Project) LabelSecretUsers(byName map[string]Secret) {
 		next := last
 		for _, name := range secretsOf(one.Fields) {
 			secret := byName[name]
+			if secret.reaches(last) {
+				continue
+			}
 			isOutdated, hasTasks := secret.IsOutdated[one.ID]
 			if !hasTasks {
 				isOutdated = p.existing.ConfiguredAt[one.ID] < secret.ChangedAt
@@ -59,6 +73,17 @@ func (p *Project) SecretStored(name, changedAt string) {
 	for _, one := range p.Apps {
 		if slices.Contains(p.NewSecrets[one.ID], name) {
 			one.Fields["labels"].(object)[marathon.SecretsLabel] = changedAt
+		}
+	}
+}
+
+// SecretsPrepared labels the new and the relabeled users of prepared secrets with the key of their revision, by which they get the values.
+func (p *Project) SecretsPrepared(names []string, key string) {
+	for _, one := range p.Apps {
+		labels, hasLabels := one.Fields["labels"].(object)
+		usesOne := slices.ContainsFunc(secretsOf(one.Fields), func(name string) bool { return slices.Contains(names, name) })
+		if hasLabels && usesOne && (p.existing.Apps[one.ID] == nil || p.NewSecrets[one.ID] != nil) {
+			labels[marathon.SecretsLabel] = key
 		}
 	}
 }

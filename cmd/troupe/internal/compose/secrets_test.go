@@ -15,12 +15,12 @@ func TestLabelSecretUsers(t *testing.T) {
 		want   string
 	}{
 		"missing secret":               {"2026-01", Secret{}, "2026-01"},
-		"new value":                    {"2026-01", Secret{Pending, current}, Pending},
-		"outdated tasks":               {"", Secret{"2026-03", outdated}, "2026-03"},
-		"restarted tasks":              {"", Secret{"2026-06", current}, ""},
-		"update in progress":           {"2026-06", Secret{"2026-06", outdated}, "2026-06"},
-		"no tasks, older definition":   {"2026-01", Secret{"2026-06", nil}, "2026-06"},
-		"no tasks, younger definition": {"2026-01", Secret{"2026-03", nil}, "2026-01"},
+		"new value":                    {"2026-01", Secret{Pending, current, nil}, Pending},
+		"outdated tasks":               {"", Secret{"2026-03", outdated, nil}, "2026-03"},
+		"restarted tasks":              {"", Secret{"2026-06", current, nil}, ""},
+		"update in progress":           {"2026-06", Secret{"2026-06", outdated, nil}, "2026-06"},
+		"no tasks, older definition":   {"2026-01", Secret{"2026-06", nil, nil}, "2026-06"},
+		"no tasks, younger definition": {"2026-01", Secret{"2026-03", nil, nil}, "2026-01"},
 	} {
 		labels := object{}
 		p := &Project{

@@ -119,7 +119,7 @@ var columns = []cli.Column[images.Image]{
 // describeUsers names each app or job once.
 func describeUsers(one images.Image) string {
 	var named, texts []string
-	for _, kind := range [][2]string{{images.App, ""}, {images.Job, "job "}, {"framework", "framework "}, {images.Task, "task of "}, {images.Version, "rollback of "}} {
+	for _, kind := range [][2]string{{images.App, ""}, {images.Job, "job "}, {"framework", "framework "}, {images.Task, "task of "}, {images.Version, "rollback of "}, {images.Revision, "revision of "}} {
 		for _, user := range one.Users {
 			if user.Kind == kind[0] && !slices.Contains(named, user.ID) {
 				named, texts = append(named, user.ID), append(texts, kind[1]+user.ID)

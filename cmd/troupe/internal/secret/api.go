@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
+	"strconv"
 
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/secretstore"
@@ -50,6 +52,13 @@ func Set(ctx context.Context, leader cli.Endpoint, name string, value []byte, ke
 		return change(ctx, leader, http.MethodPut, name, "?keep_previous=true", value)
 	}
 	return change(ctx, leader, http.MethodPut, name, "", value)
+}
+
+// Prepare is like Set, but only the tasks of a project's revision get the value until that revision is committed.
+func Prepare(ctx context.Context, leader cli.Endpoint, name string, value []byte, keepPrevious bool, group, key string) error {
+	query := url.Values{"group": {group}, "revision": {key}, "keep_previous": {strconv.FormatBool(keepPrevious)}}
+	_, err := change(ctx, leader, http.MethodPut, name, "?"+query.Encode(), value)
+	return err
 }
 
 // Compare is like Set, but changes nothing. For a missing secret, the result has only a name.

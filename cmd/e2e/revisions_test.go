@@ -1,0 +1,235 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"net/http"
+	"os"
+	"path/filepath"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
+	"github.com/troupe-project/troupe/isolation/network/networktest"
+)
+
+// revisedShop is a project whose services and job all have a build and a secret. web fails unless both are good.
+type revisedShop struct {
+	*sharedCluster
+	commands      *volumeCluster
+	group, folder string
+	// extension contains more settings of web, and services more services.
+	extension, services string
+}
+
+// startRevisionCluster returns nil if the test has run in a process with its own network.
+func startRevisionCluster(t *testing.T) *sharedCluster {
+	t.Parallel()
+	if !networktest.Alone(t) {
+		return nil
+	}
+	c := startSharedCluster(t, binary, "--network_range=auto")
+	c.chronos = c.start("chronos", "--master="+c.master.address, "--decline_offer_duration=100", "--mesos_authentication_principal=marathon")
+	c.chronos.awaitLogged(`"message":"subscribed"`)
+	return c
+}
+
+func newRevisedShop(t *testing.T, c *sharedCluster, group string) *revisedShop {
+	return &revisedShop{sharedCluster: c, commands: &volumeCluster{t: t, master: c.master, marathon: c.marathon}, group: group, folder: t.TempDir()}
+}
+
+// file writes the project, and returns the path of its Compose file.
+func (s *revisedShop) file(build, secret string) string {
+	const project = `{name: GROUP, secrets: {key: {file: ./key}}, volumes: {data: {}}, services: {
+  web: {BASE, command: "sh -c 'IS_GOOD && exec sleep 1000'", healthcheck: {test: "IS_GOOD", ONCE}, x-troupe: {backoffSeconds: 0.5, EXTENSION}},
+  worker: {BASE, command: sleep 1000, healthcheck: {test: "true", ONCE}},
+  report: {BASE, command: "sh -c 'echo $$BUILD $$(cat /run/secrets/key)'", x-troupe: {schedule: "0 0 29 2 *"}}, SERVICES}}`
+	file := filepath.Join(s.folder, "compose.yaml")
+	write(s.commands.t, filepath.Join(s.folder, "key"), secret)
+	write(s.commands.t, file, strings.NewReplacer(
+		"GROUP", s.group, "EXTENSION", s.extension, "IS_GOOD", "test $$BUILD != bad && grep -q good /run/secrets/key",
+		"BASE", fmt.Sprintf("image: %q, stop_signal: SIGKILL, secrets: [key], environment: [BUILD=%s]", s.image, build),
+		"ONCE", "start_period: 10m, start_interval: 1s, interval: 10m",
+	).Replace(strings.Replace(project, "SERVICES", s.services, 1)))
+	return file
+}
+
+// awaitApps waits until the instances of apps have a build and a secret.
+func (s *revisedShop) awaitApps(want string, names ...string) {
+	s.commands.t.Helper()
+	for _, name := range names {
+		s.commands.await("^"+want+"\n", "exec", s.group+"/"+name, "--", "sh", "-c", "echo $BUILD $(cat /run/secrets/key)")
+	}
+}
+
+// checkJob runs the job, which must get a build and a secret.
+func (s *revisedShop) checkJob(want string) {
+	s.commands.t.Helper()
+	name := s.group + "_report"
+	await := func(what string, matches func(job string, successes int) bool) {
+		eventually(s.commands.t, what, func() error {
+			var jobs []struct {
+				SuccessCount         int
+				EnvironmentVariables []struct{ Name, Value string }
+			}
+			if err := s.chronos.get("/v1/scheduler/jobs/search?name="+name, &jobs); err != nil || len(jobs) != 1 || !matches(fmt.Sprint(jobs), jobs[0].SuccessCount) {
+				return fmt.Errorf("got %v, %v", jobs, err)
+			}
+			return nil
+		})
+	}
+	var before int
+	await("the job has "+want, func(job string, successes int) bool {
+		before = successes
+		return strings.Contains(job, "{BUILD "+strings.Fields(want)[0]+"}")
+	})
+	s.commands.await("", "job", "run", name)
+	await("the run has finished", func(_ string, successes int) bool { return successes > before })
+	s.commands.await("(?m)^"+want+"$", "job", "logs", name)
+}
+
+// has waits until all parts of the project have a build and a secret.
+func (s *revisedShop) has(want string) {
+	s.commands.t.Helper()
+	s.awaitApps(want, "web", "worker")
+	s.checkJob(want)
+}
+
+// Jobs and secrets change only when the apps have succeeded, and later changes stay.
+func TestRevisionsCommit(t *testing.T) {
+	c := startRevisionCluster(t)
+	if c == nil {
+		return
+	}
+	s := newRevisedShop(t, c, "shop")
+	p := s.commands
+	p.succeeds("job shop_report: created", "apply", s.file("1", "good1"))
+
+	p.fails("(?s)job shop_report: not changed, because revision 2.*troupe secret set shop/key", "apply", s.file("2", "typo"))
+	s.awaitApps("2 typo", "worker")
+	s.checkJob("1 good1")
+	eventually(t, "the problem is reported", func() error {
+		got := troupe(t, c.env(), "trouble", "--output=json")
+		return errorUnless(strings.Contains(got.stdout, "held back: job shop_report, secret shop/key"), got)
+	})
+	p.succeeds("restoring revision 1", "app", "rollback", "--group", "shop")
+	s.awaitApps("1 good1", "web", "worker")
+	p.succeeds("nothing to change", "plan", s.file("1", "good1"))
+
+	s.extension = "upgradeStrategy: {canary: {instances: 1}}"
+	p.succeeds("job shop_report: is changed after the promotion", "apply", s.file("3", "good3"))
+	p.succeeds("", "app", "cancel", "shop/web")
+	p.await(`(?m)^4 +\S+ +failed`, "app", "versions", "--group", "shop")
+	s.checkJob("1 good1")
+	p.succeeds("", "apply", s.file("4", "good4"))
+	p.succeeds("", "secret", "set", "--no_restart", "shop/key", "--file="+writeTemporary(t, []byte("good5")))
+	p.succeeds("", "app", "promote", "shop/web")
+	s.checkJob("4 good5")
+	p.succeeds(`(?s)\n5 +\S+ +current.*rollback to 1.*changed since revision 5: secret shop/key`, "app", "versions", "--group", "shop")
+}
+
+// A rollback of a project changes code and settings, but no data.
+func TestRevisionsRollBack(t *testing.T) {
+	c := startRevisionCluster(t)
+	if c == nil {
+		return
+	}
+	s := newRevisedShop(t, c, "shop")
+	p := s.commands
+	withDatabase := func(tag string) {
+		image := c.registry.Push("db:"+tag, imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin", "TAG=" + tag}}, imagetest.Busybox(t)))
+		s.services = fmt.Sprintf(`db: {image: %q, stop_signal: SIGKILL, command: sleep 1000, volumes: ["data:/data"], healthcheck: {test: "true", ONCE}}`, image)
+	}
+	withDatabase("1")
+	s.extension = `release: "true", dependencies: [/shop/db]`
+	p.succeeds("", "apply", s.file("1", "good1"))
+	p.fails("has no earlier revision", "app", "rollback", "--group", "shop")
+	withDatabase("2")
+	p.fails("/shop/db: keeps its new version, because its new image", "apply", "--rollback", s.file("bad", "good2"))
+	s.has("1 good1")
+	p.succeeds("(?s)job shop_report: changed.*secret shop/key: changed", "apply", s.file("2", "good2"))
+	p.succeeds("nothing to change", "plan", s.file("2", "good2"))
+
+	p.succeeds("", "app", "stop", "shop/worker")
+	p.fails("has never been current", "app", "rollback", "--group", "shop", "--revision=2")
+	p.succeeds("(?s)! app /shop/db  is skipped.*~ job shop_report.*secret shop/key has changed.*release of /shop/web has run.*job shop_report: restored",
+		"app", "rollback", "--group", "shop")
+	s.awaitApps("1 good2", "web")
+	s.checkJob("1 good2")
+	p.succeeds("/shop/worker +0/0", "app", "list")
+	var runs struct{ Runs []any }
+	if c.marathon.request("GET", "/v2/runs", "", http.StatusOK, &runs); len(runs.Runs) != 3 {
+		t.Errorf("got the releases %v, want only those of the three applies", runs.Runs)
+	}
+	p.fails("has no earlier revision", "app", "rollback", "--group", "shop")
+	p.fails("has no earlier version", "app", "rollback", "shop/web")
+	p.succeeds("~ app /shop/db", "app", "rollback", "--group", "shop", "--revision=1", "--force")
+	p.succeeds("TAG=1", "exec", "shop/db", "--", "env")
+
+	p.succeeds("", "secret", "delete", "--force", "shop/key")
+	p.fails("nothing was changed: revision 3 needs the secret shop/key", "app", "rollback", "--group", "shop", "--revision=3")
+	p.succeeds("", "app", "delete", "--group", "shop")
+	p.fails("has no revisions", "app", "versions", "--group", "shop")
+}
+
+// The page of a group lists its jobs and revisions. That of an app names the change of a secret.
+func TestWebUIRevisions(t *testing.T) {
+	hosttest.Slow(t, "webui")
+	c := startRevisionCluster(t)
+	if c == nil {
+		return
+	}
+	s := newRevisedShop(t, c, "shop")
+	s.commands.succeeds("", "apply", s.file("1", "good1"))
+	s.commands.succeeds("", "apply", s.file("2", "good2"))
+	b := openBrowser(t)
+	b.must("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/#/group/shop"}, nil)
+	b.awaitText("Apps in the group 2", "Jobs in the group 1", "Revisions 2", "current", "web, worker, job shop_report, secret shop/key")
+	b.fits("group", os.Getenv("PICTURES"))
+	b.visit("#/apps/shop/web")
+	b.awaitText("secret changed", "latest")
+	b.awaitGone("TROUPE_ROTATED_AT")
+	b.fits("revised-app", os.Getenv("PICTURES"))
+}
+
+// `apply` is killed after each of its requests that change something, alone and together with each server. Each server is also killed
+// at the commit. Without a repetition, the project ends as it was, or as without the kill.
+func TestKilledRevision(t *testing.T) {
+	hosttest.Slow(t, "failures")
+	c := startRevisionCluster(t)
+	if c == nil {
+		return
+	}
+	steps := []string{"PUT /v1/scheduler/revisions/", "PUT /secrets/", "POST /v2/operations", "GET /v2/revisions/"}
+	const start = 2
+	s, state, builds := newRevisedShop(t, c, "shop"), "0 good0", 0
+	s.commands.succeeds("", "apply", s.file("0", "good0"))
+	try := func(step int, server *daemon, fails bool) {
+		builds++
+		build, secret := fmt.Sprint(builds), fmt.Sprint("good", builds)
+		if fails {
+			build = "bad"
+		} else if step >= start {
+			state = build + " " + secret
+		}
+		proxy := &killer{request: steps[step], server: server}
+		if got := proxy.run(t, c, s.folder, "apply --rollback "+s.file(build, secret)); got.status >= 0 {
+			t.Fatalf("the command was not killed at %q, after %q: %v", steps[step], proxy.points, got)
+		}
+		if t.Log("build", build, "is killed after", steps[step]); server != nil {
+			t.Log("together with", server.name)
+			server.restart()
+		}
+		eventually(t, "the operation has ended", func() error { return c.checkNoOperation("shop") })
+		s.has(state)
+		s.commands.await("nothing to change", "plan", s.file(strings.Fields(state)[0], strings.Fields(state)[1]))
+	}
+	for _, server := range []*daemon{nil, c.master, c.marathon, c.chronos} {
+		for step := range steps {
+			try(step, server, false)
+		}
+		try(start, server, true)
+	}
+}

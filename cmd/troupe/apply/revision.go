@@ -1,0 +1,127 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
+)
+
+// The changes of a Compose project form a revision. The command prepares its secrets and jobs, and then starts it with the request that
+// changes the apps. The servers complete it.
+
+// revision contains the changes that take effect at the commit.
+type revision struct {
+	apps.Revision
+	deferred []change
+}
+
+// newRevision returns nil if no project changes, or the cluster is too old for revisions.
+func (p planner) newRevision(ctx context.Context, changes []change) (*revision, error) {
+	if p.project == nil {
+		return nil, nil
+	}
+	r := &revision{Revision: apps.Revision{Group: p.project.Group}}
+	isNeeded := false
+	for _, c := range changes {
+		isOwn := c.definition.fromCompose && c.isOne() || c.Action == remove
+		switch {
+		case c.Kind == storedSecret && c.newValue && c.Action == modify: // Nothing runs with a new secret, so it is stored at once.
+			r.Secrets, r.deferred = append(r.Secrets, c.ID), append(r.deferred, c)
+		case c.Kind == job && isOwn && !c.first:
+			r.ChangedJobs, r.deferred = append(r.ChangedJobs, c.ID), append(r.deferred, c)
+			r.AwaitedRemovals = append(r.AwaitedRemovals, c.writers...)
+		case c.Kind == app && c.Action == remove && p.project.hasJob(c.ID):
+			r.AwaitedRemovals = append(r.AwaitedRemovals, c.ID)
+		}
+		isNeeded = isNeeded || isOwn || r.deferred != nil
+	}
+	var err error
+	if !isNeeded { // The files may confirm what a failed revision has left.
+		isNeeded, err = p.marathon.IsPartlyApplied(ctx, r.Group)
+	}
+	if isNeeded {
+		r.Key, err = p.marathon.NewRevision(ctx, r.Group)
+	}
+	if r.Key == "" {
+		return nil, err
+	}
+	return r, nil
+}
+
+// defers reports whether a change waits for the commit. r can be nil.
+func (r *revision) defers(c change) bool {
+	return r != nil && slices.ContainsFunc(r.deferred, func(other change) bool { return other.Kind == c.Kind && other.ID == c.ID })
+}
+
+// prepare gives Chronos and the masters their parts of a revision, which can be nil.
+func (p planner) prepare(ctx context.Context, r *revision) error {
+	if r == nil {
+		return nil
+	}
+	var part jobs.Revision
+	for _, one := range p.project.apps {
+		r.Apps = append(r.Apps, one.id)
+	}
+	for _, one := range parentsFirst(p.project.services[len(p.project.apps):]) {
+		r.Jobs, part.Jobs = append(r.Jobs, one.id), append(part.Jobs, one.fields)
+	}
+	if part.Remove = without(r.ChangedJobs, r.Jobs); len(part.Jobs)+len(part.Remove) > 0 {
+		if _, err := p.chronos.Prepare(ctx, r.Group, r.Key, part); err != nil {
+			return fmt.Errorf("prepare the jobs: %w", err)
+		}
+	}
+	for _, name := range r.Secrets {
+		leader, err := p.leader(ctx)
+		if err == nil {
+			err = secret.Prepare(ctx, leader, name, p.project.SecretValues[name], slices.Contains(p.project.rejected, name), r.Group, r.Key)
+		}
+		if err != nil {
+			return fmt.Errorf("secret %s: %w", name, err)
+		}
+	}
+	p.project.SecretsPrepared(r.Secrets, r.Key)
+	return nil
+}
+
+// conclude reports the outcome of a revision, which can be nil. It returns the changes of secrets that have become current.
+func (p planner) conclude(ctx context.Context, out io.Writer, r *revision, hasFailed bool) (current []change, err error) {
+	if r == nil || ctx.Err() != nil && hasFailed {
+		return nil, nil
+	}
+	verbs := map[string]string{}
+	for _, c := range r.deferred {
+		verbs[c.ID] = done[c.Action]
+	}
+	isCommitted, err := p.marathon.Conclude(ctx, out, p.chronos, &r.Revision, verbs, hasFailed)
+	for _, c := range r.deferred {
+		if !isCommitted || c.Kind != storedSecret {
+			continue
+		}
+		if hasValue, failure := p.awaitSecret(ctx, c.ID, r.Key); hasValue || failure != nil {
+			current, err = append(current, c), errors.Join(err, p.report(out, c, failure))
+		} else {
+			fmt.Fprintln(out, c.title()+": keeps a later change by another command")
+		}
+	}
+	return current, err
+}
+
+// awaitSecret waits until the master has followed a commit, and reports whether the secret has the value in the project.
+func (p planner) awaitSecret(ctx context.Context, name, key string) (hasValue bool, err error) {
+	err = p.marathon.Poll(ctx, "the master", func() (bool, error) {
+		leader, err := p.leader(ctx)
+		if err != nil {
+			return false, err
+		}
+		info, err := secret.Compare(ctx, leader, name, p.project.SecretValues[name])
+		hasValue = info.GetUnchanged() || info.GetRevisions().GetEqualsCurrent()
+		return !slices.Contains(info.GetRevisions().GetPrepared(), key), err
+	})
+	return hasValue, err
+}

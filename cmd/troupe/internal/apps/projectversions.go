@@ -1,0 +1,257 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	chronospb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/exposure"
+	"github.com/troupe-project/troupe/messages/local"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/secrets"
+)
+
+// This file contains `troupe app versions --group` and `troupe app rollback --group`.
+
+// shownRevision is a row of the list.
+type shownRevision struct {
+	Revision uint32   `json:"revision"`
+	Time     string   `json:"time"`
+	Result   string   `json:"result"`
+	Author   string   `json:"author,omitempty"`
+	Changes  []string `json:"changes"`
+	// Images is indexed by the ID of the app.
+	Images map[string][]string `json:"images"`
+	// ChangedSince names the apps, jobs and secrets that differ from the current revision.
+	ChangedSince []string `json:"changedSince,omitempty"`
+}
+
+var revisionResults = map[pb.Revision_State]string{
+	pb.Revision_DEPLOYING: "deploying", pb.Revision_PAUSED: "canary", pb.Revision_FAILING: "failed", pb.Revision_FAILED: "failed",
+	pb.Revision_REPLACED: "replaced", pb.Revision_COMMITTED: "worked",
+}
+
+func noRevisions(group string) error {
+	return cli.NotFound(fmt.Errorf("%s has no revisions; `troupe apply` of a Compose file creates them once all servers are upgraded", cli.Printable(group)))
+}
+
+func (p marathonAddress) listRevisions(ctx context.Context, log io.Writer, group string) (listed cli.Listed, err error) {
+	found, err := readRevisions(ctx, p.api, group, "")
+	if err != nil || len(found.Revisions) == 0 {
+		return listed, cmp.Or(err, noRevisions(group))
+	}
+	var all []shownRevision
+	current := slices.IndexFunc(found.Revisions, func(r *pb.Revision) bool { return r.State == pb.Revision_COMMITTED })
+	for i, r := range found.Revisions {
+		shown := showRevision(r)
+		if i == current {
+			others, err := p.changedSince(ctx, group, r)
+			if err != nil {
+				fmt.Fprintf(log, "warning: failed to compare the jobs and secrets with revision %d: %v\n", r.Number, err)
+			}
+			shown.Result, shown.ChangedSince = "current", append(found.Modified, others...)
+		}
+		all, listed.Names = append(all, shown), append(listed.Names, fmt.Sprint(r.Number))
+	}
+	listed.Objects, listed.Table = all, func(out io.Writer) error { return printRevisions(out, all) }
+	return listed, nil
+}
+
+func showRevision(r *pb.Revision) shownRevision {
+	shown := shownRevision{Revision: r.Number, Time: r.StartedAt, Result: revisionResults[r.State], Author: r.Author, Changes: []string{}, Images: map[string][]string{}}
+	if r.Restores != 0 {
+		shown.Changes = append(shown.Changes, fmt.Sprint("rollback to ", r.Restores))
+	}
+	for _, a := range r.Apps {
+		if shown.Images[a.Id] = a.Images; a.Changed {
+			shown.Changes = append(shown.Changes, path.Base(a.Id))
+		}
+	}
+	shown.Changes = append(append(shown.Changes, prefixed("job ", r.ChangedJobs)...), prefixed("secret ", r.Secrets)...)
+	return shown
+}
+
+func prefixed(prefix string, names []string) (all []string) {
+	for _, name := range names {
+		all = append(all, prefix+name)
+	}
+	return all
+}
+
+func printRevisions(out io.Writer, all []shownRevision) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "REVISION\tTIME\tRESULT\tAUTHOR\tCHANGES")
+	for _, r := range all {
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", r.Revision, r.Time, r.Result, cli.Printable(cmp.Or(r.Author, "-")), cli.Printable(strings.Join(r.Changes, ", ")))
+	}
+	for _, r := range all {
+		if len(r.ChangedSince) > 0 {
+			fmt.Fprintf(table, "changed since revision %d: %s\n", r.Revision, cli.Printable(strings.Join(r.ChangedSince, ", ")))
+		}
+	}
+	return table.Flush()
+}
+
+// changedSince names the jobs and secrets that differ from a revision.
+func (p marathonAddress) changedSince(ctx context.Context, group string, r *pb.Revision) ([]string, error) {
+	stored, err := p.listSecrets(ctx)
+	names := prefixed("secret ", laterSecrets(stored, group, r))
+	if len(r.Jobs) == 0 {
+		return names, err
+	}
+	found, other := jobs.Of(p.Cluster).Revision(ctx, group, r.Key)
+	return append(prefixed("job ", found.Modified), names...), errors.Join(err, other)
+}
+
+func (p marathonAddress) listSecrets(ctx context.Context) (*local.SecretList, error) {
+	stored := &local.SecretList{}
+	leader, err := p.Leader(ctx)
+	if err == nil {
+		err = leader.Get(ctx, secretstore.Path, stored)
+	}
+	return stored, err
+}
+
+// laterSecrets returns the secrets of a group whose values were replaced after a revision.
+func laterSecrets(stored *local.SecretList, group string, r *pb.Revision) (names []string) {
+	for _, one := range stored.Secrets {
+		isLater := time.UnixMilli(int64(one.Changed*1000)).UTC().Format(VersionFormat) > r.StartedAt
+		if holders := one.Revisions.GetHolders(); holders != nil {
+			isLater = slices.Max(holders) > r.Key
+		}
+		if isLater && one.HasPrevious && secrets.Owner(one.Name) == group {
+			names = append(names, one.Name)
+		}
+	}
+	return names
+}
+
+// projectRollback is the plan for the return to a revision.
+type projectRollback struct {
+	*pb.RollbackPlan
+	group   string
+	jobs    *chronospb.RevisionPrepared
+	secrets *local.SecretList
+}
+
+// rollBackProject applies an earlier revision as a new one; 0 means the former one.
+func (f rollouts) rollBackProject(command *cobra.Command, group string, number int, yes bool) error {
+	ctx, out, chronos := command.Context(), command.OutOrStdout(), jobs.Of(f.Cluster)
+	found, err := readRevisions(ctx, f.api, group, fmt.Sprintf("?newKey=true&rollback=%d&force=%t", number, *f.force))
+	if err != nil || found.Key == "" {
+		return cmp.Or(err, noRevisions(group))
+	}
+	plan, target := projectRollback{RollbackPlan: found.Rollback, group: group}, found.Rollback.GetRevision()
+	if plan.secrets, err = f.listSecrets(ctx); err == nil && len(target.Jobs) > 0 {
+		plan.jobs, err = chronos.Prepare(ctx, group, found.Key, jobs.Revision{Restores: target.Key, Force: *f.force})
+	}
+	if err = cmp.Or(err, f.checkSecrets(ctx, plan)); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if *f.quiet {
+		out = io.Discard
+	}
+	if restored, skipped := plan.print(out); restored == 0 && skipped > 0 {
+		return cli.Refused(errors.New("nothing was changed, because all services that differ were skipped"))
+	}
+	if !yes {
+		if err := terminal.Confirm("Continue?"); err != nil {
+			return err
+		}
+	}
+	started, verbs := &Revision{Group: group, Key: found.Key, Jobs: target.Jobs, Restores: target.Number}, map[string]string{}
+	for _, job := range plan.jobs.GetChanges() {
+		started.ChangedJobs, verbs[job.After.GetName()] = append(started.ChangedJobs, job.After.GetName()), "restored"
+	}
+	defer f.watchInterruptions(command)()
+	if err = f.runAndReport(command, Request{Kind: "apply", Revision: started}); command.Context().Err() != nil {
+		return err
+	}
+	_, other := f.Conclude(command.Context(), out, chronos, started, verbs, err != nil)
+	return errors.Join(err, other)
+}
+
+// checkSecrets returns an error if a restored definition needs a secret that was deleted.
+func (f rollouts) checkSecrets(ctx context.Context, plan projectRollback) (err error) {
+	var needed []string
+	for _, app := range plan.Apps {
+		if app.Skipped == "" {
+			needed = append(needed, exposure.ReferencesOfApp(app.After).Secrets...)
+		}
+	}
+	for _, job := range plan.jobs.GetChanges() {
+		needed = append(needed, exposure.ReferencesOfJob(job.After).Secrets...)
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(needed))) {
+		exists := slices.ContainsFunc(plan.secrets.Secrets, func(one *local.SecretInfo) bool { return one.Name == name })
+		if !exists && !plan.secrets.Resolvers && !preflight.Hides(ctx, f.Service, secrets.Owner(name)) {
+			err = errors.Join(err, fmt.Errorf("revision %d needs the secret %s; create it with: troupe secret set %[2]s", plan.Revision.Number, name))
+		}
+	}
+	return err
+}
+
+// print returns the numbers of the services that differ.
+func (plan projectRollback) print(out io.Writer) (restored, skipped int) {
+	line := func(format string, args ...any) { fmt.Fprintln(out, cli.Printable(fmt.Sprintf(format, args...))) }
+	service := func(title, reason string, before, after proto.Message) {
+		if reason != "" {
+			skipped++
+			line("! %s  is skipped, because %s; --force restores it", title, reason)
+		} else if restored++; !before.ProtoReflect().IsValid() {
+			line("+ %s", title)
+		} else {
+			line("~ %s", title)
+			for _, difference := range cli.Differences(settingsOf(before), settingsOf(after)) {
+				line("    %s", difference)
+			}
+		}
+	}
+	line("%s: restoring revision %d of %s", plan.group, plan.Revision.Number, plan.Revision.StartedAt)
+	for _, app := range plan.Apps {
+		service("app "+app.After.GetId(), app.Skipped, app.Before, app.After)
+	}
+	for _, job := range plan.jobs.GetChanges() {
+		service("job "+job.After.GetName(), "", job.Before, job.After)
+	}
+	for _, name := range slices.Sorted(maps.Keys(plan.jobs.GetSkipped())) {
+		service("job "+name, plan.jobs.Skipped[name], nil, nil)
+	}
+	for _, name := range laterSecrets(plan.secrets, plan.group, plan.Revision) {
+		line("note: the secret %s has changed since, and keeps its present value", name)
+	}
+	for _, id := range plan.Releases {
+		line("note: the release of %s has run since, and is not undone", id)
+	}
+	return restored, skipped
+}
+
+// settingsOf returns the JSON of a definition, without its version.
+func settingsOf(definition proto.Message) (fields map[string]any) {
+	text, _ := protojson.Marshal(definition) // It was decoded from JSON.
+	_ = json.Unmarshal(text, &fields)
+	delete(fields, "version")
+	delete(fields, "versionInfo")
+	labels, _ := fields["labels"].(map[string]any)
+	delete(labels, pb.SecretsLabel)
+	return fields
+}
