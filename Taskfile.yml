@@ -101,7 +101,7 @@ tasks:
       - test -n "$CI" || TROUPE_SLOW=simulation go test -count=1 -timeout 90m -run FormerFailures ./actors/simulation/cluster
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=10 --frameworks=5 --hours=0.25 --pause=3secs --twice {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=3 --quorum --hours=0.25 --pause=3secs {{.CLI_ARGS}}
-      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --masters=2 --agents=2 --frameworks=3 --hours=0.05 --pause=2secs --faults=panic {{.CLI_ARGS}}
+      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --masters=2 --agents=4 --frameworks=3 --hours=0.05 --pause=2secs --faults=panic {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=3 --frameworks=3 --hours=0.1 --pause=1secs --faults=all,panic {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --chronos --hours=0.25 --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=4 --frameworks=0 --marathon --network --hours=0.1 --calm=20mins {{.CLI_ARGS}}
