@@ -187,10 +187,20 @@ func (m *Marathon) stopPromotion(s *framework.Session, d *deployment) {
 	}
 }
 
+// promotionDue promotes the canaries, or aborts their deployment if they fail the requests of visitors.
 func (m *Marathon) promotionDue(s *framework.Session, msg *pb.PromotionDue) {
-	if d := m.deployments.Get(msg.DeploymentId); d != nil && d.promotion != 0 {
-		m.promote(s, d)
+	d := m.deployments.Get(msg.DeploymentId)
+	if d == nil || d.promotion == 0 {
+		return
 	}
+	for _, id := range values.SortedKeys(d.actions) {
+		if failing := m.canaryTrouble(s, id); failing != nil && len(visitedDomains(m.apps.Get(id).definition())) > 0 {
+			d.failure = &pb.Abort{AppId: &id, Reason: &failing.Text}
+			m.dirtyDeployments.Set(d.id(), true)
+			return
+		}
+	}
+	m.promote(s, d)
 }
 
 func (m *Marathon) promoteDeployment(s *framework.Session, msg *pb.PromoteDeployment) {
