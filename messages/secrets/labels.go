@@ -18,8 +18,7 @@ const (
 	// PermissionsLabel lists the octal modes of the volumes of the type SECRET, in their order, comma-separated.
 	PermissionsLabel = "troupe.permissions"
 
-	revisionLabel = "TROUPE_ROTATED_AT" // marathon.SecretsLabel
-	confinedLabel = "troupe.confined"   // rights.ConfinedLabel, whose package imports this one
+	confinedLabel = "troupe.confined" // rights.ConfinedLabel, whose package imports this one
 )
 
 // reservedPrefix begins all labels that one component of Troupe sets and another one trusts.
@@ -78,9 +77,6 @@ func AreProvidedTo(info *mesos.FrameworkInfo, services []string) bool {
 
 // IsConfined reports whether the labels are those of a confined task.
 func IsConfined(labels *mesos.Labels) bool { return valueOf(labels, confinedLabel) != "" }
-
-// RevisionOf returns the key of the revision whose prepared values a task gets, if there are any.
-func RevisionOf(labels *mesos.Labels) string { return valueOf(labels, revisionLabel) }
 
 // UsedBy returns the names of the secrets in the labels of a task.
 func UsedBy(labels *mesos.Labels) []string { return listOf(labels, UsesLabel) }
