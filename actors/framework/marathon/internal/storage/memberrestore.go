@@ -59,8 +59,10 @@ func (v View) refuseMemberRestore(name string, hasFiles, confirmed bool) *pb.Ref
 			"use --empty; it then copies the data from them. To return the whole database to these files, add --whole_set, which stops %s and empties the others",
 			name, member, set.GetId())
 	}
-	others := slices.DeleteFunc(v.HealthyMembers(set.GetId()), func(n int32) bool { // A lost host's tasks stay healthy until they are unreachable.
-		return n == number || slices.ContainsFunc(definition.MemberVolumes(set, n), func(name string) bool { return !v.ledger.Current(name).GetPresent() })
+	// A lost host's tasks stay healthy until they are unreachable, and those that another restore stops until they have ended.
+	isGone := func(name string) bool { return !v.ledger.Current(name).GetPresent() || v.switching.Has(name) }
+	others := slices.DeleteFunc(v.HealthyMembers(set.GetId()), func(n int32) bool {
+		return n == number || slices.ContainsFunc(definition.MemberVolumes(set, n), isGone)
 	})
 	if !v.ledger.Current(name).GetUsed() || 2*len(others) > int(set.GetMembers()) {
 		return nil
@@ -83,7 +85,9 @@ func (t Turn) volumesToEmpty(pending []*pb.VolumeRecord) (names []string, refuse
 		} else if set == nil {
 			continue
 		}
-		if refused := t.refuseMemberRestore(g.Name, g.Restored, g.Confirmed); refused != nil {
+		// The majority counts until the member is stopped, because the failover that this causes can make the others unhealthy for a moment.
+		isDecided := !g.Restored && t.switching.Has(g.Name)
+		if refused := t.refuseMemberRestore(g.Name, g.Restored, g.Confirmed || isDecided); refused != nil {
 			t.ledger.Abandon(ledgerEffects{t}, g)
 			return nil, refused
 		}
