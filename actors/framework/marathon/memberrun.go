@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/task"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -58,7 +59,9 @@ func (m *Marathon) memberInUse(d *demand) string {
 		return ""
 	}
 	if runs := m.memberRuns(a.id(), number); len(runs) > 0 && runs[0] != d.run {
-		return fmt.Sprintf("the one-off command %s has the volumes of the member %s", runs[0].id(), definition.MemberName(a.id(), number))
+		holder := runs[0].record.Run
+		return fmt.Sprintf("the one-off command %s has the volumes of the member %s", holder.Id, definition.MemberName(a.id(), number)) +
+			values.IfText(holder.Active, "; wait for its end, or stop it with `troupe kill "+holder.TaskId+"`")
 	}
 	return ""
 }
@@ -68,8 +71,8 @@ func (a *app) servingMember(number int32) string {
 	if i := a.memberInstance(number); i == nil || !i.serves() {
 		return ""
 	}
-	return fmt.Sprintf("the member %s is healthy, and keeps its volumes; run the command in it with `troupe exec %s`",
-		definition.MemberName(a.id(), number), appid.Member(a.id(), number))
+	return fmt.Sprintf("the member %s is healthy, and keeps its volumes; run the command in it with `troupe exec %s`, "+
+		"or first stop all members with `troupe app stop %s`", definition.MemberName(a.id(), number), appid.Member(a.id(), number), a.id())
 }
 
 // followMemberRuns requests offers for the waiting commands of a changed app. It ends those whose member has recovered, because they would
