@@ -115,13 +115,13 @@ func (m *Marathon) balanceMembers(s *framework.Session, a *app) (launch int) {
 }
 
 // correctsMembers reports whether a change replaces the current configuration while a member isn't ready with it, or waits to be launched
-// with it.
+// with it, or while it has no primary.
 func (m *Marathon) correctsMembers(c definition.Change) bool {
 	a := m.apps.Get(c.ID)
 	if !definition.HasMembers(c.After) || a == nil || a.set == nil || c.After.GetMembers() != c.Before.GetMembers() || definition.SameConfiguration(c.Before, c.After) {
 		return false
 	}
-	return slices.ContainsFunc(a.instances, func(i *instance) bool { return !i.stale(a.current()) && !i.ready() }) ||
+	return m.awaitsPrimary(a) || slices.ContainsFunc(a.instances, func(i *instance) bool { return !i.stale(a.current()) && !i.ready() }) ||
 		slices.ContainsFunc(a.set.queues, func(q *demand) bool { return q.missing > 0 && !q.isStale() })
 }
 

@@ -66,6 +66,14 @@ func (m *Marathon) nextPrimary(a *app) *instance {
 	return holder
 }
 
+// awaitsPrimary reports whether an update has replaced all members, but none holds the name. A first deployment doesn't wait, because a
+// dependent app or the user may have to set up the primary. Neither does a return to the stable version.
+func (m *Marathon) awaitsPrimary(a *app) bool {
+	current, stable := a.current(), a.record.Rollout.GetStable()
+	return definition.HasPrimary(current) && current.GetInstances() > 0 && stable != nil &&
+		stable.Configuration != definition.ConfigurationOf(current) && !a.hasOldInstances() && m.nextPrimary(a) == nil
+}
+
 // followPrimary updates the holder of an app that has changed or was removed.
 func (m *Marathon) followPrimary(s *framework.Session, id string) {
 	a := m.apps.Get(id)

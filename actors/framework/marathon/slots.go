@@ -123,7 +123,7 @@ func (m *Marathon) observe(a *app, described rolloutApp) {
 	m.handle(a, rollout.Observed[*instance]{App: described, Updated: m.isUpdated(a), Fixed: definition.Exclusive(a.at(r.GetStable().GetVersion()))})
 }
 
-// isUpdated reports whether an app has exactly the instances of its current definition, and all are ready.
+// isUpdated reports whether an app has exactly the instances of its current definition, all are ready, and it awaits no primary.
 func (m *Marathon) isUpdated(a *app) bool {
 	current, count := a.target(), 0
 	if current.GetEveryAgent() {
@@ -137,7 +137,7 @@ func (m *Marathon) isUpdated(a *app) bool {
 			return false
 		}
 	}
-	return count == int(current.GetInstances())
+	return count == int(current.GetInstances()) && !m.awaitsPrimary(a)
 }
 
 func (a *app) hasOldInstances() bool {
@@ -175,7 +175,7 @@ func (m *Marathon) timeOut(a *app) {
 	case a.coverage != nil:
 		isMissing = m.awaitsUpdatingAgent(a)
 	case a.set != nil:
-		isMissing = slices.ContainsFunc(a.set.queues, func(q *demand) bool { return q.missing > 0 && !q.isStale() })
+		isMissing = m.awaitsPrimary(a) || slices.ContainsFunc(a.set.queues, func(q *demand) bool { return q.missing > 0 && !q.isStale() })
 	}
 	isStarting := slices.ContainsFunc(a.instances, func(i *instance) bool {
 		return !i.stale(current) && !i.ready() && !i.isInactive() && i.state != mesos.TaskState_TASK_UNREACHABLE
