@@ -6,12 +6,14 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 )
 
 // MARATHON_URL belongs to the default cluster. If a command names another context, its cluster's Marathon is queried.
@@ -61,6 +63,21 @@ func TestAdviceForLackOfMemory(t *testing.T) {
 		e := &explain.Explanation{}
 		if app.explainFailure(e); len(e.Reasons) != 1 || !strings.Contains(e.Reasons[0].Advice, want) {
 			t.Errorf("%s: reasons %+v", cause, e.Reasons)
+		}
+	}
+}
+
+func TestWhyMemberHasNotStarted(t *testing.T) {
+	var app shownApp
+	app.ID = "/db"
+	app.LastTaskFailure = marathonapi.TaskFailure{State: "TASK_FAILED", Host: "h1", Timestamp: time.Now().Format(time.RFC3339)}
+	queue := []marathonapi.QueueItem{{VolumeProblem: "the one-off command r has the volumes of the member db-0; stop it with `troupe kill r.1`"}}
+	queue[0].App.ID = app.ID
+	for number, want := range map[string]string{"0": "troupe kill r.1", "1": "TASK_FAILED", "2": "it is starting"} {
+		app.volumes = []marathonapi.Volume{{ID: "/db-" + number, Name: "/db-" + number, State: "ready", Host: "h" + number}}
+		e := &explain.Explanation{ID: "/db-" + number}
+		if app.explainMemberStart(e, queue); len(e.Reasons) != 1 || !strings.Contains(e.Reasons[0].Text+e.Reasons[0].Advice, want) {
+			t.Errorf("%s: got %+v, want %q", e.ID, e.Reasons, want)
 		}
 	}
 }

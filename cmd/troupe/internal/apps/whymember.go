@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -51,7 +52,25 @@ func explainMember(ctx context.Context, client marathonapi.Client, id string, mi
 	case app.Instances == 0:
 		e.Because("suspended", "its app is stopped", "troupe app start "+app.ID)
 	case len(e.Reasons) == 0:
-		e.Because("starting", "it is starting, or waits to be launched", "Show its output: troupe logs "+id+". Explain its app: troupe why "+app.ID)
+		queue, _ := client.Queue(ctx) // Without it, the reason is less specific.
+		app.explainMemberStart(e, queue)
 	}
 	return e, true
+}
+
+// explainMemberStart adds why a member hasn't started. The app has only the tasks and volumes of that member. Marathon reports the obstacle
+// of the first waiting member, and the last failure of any member.
+func (a shownApp) explainMemberStart(e *explain.Explanation, queue []marathonapi.QueueItem) {
+	for _, item := range queue {
+		if problem, _, _ := strings.Cut(item.VolumeProblem, ";"); item.App.ID == a.ID && strings.HasSuffix(problem, " "+path.Base(e.ID)) {
+			explainVolume(e, item.VolumeProblem)
+			return
+		}
+	}
+	failed, _ := time.Parse(time.RFC3339, a.LastTaskFailure.Timestamp)
+	if time.Since(failed) < recently && slices.ContainsFunc(a.volumes, func(v marathonapi.Volume) bool { return v.IsCurrent() && v.Host == a.LastTaskFailure.Host }) {
+		a.explainFailure(e)
+		return
+	}
+	e.Because("starting", "it is starting, or waits to be launched", "Show its output: troupe logs "+e.ID+". Explain its app: troupe why "+a.ID)
 }
