@@ -51,34 +51,36 @@ status 1, the reason, and a recording of the run (see "troupe trace").`,
 	}
 	set := flags.On(command.Flags())
 	f := &simulateFlags{
-		set:         set,
-		masters:     set.Uint("masters", 3, "number of masters"),
-		agents:      set.Uint("agents", 20, "number of agents"),
-		frameworks:  set.Uint("frameworks", 5, "number of frameworks"),
-		quorum:      set.Bool("quorum", false, "use masters with a built-in quorum (--masters) instead of a service such as ZooKeeper"),
-		marathon:    set.Bool("marathon", false, "include Marathon, and clients that change apps"),
-		chronos:     set.Bool("chronos", false, "include Chronos, and clients that change jobs"),
-		network:     set.Bool("network", false, "put the apps of --marathon on the network troupe, and check the routers"),
-		volumes:     set.Bool("volumes", false, "check named volumes with a random operator and faults of disks; requires --frameworks=0"),
-		snapshots:   set.Bool("snapshots", false, "let the operator of --volumes also restore snapshots while the apps run"),
-		alerts:      set.Bool("alerts", false, "check notifications about problems that begin and end at random; requires --frameworks=0"),
-		operations:  set.Bool("operations", false, "check renames, rollbacks, and stops and starts of groups; requires --frameworks=0"),
-		revisions:   set.Bool("revisions", false, "check that the apps and jobs of a project get one version; requires --frameworks=0"),
-		sets:        set.Bool("sets", false, "include frameworks that update the members of sets, with more drains and failovers"),
-		snapshotter: set.Bool("snapshotter", false, "check which snapshots are removed from a failing repository; requires --frameworks=0"),
-		members:     set.Bool("members", false, "check an app with members under a random operator; requires --frameworks=0"),
-		rollouts:    set.Bool("rollouts", false, "check that failed updates leave an app its stable version; requires --frameworks=0"),
-		hours:       set.Float64("hours", 0.5, "duration of fault injection, in hours of virtual time"),
-		calm:        set.Duration("calm", cluster.DefaultCalm, "time after the last fault within which the cluster must recover"),
-		pause:       set.Duration("pause", cluster.DefaultPause, "average time between faults"),
-		seed:        set.Uint64("seed", 0, "seed of the random numbers; 0: choose one"),
-		seeds:       set.Uint("seeds", 1, "number of seeds to run, beginning with --seed"),
-		workers:     set.Uint("workers", uint(runtime.GOMAXPROCS(0)), "number of seeds to run in parallel"),
-		faults:      set.Text("faults", "all", "faults to inject: all, none or a comma-separated list; all,panic adds panics of actors"),
-		trace:       set.Text("trace", "", "directory for recordings of all runs (default: only failed runs, in the temporary directory)"),
-		twice:       set.Bool("twice", false, "run each seed twice, and fail if the runs differ"),
-		encode:      set.Bool("encode", false, "encode messages between nodes, to detect changes after they were sent"),
+		set:        set,
+		masters:    set.Uint("masters", 3, "number of masters"),
+		agents:     set.Uint("agents", 20, "number of agents"),
+		frameworks: set.Uint("frameworks", 5, "number of frameworks"),
+		quorum:     set.Bool("quorum", false, "use masters with a built-in quorum (--masters) instead of a service such as ZooKeeper"),
+		hours:      set.Float64("hours", 0.5, "duration of fault injection, in hours of virtual time"),
+		calm:       set.Duration("calm", cluster.DefaultCalm, "time after the last fault within which the cluster must recover"),
+		pause:      set.Duration("pause", cluster.DefaultPause, "average time between faults"),
+		seed:       set.Uint64("seed", 0, "seed of the random numbers; 0: choose one"),
+		seeds:      set.Uint("seeds", 1, "number of seeds to run, beginning with --seed"),
+		workers:    set.Uint("workers", uint(runtime.GOMAXPROCS(0)), "number of seeds to run in parallel"),
+		faults:     set.Text("faults", "all", "faults to inject: all, none or a comma-separated list; all,panic adds panics of actors"),
+		trace:      set.Text("trace", "", "directory for recordings of all runs (default: only failed runs, in the temporary directory)"),
+		twice:      set.Bool("twice", false, "run each seed twice, and fail if the runs differ"),
+		encode:     set.Bool("encode", false, "encode messages between nodes, to detect changes after they were sent"),
 	}
+	defer set.Section("Workloads")()
+	f.marathon = set.Bool("marathon", false, "include Marathon, and clients that change apps")
+	f.chronos = set.Bool("chronos", false, "include Chronos, and clients that change jobs")
+	f.network = set.Bool("network", false, "put the apps of --marathon on the network troupe, and check the routers")
+	f.volumes = set.Bool("volumes", false, "check named volumes with a random operator and faults of disks; requires --frameworks=0")
+	f.snapshots = set.Bool("snapshots", false, "let the operator of --volumes also restore snapshots while the apps run")
+	f.alerts = set.Bool("alerts", false, "check notifications about problems that begin and end at random; requires --frameworks=0")
+	f.operations = set.Bool("operations", false, "check renames, rollbacks, and stops and starts of groups; requires --frameworks=0")
+	f.revisions = set.Bool("revisions", false, "check that the apps and jobs of a project get one version; requires --frameworks=0")
+	f.sets = set.Bool("sets", false, "include frameworks that update the members of sets, with more drains and failovers")
+	f.snapshotter = set.Bool("snapshotter", false, "check which snapshots are removed from a failing repository; requires --frameworks=0")
+	f.members = set.Bool("members", false, "check an app with members under a random operator; requires --frameworks=0")
+	f.rollouts = set.Bool("rollouts", false, "check that failed updates leave an app its stable version; requires --frameworks=0")
+	return f
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		options, err := f.options()
 		if err != nil {
