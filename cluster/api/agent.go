@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/usage"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -54,6 +55,8 @@ type AgentConfig struct {
 	// SecretTimes returns the latest received change of each secret, for a master that sends TokenDigest; optional.
 	SecretTimes func() map[string]int64
 	TokenDigest []byte
+	// Masters returns a client of the leading master and the agent's token, for the logins of registries; optional.
+	Masters func() (client rest.Client, token string)
 	// StartSnapshotJob claims a job from the leading master, and starts it; optional.
 	StartSnapshotJob func(ctx context.Context, id string) error
 	// MemoryGroup returns the memory cgroup of a process, and the bytes of its inactive file cache; optional.

@@ -19,7 +19,13 @@ func (a *Agent) imageDigest(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), imageLookupTimeout)
 	defer cancel()
-	switch digest, err := inspector.LookUpDigest(ctx, order); {
+	digest, err := inspector.LookUpDigest(ctx, order)
+	if err != nil {
+		if err = a.addLogin(ctx, r, order, err); err == nil {
+			digest, err = inspector.LookUpDigest(ctx, order)
+		}
+	}
+	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		web.Refuse(http.StatusNotFound, "the registry doesn't have the image").Send(w)
 	case errors.Is(err, images.ErrDenied):

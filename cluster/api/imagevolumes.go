@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/http"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/secretapi"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -53,6 +55,26 @@ func (a *Agent) imageRequest(w http.ResponseWriter, r *http.Request) (imageInspe
 	}}
 }
 
+// addLogin gives the order of a failed lookup the group's login, like a pullConfig. Without one, it returns the failure. The first
+// attempt has no login, so that an expired one doesn't affect public images.
+func (a *Agent) addLogin(ctx context.Context, r *http.Request, order *local.LaunchContainer, failure error) error {
+	if a.config.Masters == nil || ctx.Err() != nil {
+		return failure
+	}
+	masters, token := a.config.Masters()
+	image := order.Container.Docker.Image
+	login, err := secretapi.FetchLogin(ctx, masters, a.ID(), token, r, *image, secrets.GroupOf(order.Labels))
+	if err != nil {
+		return fmt.Errorf("%w; failed to get the group's login: %v", failure, err)
+	}
+	if login == nil {
+		return failure
+	}
+	config := &mesos.Secret{Type: mesos.Secret_VALUE.Enum(), Value: &mesos.Secret_Value{Data: login}}
+	order.Container.Mesos = &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{Docker: &mesos.Image_Docker{Name: image, Config: config}}}
+	return nil
+}
+
 // imageVolumes handles /image-volumes, which Mesos doesn't have. Users other than the admins of / see only the images that a
 // confined app of the group could use, and viewers only the stored ones among them.
 func (a *Agent) imageVolumes(w http.ResponseWriter, r *http.Request) {
@@ -63,7 +85,13 @@ func (a *Agent) imageVolumes(w http.ResponseWriter, r *http.Request) {
 	lookUp := web.Query(r).Get("lookup") == "true" && access.Rights(r).Level(secrets.GroupOf(order.Labels)) >= rights.Deployer
 	ctx, cancel := context.WithTimeout(r.Context(), imageLookupTimeout)
 	defer cancel()
-	switch paths, err := inspector.ImageVolumes(ctx, order, lookUp); {
+	paths, err := inspector.ImageVolumes(ctx, order, lookUp)
+	if err != nil && lookUp {
+		if err = a.addLogin(ctx, r, order, err); err == nil {
+			paths, err = inspector.ImageVolumes(ctx, order, lookUp)
+		}
+	}
+	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		web.Refuse(http.StatusNotFound, "the agent doesn't have the image").Send(w)
 	case err != nil:

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -94,7 +95,8 @@ func TestComposePrivateImage(t *testing.T) {
 			}
 		})
 	})
-	p.image = registry.Push("web:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
+	p.image = registry.Push("web:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Volumes: map[string]struct{}{"/data": {}}}, imagetest.Busybox(t)))
+	unused := registry.Push("web:2", imagetest.Image(t, v1.Config{}, imagetest.Busybox(t)))
 	private.Store(true)
 	for want, fails := range map[string]bool{"is built, because": false, "is pulled, not built": true} {
 		failing.Store(fails)
@@ -106,5 +108,21 @@ func TestComposePrivateImage(t *testing.T) {
 	p.fails(fmt.Sprintf("troupe secret set GROUP/pull %s --user=USER", flag), "apply", file)
 	p.succeeds("", "secret", "set", "shop/pull", flag, "--user=eve", "--file="+writeTemporary(t, []byte("sesame")))
 	p.succeeds("app /shop/web: running", "apply", file)
+	p.succeeds("/shop/web-data-", "volume", "list")
 	p.succeeds("nothing to change", "plan", file)
+
+	// No agent has this image. The login serves no other group or registry.
+	write(t, filepath.Join(p.folder, "compose.yaml"), fmt.Sprintf(`{name: blog, services: {web: {image: %q}}}`, unused))
+	p.succeeds("there are no credentials", "plan", file)
+	p.image = strings.Replace(unused, "127.0.0.1", "localhost", 1)
+	p.succeeds("there are no credentials", "plan", p.with(`services: {new: {BASE}}`))
+
+	response, err := http.Get("http://" + p.master.address + "/secrets?group=/shop&login_for=" + unused)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusForbidden {
+		t.Errorf("a user's request for the login: got %s", response.Status)
+	}
 }

@@ -231,6 +231,9 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		Disk: checkpoint.Sandboxes{WorkDir: config.WorkDir}, WorkDir: config.WorkDir, ServicePorts: options.Network.HostPorts.Reserved,
 		VerifyExecutor: executors.verify, StartSnapshotJob: jobs.Start, Transfers: containerizer.transfers,
 		SecretTimes: storedSecrets.times.all, TokenDigest: config.SecretAccess.TokenDigest,
+		Masters: func() (rest.Client, string) {
+			return rest.Client{HTTP: storedSecrets.masters.HTTP, Leader: storedSecrets.masters.Leader}, storedSecrets.token
+		},
 		LaunchSteps: func(id *mesos.ContainerID) any { return containerizer.LaunchSteps(id) },
 		MemoryGroup: func(pid uint32) (string, uint64, error) { return cgroups.MemoryGroup(options.Cgroups.Hierarchy, pid) },
 		DiskSpace:   func() (uint64, uint64, error) { return diskSpace(config.WorkDir) },

@@ -138,7 +138,8 @@ func (s *Composing) LookUpDigest(ctx context.Context, order *local.LaunchContain
 		return s.docker.LookUpDigest(ctx, order)
 	case s.Images != nil:
 		order = proto.CloneOf(order)
-		order.Container.Mesos = &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{Docker: &mesos.Image_Docker{Name: &image}}}
+		login := order.Container.GetMesos().GetImage().GetDocker().GetConfig()
+		order.Container.Mesos = &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{Docker: &mesos.Image_Docker{Name: &image, Config: login}}}
 		return s.Images.LookUpDigest(ctx, order)
 	}
 	return "", errors.New("this agent can't run container images")

@@ -36,7 +36,7 @@ func (c *Containerizer) ImageVolumes(ctx context.Context, order *local.LaunchCon
 	if err != nil {
 		return nil, err
 	}
-	credentials, err := next.agentCredentials(named)
+	credentials, err := next.credentials(named.String())
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,8 @@ func (s *Store) ImageVolumes(ctx context.Context, order *local.LaunchContainer, 
 	} else if err != nil {
 		stored = nil
 	}
-	if _, err := s.admit(ctx, nil, reference, stored); err != nil {
+	wanted := order.GetContainer().GetMesos().GetImage()
+	if _, err := s.admit(ctx, wanted, reference, stored); err != nil {
 		return nil, err
 	}
 	if stored != nil {
@@ -30,7 +31,7 @@ func (s *Store) ImageVolumes(ctx context.Context, order *local.LaunchContainer, 
 		paths.Digest = stored.Digest
 		return paths, nil
 	}
-	credentials, err := s.credentials(nil)
+	credentials, err := s.credentials(wanted.GetDocker())
 	if err != nil {
 		return nil, err
 	}

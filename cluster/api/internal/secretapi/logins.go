@@ -1,13 +1,26 @@
 package secretapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 
+	"github.com/distribution/reference"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/handler"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // addRegistries names the registries of the secrets that are logins in Docker's format, which `troupe secret set --registry` stores.
@@ -27,4 +40,70 @@ func (s *Server) addRegistries(ctx context.Context, list []*local.SecretInfo) {
 		}
 		slices.Sort(secret.Registries)
 	}
+}
+
+// These headers authenticate an agent that asks for a login. Authorization is that of the agent's caller.
+const agentHeader, tokenHeader = "Troupe-Agent-Id", "Troupe-Agent-Token"
+
+// FetchLogin returns a group's login for an image to an agent that handles the request of a deployer; nil if there is none.
+func FetchLogin(ctx context.Context, masters rest.Client, agentID, token string, caller *http.Request, image, group string) (login []byte, err error) {
+	masters.Header = http.Header{agentHeader: {agentID}, tokenHeader: {token}, "Authorization": caller.Header.Values("Authorization")}
+	header, err := masters.Call(ctx, http.MethodGet, secretstore.Path+"?"+url.Values{"login_for": {image}, "group": {group}}.Encode(), nil, &login)
+	if err != nil || header.Get("Content-Type") != "application/octet-stream" { // An earlier version lists the secrets.
+		return nil, err
+	}
+	return login, nil
+}
+
+// sendLogin responds to FetchLogin. It requires both an agent and a deployer, so that neither gets a login alone.
+func (s *Server) sendLogin(w http.ResponseWriter, r *http.Request) error {
+	if r.Header.Get(tokenHeader) == "" {
+		return handler.Forbid(errors.New("values of secrets are not shown"))
+	}
+	if refusal := s.Agents.CheckToken(r.Header.Get(agentHeader), r.Header.Get(tokenHeader)); refusal != nil {
+		return refusal
+	}
+	if !s.Access.Require(w, r) { // A cluster can let anybody list its secrets.
+		return nil
+	}
+	group, who := path.Join("/", web.Query(r).Get("group")), access.Rights(r)
+	if err := who.Require(rights.Deployer, group); err != nil {
+		return handler.Forbid(err)
+	}
+	all, err := s.Current(r.Context())
+	if err != nil {
+		return err
+	}
+	usable := slices.DeleteFunc(all, func(secret *local.SecretInfo) bool {
+		return secrets.CheckScope(secret.Name, group, who.Level("/") < rights.Admin) != nil
+	})
+	s.addRegistries(r.Context(), usable)
+	name := nearestLogin(usable, web.Query(r).Get("login_for"))
+	if name == "" {
+		web.Empty(w, http.StatusNoContent)
+		return nil
+	}
+	value, err := s.Store.Get(r.Context(), name)
+	if err != nil {
+		return err
+	}
+	return sendValue(w, r, value)
+}
+
+// nearestLogin selects the secret for an image like the translation of Compose: the first one in the innermost group; empty if there is none.
+func nearestLogin(usable []*local.SecretInfo, image string) string {
+	named, err := reference.ParseNormalizedNamed(image)
+	if err != nil {
+		return ""
+	}
+	slices.SortFunc(usable, func(a, b *local.SecretInfo) int {
+		return cmp.Or(len(secrets.Owner(b.Name))-len(secrets.Owner(a.Name)), cmp.Compare(a.Name, b.Name))
+	})
+	host := reference.Domain(named)
+	for _, secret := range usable {
+		if slices.Contains(secret.Registries, host) || host == "docker.io" && slices.Contains(secret.Registries, "index.docker.io") {
+			return secret.Name
+		}
+	}
+	return ""
 }

@@ -57,6 +57,9 @@ type Inputs interface {
 // ServeSecrets handles secretstore.Path.
 func (s *Server) ServeSecrets(w http.ResponseWriter, r *http.Request) error {
 	name := handler.NameBelow(r, secretstore.Path)
+	if name == "" && web.Query(r).Has("login_for") {
+		return s.sendLogin(w, r)
+	}
 	if name == "" {
 		return s.list(w, r)
 	}
