@@ -73,10 +73,11 @@ func TestWhyMemberHasNotStarted(t *testing.T) {
 	app.LastTaskFailure = marathonapi.TaskFailure{State: "TASK_FAILED", Host: "h1", Timestamp: time.Now().Format(time.RFC3339)}
 	queue := []marathonapi.QueueItem{{VolumeProblem: "the one-off command r has the volumes of the member db-0; stop it with `troupe kill r.1`"}}
 	queue[0].App.ID = app.ID
-	for number, want := range map[string]string{"0": "troupe kill r.1", "1": "TASK_FAILED", "2": "it is starting"} {
+	for number, want := range map[string]string{"1": "TASK_FAILED", "2": "it is starting"} {
 		app.volumes = []marathonapi.Volume{{ID: "/db-" + number, Name: "/db-" + number, State: "ready", Host: "h" + number}}
 		e := &explain.Explanation{ID: "/db-" + number}
-		if app.explainMemberStart(e, queue); len(e.Reasons) != 1 || !strings.Contains(e.Reasons[0].Text+e.Reasons[0].Advice, want) {
+		if app.explainMemberStart(e, queue); len(e.Reasons) != 2 || !strings.Contains(e.Reasons[0].Text+e.Reasons[0].Advice, "troupe kill r.1") ||
+			!strings.Contains(e.Reasons[1].Text, want) {
 			t.Errorf("%s: got %+v, want %q", e.ID, e.Reasons, want)
 		}
 	}

@@ -59,12 +59,11 @@ func explainMember(ctx context.Context, client marathonapi.Client, id string, mi
 }
 
 // explainMemberStart adds why a member hasn't started. The app has only the tasks and volumes of that member. Marathon reports the obstacle
-// of the first waiting member, and the last failure of any member.
+// of the first waiting member with its name, and the last failure of any member.
 func (a shownApp) explainMemberStart(e *explain.Explanation, queue []marathonapi.QueueItem) {
 	for _, item := range queue {
-		if problem, _, _ := strings.Cut(item.VolumeProblem, ";"); item.App.ID == a.ID && strings.HasSuffix(problem, " "+path.Base(e.ID)) {
+		if item.App.ID == a.ID && item.VolumeProblem != "" {
 			explainVolume(e, item.VolumeProblem)
-			return
 		}
 	}
 	failed, _ := time.Parse(time.RFC3339, a.LastTaskFailure.Timestamp)
