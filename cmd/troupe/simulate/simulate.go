@@ -67,7 +67,7 @@ status 1, the reason, and a recording of the run (see "troupe trace").`,
 		twice:      set.Bool("twice", false, "run each seed twice, and fail if the runs differ"),
 		encode:     set.Bool("encode", false, "encode messages between nodes, to detect changes after they were sent"),
 	}
-	defer set.Section("Workloads")()
+	endSection := set.Section("Workloads")
 	f.marathon = set.Bool("marathon", false, "include Marathon, and clients that change apps")
 	f.chronos = set.Bool("chronos", false, "include Chronos, and clients that change jobs")
 	f.network = set.Bool("network", false, "put the apps of --marathon on the network troupe, and check the routers")
@@ -80,7 +80,7 @@ status 1, the reason, and a recording of the run (see "troupe trace").`,
 	f.snapshotter = set.Bool("snapshotter", false, "check which snapshots are removed from a failing repository; requires --frameworks=0")
 	f.members = set.Bool("members", false, "check an app with members under a random operator; requires --frameworks=0")
 	f.rollouts = set.Bool("rollouts", false, "check that failed updates leave an app its stable version; requires --frameworks=0")
-	return f
+	endSection()
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		options, err := f.options()
 		if err != nil {
