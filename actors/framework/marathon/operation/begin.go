@@ -97,8 +97,8 @@ func (o *operation) begin(part *pb.Part) *Step {
 		if t.Retry && app != nil && !t.Pod {
 			step.Retry = append(step.Retry, t.Id)
 		}
-		if app != nil && usesSecret(app.App, o.Request.Secrets) || part.SecretsRestored && app != nil {
-			for _, task := range app.Tasks { // These tasks have another value of the secret, so their failures don't count.
+		if app != nil && (usesSecret(app.App, o.Request.Secrets) || part.SecretsRestored || o.Request.Kind == pb.StartOperation_START) {
+			for _, task := range app.Tasks { // These tasks began with another secret or before a repair, so their failures don't count.
 				t.Before.Tasks = append(t.Before.Tasks, task.GetId())
 			}
 		}
