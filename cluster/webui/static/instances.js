@@ -59,7 +59,7 @@ export function memberTable(app, framework, volumes, changed) {
     columns: [
       {title: 'Member', cell: ({number, task, own}) => h('strong', {class: 'whole'}, task?.memberName ?? own[0]?.memberName ?? number)},
       ...app.primary ? [{title: 'Role', cell: (/** @type {Member} */ {task}) => task?.primary ? 'primary' : task?.primary === false && task.state === 'TASK_RUNNING' ? 'standby' : ''}] : [],
-      state, healthy, host, {title: 'Volumes', cell: ({own}) => own.map(volumeSummary)}, instance, ...others,
+      state, healthy, host, {title: 'Volumes', cell: ({own}) => own.map(volumeSummary)}, instance, ...others.filter(({title}) => title !== 'Started'),
     ],
   });
 }
