@@ -158,6 +158,9 @@ func (c *shared) testRoutes(t *testing.T) {
 	for service, group := range c.services() {
 		for _, route := range serviceRoutes(group) {
 			levels := levelsOf(group, route)
+			if strings.HasSuffix(route, "/revisions") { // Without a project, the path means the group /.
+				route += "/shop"
+			}
 			for _, port := range c.ports(service) {
 				c.try(t, levels.reads, "GET", port+route+query, "")
 				for _, method := range []string{"POST", "PUT", "PATCH", "DELETE"} {

@@ -20,6 +20,7 @@ func TestOnlyResolver(t *testing.T) {
 		"linux/seccomp.go":     "a folder of the operator",
 		"host/files.go":        "paths of the agent",
 		"checkpoint/remove.go": "the trash in the work directory",
+		"image/content.go":     "a new folder of the agent, before any task mounts it",
 	}
 	resolves := regexp.MustCompile(`\bos\.Open(In)?Root\(|\bOpenat2\(|\b(os|unix|syscall)\.(Open|Ch|Mk)\w*\([\w.]*GetSandbox\(\), `)
 	err := fs.WalkDir(os.DirFS("../.."), ".", func(path string, _ fs.DirEntry, err error) error {
