@@ -15,7 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	joining "github.com/troupe-project/troupe/cluster/invitation"
+	invitations "github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 )
@@ -50,7 +50,7 @@ func (m *machine) is(h *host) bool {
 	case m.authority != h.authority:
 		return false
 	case h.record != nil:
-		return m.certificate != nil && joining.HolderOf(m.certificate) == h.record.Name && joining.Issued(m.certificate).Unix() > h.record.Revoked
+		return m.certificate != nil && invitations.HolderOf(m.certificate) == h.record.Name && invitations.Issued(m.certificate).Unix() > h.record.Revoked
 	}
 	return h.address == m.advertised || m.advertised == "" && (h.address == m.name || slices.Contains(m.addresses, h.address))
 }
