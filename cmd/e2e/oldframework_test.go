@@ -241,7 +241,7 @@ var anyValue = []struct {
 }{
 	{regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}(-[SO]?\d+)?`), "ID"},
 	{regexp.MustCompile(`timestamp:[0-9.e+]+`), "timestamp:T"},
-	{regexp.MustCompile(` ?executor_pid:\d+`), ""},
+	{regexp.MustCompile(` *executor_pid:\d+`), ""},
 	{regexp.MustCompile(`port:\d+`), "port:P"},
 	{regexp.MustCompile(`(master|slave\(1\)|scheduler-ID)@[0-9.]+:\d+`), "PID"},
 	{regexp.MustCompile(`/(slave|agent)\(1\)`), "/AGENT"},
