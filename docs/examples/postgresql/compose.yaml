@@ -34,6 +34,8 @@ services:
     x-troupe: {members: 3, memberPolicy: {commonName: true}}
     volumes: ["etcd:/data", "./etcd.sh:/start.sh:ro"]
     networks: [patroni] # etcd has no password, so clients of the database must not reach it.
+    # During a graceful stop, etcd can return an error that Patroni doesn't retry, so the primary steps down. It retries a closed connection.
+    stop_signal: SIGKILL
     healthcheck:
       test: [CMD, etcdctl, endpoint, health]
       interval: 5s
