@@ -9,6 +9,8 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/troupe-project/troupe/isolation/docker/dockertest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 	"github.com/troupe-project/troupe/isolation/network/networktest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
@@ -73,4 +75,24 @@ func TestPrimary(t *testing.T) {
 
 	c.expect(0, "3 of 3 instances", "volume restore shop/db-1 --empty")
 	c.expect(0, "", in("db-1", "test ! -e /data/repaired -a ! -e /log/behind"))
+}
+
+// The check for the primary also runs in the containers of a Docker engine.
+func TestPrimaryInDocker(t *testing.T) {
+	hosttest.Slow(t, "databases")
+	t.Parallel()
+	engine := dockertest.Start(t)
+	engine.Load("db:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
+	c := startVolumeCluster(t, "--containerizers=docker,mesos", "--docker_socket="+engine.Socket)
+	file := filepath.Join(t.TempDir(), "db.yaml")
+	write(t, file, `{id: /db, members: 2, memberPolicy: {shareHosts: true}, primary: "[ -e /leads ]", cmd: exec sleep 1000, cpus: 0.1, mem: 32,
+  portDefinitions: [], networks: [{mode: host}],
+  container: {type: DOCKER, docker: {image: "db:1"}, volumes: [{containerPath: /data, persistent: {name: db}}]},
+  healthChecks: [{protocol: COMMAND, command: {value: "test -e /.dockerenv"}, intervalSeconds: 1}]}`)
+	c.succeeds("", "apply", file)
+	for _, member := range []string{"db-1", "db-0"} {
+		c.succeeds("", "exec", member, "--", "touch", "/leads")
+		c.await(member+" +primary", "app", "show", "db")
+		c.succeeds("", "exec", "db", "--", "busybox", "rm", "/leads")
+	}
 }
