@@ -117,7 +117,7 @@ func TestRestoreFromKit(t *testing.T) {
 	c.awaitMatch("job list", "report .*disabled")
 	c.run(0, "", "app restart shop/db")
 	c.awaitMatch("exec shop/db -- cat data/rows", "^first,first,$")
-	if tasks := strings.Fields(c.run(0, "", "tasks -o name")); len(tasks) != 1 {
+	if tasks := strings.Fields(c.try("", "tasks -o name").stdout); len(tasks) != 1 {
 		t.Errorf("the drill runs the tasks %v, want only that of the database", tasks)
 	}
 	c.run(5, "", "snapshot create", "only reads")
@@ -396,12 +396,16 @@ func TestMembersAreRestoredFromSnapshots(t *testing.T) {
 	c.run(0, "", "apply --yes db.yaml")
 	c.run(0, "", "snapshot setup --kit=recovery.kit --to="+filepath.Join(c.dir, "repository"), "of /shop/db-0", "of /shop/db-1")
 	c.run(1, "", "volume restore shop/db-0 --snapshot=latest", "add --whole_set")
-	c.run(0, "", "volume restore shop/db-0 --snapshot=latest --whole_set", "/shop/db-1@1 on", "2 of 2 instances")
+	saveLast := func(member string) {
+		saved := time.Now().Unix()
+		eventually(t, "the next snapshot gets a later time", func() error { return errorUnless(time.Now().Unix() > saved) })
+		c.run(0, "", "snapshot create "+member)
+	}
+	saveLast("shop/db-0")
+	c.run(0, "", "volume restore shop/db-1 --snapshot=latest --whole_set", "/shop/db-1@1 on", "2 of 2 instances")
 	c.awaitMatch("exec shop/db-0 -- cat data/rows", "^0 new,0 restored,$")
 	c.awaitMatch("exec shop/db-1 -- cat data/rows", "^1 join,$")
-	saved := time.Now().Unix()
-	eventually(t, "the next snapshot gets a later time", func() error { return errorUnless(time.Now().Unix() > saved) })
-	c.run(0, "", "snapshot create shop/db-1")
+	saveLast("shop/db-1")
 
 	c.write("masters.key", strings.Repeat("random", 8))
 	e := startQuorumWith(t, c.dir, "--service_principals=ops", "--secrets_key="+filepath.Join(c.files, "masters.key"))
