@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/pretend"
 	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/cmd/pretend"
 )
 
 // measureApply shows whether the time for an app depends on the number of other apps.

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/troupe-project/troupe/benchmarks/pretend"
 	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/cmd/pretend"
 )
 
 // trustQueue lets a master forward requests to the queue.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/troupe-project/troupe/benchmarks/pretend"
+	"github.com/troupe-project/troupe/cmd/pretend"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 

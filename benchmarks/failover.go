@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
-	"github.com/troupe-project/troupe/benchmarks/pretend"
 	"github.com/troupe-project/troupe/benchmarks/report"
 	"github.com/troupe-project/troupe/cluster/loopback"
 	"github.com/troupe-project/troupe/cluster/zookeeper/zkserver"
+	"github.com/troupe-project/troupe/cmd/pretend"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
-	"github.com/troupe-project/troupe/benchmarks/pretend"
 	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/cmd/pretend"
 )
 
 // frameworks run in their own process. They decline all offers, or launch tasks.

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/pretend"
 	"github.com/troupe-project/troupe/benchmarks/report"
 	"github.com/troupe-project/troupe/cluster/zookeeper/zkserver"
+	"github.com/troupe-project/troupe/cmd/pretend"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/troupe-project/troupe/benchmarks/pretend"
 	"github.com/troupe-project/troupe/benchmarks/report"
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cmd/pretend"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/pretend"
 	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/cmd/pretend"
 )
 
 // reading is longer than the period of master/event_queue_longest_wait_ms, which is 20 seconds.

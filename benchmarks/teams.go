@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/pretend"
 	"github.com/troupe-project/troupe/benchmarks/report"
+	"github.com/troupe-project/troupe/cmd/pretend"
 )
 
 const appsPerTeam = 10

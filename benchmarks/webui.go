@@ -6,9 +6,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/troupe-project/troupe/benchmarks/pretend"
 	"github.com/troupe-project/troupe/benchmarks/report"
 	"github.com/troupe-project/troupe/cluster/webui/chromium"
+	"github.com/troupe-project/troupe/cmd/pretend"
 )
 
 // opened is how often a page is opened after a warm-up.

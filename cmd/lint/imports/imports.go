@@ -41,6 +41,7 @@ var rules = []rule{
 		"cluster may only use the interfaces of package actors"},
 	{module + "isolation", module, []string{module + "isolation", module + "messages", contract},
 		"isolation may only use the interfaces of package actors, and no networking code"},
+	{module + "cmd", module + "benchmarks", nil, "the benchmarks depend on the commands; code that both need belongs in cmd"},
 	{module + "actors/ordered", module, []string{module + "actors/ordered"}, aPartOfState},
 	{module + "actors/image", module + "actors", []string{contract, module + "actors/image"}, aPartOfState},
 	{module, protoactor, []string{},
@@ -76,7 +77,7 @@ var daemonSide = []string{
 	module + "isolation", module + "cluster/quorum", module + "cluster/balancer", module + "cluster/api$", module + "cluster/imagestore", module + "cmd/node",
 	module + "cluster/api/internal/snapshotapi", module + "cluster/api/internal/workloads",
 	module + "cmd/troupe/daemon", module + "cmd/troupe/migrate", module + "cmd/troupe/start", module + "cmd/troupe/internal/masterlog/disk",
-	module + "cmd/troupe/internal/benchmark", module + "benchmarks/pretend",
+	module + "cmd/troupe/internal/benchmark", module + "cmd/pretend",
 }
 
 // clientRoots contains the packages of the client, apart from messages and actors, whose rules are stricter.

@@ -16,9 +16,9 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/master"
 	"github.com/troupe-project/troupe/actors/trace"
-	"github.com/troupe-project/troupe/benchmarks/pretend"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cmd/node"
+	"github.com/troupe-project/troupe/cmd/pretend"
 	"github.com/troupe-project/troupe/messages/units"
 )
 
