@@ -2,6 +2,7 @@ package secretstore
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -66,4 +67,20 @@ func TestUnstartedValueExpires(t *testing.T) {
 			t.Errorf("after %v: got %v, want %d values", age, got, want)
 		}
 	}
+}
+
+// In the sample of version 0.4.0, the first revision has committed the value old, and the second one has prepared the value new.
+func TestStoredPreparedValue(t *testing.T) {
+	s := lead(t, restore(t, "testdata/prepared-1.backup"), Protection{File: "testdata/masters.key"})
+	committed := false
+	s.Follow(func(context.Context) map[string][]*references.Definition {
+		return map[string][]*references.Definition{"/shop": {listing(secondKey, committed)}}
+	})
+	expect(t, s, "shop/db", "old")
+	info, err := s.Compare(t.Context(), "shop/db", []byte("new"))
+	if got := info.GetRevisions(); err != nil || got.GetCommitted() == 0 || !slices.Equal(got.Holders, []string{firstKey}) || !slices.Equal(got.Equal, []string{secondKey}) {
+		t.Errorf("got %v, %v", info, err)
+	}
+	committed = true
+	expect(t, s, "shop/db", "new")
 }

@@ -227,18 +227,24 @@ func TestFailedWrite(t *testing.T) {
 	expect(t, lead(t, entries, protection), "db", "one")
 }
 
+func restore(t *testing.T, path string) registry.Store {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	backup, err := registry.ReadWholeBackup(bytes.NewReader(content))
+	entries := registry.NewMemory()
+	if err := errors.Join(err, entries.Store(backup.Entries, nil)); err != nil {
+		t.Fatal(err)
+	}
+	return entries
+}
+
 // The files in testdata were written in the first formats. Later versions must read them, with either key.
 func TestFirstFormat(t *testing.T) {
 	for _, file := range []string{"testdata/masters.key", keyFile(t, "b")} {
-		content, err := os.ReadFile("testdata/secrets-1.backup")
-		if err != nil {
-			t.Fatal(err)
-		}
-		backup, err := registry.ReadWholeBackup(bytes.NewReader(content))
-		entries := registry.NewMemory()
-		if err := errors.Join(err, entries.Store(backup.Entries, nil)); err != nil {
-			t.Fatal(err)
-		}
+		entries := restore(t, "testdata/secrets-1.backup")
 		s := lead(t, entries, Protection{File: file})
 		if file != "testdata/masters.key" {
 			exported, _ := os.ReadFile("testdata/data-1.key")

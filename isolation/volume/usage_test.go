@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"bytes"
 	"crypto/rand"
 	"errors"
 	"os"
@@ -105,16 +106,17 @@ func TestOversizedVolume(t *testing.T) {
 	d.expect("destroyed", "")
 }
 
+// An agent of version 0.3.0 wrote the sample.
 func TestUsageOfFormat1CanBeRead(t *testing.T) {
 	d := newMeasuredDisk(t)
-	content := `{"format":1,"volumes":{"` + filepath.Join(d.top, "a") + `":{"bytes":2147483648,"oversized_since":1767225600}}}`
-	if err := os.WriteFile(d.file, []byte(content), 0o600); err != nil {
+	content, err := os.ReadFile("testdata/usage1.json")
+	if err := errors.Join(err, os.WriteFile(d.file, bytes.ReplaceAll(content, []byte("/var/lib/troupe/agent-1/volumes/roles/troupe"), []byte(d.top)), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	d.restart()
-	d.reserve("a", "/data", 200)
-	const want = "volume /data uses 2GB, but its size is 200MB, so it can fill the disk; if it needs that space, raise its size in the definition of its app"
-	if found := d.Troubles(t.Context()); len(found) != 1 || found[0].Text != want || found[0].Since != 1767225600 {
+	d.reserve("shop_files#1#6ea5482d-59ef-49ef-8c6a-eed3d3931191", "/data", 2)
+	const want = "volume /data uses 3MB, but its size is 2MB, so it can fill the disk; if it needs that space, raise its size in the definition of its app"
+	if found := d.Troubles(t.Context()); len(found) != 1 || found[0].Text != want || found[0].Since != 1798875244 {
 		t.Errorf("got %v", found)
 	}
 }

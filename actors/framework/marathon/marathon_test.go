@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -62,6 +63,7 @@ var (
 //	                      starts the scheduler; restart keeps the stored state, D advances its clock, region is that
 //	                      of the master. With adopted, instance IDs differ from those in reservations, as after an
 //	                      import from the original Marathon.
+//	state FILE            replaces the stored state and the launched tasks with those in testdata/former
 //	app [put|create|…] [minimum=D]  changes apps, one JSON object per line; D is the minimum running time
 //	pod [put|create|…]    changes pods
 //	                      With file, the definitions are complete and come from files; SEEN is the version with which
@@ -186,6 +188,8 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 			w.report = nil
 		}
 		w.start(d.HasArg("restart"))
+	case "state":
+		w.loadState(d.CmdArgs[0].Key)
 	case "app", "pod":
 		w.change(t, d)
 	case "offer":
@@ -326,6 +330,20 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 	default:
 		if !w.runEntry(t, d) {
 			d.Fatalf(t, "unknown command %s", d.Cmd)
+		}
+	}
+}
+
+// loadState reads a JSON object with the stored entries. Its tasks are numbered in the order of their IDs.
+func (w *world) loadState(name string) {
+	w.kept, w.tasks = nil, nil
+	content, err := os.ReadFile("testdata/former/" + name)
+	if err := cmp.Or(err, json.Unmarshal(content, &w.kept)); err != nil {
+		w.t.Fatal(err)
+	}
+	for _, entry := range w.everything().Entries {
+		if r := (&pb.InstanceRecord{}); strings.HasPrefix(entry.Key, "marathon/instance/") && proto.Unmarshal(entry.Value, r) == nil {
+			w.tasks = append(w.tasks, &mesos.TaskInfo{Name: r.Task.Id, TaskId: &mesos.TaskID{Value: r.Task.Id}, AgentId: &mesos.AgentID{Value: r.Task.SlaveId}})
 		}
 	}
 }

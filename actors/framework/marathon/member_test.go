@@ -43,7 +43,7 @@ type members struct {
 //	renumber ID N         changes the stored number of an app's service
 //	silent [HOST…]        sets the agents that the master reports as silent
 //	endpoints             prints the tasks to which the names of apps lead
-//	problems              prints the last reported problems of apps
+//	problems [KIND]       prints the last reported problems of apps, or those of a kind
 func (w *world) runMembers(d *datadriven.TestData) bool {
 	switch d.Cmd {
 	case "hosts":
@@ -96,7 +96,7 @@ func (w *world) runMembers(d *datadriven.TestData) bool {
 		}
 	case "problems":
 		for _, one := range w.members.troubles.GetTroubles() {
-			if noun, _ := one.Object(); noun == "app" {
+			if noun, _ := one.Object(); noun == "app" && len(d.CmdArgs) == 0 || d.HasArg(one.Kind) {
 				fmt.Fprintln(&w.out, one.Severity, one.Kind, one.Text)
 			}
 		}

@@ -2,7 +2,6 @@ package marathon_test
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"os"
 	"strconv"
@@ -124,13 +123,7 @@ func (w *world) showRollout(msg actors.Message) bool {
 // release, a ready canary that is promoted after a minute, and a leaving instance.
 func TestStoredRollouts(t *testing.T) {
 	w := &world{t: t}
-	content, err := os.ReadFile("testdata/former/rollouts.json")
-	if err == nil {
-		err = json.Unmarshal(content, &w.kept)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	w.loadState("rollouts.json")
 	w.start(true)
 	w.receive(client, &pb.FindRuns{})
 	w.receive(client, &pb.FindMoves{})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
@@ -55,5 +56,23 @@ func TestFormatOfSavedPlan(t *testing.T) {
 		if saved, err := openPlan(path); err != nil || saved.Format != test.want {
 			t.Errorf("%+v: got %+v, %v, want the format %d", test.changes, saved, err, test.want)
 		}
+	}
+}
+
+// `troupe plan --save` of version 0.3.0 wrote the sample. Saving its changes again shows that no field is lost.
+func TestPlanOfFormat3(t *testing.T) {
+	const sample = "testdata/plan-3.json"
+	saved, err := openPlan(sample)
+	if err != nil || saved == nil || len(saved.Changes) != 2 {
+		t.Fatal(saved, err)
+	}
+	changes, path := saved.changes(), filepath.Join(t.TempDir(), "plan")
+	if db := changes[0]; db.Kind != app || db.Action != modify || db.definition.fields["cmd"] != "exec sh /serve v2" || len(saved.Changes[0].WithData) != 3 {
+		t.Errorf("got %+v, want the update of three members with data", saved.Changes[0])
+	}
+	err = save(path, changes, saved.Force)
+	got, _ := os.ReadFile(path)
+	if want, _ := os.ReadFile(sample); err != nil || string(got) != string(want) {
+		t.Errorf("got %s, %v, want %s", got, err, want)
 	}
 }

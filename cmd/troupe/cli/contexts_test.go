@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -61,6 +62,22 @@ func TestInvalidContexts(t *testing.T) {
 		_, path, err := contextsIn(t, content)
 		if err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v; want %s and %s", content, err, path, want)
+		}
+	}
+}
+
+// `troupe context set` of each version wrote its sample.
+func TestStoredContexts(t *testing.T) {
+	for release, want := range map[string]map[string]string{
+		"0.3.0": {"master": "10.0.0.1:5050", "ssh": "root@10.0.0.1,admin@10.0.0.2"},
+		"0.4.0": {"master": "10.0.0.1:5050", "ssh": "root@203.0.113.1", "public": "10.0.0.1=203.0.113.1"},
+	} {
+		content, err := os.ReadFile("testdata/contexts-" + release + ".yaml")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, _, err := contextsIn(t, string(content)); err != nil || !maps.Equal(got.Contexts[got.Current], want) {
+			t.Errorf("%s: got %+v, %v, want %v", release, got, err, want)
 		}
 	}
 }
