@@ -31,6 +31,8 @@ type network struct {
 	// block is empty until a master has sent the table.
 	block   string
 	changes changeSequence
+	// hostsDigest is that of the last change that the router has received.
+	hostsDigest uint64
 	// confirmations contains the numbers of changes by the correlation of their ApplyTable, oldest first.
 	confirmations ordered.Map[uint64, uint64]
 	correlation   uint64
@@ -96,7 +98,7 @@ func (a *Agent) requestTable(ctx actors.Context) {
 	n.changes, n.confirmations = changeSequence{}, ordered.Map[uint64, uint64]{}
 	if a.sharesNetwork() {
 		a.tellNetwork(ctx, &wire.UpdateMembers{AgentId: a.id(), All: true, Members: n.entries()})
-		a.tellNetwork(ctx, &wire.UpdateRouter{AgentId: a.id(), Report: n.report, NeedsTable: true})
+		a.tellNetwork(ctx, &wire.UpdateRouter{AgentId: a.id(), Report: n.report, NeedsTable: true, HostsDigest: n.hostsDigest})
 	}
 }
 
@@ -114,6 +116,7 @@ func (a *Agent) routerChanged(ctx actors.Context, msg *local.RouterChanged) {
 		a.restoreRouter(ctx)
 	}
 	if msg.NeedsTable {
+		a.network.hostsDigest = 0
 		a.requestTable(ctx)
 		return
 	}
@@ -142,6 +145,7 @@ func (a *Agent) changeTable(ctx actors.Context, msg *wire.ChangeTable) {
 	if !accepted {
 		return
 	}
+	n.hostsDigest = msg.HostsDigest
 	isOwn := func(host *routing.Host) bool { return host.AgentId == a.id() }
 	own := slices.IndexFunc(msg.Change.Hosts, isOwn)
 	if own >= 0 {

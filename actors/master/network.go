@@ -57,6 +57,8 @@ type router struct {
 	// hasMembers means that the table contains all its members.
 	hasMembers bool
 	needsTable bool
+	// hostsDigest identifies the hosts that it had when it asked for the table; 0 after the response.
+	hostsDigest uint64
 }
 
 // receiveNetwork handles the messages of the network, and reports whether msg is one of them.
@@ -77,7 +79,11 @@ func (m *Master) receiveNetwork(ctx actors.Context, msg actors.Message) bool {
 	case *wire.TableConfirmed:
 		m.tableConfirmed(ctx, msg)
 	case *local.TableChangeDue:
-		m.network.pause = 0
+		if msg.Throttle {
+			m.network.throttle = 0
+		} else {
+			m.network.pause = 0
+		}
 	case *wire.ProbePort:
 		m.probePort(ctx, msg)
 	case *wire.PortProbed:

@@ -79,7 +79,7 @@ func (m *Master) routerOf(ctx actors.Context, id string) *router {
 	}
 	r := m.network.routers.Get(id)
 	if r == nil || r.pid != ctx.Sender() {
-		r = &router{pid: ctx.Sender(), needsTable: true}
+		r = &router{pid: ctx.Sender()}
 		m.network.routers.Set(id, r)
 	}
 	return r
@@ -90,11 +90,14 @@ func (m *Master) updateRouter(ctx actors.Context, msg *wire.UpdateRouter) {
 	if r == nil {
 		return
 	}
+	if msg.NeedsTable || r.report == nil {
+		r.needsTable, r.hostsDigest = true, msg.HostsDigest
+	}
 	if r.report = msg.Report; proto.Size(msg.Report) > maxReportSize {
 		r.report = &routing.RouterReport{Unavailable: fmt.Sprintf("its report exceeds %d bytes", maxReportSize)}
 	}
-	r.certificate, r.needsTable = msg.Certificate, r.needsTable || msg.NeedsTable
-	n.reopen, n.due = true, n.due || r.needsTable
+	r.certificate = msg.Certificate
+	n.reopen, n.requested = true, n.requested || r.needsTable
 	if n.addressRange != "" {
 		m.admitHosts(ctx, &routing.Allocation{}, msg.AgentId)
 	}

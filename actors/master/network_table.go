@@ -1,6 +1,9 @@
 package master
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -12,17 +15,33 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// changePause is the minimum time between two changes of the table. The first change is sent at once. Those that follow
-// are combined, because each is sent to every router.
-const changePause = 10 * time.Millisecond
+const (
+	// changePause is the minimum time between two changes of the table. The first change is sent at once. Those that follow
+	// are combined, because each is sent to every router.
+	changePause = 10 * time.Millisecond
+
+	// A long series of changes, as in a rollout, is limited to one message per messageInterval for all routers together, so that its cost
+	// per second doesn't grow with the cluster. The limit applies once the series is changeBurst ahead of that rate. It delays a change by at
+	// most maxThrottle, which leaves the routers most of the time for which a withdrawal waits.
+	messageInterval = 5 * time.Millisecond
+	changeBurst     = 2 * time.Second
+	maxThrottle     = routing.WithdrawalTimeout / 4
+)
 
 // distribution is the state of sending the table to the routers.
 type distribution struct {
-	// unsent contains the keys that changed since the last message. due means that there is anything to send.
-	unsent routing.Pending
-	due    bool
-	pause  actors.Timer
-	number uint64
+	// unsent contains the keys that changed since the last message. requested means that a router may need the table.
+	unsent    routing.Pending
+	requested bool
+	number    uint64
+	// hostsDigest identifies the hosts as of the last message, and hostsChanged means that the unsent changes have others.
+	hostsDigest  uint64
+	hostsChanged bool
+
+	pause, throttle actors.Timer
+	// ahead is how far the changes were ahead of the rate limit at lastChange.
+	ahead      time.Duration
+	lastChange time.Time
 	// joins means that the unsent changes have a new member, and joined that the last message had one.
 	joins, joined bool
 	// withdrawals wait for the next change, and rounds for the confirmations of earlier ones, oldest first.
@@ -52,9 +71,8 @@ type confirmationRound struct {
 func (n *network) apply(change *routing.Change) {
 	touched := n.table.Apply(change)
 	n.unsent.Add(change, touched)
-	n.due = n.due || !n.unsent.IsEmpty()
 	for _, id := range touched.Hosts {
-		n.reopen = true
+		n.reopen, n.hostsChanged = true, true
 		if r := n.routers.Get(id); r != nil && n.table.Hosts[id] == nil {
 			r.needsTable, r.hasMembers = true, false
 		}
@@ -67,7 +85,7 @@ func (m *Master) updateMembers(ctx actors.Context, msg *wire.UpdateMembers) {
 		return
 	}
 	if msg.Withdrawal != 0 {
-		n.withdrawals, n.due = append(n.withdrawals, withdrawal{r.pid, msg.Withdrawal}), true
+		n.withdrawals = append(n.withdrawals, withdrawal{r.pid, msg.Withdrawal})
 	}
 	host := n.table.Hosts[msg.AgentId]
 	if host == nil { // The agent sends its members again when it has a block.
@@ -105,53 +123,92 @@ func (m *Master) sendTable(ctx actors.Context) {
 	if len(n.departed) > 0 {
 		m.releaseBlocks(ctx)
 	}
+	// Hosts are exempt from the rate limit: revocations and the first launch on a host depend on them.
+	isDue := (len(n.withdrawals) > 0 || !n.unsent.IsEmpty()) && (n.throttle == 0 || n.hostsChanged)
 	// Kills wait for their withdrawals, so these wait only while routers are busy with earlier ones.
 	// Launches wait for their members, so these wait only after other members, not after their new service.
-	isUrgent := len(n.withdrawals) > 0 && len(n.rounds) == 0 || n.joins && !n.joined
-	if !n.due || n.pause != 0 && !isUrgent || n.table.Range == "" {
+	isUrgent := isDue && (len(n.withdrawals) > 0 && len(n.rounds) == 0 || n.joins && !n.joined)
+	if !isDue && !n.requested || n.pause != 0 && !isUrgent || n.table.Range == "" {
 		return
 	}
 	if n.pause != 0 {
 		ctx.Cancel(n.pause)
 	}
-	round := &confirmationRound{sent: ctx.Now(), withdrawals: n.withdrawals}
-	confirm := len(round.withdrawals) > 0
-	var next, first *wire.ChangeTable
-	if confirm || !n.unsent.IsEmpty() {
-		n.number++
-		next = &wire.ChangeTable{Number: n.number, Change: n.unsent.Take(&n.table), Confirm: confirm}
+	var next *wire.ChangeTable
+	if isDue {
+		next = n.takeChange()
 	}
-	round.number, round.missing = n.number, map[string]bool{}
+	receivers := m.sendChange(ctx, next)
+	n.requested, n.pause = false, ctx.After(changePause, &local.TableChangeDue{})
+	// Agents have stopped waiting for older rounds.
+	n.rounds = slices.DeleteFunc(n.rounds, func(old *confirmationRound) bool { return ctx.Now().Sub(old.sent).Abs() > routing.WithdrawalTimeout })
+	if isDue {
+		n.limitRate(ctx, len(receivers))
+	}
+	if next.GetConfirm() {
+		n.rounds, n.withdrawals = append(n.rounds, &confirmationRound{n.number, ctx.Now(), receivers, n.withdrawals}), nil
+	}
+}
+
+// takeChange returns the message with the unsent changes.
+func (n *network) takeChange() *wire.ChangeTable {
+	if n.hostsChanged {
+		n.hostsDigest = digestOfHosts(n.table.Hosts)
+	}
+	n.number++
+	n.hostsChanged, n.joins, n.joined = false, false, n.joins
+	return &wire.ChangeTable{Number: n.number, Change: n.unsent.Take(&n.table), Confirm: len(n.withdrawals) > 0, HostsDigest: n.hostsDigest}
+}
+
+func digestOfHosts(hosts map[string]*routing.Host) uint64 {
+	var text []byte
+	for _, id := range slices.Sorted(maps.Keys(hosts)) {
+		h := hosts[id]
+		text = fmt.Appendf(text, "%q %q %q %q %x %q %d\n", id, h.Hostname, h.Block, h.Endpoint, h.PublicKey, h.Certificate.GetName(), h.Certificate.GetIssued())
+	}
+	sum := sha256.Sum256(text)
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// sendChange sends the table to the routers that need it, and the next change, if any, to the others. It returns the IDs of their agents.
+// The table can include unsent changes, whose repetition has no effect.
+func (m *Master) sendChange(ctx actors.Context, next *wire.ChangeTable) map[string]bool {
+	n, receivers := &m.network, map[string]bool{}
+	first := map[bool]*wire.ChangeTable{} // with and without hosts
 	for id, r := range n.routers.All() {
 		if a := m.agents.Get(id); a == nil || !a.connected || a.pid != r.pid || n.table.Hosts[id] == nil {
 			continue
 		}
-		switch {
+		switch receivers[id] = true; {
 		case r.needsTable:
-			if first == nil {
-				first = &wire.ChangeTable{Number: n.number, First: true, Change: n.known(), Confirm: confirm}
+			withHosts := r.hostsDigest != n.hostsDigest || !r.hasMembers // An agent responds to its own host with its members.
+			if first[withHosts] == nil {
+				first[withHosts] = &wire.ChangeTable{Number: n.number, First: true, Change: n.known(withHosts), Confirm: next.GetConfirm(), HostsDigest: n.hostsDigest}
 			}
-			r.needsTable = false
-			ctx.Send(r.pid, first)
+			r.needsTable, r.hostsDigest = false, 0
+			ctx.Send(r.pid, first[withHosts])
 		case next != nil:
 			ctx.Send(r.pid, next)
 		}
-		if confirm {
-			round.missing[id] = true
-		}
 	}
-	n.due, n.withdrawals, n.joins, n.joined = false, nil, false, n.joins
-	n.pause = ctx.After(changePause, &local.TableChangeDue{})
-	// Agents have stopped waiting for older rounds.
-	n.rounds = slices.DeleteFunc(n.rounds, func(old *confirmationRound) bool { return ctx.Now().Sub(old.sent).Abs() > routing.WithdrawalTimeout })
-	if confirm {
-		n.rounds = append(n.rounds, round)
+	return receivers
+}
+
+// limitRate counts the messages of a change, and delays the next change if they exceed the rate limit.
+func (d *distribution) limitRate(ctx actors.Context, messages int) {
+	remaining := min(max(d.ahead-ctx.Now().Sub(d.lastChange).Abs(), 0), changeBurst)
+	d.ahead, d.lastChange = remaining+min(time.Duration(messages)*messageInterval, maxThrottle), ctx.Now()
+	if wait := d.ahead - changeBurst; wait > changePause && d.throttle == 0 {
+		d.throttle = ctx.After(wait, &local.TableChangeDue{Throttle: true})
 	}
 }
 
 // known returns the table. Routers keep the parts that have not been reported to this master yet.
-func (n *network) known() *routing.Change {
+func (n *network) known(withHosts bool) *routing.Change {
 	change := n.table.Snapshot()
+	if !withHosts {
+		change.AllHosts, change.Hosts = false, nil
+	}
 	change.AllServices = n.sequence > 0
 	change.AllMembersOf = slices.DeleteFunc(slices.Sorted(maps.Keys(n.table.Hosts)), func(id string) bool {
 		return n.routers.Get(id) == nil || !n.routers.Get(id).hasMembers

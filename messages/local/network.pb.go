@@ -368,7 +368,9 @@ func (x *CloseTunnel) GetCertificate() *routing.Certificate {
 
 // Timer of the master: send the collected changes of the table.
 type TableChangeDue struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// It ends the wait for the rate limit, and not the pause after each change.
+	Throttle      bool `protobuf:"varint,1,opt,name=throttle" json:"throttle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -401,6 +403,13 @@ func (x *TableChangeDue) ProtoReflect() protoreflect.Message {
 // Deprecated: Use TableChangeDue.ProtoReflect.Descriptor instead.
 func (*TableChangeDue) Descriptor() ([]byte, []int) {
 	return file_local_network_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *TableChangeDue) GetThrottle() bool {
+	if x != nil {
+		return x.Throttle
+	}
+	return false
 }
 
 // Timer of the agent: stop waiting for the confirmation of a withdrawal.
@@ -512,8 +521,9 @@ const file_local_network_proto_rawDesc = "" +
 	"\vCloseTunnel\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x0e\n" +
 	"\x02ip\x18\x02 \x01(\tR\x02ip\x12=\n" +
-	"\vcertificate\x18\x03 \x01(\v2\x1b.troupe.routing.CertificateR\vcertificate\"\x10\n" +
-	"\x0eTableChangeDue\"/\n" +
+	"\vcertificate\x18\x03 \x01(\v2\x1b.troupe.routing.CertificateR\vcertificate\",\n" +
+	"\x0eTableChangeDue\x12\x1a\n" +
+	"\bthrottle\x18\x01 \x01(\bR\bthrottle\"/\n" +
 	"\rWithdrawalDue\x12\x1e\n" +
 	"\n" +
 	"withdrawal\x18\x01 \x01(\x04R\n" +

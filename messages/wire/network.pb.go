@@ -29,7 +29,9 @@ type UpdateRouter struct {
 	// The master responds with all that it knows of the table, or does so when the network is first used.
 	NeedsTable bool `protobuf:"varint,3,opt,name=needs_table,json=needsTable" json:"needs_table,omitempty"`
 	// That of the connection. The master's node sets it, and ignores the sender's value.
-	Certificate   *routing.Certificate `protobuf:"bytes,4,opt,name=certificate" json:"certificate,omitempty"`
+	Certificate *routing.Certificate `protobuf:"bytes,4,opt,name=certificate" json:"certificate,omitempty"`
+	// With needs_table: the last ChangeTable.hosts_digest that the router has received, from any master; 0 if there is none.
+	HostsDigest   uint64 `protobuf:"fixed64,5,opt,name=hosts_digest,json=hostsDigest" json:"hosts_digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -90,6 +92,13 @@ func (x *UpdateRouter) GetCertificate() *routing.Certificate {
 		return x.Certificate
 	}
 	return nil
+}
+
+func (x *UpdateRouter) GetHostsDigest() uint64 {
+	if x != nil {
+		return x.HostsDigest
+	}
+	return 0
 }
 
 // Changes the members of the sender.
@@ -221,11 +230,13 @@ type ChangeTable struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Consecutive within the term of a master. An agent that misses one asks for the table again.
 	Number uint64 `protobuf:"varint,1,opt,name=number" json:"number,omitempty"`
-	// It contains all that the master knows, and can follow any number.
+	// It contains all that the master knows, and can follow any number. It omits the hosts if the router has them.
 	First  bool            `protobuf:"varint,2,opt,name=first" json:"first,omitempty"`
 	Change *routing.Change `protobuf:"bytes,3,opt,name=change" json:"change,omitempty"`
 	// The master waits for TableConfirmed.
-	Confirm       bool `protobuf:"varint,4,opt,name=confirm" json:"confirm,omitempty"`
+	Confirm bool `protobuf:"varint,4,opt,name=confirm" json:"confirm,omitempty"`
+	// Identifies the hosts in the table after this change.
+	HostsDigest   uint64 `protobuf:"fixed64,5,opt,name=hosts_digest,json=hostsDigest" json:"hosts_digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -286,6 +297,13 @@ func (x *ChangeTable) GetConfirm() bool {
 		return x.Confirm
 	}
 	return false
+}
+
+func (x *ChangeTable) GetHostsDigest() uint64 {
+	if x != nil {
+		return x.HostsDigest
+	}
+	return 0
 }
 
 // The router has applied all changes up to this number.
@@ -720,13 +738,14 @@ var File_wire_network_proto protoreflect.FileDescriptor
 
 const file_wire_network_proto_rawDesc = "" +
 	"\n" +
-	"\x12wire/network.proto\x12\vtroupe.wire\x1a\x15routing/routing.proto\"\xbf\x01\n" +
+	"\x12wire/network.proto\x12\vtroupe.wire\x1a\x15routing/routing.proto\"\xe2\x01\n" +
 	"\fUpdateRouter\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x124\n" +
 	"\x06report\x18\x02 \x01(\v2\x1c.troupe.routing.RouterReportR\x06report\x12\x1f\n" +
 	"\vneeds_table\x18\x03 \x01(\bR\n" +
 	"needsTable\x12=\n" +
-	"\vcertificate\x18\x04 \x01(\v2\x1b.troupe.routing.CertificateR\vcertificate\"\xa8\x01\n" +
+	"\vcertificate\x18\x04 \x01(\v2\x1b.troupe.routing.CertificateR\vcertificate\x12!\n" +
+	"\fhosts_digest\x18\x05 \x01(\x06R\vhostsDigest\"\xa8\x01\n" +
 	"\rUpdateMembers\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x10\n" +
 	"\x03all\x18\x02 \x01(\bR\x03all\x120\n" +
@@ -738,12 +757,13 @@ const file_wire_network_proto_rawDesc = "" +
 	"\x13WithdrawalConfirmed\x12\x1e\n" +
 	"\n" +
 	"withdrawal\x18\x01 \x01(\x04R\n" +
-	"withdrawal\"\x85\x01\n" +
+	"withdrawal\"\xa8\x01\n" +
 	"\vChangeTable\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\bR\x05first\x12.\n" +
 	"\x06change\x18\x03 \x01(\v2\x16.troupe.routing.ChangeR\x06change\x12\x18\n" +
-	"\aconfirm\x18\x04 \x01(\bR\aconfirm\"C\n" +
+	"\aconfirm\x18\x04 \x01(\bR\aconfirm\x12!\n" +
+	"\fhosts_digest\x18\x05 \x01(\x06R\vhostsDigest\"C\n" +
 	"\x0eTableConfirmed\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\"v\n" +
