@@ -118,6 +118,12 @@ func (c *classes) updatePermits(change *local.ChangeKernel, a, b uint32) {
 	}
 }
 
+// isRelated reports whether a member can exchange packets with those of this host.
+func (c *classes) isRelated(address string) bool {
+	one := c.all.Get(c.members[address].class)
+	return one != nil && one.permits > 0
+}
+
 // relatedHosts returns the sorted IDs of the agents whose members can exchange packets with those of this host.
 func (c *classes) relatedHosts() []string {
 	related := map[string]int{}

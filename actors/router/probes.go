@@ -13,35 +13,181 @@ import (
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
+// A router only probes related hosts, whose members can exchange packets with its own. Each round probes:
+//
+//   - the hosts on which a decision depends; see peer.isWatched
+//   - the hosts that haven't answered their last probe, until they count as failed
+//   - one of the failed hosts, in turn
+//   - every rotationRounds, one of all hosts, in turn, which finds a blocked tunnel before it is needed
+
 const (
 	probeInterval = time.Second
 	// maxMisses is the number of unanswered probes after which a host has failed.
 	maxMisses = 3
+	// rotationRounds is high because a probe of an unused host also costs a handshake and a keepalive of WireGuard.
+	rotationRounds = 5
+	// useRounds is how long a host stays in use after repeated traffic. A single exchange costs only one probe, because in a rollout, each
+	// load balancer tries new instances.
+	useRounds = 10
+	// fewPeers is the number of related hosts up to which each round probes all of them.
+	fewPeers = 4
 )
 
-// probes counts the probes of each size that were sent to a host since its last answer. The latest can still be answered.
+// probes is the state of probing other hosts.
 type probes struct {
-	agentID      string
-	small, large int
+	// peers contains the related hosts by the address of their routers. order has these addresses, beginning after this host, so that
+	// routers probe different hosts at a time. outdated means that the table has changed since both were derived.
+	peers    map[string]*peer
+	order    []string
+	outdated bool
+	// watched contains the result of watchedMembers by service, if it isn't empty.
+	watched map[string][]*routing.Member
+	// traffic is the kernel's report for the next round.
+	traffic *local.TrafficSeen
+
+	round int
+	// returned means that a failed host has answered since the last round. The other failed ones may be back, too.
+	returned   bool
+	probeTimer actors.Timer
 }
 
-// probe evaluates the previous round of probes and starts the next one.
-func (r *Router) probe(ctx actors.Context) {
-	former, round := r.probed, &local.ProbeHosts{}
-	r.probed = map[string]*probes{}
-	for _, id := range r.classes.relatedHosts() {
+type peer struct {
+	agentID string
+	// small and large count the rounds that have probed the host since its last answer of any size, and of the full MTU. The latest probe
+	// can still be answered.
+	small, large int
+	// usedIn is the last round in which this host was its client, and usedUntil the last one in which it counts as in use.
+	usedIn, usedUntil int
+	// contacted means that there has been a connection in either direction.
+	contacted bool
+	// hasDatabase means that it has a member of a database, and hasUnlisted that it has another instance without an endpoint.
+	hasDatabase, hasUnlisted bool
+}
+
+func (p *peer) isSilent() bool  { return p.small > maxMisses }
+func (p *peer) hasFailed() bool { return p.large > maxMisses }
+
+// isWatched reports whether a failure of the host must be noticed at once. That also applies without traffic to the members of a database,
+// whose names and primary depend on it, and to an instance that may have been given up, whose idle connections must be reset.
+func (p *peer) isWatched(round int) bool {
+	return round <= p.usedUntil || p.hasDatabase || p.hasUnlisted && p.contacted && !p.isSilent()
+}
+
+func isDatabase(service *routing.Service) bool {
+	return service.GetHostname() != "" || service.GetExclusive()
+}
+
+// watchedMembers returns all members of a database, and those of another service that have no endpoint and aren't being stopped.
+func (r *Router) watchedMembers(service string) []*routing.Member {
+	all := isDatabase(r.table.Services[service])
+	return slices.DeleteFunc(r.table.MembersOf(service), func(member *routing.Member) bool {
+		return !all && (member.Withdrawn || r.table.Endpoints[member.Instance] != nil)
+	})
+}
+
+// updateProbes follows a change of the table that has touched these services.
+func (r *Router) updateProbes(ctx actors.Context, services []string) {
+	for _, id := range services {
+		if r.watched[id] = r.watchedMembers(id); len(r.watched[id]) == 0 {
+			delete(r.watched, id)
+		}
+	}
+	if r.outdated = true; r.probeTimer == 0 && len(r.table.Hosts) > 1 {
+		// Routers start together, and two hosts that begin a handshake with each other at the same time both fail.
+		const phaseStep = 37 * time.Millisecond
+		position, _ := slices.BinarySearch(slices.Sorted(maps.Keys(r.table.Hosts)), r.agentID)
+		r.probeTimer = ctx.After(probeInterval+time.Duration(position)*phaseStep%probeInterval, &local.ProbesDue{})
+	}
+}
+
+// reviewPeers derives the peers from the table.
+func (r *Router) reviewPeers() {
+	former, related := r.peers, r.classes.relatedHosts()
+	r.peers, r.order, r.outdated = make(map[string]*peer, len(related)), nil, false
+	own, _ := slices.BinarySearch(related, r.agentID)
+	for _, id := range slices.Concat(related[own:], related[:own]) {
 		address := routerAddress(r.table.Hosts[id])
 		if id == r.agentID || address == "" {
 			continue
 		}
-		next := &probes{agentID: id, small: 1, large: 1}
-		if p := former[address]; p != nil && p.agentID == id {
-			next.small, next.large = min(p.small, maxMisses)+1, min(p.large, maxMisses)+1
+		p := former[address]
+		if p == nil || p.agentID != id {
+			p = &peer{agentID: id}
 		}
-		r.probed[address], round.Addresses = next, append(round.Addresses, address)
+		p.hasDatabase, p.hasUnlisted = false, false
+		r.peers[address], r.order = p, append(r.order, address)
 	}
-	if len(round.Addresses) > 0 {
-		ctx.Send(r.kernel, round)
+	for id, members := range r.watched { // any order: it only sets flags
+		for _, member := range members {
+			switch p := r.peers[routerAddress(r.table.Hosts[member.AgentId])]; {
+			case p == nil || !r.classes.isRelated(member.Address):
+			case isDatabase(r.table.Services[id]):
+				p.hasDatabase = true
+			default:
+				p.hasUnlisted = true
+			}
+		}
+	}
+}
+
+// noteTraffic marks the peers in the kernel's report.
+func (s *probes) noteTraffic() {
+	for _, address := range s.traffic.GetServers() {
+		if p := s.peers[address]; p != nil && p.usedIn != s.round {
+			if p.usedUntil = s.round; p.usedIn > 0 && s.round-p.usedIn <= useRounds {
+				p.usedUntil += useRounds
+			}
+			p.contacted, p.usedIn = true, s.round
+		}
+	}
+	for _, address := range s.traffic.GetClients() {
+		if p := s.peers[address]; p != nil {
+			p.contacted = true
+		}
+	}
+	s.traffic = nil
+}
+
+// duePeers returns the addresses to probe in this round.
+func (s *probes) duePeers() (due []string) {
+	var failed []string
+	for n, address := range s.order {
+		hasTurn := len(s.order) <= fewPeers || s.round%(rotationRounds*len(s.order)) == rotationRounds*n
+		switch p := s.peers[address]; {
+		case hasTurn || p.isWatched(s.round):
+			due = append(due, address)
+		case p.hasFailed() && !s.returned:
+			failed = append(failed, address)
+		case p.large > 0:
+			due = append(due, address)
+		}
+	}
+	if len(failed) > 0 {
+		due = append(due, failed[s.round%len(failed)])
+	}
+	return due
+}
+
+// probe evaluates the previous round of probes and starts the next one.
+func (r *Router) probe(ctx actors.Context) {
+	if r.round++; r.outdated {
+		r.reviewPeers()
+	}
+	r.noteTraffic()
+	request := &local.ProbeHosts{}
+	for _, address := range r.duePeers() {
+		// The answer to a large probe shows that all is well. Without it, a small one tells a silent host from a small MTU.
+		p := r.peers[address]
+		if !p.isSilent() {
+			request.Addresses = append(request.Addresses, address)
+		}
+		if p.large > 0 {
+			request.Small = append(request.Small, address)
+		}
+		p.small, p.large = min(p.small, maxMisses)+1, min(p.large, maxMisses)+1
+	}
+	if r.returned = false; len(request.Addresses)+len(request.Small) > 0 {
+		ctx.Send(r.kernel, request)
 	}
 	r.skipFailedHosts(ctx)
 	if r.probeTimer = 0; len(r.table.Hosts) > 1 {
@@ -50,16 +196,17 @@ func (r *Router) probe(ctx actors.Context) {
 }
 
 func (r *Router) probeAnswered(ctx actors.Context, msg *local.ProbeAnswered) {
-	p := r.probed[msg.Address]
+	p := r.peers[msg.Address]
 	if p == nil {
 		return
 	}
-	changed := p.small > maxMisses || msg.Large && p.large > maxMisses
+	changed := p.isSilent() || msg.Large && p.hasFailed()
 	// The host is back. Its large probes get a new chance, so that they aren't reported just before their answer.
-	if msg.Large || p.small > maxMisses {
+	if msg.Large || p.isSilent() {
 		p.large = 0
 	}
 	if p.small = 0; changed {
+		r.returned = true
 		r.skipFailedHosts(ctx)
 	}
 }
@@ -68,8 +215,8 @@ func (r *Router) probeAnswered(ctx actors.Context, msg *local.ProbeAnswered) {
 func (r *Router) skipFailedHosts(ctx actors.Context) {
 	former := r.skipped
 	r.skipped = map[string]bool{}
-	for _, p := range r.probed { // any order: it fills a set
-		if p.small > maxMisses {
+	for _, p := range r.peers { // any order: it fills a set
+		if p.isSilent() {
 			r.skipped[p.agentID] = true
 		}
 	}
@@ -95,8 +242,8 @@ func (r *Router) report(ctx actors.Context) {
 		return
 	}
 	report := proto.CloneOf(r.host)
-	for _, p := range r.probed { // any order: the result is sorted
-		if p.small > maxMisses || p.large > maxMisses {
+	for _, p := range r.peers { // any order: the result is sorted
+		if p.hasFailed() {
 			report.FailedProbes = append(report.FailedProbes, &routing.FailedProbe{AgentId: p.agentID, OnlyLarge: p.small < maxMisses})
 		}
 	}

@@ -8,6 +8,7 @@
 //   - TableApplied is sent only when the kernel has the change.
 //   - The work for a change grows with the members and services that it touches, not with the table.
 //   - A host that misses three probes gets no new connections, unless no other host has an instance of the app.
+//   - The number of probes grows with the hosts in use and those of databases, not with the cluster.
 //   - The name of a database's member always resolves, and never to a former copy.
 //   - The reverse name of an address resolves to that address.
 package router
@@ -36,11 +37,9 @@ type Router struct {
 	// virtual contains the addresses that the kernel has for services, by their IDs.
 	virtual map[string]string
 
-	// probed contains the hosts that are probed, by the address of their routers.
-	probed map[string]*probes
+	probes
 	// skipped contains the IDs of the agents that get no connections.
-	skipped    map[string]bool
-	probeTimer actors.Timer
+	skipped map[string]bool
 
 	// host is the kernel's part of the report, and reported is the last report to the agent.
 	host, reported *routing.RouterReport
@@ -50,7 +49,7 @@ type Router struct {
 func New(config *local.RouterConfig) *Router {
 	return &Router{
 		agent: actors.MustParsePID("router", config.AgentPid), kernel: actors.MustParsePID("router", config.KernelPid),
-		probed: map[string]*probes{}, skipped: map[string]bool{},
+		probes: probes{watched: map[string][]*routing.Member{}}, skipped: map[string]bool{},
 	}
 }
 
@@ -66,6 +65,8 @@ func (r *Router) Receive(ctx actors.Context, msg actors.Message) {
 	case *local.RouterChanged:
 		r.host = msg.Report
 		r.report(ctx)
+	case *local.TrafficSeen:
+		r.traffic = msg
 	case *local.ProbesDue:
 		r.probe(ctx)
 	case *local.ProbeAnswered:
@@ -84,6 +85,7 @@ func (r *Router) applyTable(ctx actors.Context, msg *local.ApplyTable) {
 	change := &local.ChangeKernel{Correlation: msg.Correlation, All: r.virtual == nil || r.table.Range != formerRange || r.agentID != msg.AgentId}
 	r.agentID = msg.AgentId
 	if change.All {
+		clear(r.watched)
 		r.classes, r.virtual = newClasses(), map[string]string{}
 		touched.Members, touched.Targets = slices.Sorted(maps.Keys(r.table.Members)), slices.Sorted(maps.Keys(r.table.Services))
 	}
@@ -95,9 +97,7 @@ func (r *Router) applyTable(ctx actors.Context, msg *local.ApplyTable) {
 	}
 	r.updateTargets(change, touched.Targets)
 	ctx.Send(r.kernel, change)
-	if r.probeTimer == 0 && len(r.table.Hosts) > 1 {
-		r.probeTimer = ctx.After(probeInterval, &local.ProbesDue{})
-	}
+	r.updateProbes(ctx, touched.Targets)
 }
 
 // tunnel returns the wanted state of the tunnel.
@@ -166,7 +166,7 @@ func (r *Router) targets(service string) (addresses []string) {
 // alone keeps their connections: the instance may be shutting down, or its host may return. The standbys of an exclusive service never
 // have endpoints.
 func (r *Router) lostMembers(service string) (addresses []string) {
-	if entry := r.table.Services[service]; len(r.skipped) == 0 || entry.GetHostname() != "" || entry.GetExclusive() {
+	if len(r.skipped) == 0 || isDatabase(r.table.Services[service]) {
 		return nil
 	}
 	for _, member := range r.table.MembersOf(service) {

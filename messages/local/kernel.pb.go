@@ -481,18 +481,74 @@ func (x *VirtualTargets) GetRemoved() bool {
 	return false
 }
 
-// Sends a small packet and one of the full MTU to each address.
+// The hosts with recent traffic through the tunnel, by the addresses of their routers. Probes don't count.
+type TrafficSeen struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// This host has sent packets on connections that it opened.
+	Servers []string `protobuf:"bytes,1,rep,name=servers" json:"servers,omitempty"`
+	// They have opened connections to this host.
+	Clients       []string `protobuf:"bytes,2,rep,name=clients" json:"clients,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrafficSeen) Reset() {
+	*x = TrafficSeen{}
+	mi := &file_local_kernel_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrafficSeen) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrafficSeen) ProtoMessage() {}
+
+func (x *TrafficSeen) ProtoReflect() protoreflect.Message {
+	mi := &file_local_kernel_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrafficSeen.ProtoReflect.Descriptor instead.
+func (*TrafficSeen) Descriptor() ([]byte, []int) {
+	return file_local_kernel_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *TrafficSeen) GetServers() []string {
+	if x != nil {
+		return x.Servers
+	}
+	return nil
+}
+
+func (x *TrafficSeen) GetClients() []string {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
 type ProbeHosts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Addresses of routers.
-	Addresses     []string `protobuf:"bytes,1,rep,name=addresses" json:"addresses,omitempty"`
+	// Addresses of the routers that get a packet of the full MTU.
+	Addresses []string `protobuf:"bytes,1,rep,name=addresses" json:"addresses,omitempty"`
+	// Addresses of the routers that get a small packet.
+	Small         []string `protobuf:"bytes,2,rep,name=small" json:"small,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProbeHosts) Reset() {
 	*x = ProbeHosts{}
-	mi := &file_local_kernel_proto_msgTypes[7]
+	mi := &file_local_kernel_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +560,7 @@ func (x *ProbeHosts) String() string {
 func (*ProbeHosts) ProtoMessage() {}
 
 func (x *ProbeHosts) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[7]
+	mi := &file_local_kernel_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -517,12 +573,19 @@ func (x *ProbeHosts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeHosts.ProtoReflect.Descriptor instead.
 func (*ProbeHosts) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{7}
+	return file_local_kernel_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ProbeHosts) GetAddresses() []string {
 	if x != nil {
 		return x.Addresses
+	}
+	return nil
+}
+
+func (x *ProbeHosts) GetSmall() []string {
+	if x != nil {
+		return x.Small
 	}
 	return nil
 }
@@ -537,7 +600,7 @@ type ProbeAnswered struct {
 
 func (x *ProbeAnswered) Reset() {
 	*x = ProbeAnswered{}
-	mi := &file_local_kernel_proto_msgTypes[8]
+	mi := &file_local_kernel_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -549,7 +612,7 @@ func (x *ProbeAnswered) String() string {
 func (*ProbeAnswered) ProtoMessage() {}
 
 func (x *ProbeAnswered) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[8]
+	mi := &file_local_kernel_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -562,7 +625,7 @@ func (x *ProbeAnswered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeAnswered.ProtoReflect.Descriptor instead.
 func (*ProbeAnswered) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{8}
+	return file_local_kernel_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ProbeAnswered) GetAddress() string {
@@ -588,7 +651,7 @@ type ProbesDue struct {
 
 func (x *ProbesDue) Reset() {
 	*x = ProbesDue{}
-	mi := &file_local_kernel_proto_msgTypes[9]
+	mi := &file_local_kernel_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -600,7 +663,7 @@ func (x *ProbesDue) String() string {
 func (*ProbesDue) ProtoMessage() {}
 
 func (x *ProbesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[9]
+	mi := &file_local_kernel_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -613,7 +676,7 @@ func (x *ProbesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbesDue.ProtoReflect.Descriptor instead.
 func (*ProbesDue) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{9}
+	return file_local_kernel_proto_rawDescGZIP(), []int{10}
 }
 
 // A DNS query of a member.
@@ -629,7 +692,7 @@ type ResolveName struct {
 
 func (x *ResolveName) Reset() {
 	*x = ResolveName{}
-	mi := &file_local_kernel_proto_msgTypes[10]
+	mi := &file_local_kernel_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -641,7 +704,7 @@ func (x *ResolveName) String() string {
 func (*ResolveName) ProtoMessage() {}
 
 func (x *ResolveName) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[10]
+	mi := &file_local_kernel_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -654,7 +717,7 @@ func (x *ResolveName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveName.ProtoReflect.Descriptor instead.
 func (*ResolveName) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{10}
+	return file_local_kernel_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ResolveName) GetClient() string {
@@ -692,7 +755,7 @@ type NameResolved struct {
 
 func (x *NameResolved) Reset() {
 	*x = NameResolved{}
-	mi := &file_local_kernel_proto_msgTypes[11]
+	mi := &file_local_kernel_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -704,7 +767,7 @@ func (x *NameResolved) String() string {
 func (*NameResolved) ProtoMessage() {}
 
 func (x *NameResolved) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[11]
+	mi := &file_local_kernel_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -717,7 +780,7 @@ func (x *NameResolved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameResolved.ProtoReflect.Descriptor instead.
 func (*NameResolved) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{11}
+	return file_local_kernel_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NameResolved) GetForeign() bool {
@@ -752,7 +815,7 @@ type AttachContainers struct {
 
 func (x *AttachContainers) Reset() {
 	*x = AttachContainers{}
-	mi := &file_local_kernel_proto_msgTypes[12]
+	mi := &file_local_kernel_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -764,7 +827,7 @@ func (x *AttachContainers) String() string {
 func (*AttachContainers) ProtoMessage() {}
 
 func (x *AttachContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[12]
+	mi := &file_local_kernel_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -777,7 +840,7 @@ func (x *AttachContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachContainers.ProtoReflect.Descriptor instead.
 func (*AttachContainers) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{12}
+	return file_local_kernel_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AttachContainers) GetCorrelation() uint64 {
@@ -813,7 +876,7 @@ type Attachment struct {
 
 func (x *Attachment) Reset() {
 	*x = Attachment{}
-	mi := &file_local_kernel_proto_msgTypes[13]
+	mi := &file_local_kernel_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -825,7 +888,7 @@ func (x *Attachment) String() string {
 func (*Attachment) ProtoMessage() {}
 
 func (x *Attachment) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[13]
+	mi := &file_local_kernel_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +901,7 @@ func (x *Attachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
 func (*Attachment) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{13}
+	return file_local_kernel_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Attachment) GetId() string {
@@ -908,7 +971,7 @@ type PublishedPort struct {
 
 func (x *PublishedPort) Reset() {
 	*x = PublishedPort{}
-	mi := &file_local_kernel_proto_msgTypes[14]
+	mi := &file_local_kernel_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -920,7 +983,7 @@ func (x *PublishedPort) String() string {
 func (*PublishedPort) ProtoMessage() {}
 
 func (x *PublishedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[14]
+	mi := &file_local_kernel_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -933,7 +996,7 @@ func (x *PublishedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishedPort.ProtoReflect.Descriptor instead.
 func (*PublishedPort) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{14}
+	return file_local_kernel_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PublishedPort) GetHost() uint32 {
@@ -989,7 +1052,7 @@ type ContainersAttached struct {
 
 func (x *ContainersAttached) Reset() {
 	*x = ContainersAttached{}
-	mi := &file_local_kernel_proto_msgTypes[15]
+	mi := &file_local_kernel_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1001,7 +1064,7 @@ func (x *ContainersAttached) String() string {
 func (*ContainersAttached) ProtoMessage() {}
 
 func (x *ContainersAttached) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[15]
+	mi := &file_local_kernel_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1014,7 +1077,7 @@ func (x *ContainersAttached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainersAttached.ProtoReflect.Descriptor instead.
 func (*ContainersAttached) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{15}
+	return file_local_kernel_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ContainersAttached) GetCorrelation() uint64 {
@@ -1045,7 +1108,7 @@ type SavedRouter struct {
 
 func (x *SavedRouter) Reset() {
 	*x = SavedRouter{}
-	mi := &file_local_kernel_proto_msgTypes[16]
+	mi := &file_local_kernel_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1057,7 +1120,7 @@ func (x *SavedRouter) String() string {
 func (*SavedRouter) ProtoMessage() {}
 
 func (x *SavedRouter) ProtoReflect() protoreflect.Message {
-	mi := &file_local_kernel_proto_msgTypes[16]
+	mi := &file_local_kernel_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1070,7 +1133,7 @@ func (x *SavedRouter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedRouter.ProtoReflect.Descriptor instead.
 func (*SavedRouter) Descriptor() ([]byte, []int) {
-	return file_local_kernel_proto_rawDescGZIP(), []int{16}
+	return file_local_kernel_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SavedRouter) GetFormat() uint32 {
@@ -1139,10 +1202,14 @@ const file_local_kernel_proto_rawDesc = "" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x18\n" +
 	"\atargets\x18\x02 \x03(\tR\atargets\x12\x1c\n" +
 	"\texclusive\x18\x04 \x01(\bR\texclusive\x12\x18\n" +
-	"\aremoved\x18\x03 \x01(\bR\aremoved\"*\n" +
+	"\aremoved\x18\x03 \x01(\bR\aremoved\"A\n" +
+	"\vTrafficSeen\x12\x18\n" +
+	"\aservers\x18\x01 \x03(\tR\aservers\x12\x18\n" +
+	"\aclients\x18\x02 \x03(\tR\aclients\"@\n" +
 	"\n" +
 	"ProbeHosts\x12\x1c\n" +
-	"\taddresses\x18\x01 \x03(\tR\taddresses\"?\n" +
+	"\taddresses\x18\x01 \x03(\tR\taddresses\x12\x14\n" +
+	"\x05small\x18\x02 \x03(\tR\x05small\"?\n" +
 	"\rProbeAnswered\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05large\x18\x02 \x01(\bR\x05large\"\v\n" +
@@ -1198,7 +1265,7 @@ func file_local_kernel_proto_rawDescGZIP() []byte {
 	return file_local_kernel_proto_rawDescData
 }
 
-var file_local_kernel_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_local_kernel_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_local_kernel_proto_goTypes = []any{
 	(*RouterConfig)(nil),       // 0: troupe.local.RouterConfig
 	(*ChangeKernel)(nil),       // 1: troupe.local.ChangeKernel
@@ -1207,18 +1274,19 @@ var file_local_kernel_proto_goTypes = []any{
 	(*AddressClass)(nil),       // 4: troupe.local.AddressClass
 	(*ClassPermit)(nil),        // 5: troupe.local.ClassPermit
 	(*VirtualTargets)(nil),     // 6: troupe.local.VirtualTargets
-	(*ProbeHosts)(nil),         // 7: troupe.local.ProbeHosts
-	(*ProbeAnswered)(nil),      // 8: troupe.local.ProbeAnswered
-	(*ProbesDue)(nil),          // 9: troupe.local.ProbesDue
-	(*ResolveName)(nil),        // 10: troupe.local.ResolveName
-	(*NameResolved)(nil),       // 11: troupe.local.NameResolved
-	(*AttachContainers)(nil),   // 12: troupe.local.AttachContainers
-	(*Attachment)(nil),         // 13: troupe.local.Attachment
-	(*PublishedPort)(nil),      // 14: troupe.local.PublishedPort
-	(*ContainersAttached)(nil), // 15: troupe.local.ContainersAttached
-	(*SavedRouter)(nil),        // 16: troupe.local.SavedRouter
-	nil,                        // 17: troupe.local.ContainersAttached.ErrorsEntry
-	(*routing.Change)(nil),     // 18: troupe.routing.Change
+	(*TrafficSeen)(nil),        // 7: troupe.local.TrafficSeen
+	(*ProbeHosts)(nil),         // 8: troupe.local.ProbeHosts
+	(*ProbeAnswered)(nil),      // 9: troupe.local.ProbeAnswered
+	(*ProbesDue)(nil),          // 10: troupe.local.ProbesDue
+	(*ResolveName)(nil),        // 11: troupe.local.ResolveName
+	(*NameResolved)(nil),       // 12: troupe.local.NameResolved
+	(*AttachContainers)(nil),   // 13: troupe.local.AttachContainers
+	(*Attachment)(nil),         // 14: troupe.local.Attachment
+	(*PublishedPort)(nil),      // 15: troupe.local.PublishedPort
+	(*ContainersAttached)(nil), // 16: troupe.local.ContainersAttached
+	(*SavedRouter)(nil),        // 17: troupe.local.SavedRouter
+	nil,                        // 18: troupe.local.ContainersAttached.ErrorsEntry
+	(*routing.Change)(nil),     // 19: troupe.routing.Change
 }
 var file_local_kernel_proto_depIdxs = []int32{
 	2,  // 0: troupe.local.ChangeKernel.tunnel:type_name -> troupe.local.Tunnel
@@ -1226,11 +1294,11 @@ var file_local_kernel_proto_depIdxs = []int32{
 	5,  // 2: troupe.local.ChangeKernel.permits:type_name -> troupe.local.ClassPermit
 	6,  // 3: troupe.local.ChangeKernel.services:type_name -> troupe.local.VirtualTargets
 	3,  // 4: troupe.local.Tunnel.peers:type_name -> troupe.local.TunnelPeer
-	13, // 5: troupe.local.AttachContainers.attachments:type_name -> troupe.local.Attachment
-	14, // 6: troupe.local.Attachment.ports:type_name -> troupe.local.PublishedPort
-	17, // 7: troupe.local.ContainersAttached.errors:type_name -> troupe.local.ContainersAttached.ErrorsEntry
-	18, // 8: troupe.local.SavedRouter.table:type_name -> troupe.routing.Change
-	13, // 9: troupe.local.SavedRouter.attachments:type_name -> troupe.local.Attachment
+	14, // 5: troupe.local.AttachContainers.attachments:type_name -> troupe.local.Attachment
+	15, // 6: troupe.local.Attachment.ports:type_name -> troupe.local.PublishedPort
+	18, // 7: troupe.local.ContainersAttached.errors:type_name -> troupe.local.ContainersAttached.ErrorsEntry
+	19, // 8: troupe.local.SavedRouter.table:type_name -> troupe.routing.Change
+	14, // 9: troupe.local.SavedRouter.attachments:type_name -> troupe.local.Attachment
 	10, // [10:10] is the sub-list for method output_type
 	10, // [10:10] is the sub-list for method input_type
 	10, // [10:10] is the sub-list for extension type_name
@@ -1249,7 +1317,7 @@ func file_local_kernel_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_kernel_proto_rawDesc), len(file_local_kernel_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -82,8 +82,8 @@ func (k kernel) Receive(ctx actors.Context, msg actors.Message) {
 		}
 	case *local.ProbeHosts:
 		for _, other := range k.cluster.agents {
-			if address := other.routerAddress(); other.Running() && slices.Contains(msg.Addresses, address) {
-				ctx.Reply(&local.ProbeAnswered{Address: address, Large: true})
+			if address := other.routerAddress(); other.Running() && slices.Contains(slices.Concat(msg.Addresses, msg.Small), address) {
+				ctx.Reply(&local.ProbeAnswered{Address: address, Large: slices.Contains(msg.Addresses, address)})
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -22,6 +23,8 @@ type filter struct {
 	conn        *nftables.Conn
 	// written is the layout of the table in the kernel; zero if the table must be replaced.
 	written layout
+	// trafficRead is the time of the last read of trafficSet; zero if the table has been replaced since then.
+	trafficRead time.Time
 
 	classes, permits, sizes, targets, refused, containers, internal, ports set
 	// pickers contains the number of services for each number of targets, and writtenPickers the existing chains.
@@ -157,9 +160,9 @@ func (f *filter) setPermit(client, target uint32, exists bool) {
 	f.permits.toggle(pair(number(client), number(target)), exists)
 }
 
-// setTargets sets the targets of a virtual address, and reports whether one was removed. Remaining targets keep their
+// setTargets sets the targets of a virtual address, and returns the removed ones. Remaining targets keep their
 // positions if possible, so that a change of one instance writes at most two elements.
-func (f *filter) setTargets(virtual netip.Addr, targets []netip.Addr) (removed bool) {
+func (f *filter) setTargets(virtual netip.Addr, targets []netip.Addr) (removed []netip.Addr) {
 	key, unplaced := virtual.As4(), map[data]bool{}
 	for _, target := range targets {
 		unplaced[one(target.As4())] = true
@@ -170,7 +173,9 @@ func (f *filter) setTargets(virtual netip.Addr, targets []netip.Addr) (removed b
 	for n := range max(before, after) {
 		position := pair(key, number(n))
 		target := f.targets.wanted[position]
-		removed = removed || n < before && !unplaced[target]
+		if n < before && !unplaced[target] {
+			removed = append(removed, netip.AddrFrom4([4]byte(target[:4])))
+		}
 		switch {
 		case n >= after:
 			f.targets.remove(position)
@@ -240,7 +245,7 @@ func (f *filter) write(l layout) error {
 	var err error
 	isNew := f.written != l
 	if isNew {
-		err, f.writtenPickers = f.addTable(l), map[uint32]bool{}
+		err, f.writtenPickers, f.trafficRead = f.addTable(l), map[uint32]bool{}, time.Time{}
 	}
 	for _, s := range f.sets() {
 		err = errors.Join(err, s.write(f.conn, isNew))
@@ -272,7 +277,7 @@ func (f *filter) addTable(l layout) error {
 	f.conn.AddTable(table) // so that there is one to delete
 	f.conn.DelTable(table)
 	f.conn.AddTable(table)
-	err := errors.Join(f.conn.AddSet(pickerMap, nil), f.conn.AddSet(waitingSet, nil), f.conn.AddSet(attemptSet, nil))
+	err := errors.Join(f.conn.AddSet(pickerMap, nil), f.conn.AddSet(waitingSet, nil), f.conn.AddSet(attemptSet, nil), f.conn.AddSet(trafficSet, nil))
 	for _, s := range f.sets() {
 		err = errors.Join(err, f.conn.AddSet(s.Set, nil))
 	}

@@ -27,87 +27,154 @@ type destination struct {
 // flows makes the kernel forget translations to removed targets. Otherwise a steady UDP sender would keep its target
 // permanently, and a TCP client would repeat its first packet to a dead host. Established TCP connections continue until
 // their member is removed or given up, or an exclusive service gets another target; see resets.go.
+//
+// A search takes milliseconds even without connections, because the kernel walks its whole hash table. In a rollout, each router would
+// search for each instance, so it searches only if it may have a connection with that instance.
 type flows struct {
-	// These wait until the filter has the new targets.
-	unwritten, unwrittenEvictions remainingTargets
-	wake                          chan struct{}
+	// unwritten waits until the filter has the new targets.
+	unwritten *staleFlows
+	wake      chan struct{}
 
-	mu                 sync.Mutex
-	pending, evictions remainingTargets
-	// removed contains the members whose connections are not reset yet.
+	mu      sync.Mutex
+	pending *staleFlows
+	// contacted contains the members in the open connections of the last search, and those with traffic since then; nil if they are unknown.
+	// The address of this router stands for all members of its host.
+	contacted addressSet
+}
+
+type addressSet map[netip.Addr]bool
+
+// staleFlows describes the flows that a search ends.
+type staleFlows struct {
+	remaining, evictions remainingTargets
+	// removed contains the members whose connections are reset.
 	removed map[netip.Addr]bool
+	// The flows belong to these members, unless anyMember is set.
+	members   addressSet
+	anyMember bool
 }
 
 type remainingTargets map[destination][]netip.Addr
 
-func startFlows(space namespace, log zerolog.Logger) *flows {
-	f := &flows{
-		unwritten: remainingTargets{}, unwrittenEvictions: remainingTargets{}, pending: remainingTargets{}, evictions: remainingTargets{},
-		removed: map[netip.Addr]bool{}, wake: make(chan struct{}, 1),
-	}
-	go func() {
-		for range f.wake {
-			f.mu.Lock()
-			remaining, evictions, removed := f.pending, f.evictions, f.removed
-			f.pending, f.evictions, f.removed = remainingTargets{}, remainingTargets{}, map[netip.Addr]bool{}
-			f.mu.Unlock()
-			err := space.do(func() (err error) {
-				if len(remaining) > 0 {
-					_, err = netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, remaining)
-				}
-				if len(removed)+len(evictions) > 0 {
-					err = errors.Join(err, resetConnections(removed, evictions))
-				}
-				return err
-			})
-			if err != nil {
-				log.Warn().Err(err).Msg("failed to end the flows to removed instances")
-			}
-			time.Sleep(cleanInterval)
-		}
-	}()
-	return f
+func newStaleFlows() *staleFlows {
+	return &staleFlows{remaining: remainingTargets{}, evictions: remainingTargets{}, removed: map[netip.Addr]bool{}, members: addressSet{}}
 }
 
-// restrict marks the flows to a destination for deletion, except those with one of the targets.
-func (f *flows) restrict(to destination, targets []netip.Addr) { f.unwritten[to] = targets }
+func newFlows() *flows {
+	return &flows{unwritten: newStaleFlows(), pending: newStaleFlows(), wake: make(chan struct{}, 1)}
+}
+
+// run searches after each call of clean that needs it.
+func (f *flows) run(space namespace, log zerolog.Logger) {
+	for range f.wake {
+		stale := f.take()
+		if stale == nil {
+			continue
+		}
+		s := &search{staleFlows: stale, contacted: addressSet{}}
+		err := space.do(func() error {
+			_, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, s)
+			return errors.Join(err, resetConnections(s.established, s.removed, s.evictions))
+		})
+		if f.addContacts(s.contacted, err == nil); err != nil {
+			log.Warn().Err(err).Msg("failed to end the flows to removed instances")
+		}
+		time.Sleep(cleanInterval)
+	}
+}
+
+// take returns the pending flows; nil if none of them can exist. The caller passes the members that its search finds to addContacts.
+func (f *flows) take() *staleFlows {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	stale, mayExist := f.pending, f.pending.anyMember
+	for member := range stale.members {
+		mayExist = mayExist || f.contacted == nil || f.contacted[member] || f.contacted[routerOf(member)]
+	}
+	if f.pending = newStaleFlows(); !mayExist {
+		return nil
+	}
+	f.contacted = addressSet{}
+	return stale
+}
+
+// addContacts adds members with which there may be connections. Unless the set is complete, that applies to all members until the next search.
+func (f *flows) addContacts(members addressSet, isComplete bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !isComplete {
+		f.contacted = nil
+	} else if f.contacted != nil {
+		maps.Copy(f.contacted, members)
+	}
+}
+
+// restrict marks the flows to a destination for deletion, except those with one of the targets. lost contains the former targets; empty
+// if they are unknown.
+func (f *flows) restrict(to destination, targets []netip.Addr, lost ...netip.Addr) {
+	f.unwritten.remaining[to], f.unwritten.anyMember = targets, f.unwritten.anyMember || len(lost) == 0
+	for _, target := range lost {
+		f.unwritten.members[target] = true
+	}
+}
 
 // evict marks the connections through a virtual address for a reset, except those with one of the targets.
 func (f *flows) evict(virtual netip.Addr, targets []netip.Addr) {
-	f.unwrittenEvictions[destination{address: virtual}] = targets
+	f.unwritten.evictions[destination{address: virtual}], f.unwritten.anyMember = targets, true
 }
 
 // setRemoved marks the connections of a member for a reset, or undoes this for a new member with its address.
 func (f *flows) setRemoved(member netip.Addr, isRemoved bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if delete(f.removed, member); isRemoved {
-		f.removed[member] = true
+	if isRemoved {
+		f.unwritten.removed[member], f.unwritten.members[member] = true, true
+	} else {
+		delete(f.unwritten.removed, member)
+		delete(f.pending.removed, member)
 	}
 }
 
-// clean ends the marked flows in the background.
+func (f *flows) hasMarks() bool { return f.unwritten.anyMember || len(f.unwritten.members) > 0 }
+
+// clean ends the marked flows in the background. The contacts must include all traffic before the last change of the filter.
 func (f *flows) clean() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.unwritten)+len(f.unwrittenEvictions)+len(f.removed) == 0 {
-		return
-	}
-	maps.Copy(f.pending, f.unwritten)
-	maps.Copy(f.evictions, f.unwrittenEvictions)
-	f.unwritten, f.unwrittenEvictions = remainingTargets{}, remainingTargets{}
+	maps.Copy(f.pending.remaining, f.unwritten.remaining)
+	maps.Copy(f.pending.evictions, f.unwritten.evictions)
+	maps.Copy(f.pending.removed, f.unwritten.removed)
+	maps.Copy(f.pending.members, f.unwritten.members)
+	f.pending.anyMember = f.pending.anyMember || f.unwritten.anyMember
+	f.unwritten = newStaleFlows()
 	select {
 	case f.wake <- struct{}{}:
 	default:
 	}
 }
 
+// search is one pass over all flows. It selects those to delete, and collects their members and the established TCP connections.
+type search struct {
+	*staleFlows
+	contacted   addressSet
+	established []*netlink.ConntrackFlow
+}
+
 // MatchConntrackFlow implements netlink.CustomConntrackFilter.
-func (r remainingTargets) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
-	if tcp, ok := flow.ProtoInfo.(*netlink.ProtoInfoTCP); flow.Forward.Protocol == unix.IPPROTO_TCP && (!ok || tcp.State != nl.TCP_CONNTRACK_SYN_SENT) {
+func (s *search) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
+	tcp, ok := flow.ProtoInfo.(*netlink.ProtoInfoTCP)
+	if ok && (tcp.State == nl.TCP_CONNTRACK_TIME_WAIT || tcp.State == nl.TCP_CONNTRACK_CLOSE) {
 		return false
 	}
-	return r.excludes(flow)
+	for _, direction := range []netlink.IPTuple{flow.Forward, flow.Reverse} {
+		if sender, ok := netip.AddrFromSlice(direction.SrcIP.To4()); ok && sender != routerOf(sender) {
+			s.contacted[sender] = true
+		}
+	}
+	if ok && tcp.State == nl.TCP_CONNTRACK_ESTABLISHED {
+		s.established = append(s.established, flow)
+	}
+	return (flow.Forward.Protocol != unix.IPPROTO_TCP || ok && tcp.State == nl.TCP_CONNTRACK_SYN_SENT) && s.remaining.excludes(flow)
 }
 
 // excludes reports whether a flow leads to a target that its destination no longer has.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -33,8 +34,9 @@ type kernel struct {
 	containers containers
 	names      *nameServer
 
-	interfaces   interfaceList
-	disconnected disconnected
+	interfaces      interfaceList
+	disconnected    disconnected
+	trafficReported time.Time
 
 	// correlation is that of the last change that is not confirmed yet.
 	correlation uint64
@@ -58,7 +60,8 @@ func openKernel(s settings, log zerolog.Logger) (k *kernel, err error) {
 		return nil, fmt.Errorf("connect the router to the bridge: %w", err)
 	}
 	k.mtu = min(s.MTU, k.uplink.mtu-overhead) // The uplink has the MTU of the host's default routes.
-	k.filter, k.flows = newFilter(k.space.do), startFlows(k.space, log)
+	k.filter, k.flows = newFilter(k.space.do), newFlows()
+	go k.flows.run(k.space, log)
 	k.tunnel = tunnel{space: k.space, keyFile: s.KeyFile, port: int(s.Endpoint.Port()), mtu: k.mtu}
 	return k, nil
 }
@@ -108,8 +111,8 @@ func (k *kernel) change(change *local.ChangeKernel) {
 			}
 		}
 		// A new process doesn't know which targets the previous one had.
-		if lostTargets := k.filter.setTargets(virtual, targets); lostTargets || change.All {
-			k.flows.restrict(destination{address: virtual}, targets)
+		if lost := k.filter.setTargets(virtual, targets); len(lost) > 0 || change.All {
+			k.flows.restrict(destination{address: virtual}, targets, lost...)
 		}
 		if service.Exclusive && len(targets) > 0 {
 			k.flows.evict(virtual, targets)
@@ -133,7 +136,10 @@ func (k *kernel) synchronize() (applied uint64) {
 			k.setProblem(err)
 			return 0
 		}
-		k.flows.clean()
+		if k.flows.hasMarks() {
+			k.readTraffic()
+			k.flows.clean()
+		}
 		err = errors.Join(k.writeContainers(), k.tunnel.write(k.layout()))
 	}
 	k.setProblem(err)

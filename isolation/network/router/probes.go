@@ -42,13 +42,16 @@ func startProber(space namespace, deliver func(actors.Message)) (*prober, error)
 	return p, nil
 }
 
-func (p *prober) probe(addresses []string, mtu int) {
-	for _, text := range addresses {
-		if address, ok := parseAddress(text); ok {
-			p.send(address, 0)
-			p.send(address, mtu-ipv4.HeaderLen-echoHeader)
+func (p *prober) probe(request *local.ProbeHosts, mtu int) {
+	sendAll := func(addresses []string, size int) {
+		for _, text := range addresses {
+			if address, ok := parseAddress(text); ok {
+				p.send(address, size)
+			}
 		}
 	}
+	sendAll(request.Small, 0)
+	sendAll(request.Addresses, mtu-ipv4.HeaderLen-echoHeader)
 }
 
 // greet makes WireGuard start a session, which a peer that still has one with the previous process would only do after

@@ -24,6 +24,9 @@ import (
 // settingsVariable is the environment variable that makes the program run as a router process.
 const settingsVariable = "TROUPE_ROUTER"
 
+// noSessionsVariable is set if no other host can have a session with a previous process.
+const noSessionsVariable = "TROUPE_ROUTER_NO_SESSIONS"
+
 // settings are those of Options. An agent that starts replaces a process with other ones.
 type settings struct {
 	Dir, KeyFile string
@@ -122,7 +125,7 @@ func (p *process) start(text string) (listener net.Listener, err error) {
 	if p.prober, err = startProber(p.kernel.space, p.deliver); err != nil {
 		return nil, fmt.Errorf("open the socket for probes: %w", err)
 	}
-	p.kernel.tunnel.greet = p.prober.greet
+	p.kernel.tunnel.greet, p.kernel.tunnel.noSessions = p.prober.greet, os.Getenv(noSessionsVariable) != ""
 	p.run(&local.Started{})
 	p.run(&local.RouterChanged{Report: p.kernel.report()})
 	os.Remove(p.Dir + socketFile)
@@ -175,6 +178,9 @@ func (p *process) receive(msg actors.Message, hasMore bool) {
 		p.toAgent(&local.ContainersAttached{Correlation: attach.Correlation, Errors: p.kernel.attachmentErrors()})
 		return
 	}
+	if _, ok := msg.(*local.ProbesDue); ok {
+		p.run(p.kernel.reportTraffic())
+	}
 	if p.run(msg); p.unsynchronized && !hasMore {
 		p.synchronize()
 	}
@@ -197,7 +203,7 @@ func (p *process) run(msg actors.Message) actors.Message {
 			p.unsynchronized = true
 			p.endRest()
 		case *local.ProbeHosts:
-			go p.prober.probe(sent.Addresses, p.kernel.mtu)
+			go p.prober.probe(sent, p.kernel.mtu)
 		case *wire.ProbePort:
 			go func() { p.deliver(probePort(p.kernel.space, sent)) }()
 		}

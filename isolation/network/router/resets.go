@@ -2,11 +2,9 @@ package router
 
 import (
 	"encoding/binary"
-	"errors"
 	"net/netip"
 
 	"github.com/vishvananda/netlink"
-	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 )
 
@@ -23,20 +21,13 @@ const resetMark = 1<<32 - 1
 
 // resetConnections resets the established TCP connections of removed members, and both ends of those that evictions exclude. It
 // runs in the namespace.
-func resetConnections(removed map[netip.Addr]bool, evictions remainingTargets) error {
-	all, err := netlink.ConntrackTableList(netlink.ConntrackTable, unix.AF_INET)
-	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
-		return err
-	}
+func resetConnections(established []*netlink.ConntrackFlow, removed map[netip.Addr]bool, evictions remainingTargets) error {
 	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_RAW)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(socket)
-	for _, flow := range all {
-		if tcp, ok := flow.ProtoInfo.(*netlink.ProtoInfoTCP); !ok || tcp.State != nl.TCP_CONNTRACK_ESTABLISHED {
-			continue
-		}
+	for _, flow := range established {
 		for _, direction := range []netlink.IPTuple{flow.Forward, flow.Reverse} {
 			if sender, _ := netip.AddrFromSlice(direction.SrcIP.To4()); !removed[sender] && !evictions.excludes(flow) {
 				continue

@@ -50,6 +50,8 @@ type Router struct {
 	running   sync.WaitGroup
 	notify    func(actors.Message)
 	started   bool
+	// lastSession is the latest time at which a previous process can have made a handshake. After Open, only supervise uses it.
+	lastSession time.Time
 
 	mu sync.Mutex
 	// changed is closed and replaced after each change for which await may wait.
@@ -86,12 +88,16 @@ const joinTimeout = time.Minute
 // Open loads or creates the key, and finds the router of a previous agent. It starts no process.
 func Open(options Options) (*Router, error) {
 	options.Program = cmp.Or(options.Program, "/proc/self/exe")
+	_, keyErr := os.Stat(options.KeyFile)
 	key, err := loadKey(options.KeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("key of the network %s: %w", routing.Name, err)
 	}
 	public := key.PublicKey()
 	r := &Router{options: options, publicKey: public[:], changed: make(chan struct{}), notify: func(actors.Message) {}}
+	if keyErr == nil {
+		r.lastSession = time.Now()
+	}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.process, _ = dial(options.Dir)
 	r.exists = r.process != nil || isNamespace(options.Dir+namespaceFile)

@@ -88,6 +88,7 @@ func chains(l layout) []chain {
 		base("forward", filter, nftables.ChainHookForward, nftables.ChainPriorityFilter,
 			newRule("connections of removed members", part{&expr.Ct{Key: expr.CtKeyMARK, Register: first}, equals(binaryutil.NativeEndian.PutUint32(resetMark)...)}, goTo("refuse")),
 			newRule("addresses of this host without a container", not(to(memberPrefix)), inPrefix(destinationField, l.block), goTo("absent")),
+			newRule("servers in use", to(tunnelName), ofClient, note(destinationField, asServer)),
 			newRule("most packets", not(to(uplinkName)), state(expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED), accept),
 			newRule("not translated", state(expr.CtStateBitINVALID), drop),
 			newRule("services without instances", load(destinationField, first), lookUp(refusedSet), goTo("refuse")),
@@ -99,6 +100,7 @@ func chains(l layout) []chain {
 			newRule("outgoing traffic", from(memberPrefix), to(uplinkName), accept),
 			newRule("from this host, and published ports", from(uplinkName), not(to(uplinkName)), accept),
 			newRule("no relay", from(tunnelName), not(to(memberPrefix)), drop),
+			newRule("clients", from(tunnelName), note(sourceField, asClient)),
 			newRule("from other hosts", from(tunnelName), bytesAt(expr.PayloadBaseNetworkHeader, sourceField+3, 1), accept),
 			newRule("between members", load(sourceField, first), lookUp(classMap), setMark,
 				load(destinationField, first), lookUp(classMap), part{&expr.Ct{Key: expr.CtKeyMARK, Register: first, SourceRegister: true}}, goTo("groups")),
@@ -110,6 +112,7 @@ func chains(l layout) []chain {
 			newRule("nothing else", drop)),
 		base("output", filter, nftables.ChainHookOutput, nftables.ChainPriorityFilter,
 			noLeak,
+			newRule("probes of ports", to(tunnelName), protocol(unix.IPPROTO_TCP), ofClient, note(destinationField, asServer)),
 			// The offset is that of the destination port in the quoted datagram.
 			newRule("clients repeat their queries while the process restarts", protocol(unix.IPPROTO_ICMP),
 				bytesAt(expr.PayloadBaseTransportHeader, 0, destinationUnreachable), bytesAt(expr.PayloadBaseTransportHeader, 30, 0, 53), drop)),

@@ -80,6 +80,7 @@ func (r *Router) supervise() {
 			process.receiveAll(r.fromProcess)
 			err = errors.New("the process has exited; see " + r.options.Dir + logFile)
 		}
+		r.lastSession = time.Now()
 		if failed := r.processEnded(err); failed && !r.pause(restartInterval-time.Since(began)) {
 			return
 		}
@@ -176,7 +177,7 @@ func (r *Router) fromProcess(msg actors.Message) {
 	}
 }
 
-// environment returns the only variable of the process.
+// environment returns the variable with the settings of the process.
 func (r *Router) environment() string {
 	o := r.options
 	s := settings{Dir: o.Dir, KeyFile: o.KeyFile, Endpoint: o.Endpoint, NameServers: o.NameServers, Transient: o.Transient, MTU: maxMTU, PublicKey: r.publicKey}
@@ -196,7 +197,7 @@ func (r *Router) isCurrent(pid int) bool {
 	running, runningErr := os.Stat(fmt.Sprintf("/proc/%d/exe", pid))
 	program, err := os.Stat(r.options.Program)
 	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
-	return runningErr == nil && err == nil && os.SameFile(running, program) && string(environment) == r.environment()+"\x00"
+	return runningErr == nil && err == nil && os.SameFile(running, program) && bytes.HasPrefix(environment, []byte(r.environment()+"\x00"))
 }
 
 // startProcess returns when the process accepts connections. It then closes its output, to which it writes only an error.
@@ -206,6 +207,9 @@ func (r *Router) startProcess() error {
 	}
 	command := &exec.Cmd{
 		Path: r.options.Program, Args: []string{"troupe-router"}, Env: []string{r.environment()}, Dir: "/", SysProcAttr: &syscall.SysProcAttr{Setsid: true},
+	}
+	if time.Since(r.lastSession) > sessionLifetime {
+		command.Env = append(command.Env, noSessionsVariable+"=1")
 	}
 	if info, err := os.Stat(r.options.Dir + logFile); err == nil && info.Size() > maxLogSize {
 		os.Remove(r.options.Dir + logFile)

@@ -26,6 +26,11 @@ const (
 	maxMTU = 1280
 	// overhead is the size of the headers of WireGuard, UDP and IPv6.
 	overhead = 80
+	// sessionLifetime is how long a peer uses a session.
+	sessionLifetime = device.RejectAfterTime
+	// maxGreetings is the number of peers above which handshakes wait for the first packet, unless they must replace sessions. With the
+	// first service of a cluster, all routers start at once, and would make a handshake for each pair of hosts.
+	maxGreetings = 8
 )
 
 // tunnelMTU returns the MTU of a tunnel that uses an address of the host.
@@ -50,6 +55,8 @@ type tunnel struct {
 	port, mtu int
 	// greet starts the handshake with the router of a new peer.
 	greet func(own, other netip.Addr)
+	// noSessions means that no peer can have a session with this host yet.
+	noSessions bool
 
 	wanted map[wgtypes.Key]peer
 	// device is nil until it is needed. It has the peers in written, and the route for the layout.
@@ -183,7 +190,10 @@ func (t *tunnel) writePeers(l layout) error {
 	if err := t.device.configure(change); err != nil {
 		return err
 	}
-	t.written = t.wanted
+	if t.noSessions && len(added) > maxGreetings {
+		added = nil
+	}
+	t.written, t.noSessions = t.wanted, false
 	for _, other := range added {
 		t.greet(l.gateway, other)
 	}
