@@ -16,7 +16,7 @@ import (
 
 func TestReleasedRecordings(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{"da6e818", "b10245a", "e4025927", "9d8de443", "72e00a37", "4ba1b77e"} {
+	for _, release := range []string{"da6e818", "b10245a", "e4025927", "9d8de443", "72e00a37", "4ba1b77e", "c2ff86b3"} {
 		t.Run(release, func(t *testing.T) { checkReplay(t, filepath.Join("testdata", release+".trace")) })
 	}
 }
