@@ -15,20 +15,28 @@ import (
 	"github.com/troupe-project/troupe/messages/version"
 )
 
-// The commits of the last build without a version, and of the versions 0.1.0 and 0.2.0.
-const unversionedRelease, firstRelease, secondRelease = "9d8de443", "72e00a37", "4ba1b77e"
+// The commits of the last build without a version, and of the versions 0.1.0, 0.2.0 and 0.3.0.
+const unversionedRelease, firstRelease, secondRelease, thirdRelease = "9d8de443", "72e00a37", "4ba1b77e", "c2ff86b3"
 
 func TestUpgradeFromRelease(t *testing.T) {
 	hosttest.Slow(t, "upgrades")
 	images := applicationImages(t) // Building a package changes the directory.
 	current := onlyPackage(t, makePackages(t, []string{"deb"}, version.Number))
-	first, second := onlyPackage(t, releasedPackages(t, firstRelease)), onlyPackage(t, releasedPackages(t, secondRelease))
-	unversioned := onlyPackage(t, releasedPackages(t, unversionedRelease))
-	t.Run("without a version", func(t *testing.T) { upgradeUnversioned(t, newUpgrade(t, unversioned, current)) })
-	t.Run("features", func(t *testing.T) { upgradeFeatures(t, newUpgrade(t, first, current)) })
-	t.Run("volumes", func(t *testing.T) { upgradeVolumes(t, newUpgrade(t, first, current)) })
-	t.Run("application of 0.1.0", func(t *testing.T) { upgradeFromFirstRelease(newReleasedApplication(t, first, current, images)) })
-	t.Run("application of 0.2.0", func(t *testing.T) { upgradeFromSecondRelease(newReleasedApplication(t, second, current, images)) })
+	if os.Getenv("TROUPE_E2E_RELEASES") == "" {
+		t.Setenv("TROUPE_E2E_RELEASES", t.TempDir())
+	}
+	hosts := func(t *testing.T, commit string) *upgrade {
+		return newUpgrade(t, onlyPackage(t, releasedPackages(t, commit)), current)
+	}
+	application := func(t *testing.T, commit string) releasedApplication {
+		return newReleasedApplication(t, onlyPackage(t, releasedPackages(t, commit)), current, images)
+	}
+	t.Run("without a version", func(t *testing.T) { upgradeUnversioned(t, hosts(t, unversionedRelease)) })
+	t.Run("features", func(t *testing.T) { upgradeFeatures(t, hosts(t, firstRelease)) })
+	t.Run("volumes", func(t *testing.T) { upgradeVolumes(t, hosts(t, firstRelease)) })
+	t.Run("application of 0.1.0", func(t *testing.T) { upgradeFromFirstRelease(application(t, firstRelease)) })
+	t.Run("application of 0.2.0", func(t *testing.T) { upgradeFromSecondRelease(application(t, secondRelease)) })
+	t.Run("application of 0.3.0", func(t *testing.T) { upgradeFromThirdRelease(application(t, thirdRelease)) })
 }
 
 // Three hosts of version 0.1.0 are upgraded one by one, with a failover of the master and of Marathon after each. Tasks

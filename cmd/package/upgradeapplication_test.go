@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -68,10 +69,56 @@ func upgradeFromSecondRelease(a releasedApplication) {
 	a.goBack(func() {})
 }
 
+func upgradeFromThirdRelease(a releasedApplication) {
+	a.first.await(upgrading, "troupe version", "^version +0.3.0$")
+	a.duringFailedUpdate(func() { a.upgrade(func(_ *host, install func()) { install() }) })
+	a.step("add a host of the release", noneFails, func() {
+		h := a.addPreparedHost()
+		h.MustRun(asUser(a.first.MustRun("troupe invite 2> /dev/null")))
+		h.MustRun("systemctl enable --now troupe-lb")
+		a.acme.awaitCertificate(h)
+		a.client.addEntry(h.address)
+	})
+	a.step("replace the instances with its command", noneFails, func() {
+		former := a.hosts[3]
+		former.do("troupe app scale prod/web 4")
+		former.do("troupe app restart prod/web")
+		a.awaitInstances(a.first, "prod/web", "include one on that host", func(all []instance) bool {
+			return slices.ContainsFunc(all, func(i instance) bool { return i.Host == former.address })
+		})
+	})
+	a.step("run the job", noneFails, a.runJob)
+}
+
+// duringFailedUpdate lets the release fail to update an app, and calls upgrade. The working instances must survive that, and return
+// in their own version when they exit.
+func (a releasedApplication) duringFailedUpdate(upgrade func()) {
+	apply := func(build string) string {
+		return `echo '{"id": "steady", "instances": 2, "cpus": 0.01, "mem": 32, "env": {"BUILD": "` + build + `"},
+			"cmd": "[ $BUILD != bad ] && exec sleep 4242", "constraints": [["hostname", "IS", "` + a.first.address + `"]],
+			"healthChecks": [{"protocol": "COMMAND", "command": {"value": "[ $BUILD != bad ]"}, "intervalSeconds": 1}]}' | troupe apply -`
+	}
+	const processes = "pgrep --full '^sleep 4242'"
+	a.first.MustRun(apply("good"))
+	before := a.first.MustRun(processes)
+	a.first.refused(apply("bad"), 6, "steady")
+	a.expectedProblems = `(tostring | contains("steady"))`
+	upgrade()
+	if after := a.first.MustRun(processes); after != before {
+		a.t.Errorf("the working instances were the processes %s, and are %s", before, after)
+	}
+	stopped := strings.Fields(before)[0]
+	a.first.MustRun("kill " + stopped)
+	a.first.Await("[ $(" + processes + " | grep -cvx " + stopped + ") = 2 ]")
+	a.first.MustRun(apply("corrected") + " && troupe app delete steady")
+	a.expectedProblems = ""
+}
+
 // upgrade installs the current package on the hosts, with the leader last. No request may fail, and no task may restart. around
 // must call install.
 func (a releasedApplication) upgrade(around func(h *host, install func())) {
-	const tasks = `troupe tasks -o json | jq -r '.[] | select(.state == "TASK_RUNNING") | .task_id.value' | grep -v worker | sort` // The worker scales by itself.
+	// The worker scales by itself, and Marathon retries the failed update of steady.
+	const tasks = `troupe tasks -o json | jq -r '.[] | select(.state == "TASK_RUNNING") | .task_id.value' | grep -Ev 'worker|steady' | sort`
 	before := a.first.MustRun(tasks)
 	a.first.enter(upgrading, "troupe backup cluster.backup")
 	leader := a.leader(a.first)
