@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/internal/demands"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -43,7 +44,7 @@ func newHealthCheck(ctx actors.Context, t *task, info *mesos.HealthCheck) *check
 		h.failures = 1
 	}
 	return &checker{
-		task: t, judge: h, probe: healthProbe(info, checkOrigin(t.info)),
+		task: t, judge: h, probe: healthProbe(info, demands.Label(t.info.GetLabels(), local.CheckOriginLabel)),
 		delay: seconds(info.GetDelaySeconds()), interval: seconds(info.GetIntervalSeconds()), timeout: seconds(info.GetTimeoutSeconds()),
 	}
 }
@@ -149,15 +150,6 @@ func checkProbe(info *mesos.CheckInfo) *local.RunCheck {
 		return &local.RunCheck{Probe: &local.RunCheck_Tcp{Tcp: &local.TCPProbe{Host: loopback4, Port: info.GetTcp().GetPort()}}}
 	}
 	return nil
-}
-
-func checkOrigin(task *mesos.TaskInfo) string {
-	for _, label := range task.GetLabels().GetLabels() {
-		if label.GetKey() == local.CheckOriginLabel {
-			return label.GetValue()
-		}
-	}
-	return ""
 }
 
 // healthProbe returns nil for an unknown type of health check.
