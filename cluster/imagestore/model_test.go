@@ -21,7 +21,7 @@ import (
 )
 
 // Users push, deploy, delete and prune images, while masters crash, are cut off, and lose their disks or return to backups.
-// CONTRIBUTING.md lists the checks.
+// docs/frameworks/testing.md lists the checks.
 func TestModel(t *testing.T) { modeltest.Check(t, modelBug{}.run) }
 
 // modelBug is an error in the store, or in what its master provides. It exists only in this test.

@@ -24,7 +24,7 @@ import (
 )
 
 // Hosts join, renew their certificates and are revoked, while masters crash, are cut off and fail over, and while the registry
-// and the masters' directories return to backups. CONTRIBUTING.md lists the checks.
+// and the masters' directories return to backups. docs/frameworks/testing.md lists the checks.
 func TestModel(t *testing.T) { modeltest.Check(t, modelBug{}.run) }
 
 // modelBug is an error in a master. It exists only in this test.
