@@ -22,9 +22,14 @@ import (
 // masterName is the name of the master's actor, as Mesos' tools expect it.
 const masterName = "master"
 
+// leaderSilence is the time without a frame after which a node asks for the leader again. It exceeds the interval at which
+// the service troupe-master pings agents.
+const leaderSilence = 2500 * time.Millisecond
+
 // Follow sends MasterDetected to an actor on every change, until stop is called. The transport is updated first, so
 // that no messages of a previous leader arrive after the actor has switched to the new one.
 func Follow(messenger actors.Messenger, wire *transport.Transport, source election.Source, follower actors.PID, log zerolog.Logger) (stop func()) {
+	source = election.Confirm(source, func(masters []string) time.Duration { return wire.LeaderConfirmation(masters, leaderSilence) })
 	return watch(election.Alert(source, wire.Breaks()), log, func(ctx context.Context, now election.Status, same bool) error {
 		leader, err := resolveMaster(ctx, now.Leader)
 		if err != nil {

@@ -142,6 +142,8 @@ type list struct {
 	options   SourceOptions
 	// broken receives a value when a connection broke, which may have been to the leader.
 	broken <-chan struct{}
+	// validity is the argument of Confirm; it can be nil.
+	validity func(masters []string) time.Duration
 }
 
 // Alert makes a source query more often after a broken connection. Sources that are notified of changes don't need
@@ -149,6 +151,16 @@ type list struct {
 func Alert(source Source, broken <-chan struct{}) Source {
 	if l, ok := source.(list); ok {
 		l.broken = broken
+		return l
+	}
+	return source
+}
+
+// Confirm makes a source omit its queries while the leader confirms in another way that it leads these members of a quorum.
+// validity returns how much longer the last confirmation counts.
+func Confirm(source Source, validity func(masters []string) time.Duration) Source {
+	if l, ok := source.(list); ok {
+		l.validity = validity
 		return l
 	}
 	return source
@@ -162,6 +174,10 @@ const (
 	// fraction of a second. Thousands of clients may query at the same time.
 	askSoon  = 100 * time.Millisecond
 	alertFor = 3 * time.Second
+	// askRarely is the minimum interval while the leader is confirmed. It may not know that a restored cluster has replaced its own.
+	askRarely = 5 * time.Minute
+	// keepConnections is how long the connections of the last query stay open while the leader is confirmed.
+	keepConnections = 10 * time.Second
 )
 
 func (l list) String() string { return strings.Join(l.addresses, ",") }
@@ -178,20 +194,44 @@ func (l list) Watch(ctx context.Context, log zerolog.Logger) <-chan Status {
 			if leader := now.Leader.GetPid(); leader != "" && leader != former {
 				former, alerted = leader, time.Time{}
 			}
-			pause := askAgain
-			if time.Since(alerted) < alertFor {
-				pause = askSoon + rand.N(askSoon)
+			pause, isSettled := askAgain, now.Leader != nil
+			if elapsed := time.Since(alerted); elapsed < alertFor {
+				pause, isSettled = askSoon+rand.N(askSoon+elapsed/4), false
 			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(pause):
-			case <-l.broken:
+			if l.wait(ctx, pause, isSettled, known.members) {
 				alerted = time.Now()
 				time.Sleep(rand.N(askSoon)) // spreads the queries of many clients
 			}
 		}
 		return nil
 	}).Statuses()
+}
+
+// wait returns when the next query is due, and reports whether a connection has broken. With isSettled, it extends the pause
+// while the leader is confirmed.
+func (l list) wait(ctx context.Context, pause time.Duration, isSettled bool, masters []string) (broken bool) {
+	unused, due := time.After(keepConnections), time.After(askRarely+rand.N(askRarely))
+	for check := time.NewTimer(pause); ; {
+		select {
+		case <-check.C:
+			var validity time.Duration
+			if isSettled && l.validity != nil {
+				validity = l.validity(masters)
+			}
+			if validity <= 0 {
+				return false
+			}
+			check.Reset(min(pause, validity))
+		case <-unused:
+			l.options.Client.CloseIdleConnections()
+		case <-l.broken:
+			return true
+		case <-due:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
 }
 
 // ask queries the masters until one reports the leader.

@@ -19,7 +19,7 @@ var errMalformed = errors.New("malformed frame")
 
 // Field numbers of wire.Frame, wire.Item and their messages.
 const (
-	frameHello, frameAcknowledged, frameItems, frameUrgent, frameEpoch, frameAuthentication, frameCluster = 1, 2, 3, 4, 5, 6, 7
+	frameHello, frameAcknowledged, frameItems, frameUrgent, frameEpoch, frameAuthentication, frameCluster, frameMasters = 1, 2, 3, 4, 5, 6, 7, 8
 
 	itemLetter, itemWatch, itemUnwatch, itemEnded        = 1, 2, 3, 4
 	letterTo, letterFrom, letterType, letterMessage      = 1, 2, 3, 4
@@ -33,6 +33,7 @@ type frame struct {
 	items        []byte
 	urgent       bool
 	leadership
+	masters uint64 // see Announce
 	// authentication is set only in the second frame of each side, if they authenticate.
 	authentication string
 }
@@ -47,6 +48,7 @@ func appendFrameHead(b []byte, f frame) []byte {
 	b = appendNumber(b, frameUrgent, protowire.EncodeBool(f.urgent))
 	b = appendNumber(b, frameEpoch, f.epoch)
 	b = appendNumber(b, frameCluster, f.cluster)
+	b = appendNumber(b, frameMasters, f.masters)
 	if f.authentication != "" {
 		b = appendString(b, frameAuthentication, f.authentication)
 	}
@@ -82,6 +84,8 @@ func parseFrame(b []byte) (frame, error) {
 			f.epoch = value.number
 		case frameCluster:
 			f.cluster = value.number
+		case frameMasters:
+			f.masters = value.number
 		case frameAuthentication:
 			f.authentication = string(value.bytes)
 		}

@@ -15,13 +15,13 @@ const testLimit = 1 << 20
 // The generated code decodes frames that were encoded by hand.
 func TestFramesMatchProtoDefinition(t *testing.T) {
 	items := []byte("any bytes")
-	encoded := append(appendFrameHead(nil, frame{acknowledged: 300, items: items, urgent: true, leadership: leadership{cluster: 9, epoch: 7}, authentication: "proof"}), items...)
+	encoded := append(appendFrameHead(nil, frame{acknowledged: 300, items: items, urgent: true, leadership: leadership{cluster: 9, epoch: 7}, masters: 5, authentication: "proof"}), items...)
 	got := &wire.Frame{}
 	if err := proto.Unmarshal(encoded, got); err != nil {
 		t.Fatal(err)
 	}
 	want := &wire.Frame{Acknowledged: proto.Uint64(300), Items: items, Urgent: proto.Bool(true), Epoch: proto.Uint64(7), Cluster: proto.Uint64(9),
-		Authentication: proto.String("proof")}
+		Masters: proto.Uint64(5), Authentication: proto.String("proof")}
 	if !proto.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -90,6 +90,7 @@ func (s *session) accept(f frame) error {
 	if err := s.checkEpoch(f); err != nil {
 		return err
 	}
+	s.masters.Store(f.masters)
 	if err := s.acceptItems(f.items); err != nil {
 		return err
 	}

@@ -55,6 +55,7 @@ type session struct {
 	confirmed    atomic.Uint64 // received items that this node acknowledged
 	heard        atomic.Int64  // when the last frame was read, by t.now; far in the future while one is being handled
 	wrote        atomic.Int64  // when the last frame was written, by t.clock
+	masters      atomic.Uint64 // of the last frame that was read
 
 	reading reading    // used only by the goroutine that handles a frame
 	handled chan error // receives the result of readers.handle
@@ -203,7 +204,7 @@ func (s *session) nextFrame() (out outgoing, ok bool) {
 		s.writing = false
 		return outgoing{}, false
 	}
-	f := frame{acknowledged: s.delivered.Load(), leadership: s.t.leads.get()}
+	f := frame{acknowledged: s.delivered.Load(), leadership: s.t.leads.get(), masters: s.t.masters.Load()}
 	if len(s.queue) > 0 {
 		out.items, out.done = s.takeItems()
 		f.items = out.items
@@ -214,7 +215,7 @@ func (s *session) nextFrame() (out outgoing, ok bool) {
 	}
 	s.confirmed.Store(f.acknowledged)
 	s.wrote.Store(s.t.clock())
-	out.head = appendFrameHead(make([]byte, 0, 32), f)
+	out.head = appendFrameHead(make([]byte, 0, 48), f)
 	return out, true
 }
 

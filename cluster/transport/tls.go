@@ -174,7 +174,7 @@ func (t *TLS) own() (tls.Certificate, error) {
 func (t *TLS) HTTPClient() (*http.Client, error) {
 	certificates, err := t.load(zerolog.Nop())
 	if certificates != nil {
-		way := &http.Transport{MaxIdleConnsPerHost: keptConnections, DialContext: dialTCP}
+		way := &http.Transport{MaxIdleConnsPerHost: keptConnections, IdleConnTimeout: keptTime, DialContext: dialTCP}
 		way.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) {
 			return certificates.dialWith(ctx, way.DialContext, address, "http/1.1")
 		}
@@ -193,6 +193,9 @@ func (t *TLS) HTTPClient() (*http.Client, error) {
 // keptConnections is the number of idle connections kept per master. A framework acknowledges many updates
 // concurrently, and Go's default is two.
 const keptConnections = 16
+
+// keptTime is how long idle connections are kept, as without TLS. A master doesn't close those of a host with an event stream.
+const keptTime = 90 * time.Second
 
 // answerTime is the timeout for establishing a TCP connection. A kernel responds immediately, however busy its
 // processes are.

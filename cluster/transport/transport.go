@@ -87,6 +87,7 @@ type Transport struct {
 	leads, obeyed  current
 	rejected       atomic.Pointer[rejection]
 	followed       atomic.Pointer[string]
+	masters        atomic.Uint64 // see Announce
 	breaks         chan struct{}
 
 	mu       sync.RWMutex

@@ -48,11 +48,16 @@ type ownQuorum struct {
 	known sync.Map
 	// changed wakes rememberMembers.
 	changed chan struct{}
+	// announce is Transport.Announce; nil before begin.
+	announce func(leads bool, masters []string)
 }
 
 // Receive implements actors.Adapter.
 func (q *ownQuorum) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
 	q.Masters.Receive(messenger, from, msg)
+	if now, isChange := msg.(*local.LeadershipChanged); isChange && q.announce != nil {
+		q.announce(now.Leading, now.Members)
+	}
 	select {
 	case q.changed <- struct{}{}:
 	default:
@@ -135,6 +140,7 @@ func (q *ownQuorum) begin(n *Node, options MasterOptions) error {
 		q.changed = make(chan struct{}, 1)
 		n.background(func(ctx context.Context) { q.rememberMembers(ctx, options.Log) })
 	}
+	q.announce = n.transport.Announce
 	observer, _, err := open(n.runtime, n.inject, "quorum-observer", q, n.end)
 	if err != nil {
 		return err

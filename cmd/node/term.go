@@ -35,6 +35,9 @@ type term struct {
 func (n *Node) beginTerm(ctx context.Context, options MasterOptions, info *mesos.MasterInfo, now election.Status) (*term, error) {
 	t := &term{node: n, began: make(chan error, 2), stopped: make(chan struct{}), over: make(chan error, 1)}
 	n.transport.LeadCluster(now.Cluster, now.Epoch)
+	if n.front.agreement == nil {
+		n.transport.Announce(true, nil)
+	}
 	if err := t.begin(ctx, options, info, now.Epoch); err != nil {
 		t.end()
 		return nil, err

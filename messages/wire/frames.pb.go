@@ -48,6 +48,8 @@ type Frame struct {
 	// A hash of the ID of the cluster that the epoch belongs to; 0 without an ID, as with ZooKeeper. Epochs of different
 	// clusters are not comparable.
 	Cluster *uint64 `protobuf:"varint,7,opt,name=cluster" json:"cluster,omitempty"`
+	// A hash of the addresses of the quorum's members, if the sender leads without ZooKeeper. Version 0.3.0 doesn't send it.
+	Masters *uint64 `protobuf:"varint,8,opt,name=masters" json:"masters,omitempty"`
 	// The third and fourth messages of SCRAM-SHA-256 (RFC 5802). The frame has no other fields. The hellos contain the
 	// first two messages.
 	Authentication *string `protobuf:"bytes,6,opt,name=authentication" json:"authentication,omitempty"`
@@ -123,6 +125,13 @@ func (x *Frame) GetEpoch() uint64 {
 func (x *Frame) GetCluster() uint64 {
 	if x != nil && x.Cluster != nil {
 		return *x.Cluster
+	}
+	return 0
+}
+
+func (x *Frame) GetMasters() uint64 {
+	if x != nil && x.Masters != nil {
+		return *x.Masters
 	}
 	return 0
 }
@@ -536,14 +545,15 @@ var File_wire_frames_proto protoreflect.FileDescriptor
 
 const file_wire_frames_proto_rawDesc = "" +
 	"\n" +
-	"\x11wire/frames.proto\x12\vtroupe.wire\"\xdb\x01\n" +
+	"\x11wire/frames.proto\x12\vtroupe.wire\"\xf5\x01\n" +
 	"\x05Frame\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.troupe.wire.HelloR\x05hello\x12\"\n" +
 	"\facknowledged\x18\x02 \x01(\x04R\facknowledged\x12\x14\n" +
 	"\x05items\x18\x03 \x01(\fR\x05items\x12\x16\n" +
 	"\x06urgent\x18\x04 \x01(\bR\x06urgent\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x18\n" +
-	"\acluster\x18\a \x01(\x04R\acluster\x12&\n" +
+	"\acluster\x18\a \x01(\x04R\acluster\x12\x18\n" +
+	"\amasters\x18\b \x01(\x04R\amasters\x12&\n" +
 	"\x0eauthentication\x18\x06 \x01(\tR\x0eauthentication\"\xb3\x01\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12 \n" +
