@@ -117,12 +117,15 @@ var (
 // pingParts is the number of parts of a round of pings.
 const pingParts = 128
 
+// New agents fill openParts parts with pingBatch agents each, and then the next ones. Waking an idle master costs more than a ping.
+const openParts, pingBatch = 8, 32
+
 // pingRounds pings every agent once per round, which lasts as long as an agent may take to respond. Agents are
 // distributed over the parts of a round. Otherwise agents that re-register with a new master in the same second would
 // always be pinged at the same time, and thousands of responses would delay other work.
 type pingRounds struct {
 	parts [][]*agent // may contain removed agents
-	given int        // part of the last added agent
+	added int        // number of agents that were ever added
 	next  int        // index of the next part
 	turn  time.Time  // time of the next part
 	// The timer fires for the next part that has agents, which is this number of parts after `next`.
@@ -135,11 +138,13 @@ func (m *Master) startPinging(ctx actors.Context, a *agent) {
 	ctx.Send(a.pid, pingConnected)
 	p := &m.pings
 	// Steps of the golden ratio distribute any number of agents evenly (Knuth, "The Art of Computer Programming" 6.4).
-	p.given = (p.given + 79) % pingParts
+	step := p.added/(openParts*pingBatch)*openParts + p.added%openParts
+	part := (step + 1) * 79 % pingParts
+	p.added++
 	if p.parts == nil { // the first agent's next ping is after a whole round
-		p.parts, p.next, p.turn = make([][]*agent, pingParts), p.given+1, ctx.Now().Add(m.pingInterval())
+		p.parts, p.next, p.turn = make([][]*agent, pingParts), part+1, ctx.Now().Add(m.pingInterval())
 	}
-	p.parts[p.given] = append(p.parts[p.given], a)
+	p.parts[part] = append(p.parts[part], a)
 	m.armPings(ctx)
 }
 

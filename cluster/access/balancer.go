@@ -49,8 +49,8 @@ func (c *Credentials) AddBalancers(isHost func(principal string) bool) {
 		if !is {
 			return "", false
 		}
-		if one := c.find(host); one != nil && !one.readOnly && isHost(host) {
-			return Credential{host, string(one.secret)}.ForBalancer().Secret, true
+		if secret, readOnly := c.lookUp(host); secret != nil && !readOnly && isHost(host) {
+			return Credential{host, string(secret)}.ForBalancer().Secret, true
 		}
 		return hex.EncodeToString(random()), true // The name stays reserved.
 	})

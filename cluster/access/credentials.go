@@ -243,12 +243,26 @@ func (c *Credentials) find(principal string) *known {
 	if one := c.table()[principal]; one != nil {
 		return one
 	}
-	for _, secretOf := range c.others {
-		if secret, readOnly := secretOf(principal); secret != "" {
-			return &known{c.digest(secret), newSCRAM(Credential{principal, secret}), []byte(secret), readOnly}
-		}
+	if secret, readOnly := c.lookUp(principal); secret != nil {
+		return &known{c.digest(string(secret)), newSCRAM(Credential{principal, string(secret)}), secret, readOnly}
 	}
 	return nil
+}
+
+// lookUp is like find, but derives nothing from the secret.
+func (c *Credentials) lookUp(principal string) (secret []byte, readOnly bool) {
+	if c == nil {
+		return nil, false
+	}
+	if one := c.table()[principal]; one != nil {
+		return one.secret, one.readOnly
+	}
+	for _, secretOf := range c.others {
+		if secret, readOnly := secretOf(principal); secret != "" {
+			return []byte(secret), readOnly
+		}
+	}
+	return nil, false
 }
 
 type known struct {
@@ -313,10 +327,8 @@ func (c *Credentials) verify(principal, secret string) Principal {
 
 // secret returns the secret of a principal; nil: it has none.
 func (c *Credentials) secret(principal string) []byte {
-	if one := c.find(principal); one != nil {
-		return one.secret
-	}
-	return nil
+	secret, _ := c.lookUp(principal)
+	return secret
 }
 
 func (c *Credentials) isReader(principal string) bool {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -143,7 +144,7 @@ func (g *Guard) watchGrants(r *http.Request) (watched *http.Request, done func()
 	admitted := Of(r)
 	keeps := func(again *http.Request) bool { return g.keepsGrants(again, admitted) }
 	if secret := g.revocableSecret(admitted); secret != nil {
-		keeps = func(*http.Request) bool { return bytes.Equal(secret, g.revocableSecret(admitted)) }
+		keeps = func(*http.Request) bool { return bytes.Equal(secret, g.Grants.Credentials.secret(admitted.Name)) }
 	} else if admitted.Name == "" || admitted.masters == nil && (g.Grants == nil || g.Grants.isSystem(admitted.Name) && !admitted.limited) {
 		return r, func() {}
 	}
@@ -151,12 +152,8 @@ func (g *Guard) watchGrants(r *http.Request) (watched *http.Request, done func()
 	granted, revoke := context.WithCancel(context.Background())
 	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), grantedKey{}, granted))
 	watcher := time.AfterFunc(recheckInterval, func() {
-		ticker := time.NewTicker(recheckInterval)
-		defer ticker.Stop()
 		for again := r.WithContext(granted); keeps(again); {
-			select {
-			case <-ticker.C:
-			case <-granted.Done():
+			if !sleep.UntilNext(granted, recheckInterval) {
 				return
 			}
 		}

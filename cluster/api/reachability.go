@@ -22,6 +22,8 @@ const (
 	// reachDelay is the time before the first check of an address, and reachInterval the time after a successful one.
 	reachDelay    = 10 * time.Second
 	reachInterval = time.Minute
+	// reachSpacing extends that interval in a large cluster to this time for each address, because each check needs a TLS handshake.
+	reachSpacing = 4 * time.Second
 	// reachTolerance is how long checks must fail before they are reported.
 	reachTolerance = 15 * time.Second
 	reachTimeout   = 3 * time.Second
@@ -92,9 +94,10 @@ func (r *reachability) check(ctx context.Context, now time.Time, checks map[anno
 	slices.SortFunc(due, func(a, b announcedAPI) int { return results[a].due.Compare(results[b].due) })
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
+	interval := max(reachInterval, time.Duration(len(checks))*reachSpacing)
 	var running sync.WaitGroup
 	for _, api := range due[:min(len(due), agentapi.Concurrency)] {
-		running.Go(func() { results[api].record(ctx, now, checks[api](ctx)) })
+		running.Go(func() { results[api].record(ctx, now, interval, checks[api](ctx)) })
 	}
 	running.Wait()
 	for api, result := range results {
@@ -106,9 +109,9 @@ func (r *reachability) check(ctx context.Context, now time.Time, checks map[anno
 	return found
 }
 
-func (r *reachResult) record(ctx context.Context, now time.Time, err error) {
+func (r *reachResult) record(ctx context.Context, now time.Time, interval time.Duration, err error) {
 	if err == nil {
-		*r = reachResult{due: now.Add(reachInterval)}
+		*r = reachResult{due: now.Add(interval)}
 		return
 	}
 	if r.failure == "" {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -30,5 +32,20 @@ func TestUnreachableAPI(t *testing.T) {
 	checks[blocked] = at(refusing)
 	if found := all.check(t.Context(), time.Unix(30, 0), checks); len(found) > 0 {
 		t.Errorf("after the repair: %v", found)
+	}
+}
+
+func TestReachabilityChecksHaveConstantRate(t *testing.T) {
+	var count atomic.Int32
+	checks := map[announcedAPI]func(context.Context) error{}
+	for n := range 100 {
+		checks[announcedAPI{name: strconv.Itoa(n)}] = func(context.Context) error { count.Add(1); return nil }
+	}
+	var all reachability
+	for second := int64(0); second < 800; second += 4 {
+		all.check(t.Context(), time.Unix(second, 0), checks)
+	}
+	if got := count.Load(); got != 200 {
+		t.Errorf("got %d checks, want two for each address", got)
 	}
 }

@@ -204,7 +204,7 @@ func SendFile(w http.ResponseWriter, file io.Reader, size int64) {
 
 // CopyLive sends each part of a body as soon as it arrives.
 func CopyLive(w http.ResponseWriter, body io.Reader) error {
-	out, buffer := patient(w), make([]byte, chunk)
+	out, buffer := patient(w), make([]byte, 1<<10) // It grows on demand, because most streams are nearly idle.
 	for {
 		n, err := body.Read(buffer)
 		if n > 0 {
@@ -214,6 +214,9 @@ func CopyLive(w http.ResponseWriter, body io.Reader) error {
 			if failed := out.control.Flush(); failed != nil {
 				return failed
 			}
+		}
+		if n == len(buffer) && n < chunk {
+			buffer = make([]byte, min(8*n, chunk))
 		}
 		if err == io.EOF {
 			return nil

@@ -19,6 +19,8 @@ func TestMemoryIsReleasedOnceAfterWork(t *testing.T) {
 		{"much work", 500 * mb, 200 * mb, false},
 		{"idle with a large heap", 50 * kb, 200 * mb, false},
 		{"idle after the heap has shrunk", 50 * kb, 20 * mb, true},
+		{"work in a larger cluster", 20 * mb, 20 * mb, false},
+		{"its periodic work", 2 * mb, 20 * mb, true},
 	} {
 		allocated += step.more
 		if got := a.shouldRelease(allocated, step.live); got != step.want {
