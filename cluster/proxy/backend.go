@@ -27,6 +27,8 @@ const (
 	probeInterval = 250 * time.Millisecond
 	// checkWait limits how long a report waits for the first connections to new instances.
 	checkWait = 500 * time.Millisecond
+	// enoughInstances is the number of working instances of a version after which the others get no such connection.
+	enoughInstances = 8
 	// backendIdleTimeout is shorter than the timeouts of common servers, which begin at two seconds. A POST that is sent
 	// while the server closes the connection can't be repeated.
 	backendIdleTimeout = 1500 * time.Millisecond
@@ -46,7 +48,7 @@ type backend struct {
 	active      atomic.Int64 // number of requests in progress
 	// retired: it is in no route. down: it gets requests only if there is no other one, until probe succeeds.
 	retired, down, closed atomic.Bool
-	checked               bool // by checkNew; protected by Proxy.mu
+	checked               bool // or skipped by checkNew; protected by Proxy.mu
 	// resolved is the address of the first connection. An instance never moves, so it doesn't depend on DNS afterwards.
 	resolved atomic.Pointer[string]
 
@@ -116,24 +118,51 @@ func (b *backend) markDown(reason error) {
 	}
 }
 
-// checkNew connects once to each new instance, so that the report that confirms a route also says whether it works.
+// checkNew connects once to new instances, so that the report that confirms a route also says whether it works.
 func (p *Proxy) checkNew() {
-	var checks sync.WaitGroup
-	p.mu.Lock()
-	for _, b := range p.backends {
-		if !b.checked && !b.retired.Load() {
-			b.checked = true
-			checks.Go(func() {
-				if conn, err := b.dial(context.Background()); err == nil {
-					conn.Close()
-				}
-			})
-		}
+	due := p.selectChecks()
+	if len(due) == 0 {
+		return
 	}
-	p.mu.Unlock()
+	var checks sync.WaitGroup
+	for b := range due {
+		checks.Go(func() {
+			if conn, err := b.dial(context.Background()); err == nil {
+				conn.Close()
+			}
+		})
+	}
 	waiting, done := context.WithTimeout(context.Background(), checkWait)
 	go func() { checks.Wait(); done() }()
 	<-waiting.Done()
+}
+
+// selectChecks returns new instances until enoughInstances of their version have accepted a connection. Otherwise, each deployment
+// would connect all balancers to all instances.
+func (p *Proxy) selectChecks() map[*backend]bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	due := map[*backend]bool{}
+	for _, one := range p.table.Load().sites {
+		working, selected := map[*versionMetrics]int{}, map[*versionMetrics]int{}
+		for _, m := range one.members {
+			if due[m.backend] { // for another domain
+				selected[m.version]++
+			} else if m.checked && !m.down.Load() {
+				working[m.version]++
+			}
+		}
+		for _, m := range one.members {
+			switch {
+			case m.checked || working[m.version] >= enoughInstances:
+				m.checked = true
+			case working[m.version]+selected[m.version] < enoughInstances:
+				m.checked, due[m.backend] = true, true
+				selected[m.version]++
+			}
+		}
+	}
+	return due
 }
 
 // probe waits until the instance accepts connections again, so that no request has to find out.

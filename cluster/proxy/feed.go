@@ -1,10 +1,15 @@
 package proxy
 
 import (
+	"bufio"
 	"context"
+	"fmt"
+	"io"
 	"maps"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +19,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/troupe-project/troupe/cluster/internal/traffic"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -64,7 +70,11 @@ const (
 	// request to an instance has ended, or that a certificate has arrived.
 	routesWait, shortWait = 2 * time.Second, 100 * time.Millisecond
 	answerTimeout         = 3 * time.Second
-	retryDelay            = 500 * time.Millisecond
+	// A balancer is idle if it has had nothing new to report for idleTime. Marathon then holds its request for routesHold, and sends a
+	// space after each routesWait. Other balancers don't ask for this, because ending a held request closes its connection.
+	idleTime, routesHold = traffic.Interval + routesWait, 30 * time.Second
+	// The delay after a failure doubles between these limits. After a failover, Marathon waits eight seconds for balancers.
+	minRetryDelay, maxRetryDelay = 500 * time.Millisecond, 2 * time.Second
 	// maxReported limits the lists in the URL of a request.
 	maxReported = 200
 	// anyAddress replaces a longer list of busy addresses. Marathon then waits before it kills any instance.
@@ -123,12 +133,28 @@ func (f *Feed) reportNow() {
 
 // follow requests changes until ctx ends. Each request confirms the previous response.
 func (f *Feed) follow(ctx context.Context, to Consumer, use func(*snapshot)) {
-	last, failure := &pb.RoutesFetched{}, ""
+	last, failure, delay := &pb.RoutesFetched{}, "", minRetryDelay
+	var reported string  // the last report
+	var active time.Time // when it has last changed
+	isNew := func(report url.Values) bool { return report.Encode() != reported || f.served.hasCounts() }
 	for ctx.Err() == nil {
 		request, interrupt := context.WithCancel(ctx)
 		f.interrupt.Store(&interrupt)
 		fetched := &pb.RoutesFetched{}
-		content, err := f.get(request, "/v2/routes?"+f.query(to, last).Encode(), routesWait+answerTimeout)
+		query := f.query(to, last)
+		if isNew(query) || failure != "" || query.Get("wait") != routesWait.String() {
+			reported, active = query.Encode(), time.Now()
+		} else if time.Since(active) >= idleTime {
+			query.Set("hold", routesHold.String())
+		}
+		query.Set("term", last.Term)
+		query.Set("number", strconv.FormatUint(last.Number, 10))
+		f.served.moveTo(query)
+		content, err := f.getHeld(request, "/v2/routes?"+query.Encode(), routesWait+answerTimeout, func() {
+			if f.contact.Store(time.Now().Unix()); isNew(f.query(to, last)) {
+				interrupt()
+			}
+		})
 		if err == nil {
 			err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(content, fetched)
 		}
@@ -143,13 +169,14 @@ func (f *Feed) follow(ctx context.Context, to Consumer, use func(*snapshot)) {
 			if fetched.Term != last.Term || fetched.Number != last.Number {
 				use(f.current.Load().with(fetched))
 			}
-			last, failure = fetched, ""
+			last, failure, delay = fetched, "", minRetryDelay
 		case !interrupted:
 			if failure != err.Error() {
 				f.Log.Warn().Err(err).Msg("failed to fetch routes; keeping the last ones and retrying")
 			}
 			failure = err.Error()
-			sleep.For(ctx, retryDelay)
+			sleep.For(ctx, delay/2+rand.N(delay/2))
+			delay = min(2*delay, maxRetryDelay)
 		}
 	}
 	if f.marathon.Load() != nil { // Otherwise, Marathon reports the balancer as lost.
@@ -157,7 +184,7 @@ func (f *Feed) follow(ctx context.Context, to Consumer, use func(*snapshot)) {
 	}
 }
 
-// query returns the parameters of the next request; see FetchRoutes.
+// query returns the parameters that describe the state of the balancer; see FetchRoutes.
 func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	report, wait := &pb.FetchRoutes{Term: last.Term}, routesWait
 	to.Report(report)
@@ -173,9 +200,9 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	if len(report.Busy) > maxReported {
 		report.Busy = []string{anyAddress}
 	}
-	some := func(list []string) []string { return list[:min(len(list), maxReported)] }
+	some := func(list []string) []string { return slices.Sorted(slices.Values(list))[:min(len(list), maxReported)] }
 	query := url.Values{
-		"host": {f.Host}, "name": {f.Name}, "term": {last.Term}, "number": {strconv.FormatUint(last.Number, 10)}, "wait": {wait.String()},
+		"host": {f.Host}, "name": {f.Name}, "wait": {wait.String()},
 		"busy": some(report.Busy), "down": some(report.Down), "lacking": some(report.Lacking), "extended": {"true"},
 		"lacking_passwords": some(report.LackingPasswords), "unusable_passwords": some(report.UnusablePasswords), "kept": some(f.kept(time.Now())),
 		"recovered": some(report.Recovered), "reports_recovery": {"true"}, "failing": some(report.Failing),
@@ -186,6 +213,7 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	for _, counts := range report.Traffic[:min(len(report.Traffic), maxReported)] {
 		query.Add("traffic", encodeCounts(counts))
 	}
+	slices.Sort(query["traffic"])
 	if report.Balancer.GetHaproxy() {
 		query.Set("haproxy", "true")
 	}
@@ -193,7 +221,6 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 		query.Set("http_port", strconv.Itoa(ports[0]))
 		query.Set("https_port", strconv.Itoa(ports[1]))
 	}
-	f.served.moveTo(query)
 	return query
 }
 
@@ -213,7 +240,12 @@ func (s *snapshot) with(fetched *pb.RoutesFetched) *snapshot {
 }
 
 // get returns the body of a response of Marathon.
-func (f *Feed) get(caller context.Context, path string, timeout time.Duration) (content []byte, err error) {
+func (f *Feed) get(ctx context.Context, path string, timeout time.Duration) ([]byte, error) {
+	return f.getHeld(ctx, path, timeout, nil)
+}
+
+// getHeld is like get. Unless heartbeat is nil, each space before the body calls it, and restarts the timeout.
+func (f *Feed) getHeld(caller context.Context, path string, timeout time.Duration, heartbeat func()) (content []byte, err error) {
 	marathon := f.marathon.Load()
 	if marathon == nil {
 		found, err := f.Find(caller)
@@ -228,11 +260,29 @@ func (f *Feed) get(caller context.Context, path string, timeout time.Duration) (
 			f.marathon.CompareAndSwap(marathon, nil)
 		}
 	}()
-	ctx, cancel := context.WithTimeout(caller, timeout)
-	defer cancel()
-	_, err = rest.Client{HTTP: f.Client, URL: *marathon, Limit: maxResponse}.Call(ctx, http.MethodGet, path, nil, &content)
+	ctx, cancel := context.WithCancelCause(caller)
+	defer cancel(nil)
+	silence := time.AfterFunc(timeout, func() { cancel(context.DeadlineExceeded) })
+	defer silence.Stop()
+	response, err := rest.Client{HTTP: f.Client, URL: *marathon}.Open(ctx, http.MethodGet, path, nil)
 	if failed, ok := err.(*url.Error); ok { // Its text contains the query.
 		failed.URL, _, _ = strings.Cut(failed.URL, "?")
 	}
-	return content, err
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	body := bufio.NewReader(http.MaxBytesReader(nil, response.Body, maxResponse))
+	for heartbeat != nil {
+		if next, _ := body.Peek(1); string(next) != " " { // The next read repeats an error.
+			break
+		}
+		body.Discard(1)
+		heartbeat()
+		silence.Reset(timeout)
+	}
+	if content, err = io.ReadAll(body); err != nil {
+		return nil, fmt.Errorf("read the response: %w", err)
+	}
+	return content, nil
 }

@@ -43,6 +43,12 @@ func (p *Proxy) countServed(ctx context.Context, to *served) {
 	}
 }
 
+func (s *served) hasCounts() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.counts) > 0
+}
+
 // moveTo adds as many counts to a query as fit. The others remain for the next one.
 func (s *served) moveTo(query url.Values) {
 	s.mu.Lock()

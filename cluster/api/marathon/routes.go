@@ -22,8 +22,8 @@ import (
 // maxBalancerQuery limits what the scheduler keeps of each balancer.
 const maxBalancerQuery = 128 << 10
 
-// routes handles /v2/routes, which only load balancers may read. Its parameters are the fields of FetchRoutes, and
-// `served` and `served_until` for package traffic.
+// routes handles /v2/routes, which only load balancers may read. Its parameters are the fields of FetchRoutes,
+// `hold` for holdRoutes, and `served` and `served_until` for package traffic.
 func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) {
 	switch {
 	case len(path) == 2 && path[0] == "certificates":
@@ -58,7 +58,8 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 	}
 	g.traffic.Add(g.config.Now(), int64(number("served_until", 63)), parseTraffic(query["served"]))
 	wait, _ := time.ParseDuration(query.Get("wait"))
-	fetched, ok := gateway.Ask[*pb.RoutesFetched](g.API, w, r, &pb.FetchRoutes{
+	hold, _ := time.ParseDuration(query.Get("hold"))
+	request := &pb.FetchRoutes{
 		Balancer: &pb.Balancer{
 			Host: query.Get("host"), Name: query.Get("name"), HttpPort: int32(number("http_port", 16)), HttpsPort: int32(number("https_port", 16)),
 			Haproxy: flag(r, "haproxy", false), Extended: flag(r, "extended", false),
@@ -68,16 +69,21 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 		Busy: query["busy"], Down: query["down"], Lacking: query["lacking"], Traffic: parseTraffic(query["traffic"]),
 		LackingPasswords: query["lacking_passwords"], UnusablePasswords: query["unusable_passwords"], Kept: query["kept"], Recovered: query["recovered"],
 		Failing: query["failing"],
-	})
+	}
+	due := time.Now().Add(min(wait, heartbeatInterval))
+	fetched, ok := gateway.Ask[*pb.RoutesFetched](g.API, w, r, request)
 	if !ok {
 		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	if isUneventful(request, fetched, due) {
+		fetched = g.holdRoutes(r.Context(), w, request, fetched, min(hold, maxHold))
 	}
 	content, err := protojson.Marshal(fetched)
 	if err != nil {
 		sendError(w, http.StatusInternalServerError, err.Error())
 		return
 	}
-	w.Header().Set("Content-Type", "application/json")
 	w.Write(content)
 }
 

@@ -110,18 +110,33 @@ func (f *balancerFlags) feed(log zerolog.Logger) (*proxy.Feed, error) {
 			own, err = f.marathonCredential()
 		}
 	} else {
-		feed.Find = func(ctx context.Context) (string, error) {
-			leader, err := d.master.Leader(ctx, d.way)
-			return leader.Scheme + "://" + leader.Address + "/services/marathon", err
-		}
 		var access cli.Access
 		access, err = d.way.Access()
 		feed.Client = access.Client
+		feed.Find = func(ctx context.Context) (string, error) { return d.findMarathon(ctx, access) }
 	}
 	if own != nil && err == nil {
 		feed.Client = cli.WithCredential(feed.Client, new(own.ForBalancer()))
 	}
 	return feed, err
+}
+
+// findMarathon returns the URL of Marathon at the leading master. Unlike MasterFlags.Leader, it reuses the connections of access,
+// because all balancers call it repeatedly during a failover.
+func (f *domainFlags) findMarathon(ctx context.Context, access cli.Access) (string, error) {
+	source, err := f.master.Source(access)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
+	defer cancel()
+	var why cli.Complaint
+	for now := range source.Watch(ctx, why.Log()) {
+		if leader := now.Leader; leader != nil {
+			return access.Scheme + "://" + net.JoinHostPort(leader.GetHostname(), fmt.Sprint(leader.GetPort())) + "/services/marathon", nil
+		}
+	}
+	return "", fmt.Errorf("%s: no leading master found%s", source, why.Suffix())
 }
 
 // runBuiltin runs the built-in proxy until ctx ends.

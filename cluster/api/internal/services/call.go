@@ -21,6 +21,10 @@ const responseTimeout = 40 * time.Second
 
 const dialTimeout = 10 * time.Second
 
+// keptConnections is the number of idle connections to a service. A change of the routes ends the requests of all load balancers
+// at once, and each of them sends the next one.
+const keptConnections = 1000
+
 // maxResponse limits the response of a service.
 const maxResponse = 1 << 30
 
@@ -33,6 +37,7 @@ func NewTransport(toAgents http.RoundTripper) http.RoundTripper {
 	}
 	transport = transport.Clone()
 	transport.Proxy = nil
+	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, keptConnections
 	transport.DialContext = (&net.Dialer{Timeout: dialTimeout, Control: func(_, address string, _ syscall.RawConn) error {
 		if to, err := netip.ParseAddrPort(address); err != nil || to.Addr().Unmap().IsLinkLocalUnicast() {
 			return errors.New("link-local addresses are not allowed")

@@ -116,12 +116,18 @@ type balancer struct {
 	// waiter has sent last, and has no response yet, while timer runs.
 	waiter actors.PID
 	timer  actors.Timer
+	// confirmed is the time of its last confirmation of a change. isPaused means that timer ends the pause after it.
+	confirmed time.Time
+	isPaused  bool
 }
 
 const (
 	maxBalancers = 1000
 	// maxRoutesWait limits the time for which a request waits for changes.
 	maxRoutesWait = 2 * time.Second
+	// A balancer that has confirmed a change gets the next ones together, after changePause for each pausedGroup balancers, and at
+	// most maxRoutesWait. Otherwise, a deployment would cost a response for each instance and balancer.
+	changePause, pausedGroup = 200 * time.Millisecond, 10
 	// balancerTimeout is the time without a request after which a balancer counts as disconnected.
 	balancerTimeout = 10 * time.Second
 	// reportLifetime is how long the last request of a disconnected balancer is kept. The request shows which routes the balancer has.
@@ -201,18 +207,20 @@ func (g *Ingress) fetchRoutes(s *framework.Session, out *journal.Journal, msg *p
 	if g.term == "" {
 		g.term = s.NewID()
 	}
-	g.expireReports(s.Now())
-	closedSince := s.Now()
-	if former := g.balancers.Get(key); former != nil {
+	b, former := &balancer{last: msg, seen: s.Now(), closedSince: s.Now(), waiter: s.Sender()}, g.balancers.Get(key)
+	if former != nil {
 		if !former.closedSince.IsZero() && former.connected(s.Now()) {
-			closedSince = former.closedSince
+			b.closedSince = former.closedSince
+		}
+		if b.confirmed = former.confirmed; msg.Number != former.last.Number {
+			b.confirmed = s.Now()
 		}
 		g.sendRoutes(s, out, former)
-	} else if g.balancers.Len() >= maxBalancers {
+	} else if g.expireReports(s.Now()); g.balancers.Len() >= maxBalancers {
 		s.Reply(&pb.Refused{Status: forbidden, Message: fmt.Sprintf("There are already %d load balancers, which is the limit", maxBalancers)})
 		return
 	}
-	g.changed = true
+	g.changed = g.changed || msg.Stopping || !g.isRepetition(s.Now(), former, msg)
 	if msg.Stopping {
 		g.noteStop(s.Now(), out, msg.Balancer)
 		g.balancers.Delete(key)
@@ -221,10 +229,30 @@ func (g *Ingress) fetchRoutes(s *framework.Session, out *journal.Journal, msg *p
 	}
 	g.noteFetch(s.Now(), out, msg.Balancer)
 	if msg.Balancer.GetHttpPort() > 0 || !g.HasDomains() { // That of a local cluster waits for a domain.
-		closedSince = time.Time{}
+		b.closedSince = time.Time{}
 	}
-	wait := min(max(msg.Wait.AsDuration(), 0), maxRoutesWait)
-	g.balancers.Set(key, &balancer{last: msg, seen: s.Now(), closedSince: closedSince, waiter: s.Sender(), timer: s.After(wait, &pb.RoutesDue{Balancer: key})})
+	b.timer = s.After(min(max(msg.Wait.AsDuration(), 0), maxRoutesWait), &pb.RoutesDue{Balancer: key})
+	g.balancers.Set(key, b)
+}
+
+// isRepetition reports whether a request changes nothing that Settle waits for, so that Settle needn't visit all balancers.
+func (g *Ingress) isRepetition(now time.Time, b *balancer, next *pb.FetchRoutes) bool {
+	return b != nil && b.connected(now) && g.confirms(b, g.number) && next.Term == b.last.Term && next.Number == b.last.Number &&
+		slices.Equal(next.Busy, b.last.Busy) && proto.Equal(next.Balancer, b.last.Balancer)
+}
+
+// sendChanges responds to the waiting request of a balancer with outdated routes, now or at the end of its pause.
+func (g *Ingress) sendChanges(s *framework.Session, out *journal.Journal, key string, b *balancer) {
+	if b.timer == 0 || b.isPaused || g.confirms(b, g.number) {
+		return
+	}
+	pause := min(time.Duration(g.balancers.Len()/pausedGroup)*changePause, maxRoutesWait)
+	if elapsed := s.Now().Sub(b.confirmed).Abs(); elapsed < pause { // The clock may have been set back.
+		s.Cancel(b.timer)
+		b.timer, b.isPaused = s.After(pause-elapsed, &pb.RoutesDue{Balancer: key}), true
+		return
+	}
+	g.sendRoutes(s, out, b)
 }
 
 func (g *Ingress) expireReports(now time.Time) {
@@ -295,10 +323,8 @@ func (g *Ingress) Settle(s *framework.Session, out *journal.Journal, apps Apps) 
 		return
 	}
 	g.changed = false
-	for b := range g.balancers.Values() {
-		if !g.confirms(b, g.number) {
-			g.sendRoutes(s, out, b)
-		}
+	for key, b := range g.balancers.All() {
+		g.sendChanges(s, out, key, b)
 	}
 	g.endWithdrawals(s, apps)
 	g.startSteps(s, apps)
