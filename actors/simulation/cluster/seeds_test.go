@@ -52,6 +52,7 @@ func TestFormerFailures(t *testing.T) {
 func parseSeed(t *testing.T, line string) cluster.Options {
 	t.Helper()
 	options := cluster.Options{Calm: cluster.DefaultCalm}
+	line, options.Revisions = strings.CutSuffix(line, " revisions")
 	line, options.Rollouts = strings.CutSuffix(line, " rollouts")
 	line, options.Members = strings.CutSuffix(line, " members")
 	line, options.Sets = strings.CutSuffix(line, " sets")

@@ -229,6 +229,10 @@ func (p *project) tiesOf(s *service) (ties []string) {
 	if (p.Request.Rollback || p.Request.Revision.GetRestores() != 0) && p.isRevised(s.target) {
 		add("revision", "")
 	}
+	// The successor of a deployment continues the changes of all its apps, so it would block a second part.
+	if !s.Same {
+		add("deployment", p.cluster.App(s.target.Id).GetDeployments()...)
+	}
 	add("app", s.steps...)
 	for _, former := range s.predecessors {
 		add("app", former.Id)
