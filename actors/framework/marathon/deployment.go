@@ -195,10 +195,13 @@ func (m *Marathon) apply(s *framework.Session, c definition.Change, version stri
 	if info == nil {
 		info = &pb.VersionInfo{LastConfigChangeAt: &version}
 	}
-	if !c.Restart {
-		info.LastScalingAt = &version
-	} else {
+	switch restored := a.at(c.Asked.GetApp().GetVersion()); {
+	case c.Restart:
 		info.LastScalingAt = c.Before.GetVersionInfo().LastScalingAt
+	case c.ByOperation && c.RestoresSizeOf(restored): // The time shows which versions the rollback has left.
+		info.LastScalingAt = new(restored.GetVersionInfo().GetLastScalingAt())
+	default:
+		info.LastScalingAt = &version
 	}
 	info.AppliedInstances = c.AppliedInstances()
 	c.After.Version, c.After.VersionInfo = &version, info

@@ -142,8 +142,10 @@ func (g *Gateway) addVersions(r *http.Request, all deploymentsByVersion, apps []
 		}
 		for age, definition := range history.GetVersions() {
 			version, info, result := definition.GetVersion(), definition.GetVersionInfo(), "succeeded"
+			resized := age+1 < len(history.Versions) && history.Versions[age+1].GetInstances() != definition.GetInstances()
+			onlyResized := resized && history.Versions[age+1].GetVersionInfo().GetLastConfigChangeAt() == info.GetLastConfigChangeAt()
 			switch isLatest, deploying := version == latest.GetVersion(), len(app.status.Deployments) > 0; {
-			case info.GetLastScalingAt() != version && info.GetLastConfigChangeAt() != version:
+			case info.GetLastScalingAt() != version && info.GetLastConfigChangeAt() != version && !onlyResized:
 				continue // An abort has restored an earlier definition, which is not a deployment.
 			case slices.Contains(history.Failed, version), isLatest && app.State == stateAborted:
 				result = "failed"
@@ -154,7 +156,6 @@ func (g *Gateway) addVersions(r *http.Request, all deploymentsByVersion, apps []
 			case isLatest && deploying:
 				result = appstate.Deploying
 			}
-			resized := age+1 < len(history.Versions) && history.Versions[age+1].GetInstances() != definition.GetInstances()
 			one := all.add(version, app.ID, result, resized && info.GetLastConfigChangeAt() != version)
 			one.Author = cmp.Or(one.Author, history.Authors[version])
 		}

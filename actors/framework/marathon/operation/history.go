@@ -98,10 +98,13 @@ func (h History) haveSameConfiguration(i, j int) bool {
 	return definition.SameExceptSize(h.Versions[i], h.Versions[j]) && !h.HasOtherImages(i, j)
 }
 
-// wasLeft reports whether a later version has successfully restored a configuration from before that of the ith one.
+// wasLeft reports whether a later version has successfully restored a configuration or a size from before the ith one.
 func (h History) wasLeft(i int) bool {
+	own := h.Versions[i].GetVersionInfo()
 	for j, later := range h.Versions[:i] {
-		if h.IsComplete(j) && definition.ConfigurationOf(later) < definition.ConfigurationOf(h.Versions[i]) {
+		info := later.GetVersionInfo()
+		order := cmp.Or(cmp.Compare(info.GetLastConfigChangeAt(), own.GetLastConfigChangeAt()), cmp.Compare(info.GetLastScalingAt(), own.GetLastScalingAt()))
+		if h.IsComplete(j) && order < 0 {
 			return true
 		}
 	}

@@ -47,6 +47,11 @@ func (c Change) OnlyScales() bool {
 	return OnlyScales(c.Before, after)
 }
 
+// RestoresSizeOf reports whether the change only undoes the scaling since an earlier definition, which can be nil.
+func (c Change) RestoresSizeOf(earlier *pb.App) bool {
+	return earlier != nil && ConfigurationOf(earlier) == ConfigurationOf(c.Before) && earlier.GetInstances() == c.After.GetInstances() && SameExceptSize(earlier, c.After)
+}
+
 // Predecessors returns the apps that the client of a dry run may remove first. Commands up to 0.2.0 name them as accepted writers.
 func (c Change) Predecessors() []string {
 	if !c.IsPlanned {
