@@ -109,6 +109,7 @@ func (c *common) changes(command *cobra.Command, set *flags.Set, paths []string)
 	}
 	changes = append(c.builder.planned, changes...)
 	if converted != nil {
+		c.outline = converted.outline()
 		printProjectNotes(command.ErrOrStderr(), converted.Project)
 	}
 	if *c.output == "json" {
@@ -164,7 +165,7 @@ func newPlanCommand() *cobra.Command {
 		}
 		changes, err := common.changes(command, set, args)
 		if err == nil && *file != "" {
-			err = save(*file, changes, common.force)
+			err = common.save(command.Context(), *file, changes)
 		}
 		if err == nil && *detailed && slices.ContainsFunc(changes, func(c change) bool { return c.isOne() && c.Action != scale }) {
 			return cli.ExitStatus(statusDifferent)
@@ -231,9 +232,12 @@ A definition describes an app completely: fields that are missing in the file ge
 			if len(saved.Changes) == 0 {
 				fmt.Fprintln(out, nothingToChange)
 			}
-			common.force = saved.Force
+			common.force, common.outline = saved.Force, saved.Project
 			ctx, changes := command.Context(), saved.changes()
 			if err := errors.Join(common.checkServices(ctx, saved), common.checkJobs(ctx, changes), common.checkVolumes(ctx, saved)); err != nil {
+				return cli.ForScripts(err)
+			}
+			if err := common.updateOutline(ctx, changes); err != nil {
 				return cli.ForScripts(err)
 			}
 			return cli.ForScripts(apply(ctx, out, changes))

@@ -46,7 +46,7 @@ type change struct {
 	Warnings []string `json:"warnings,omitempty"`
 
 	// first means that an app is removed before the other changes, because another app takes over its volume, port or domain. A job is
-	// removed first if it becomes an app.
+	// removed first if it becomes an app, unless a revision defers that.
 	first bool
 	// writers are the other apps in the files that write to the volumes that this app gets. For a job, they are the apps whose
 	// removal it waits for.
@@ -100,6 +100,8 @@ type planner struct {
 	secrets diff.Secrets
 	// project is nil without a Compose file.
 	project *composeProject
+	// outline is that of the project or of a saved plan. Without it, the changes form no revision.
+	outline *outline
 }
 
 // plan returns all changes, in the order in which they are made.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/compose"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 )
@@ -21,22 +22,44 @@ type revision struct {
 	deferred []change
 }
 
+// outline lists all services of a project, also the unchanged ones. A saved plan contains it.
+type outline struct {
+	Group string   `json:"group"`
+	Apps  []string `json:"apps,omitempty"`
+	// Jobs contains the definitions, parents first.
+	Jobs []object `json:"jobs,omitempty"`
+	// LastRevision is the key of the newest revision when the plan was saved.
+	LastRevision string `json:"lastRevision,omitempty"`
+}
+
+func (c *composeProject) outline() *outline {
+	o := &outline{Group: c.Group, Jobs: fieldsOf(parentsFirst(c.services[len(c.apps):]))}
+	for _, one := range c.apps {
+		o.Apps = append(o.Apps, one.id)
+	}
+	return o
+}
+
 // newRevision returns nil if no project changes, or the cluster is too old for revisions.
 func (p planner) newRevision(ctx context.Context, changes []change) (*revision, error) {
-	if p.project == nil {
+	if p.outline == nil {
 		return nil, nil
 	}
-	r := &revision{Revision: apps.Revision{Group: p.project.Group}}
+	r := &revision{Revision: apps.Revision{Group: p.outline.Group, Apps: p.outline.Apps}}
+	for _, fields := range p.outline.Jobs {
+		r.Jobs = append(r.Jobs, fmt.Sprint(fields["name"]))
+	}
 	isNeeded := false
 	for _, c := range changes {
 		isOwn := c.definition.fromCompose && c.isOne() || c.Action == remove
 		switch {
-		case c.Kind == storedSecret && c.newValue && c.Action == modify: // Nothing runs with a new secret, so it is stored at once.
+		// A new secret is stored at once. Nothing runs with it yet, and a new database keeps its password even if the revision fails.
+		case c.Kind == storedSecret && c.newValue && c.Action == modify:
 			r.Secrets, r.deferred = append(r.Secrets, c.ID), append(r.deferred, c)
-		case c.Kind == job && isOwn && !c.first:
+		case c.Kind == job && isOwn && !becomesWriter(c, changes):
 			r.ChangedJobs, r.deferred = append(r.ChangedJobs, c.ID), append(r.deferred, c)
 			r.AwaitedRemovals = append(r.AwaitedRemovals, c.writers...)
-		case c.Kind == app && c.Action == remove && p.project.hasJob(c.ID):
+		case c.Kind == app && c.Action == remove && slices.Contains(r.Jobs, compose.JobName(c.ID)):
 			r.AwaitedRemovals = append(r.AwaitedRemovals, c.ID)
 		}
 		isNeeded = isNeeded || isOwn || r.deferred != nil
@@ -54,6 +77,14 @@ func (p planner) newRevision(ctx context.Context, changes []change) (*revision, 
 	return r, nil
 }
 
+// becomesWriter reports whether a job becomes an app that writes to a volume. Its removal can't wait for the commit, because a run
+// would write to the same files as the app.
+func becomesWriter(removal change, changes []change) bool {
+	return removal.first && slices.ContainsFunc(changes, func(c change) bool {
+		return c.Kind == app && compose.JobName(c.ID) == removal.ID && compose.Writes(c.ID, c.after)
+	})
+}
+
 // defers reports whether a change waits for the commit. r can be nil.
 func (r *revision) defers(c change) bool {
 	return r != nil && slices.ContainsFunc(r.deferred, func(other change) bool { return other.Kind == c.Kind && other.ID == c.ID })
@@ -64,14 +95,7 @@ func (p planner) prepare(ctx context.Context, r *revision) error {
 	if r == nil {
 		return nil
 	}
-	var part jobs.Revision
-	for _, one := range p.project.apps {
-		r.Apps = append(r.Apps, one.id)
-	}
-	for _, one := range parentsFirst(p.project.services[len(p.project.apps):]) {
-		r.Jobs, part.Jobs = append(r.Jobs, one.id), append(part.Jobs, one.fields)
-	}
-	if part.Remove = without(r.ChangedJobs, r.Jobs); len(part.Jobs)+len(part.Remove) > 0 {
+	if part := (jobs.Revision{Jobs: p.outline.Jobs, Remove: without(r.ChangedJobs, r.Jobs)}); len(part.Jobs)+len(part.Remove) > 0 {
 		if _, err := p.chronos.Prepare(ctx, r.Group, r.Key, part); err != nil {
 			return fmt.Errorf("prepare the jobs: %w", err)
 		}
@@ -85,7 +109,9 @@ func (p planner) prepare(ctx context.Context, r *revision) error {
 			return fmt.Errorf("secret %s: %w", name, err)
 		}
 	}
-	p.project.SecretsPrepared(r.Secrets, r.Key)
+	if r.Secrets != nil {
+		p.project.SecretsPrepared(r.Secrets, r.Key)
+	}
 	return nil
 }
 

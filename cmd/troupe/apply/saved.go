@@ -9,11 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"reflect"
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -23,6 +25,8 @@ type savedPlan struct {
 	Format  int           `json:"troupePlan"`
 	Force   bool          `json:"force,omitempty"`
 	Changes []savedChange `json:"changes"`
+	// Project is nil without a Compose file. Earlier builds ignore it, and apply the plan without a revision.
+	Project *outline `json:"project,omitempty"`
 }
 
 // planFormat is the current version of the format. A plan is saved with the lowest version that earlier builds apply correctly. Images need
@@ -55,11 +59,16 @@ type savedChange struct {
 }
 
 // save writes the changes to a file that only its owner can read, because definitions can contain secrets.
-func save(path string, changes []change, force bool) error {
+func (p planner) save(ctx context.Context, path string, changes []change) (err error) {
 	if err := checkCompared(changes); err != nil {
 		return err
 	}
-	plan := savedPlan{Format: 1, Force: force, Changes: []savedChange{}}
+	plan := savedPlan{Format: 1, Force: p.force, Changes: []savedChange{}, Project: p.outline}
+	if p.outline != nil {
+		if p.outline.LastRevision, err = p.marathon.LastRevision(ctx, p.outline.Group); err != nil {
+			return err
+		}
+	}
 	services := 0
 	for _, c := range changes {
 		if c.Kind == builtImage && !c.definition.fromCompose {
@@ -236,5 +245,37 @@ func (p planner) checkJobs(ctx context.Context, changes []change) error {
 			return errors.Join(err, errOutdated("job "+scheduled[i].id))
 		}
 	}
+	return nil
+}
+
+// updateOutline gives the jobs that a saved plan doesn't change their present definitions, so that its revision undoes no later change.
+// It returns an error if the project has a later revision.
+func (p planner) updateOutline(ctx context.Context, changes []change) error {
+	o := p.outline
+	if o == nil {
+		return nil
+	}
+	outdated := errOutdated("project " + o.Group)
+	last, err := builtin.AfterStart(ctx, func(ctx context.Context) (string, error) { return p.marathon.LastRevision(ctx, o.Group) })
+	if err != nil || last != o.LastRevision {
+		return cmp.Or(err, outdated)
+	}
+	if len(o.Jobs) == 0 {
+		return nil
+	}
+	planned, invalid, err := p.chronos.Plan(ctx, o.Jobs)
+	if err != nil || invalid != nil {
+		return cmp.Or(err, outdated)
+	}
+	var present []object
+	for i, now := range planned {
+		isChanged := slices.ContainsFunc(changes, func(c change) bool { return c.Kind == job && c.ID == o.Jobs[i]["name"] })
+		if isChanged || reflect.DeepEqual(now.Before, now.After) {
+			present = append(present, o.Jobs[i])
+		} else if jobs.GroupOf(now.Before) == o.Group {
+			present = append(present, now.Before)
+		}
+	}
+	o.Jobs = present
 	return nil
 }

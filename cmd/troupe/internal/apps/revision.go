@@ -62,6 +62,15 @@ func (d Declared) NewRevision(ctx context.Context, group string) (string, error)
 	return found.Key, err
 }
 
+// LastRevision returns the key of a project's newest revision; empty if it has none.
+func (d Declared) LastRevision(ctx context.Context, group string) (string, error) {
+	found, err := readRevisions(ctx, d.api, group, "")
+	if len(found.Revisions) == 0 {
+		return "", err
+	}
+	return found.Revisions[0].Key, err
+}
+
 // IsPartlyApplied reports whether the last revision of a project is uncommitted, and apps differ from the current one.
 func (d Declared) IsPartlyApplied(ctx context.Context, group string) (bool, error) {
 	found, err := readRevisions(ctx, d.api, group, "")

@@ -59,6 +59,11 @@ func unmounted(app object, paths []string) (found []string) {
 	return found
 }
 
+// Writes reports whether a service can write to files that outlive its tasks.
+func Writes(id string, fields map[string]any) bool {
+	return len(document.WrittenVolumes(id, fields))+len(writtenHostPaths(fields)) > 0
+}
+
 // writtenHostPaths returns the paths of the host with data to which an app can write.
 func writtenHostPaths(fields object) (paths []string) {
 	for _, volume := range listAt(fields, "container", "volumes") {
