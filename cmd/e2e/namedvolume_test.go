@@ -32,6 +32,8 @@ type volumeCluster struct {
 	master, marathon *daemon
 	hosts            map[string]*daemon
 	workDirs         map[string]string
+	// env contains more variables for commands.
+	env []string
 }
 
 func startVolumeCluster(t *testing.T, agentFlags ...string) *volumeCluster {
@@ -55,7 +57,7 @@ func startNamedVolumeCluster(t *testing.T, framework string, agentFlags ...strin
 
 // try runs a command, and returns an error unless it has this result and its output matches the pattern.
 func (c *volumeCluster) try(succeeds bool, pattern string, args ...string) error {
-	got := troupe(c.t, []string{"MESOS_MASTER=" + c.master.address}, args...)
+	got := troupe(c.t, append([]string{"MESOS_MASTER=" + c.master.address}, c.env...), args...)
 	if (got.status == 0) != succeeds && args[0] != "trouble" || !regexp.MustCompile(pattern).MatchString(got.stdout+got.stderr) {
 		return fmt.Errorf("troupe %q: %v\nwant success %t and %q", args, got, succeeds, pattern)
 	}

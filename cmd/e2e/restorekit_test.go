@@ -81,6 +81,7 @@ func TestRestoreFromKit(t *testing.T) {
 	c.write("shop.yaml", kitShop)
 	c.run(0, "", "apply --yes shop.yaml")
 	c.awaitMatch("volume list -o json", `(?s)("lastUsedAt": "2.*){4}`)
+	commitJobRevisions(c, former[3], former[4])
 	pushed := pushImagesToSave(c)
 	repository := filepath.Join(c.dir, "repository")
 	c.run(0, "", "snapshot setup --kit=recovery.kit --to="+repository, "of /shop/wal", "skipped /shop/cache: its backup is off", "skipped /shop/unused: no task")
@@ -103,7 +104,7 @@ func TestRestoreFromKit(t *testing.T) {
 	e.awaitAgents(2)
 	c.run(1, "", "restore --drill cluster.backup", "requires --kit")
 	c.run(3, "", "restore --kit=recovery.kit --at=2020-01-01T00:00:00Z", "the first snapshot of the state is from")
-	plan := c.run(0, "", "restore --kit=recovery.kit --dry_run", "apps: 4, jobs: 1, secrets: 1, volumes: 5", "hosts: new1, new2", "images: 3 in",
+	plan := c.run(0, "", "restore --kit=recovery.kit --dry_run", "apps: 4, jobs: 2, secrets: 1, volumes: 5", "hosts: new1, new2", "images: 3 in",
 		"changed since the snapshots of /shop/data, /shop/wal: secret shop/db")
 	at := regexp.MustCompile(`--at=\S+`).FindString(plan)
 
@@ -143,6 +144,7 @@ func TestRestoreFromKit(t *testing.T) {
 	c.awaitMatch("exec shop/db -- cat data/rows wal/rows", "^first,second,xx$")
 	c.awaitMatch("volume list", `(?s)/shop/\w+ +ready +new1 .*/shop/\w+ +ready +new2 |/shop/\w+ +ready +new2 .*/shop/\w+ +ready +new1 `)
 	c.run(0, "", "snapshot create shop/data", "of /shop/wal")
+	checkJobRevisions(c)
 
 	rejoin := func(agent *daemon) {
 		agent.args[slices.Index(agent.args, "--master="+c.master.address)] = "--master=" + c.masters

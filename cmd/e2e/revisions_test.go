@@ -1,18 +1,21 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
-	"strings"
-	"testing"
-
-	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/crane"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 	"github.com/troupe-project/troupe/isolation/network/networktest"
+	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
 // revisedShop is a project whose services and job all have a build and a secret. web fails unless both are good.
@@ -172,6 +175,120 @@ func TestRevisionsRollBack(t *testing.T) {
 	p.fails("nothing was changed: revision 3 needs the secret shop/key", "app", "rollback", "--group", "shop", "--revision=3")
 	p.succeeds("", "app", "delete", "--group", "shop")
 	p.fails("has no revisions", "app", "versions", "--group", "shop")
+}
+
+// A saved plan is a revision, and undoes no later change. A job that becomes an app stays until the app has succeeded.
+func TestRevisionOfSavedPlan(t *testing.T) {
+	c := startRevisionCluster(t)
+	if c == nil {
+		return
+	}
+	s := newRevisedShop(t, c, "shop")
+	p, plan := s.commands, filepath.Join(s.folder, "plan")
+	const isApp = `mail: {BASE, command: sleep 1000, healthcheck: {test: "true", ONCE}, x-troupe: {release: "%t"}}`
+	s.services = `mail: {BASE, command: "true", x-troupe: {schedule: "0 0 29 2 *"}}`
+	p.succeeds("", "apply", s.file("1", "good"))
+
+	s.services = fmt.Sprintf(isApp, false)
+	p.succeeds("becomes the app /shop/mail", "plan", "--save="+plan, s.file("1", "good"))
+	p.fails("job shop_mail: not removed, because revision 2", "apply", plan)
+	p.succeeds("shop_mail", "job", "list")
+	p.fails("project /shop was changed by somebody else", "apply", plan)
+
+	s.services = fmt.Sprintf(isApp, true)
+	p.succeeds("", "plan", "--save="+plan, s.file("1", "good"))
+	var found []json.RawMessage
+	c.chronos.request("GET", "/v1/scheduler/jobs/search?name=shop_report", "", http.StatusOK, &found)
+	c.chronos.request("PUT", "/v1/scheduler/iso8601", strings.Replace(string(found[0]), `"disabled":false`, `"disabled":true`, 1), http.StatusNoContent, nil)
+	p.succeeds("(?s)app /shop/mail: running.*job shop_mail: removed", "apply", plan)
+	p.succeeds("shop_report .*disabled", "job", "list")
+	p.succeeds(`(?m)^3 +\S+ +current +- +mail, job shop_mail$`, "app", "versions", "--group", "shop")
+}
+
+// startShopOfDeployer starts a cluster with authentication. The commands use a token that is limited to the group.
+func startShopOfDeployer(t *testing.T) *revisedShop {
+	dir := processtest.TempDir(t)
+	write(t, dir+"/ops", "ops secret\n")
+	run := func(name string, args ...string) *daemon {
+		return startAt(t, "http", &http.Client{Transport: user{"ops", "secret"}}, name, append(args, "--work_dir="+filepath.Join(dir, name+".d"))...)
+	}
+	c := &sharedCluster{}
+	c.master = run("master", "--credentials="+dir+"/ops", "--allocation_interval=100ms", "--service_principals=ops", "--network_range=auto",
+		"--authenticate_agents", "--authenticate_http_readonly", "--authenticate_http_readwrite", "--authenticate_frameworks", "--authenticate_http_frameworks")
+	master := "--master=" + c.master.address
+	c.agent = run("agent", master, "--resources=cpus:200;mem:65536;disk:1024", "--isolation=auto", ownCgroups(t, "revisions"), "--credential="+dir+"/ops",
+		"--docker_store_dir="+dir+"/images", "--http_authenticators=master", "--authenticate_http_readonly", "--authenticate_http_readwrite")
+	service := []string{master, "--mesos_authentication_principal=ops", "--mesos_authentication_secret=secret", "--http_master_credentials", "--decline_offer_duration=100"}
+	c.marathon, c.chronos = run("marathon", append(service, "--pin_images", "--acme_directory=")...), run("chronos", service...)
+	c.master.awaitAgents(1)
+	s := newRevisedShop(t, c, "shop")
+	s.commands.env = []string{"MESOS_CREDENTIAL=" + dir + "/ops"}
+	s.commands.await("", "app", "list")
+	s.commands.await("", "job", "list")
+	eventually(t, "the master creates a token", func() error {
+		got := troupe(t, append(c.env(), s.commands.env...), "token", "create", "ann", "--deployer=/shop")
+		write(t, dir+"/ann", got.stdout)
+		return errorUnless(got.status == 0, got)
+	})
+	s.commands.env = []string{"MESOS_CREDENTIAL=" + dir + "/ann"}
+	return s
+}
+
+// A deployer of one group applies revisions, changes a password although the update fails, and returns to an image that a prune has kept.
+func TestRevisionsOfDeployer(t *testing.T) {
+	t.Parallel()
+	if !networktest.Alone(t) {
+		return
+	}
+	s := startShopOfDeployer(t)
+	p := s.commands
+	for _, tag := range []string{"1", "2"} {
+		archive := filepath.Join(s.folder, "image.tar")
+		if err := crane.Save(imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin", "TAG=" + tag}}, imagetest.Busybox(t)), "any", archive); err != nil {
+			t.Fatal(err)
+		}
+		p.succeeds("", "image", "push", "shop/tools:"+tag, "--from="+archive)
+		s.image = "troupe.internal/shop/tools:" + tag
+		p.succeeds("job shop_report: (created|changed)", "apply", s.file(tag, "good"+tag))
+	}
+	p.succeeds(`(?m)^2 +\S+ +current +\S*ann\S* +web, worker, job shop_report, secret shop/key$`, "app", "versions", "--group", "shop")
+	p.fails("Not authorized", "app", "rollback", "--group", "blog")
+
+	// The last steps of docs/operations/passwords.md: the database has the new password already, and the new code fails.
+	p.fails("troupe secret set shop/key", "apply", s.file("bad", "good3"))
+	p.succeeds("", "secret", "set", "--no_restart", "shop/key", "--file="+filepath.Join(s.folder, "key"))
+	s.checkJob("2 good3")
+	p.succeeds("", "apply", s.file("2", "good3"))
+	s.awaitApps("2 good3", "web", "worker")
+
+	p.succeeds("", "image", "prune", "shop", "--keep=1")
+	p.succeeds("job shop_report: restored", "app", "rollback", "--group", "shop", "--revision=1")
+	s.has("1 good3")
+	p.succeeds("TAG=1", "exec", "shop/web", "--", "env")
+}
+
+// commitJobRevisions creates two revisions of a project that has only a job. It uses the API, because Compose needs agents with images.
+func commitJobRevisions(c *secretCluster, marathon, chronos *daemon) {
+	for _, command := range []string{"echo first", "echo second"} {
+		var next struct{ Key string }
+		eventually(c.t, "Marathon issues a key", func() error {
+			err := marathon.get("/v2/revisions/blog?newKey=true", &next)
+			return errorUnless(next.Key != "", err)
+		})
+		chronos.request("PUT", "/v1/scheduler/revisions/blog?key="+next.Key, fmt.Sprintf(`{"jobs": [{"name": "blog_feed", "command": %q,
+			"schedule": "0 0 29 2 *", "environmentVariables": [{"name": "TROUPE_GROUP", "value": "/blog"}]}]}`, command), http.StatusOK, nil)
+		marathon.request("POST", "/v2/operations", fmt.Sprintf(`{"kind": "apply",
+			"revision": {"group": "/blog", "key": %q, "jobs": ["blog_feed"], "changedJobs": ["blog_feed"]}}`, next.Key), http.StatusCreated, nil)
+		c.await("job list -o json", command)
+	}
+}
+
+// checkJobRevisions returns to the first revision of commitJobRevisions.
+func checkJobRevisions(c *secretCluster) {
+	c.await("job list -o json", "echo second")
+	c.awaitMatch("app versions --group blog", `\n2 +\S+ +current.*\n1 +\S+ +worked`)
+	c.run(0, "", "app rollback --group blog", "job blog_feed: restored")
+	c.run(0, "", "job list -o json", "echo first")
 }
 
 // The page of a group lists its jobs and revisions. That of an app names the change of a secret.

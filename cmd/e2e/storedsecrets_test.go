@@ -467,7 +467,7 @@ func startQuorumWith(t *testing.T, dir string, args ...string) *electorate {
 }
 
 // A single master's backup is restored on a quorum with another key. Until it has the data key, only apps without secrets
-// start.
+// start. The backup also contains the revisions of projects.
 func TestRestoreWithoutDataKey(t *testing.T) {
 	t.Parallel()
 	c := newSecretCluster(t)
@@ -475,7 +475,10 @@ func TestRestoreWithoutDataKey(t *testing.T) {
 	c.marathon = c.startService("marathon")
 	c.run(0, "a value", "secret set shop/db")
 	c.run(0, "", "app run --detach --file="+c.lengthApp("/shop/web"))
+	c.chronos = c.startService("chronos")
+	commitJobRevisions(c, c.marathon, c.chronos)
 	c.run(0, "", "backup cluster.backup", "state of marathon")
+	c.chronos.kill(syscall.SIGKILL)
 	c.run(0, "", "secret export-key data.key")
 	c.marathon.kill(syscall.SIGKILL)
 	c.master.kill(syscall.SIGKILL)
@@ -490,6 +493,7 @@ func TestRestoreWithoutDataKey(t *testing.T) {
 	c.run(0, "", restore, "warning: tasks with secrets can't start")
 	c.startAgent()
 	c.marathon = start(t, "marathon", "--master="+c.masters, "--mesos_authentication_principal=ops")
+	c.chronos = start(t, "chronos", "--master="+c.masters, "--mesos_authentication_principal=ops")
 	c.await("app run plain --command=sleep${IFS}1000 --cpus=0.1 --mem=32", "")
 	eventually(t, "trouble names the key", func() error {
 		if got := c.try("", "trouble"); !strings.Contains(got.stdout, "lacks the data key") || !strings.Contains(got.stdout, "troupe secret import-key") {
@@ -501,6 +505,7 @@ func TestRestoreWithoutDataKey(t *testing.T) {
 	c.run(5, "", "secret import-key other.key", "but the secrets of this cluster need")
 	c.run(0, "", "secret import-key data.key", "imported")
 	c.await("app logs shop/web", "length 7")
+	checkJobRevisions(c)
 	c.run(0, "", "app delete --force shop/web")
 	c.run(0, "", "app delete plain")
 }
