@@ -45,6 +45,7 @@ func (m *Marathon) addDeployment(record *pb.DeploymentRecord) *deployment {
 	}
 	d.halted = m.haltOf(d) != nil
 	m.deployments.Set(d.id(), d)
+	m.watches.wake(keyDeployment+d.id(), batchTime)
 	for _, id := range affected(record) {
 		m.locks[id] = d
 	}
@@ -179,7 +180,7 @@ func (m *Marathon) apply(s *framework.Session, c definition.Change, version stri
 	defer m.noteAuthor(a, version)
 	a.record.Abort = nil
 	// The deployment of a failing version may have succeeded, since it is complete as soon as the tasks have started.
-	if a.fails() || a.isBetweenCrashes(s) {
+	if a.fails() || m.isBetweenCrashes(s, a) {
 		m.noteFailed(a)
 		m.handle(a, rollout.Rejected{})
 	}
@@ -316,6 +317,7 @@ func (m *Marathon) makeCurrent(s *framework.Session, a *app) {
 func (m *Marathon) advance(s *framework.Session) {
 	for id := range m.dirtyDeployments.All() {
 		m.dirtyDeployments.Delete(id)
+		m.watches.changed(id, batchTime)
 		d := m.deployments.Get(id)
 		if d == nil || d.halted {
 			continue
@@ -403,7 +405,7 @@ func (m *Marathon) awaitsReadiness(id string) bool {
 // end removes a deployment, and stops its releases and canaries.
 func (m *Marathon) end(s *framework.Session, ended *deployment) {
 	m.deployments.Delete(ended.id())
-	m.operations.isUrgent = true
+	m.watches.changed(ended.id(), 0)
 	for _, id := range affected(ended.record) {
 		if m.locks[id] == ended {
 			delete(m.locks, id)

@@ -57,6 +57,7 @@ type Marathon struct {
 	deployments ordered.Map[string, *deployment]   // by ID
 	operations  operations
 	projects    projects
+	watches     watches
 	runs        ordered.Map[string, *run]  // by ID
 	pulling     ordered.Map[string, *pull] // active pulls by task ID
 	// freedPorts is indexed by the number of the port; see takePorts.
@@ -179,6 +180,7 @@ func New(config Config) *Marathon {
 		Settings: m.settings, DefaultRoles: config.DefaultRoles, GPUs: config.GPUs, Draining: config.Draining, Pack: config.Placement == PlacementPack,
 	})
 	m.volumes = storage.New(storage.Config{Framework: cmp.Or(config.Name, volumes.DefaultManager), Principal: config.Principal, Refuse: config.Refuse})
+	m.watches = newWatches()
 	m.ports = portIndex{map[int32]int{}, config.FirstPort}
 	m.ingress.ACMEDirectory = config.ACMEDirectory
 	m.role(config.Role)
@@ -191,6 +193,8 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 	for _, r := range m.roles.All() {
 		r.suppressed = false
 	}
+	m.resumeOperations(s)
+	m.watches.changed(masterSubject, batchTime)
 	m.connected, m.preemption.since = true, s.Now()
 	m.restartInventory(s)
 	m.placer.SetRegion(event.GetMasterInfo().GetDomain().GetFaultDomain().GetRegion().GetName())
@@ -258,8 +262,6 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.cancelOperation(s, msg)
 	case *pb.ResumeOperation:
 		m.resumeOperation(s, msg)
-	case *pb.OperationsDue:
-		m.operationsDue(s)
 	case *pb.FindDeployments:
 		m.findDeployments(s, msg)
 	case *pb.CancelDeployment:
@@ -325,7 +327,9 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 	case *pb.CensusDue:
 		m.inventoryDue(s)
 	case *local.DeadlineDue:
-		if m.demands.Due(msg) {
+		if watcher, isDue := m.watches.deadlines.Due(msg); isDue {
+			m.review(s, watcher)
+		} else if m.demands.Due(msg) {
 			m.reportDemands(s)
 		}
 	case *pb.PreemptionDue:
@@ -378,12 +382,13 @@ func (m *Marathon) settle(s *framework.Session) {
 			m.followPrimary(s, id)
 			m.reviewVersions(id)
 			m.noteProgress(id)
+			m.appChanged(id)
 			m.noteShortfall(s, id)
 			m.ingress.Reroute(id, m.apps.Get(id).definition())
 		}
 		m.advance(s)
 	}
-	m.watchOperations(s)
+	m.watches.schedule(s)
 	m.ingress.Settle(s, &m.journal, routedApps{m})
 	m.updateReferences()
 	m.journal.Write(s)

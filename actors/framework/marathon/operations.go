@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
@@ -22,9 +21,6 @@ import (
 // This file stores operations and carries out their steps, with the permissions of their senders. Package operation chooses the steps.
 
 const (
-	// Open operations are advanced at the end of each deployment, and periodically. The interval grows with the age of the newest
-	// operation.
-	minOperationInterval, maxOperationInterval = 250 * time.Millisecond, 5 * time.Second
 	// operationRetention is how long clients can read the result of an operation.
 	operationRetention = 10 * time.Minute
 	// These limits apply to each top-level group, except for the admins of /. Ended operations are forgotten early to make room.
@@ -34,10 +30,6 @@ const (
 // operations contains the open operations in the order of their starts, and the recently ended ones in the order of their ends.
 type operations struct {
 	open, ended ordered.Map[string, *pb.Operation]
-	timer       actors.Timer
-	due         time.Time // of the timer
-	newest      time.Time // when the last operation was started or loaded
-	isUrgent    bool      // A deployment has ended or a rollout has failed in this turn.
 }
 
 func (o *operations) get(id string) *pb.Operation { return cmp.Or(o.open.Get(id), o.ended.Get(id)) }
@@ -63,7 +55,6 @@ func (m *Marathon) startOperation(s *framework.Session, msg *pb.StartOperation) 
 			m.keepOperation(earlier)
 		}
 	}
-	m.operations.newest = s.Now()
 	if !hasOnlyRevision {
 		m.keepOperation(op)
 	}
@@ -226,6 +217,7 @@ func (m *Marathon) checkRestrictionsStay(changes []definition.Change) *pb.Refuse
 func (m *Marathon) keepOperation(op *pb.Operation) {
 	m.indexOperation(op)
 	m.journal.Keep(keyOperation+op.Id, op)
+	m.watches.wake(keyOperation+op.Id, 0)
 }
 
 func (m *Marathon) indexOperation(op *pb.Operation) {
@@ -241,51 +233,50 @@ func (m *Marathon) indexOperation(op *pb.Operation) {
 func (m *Marathon) forgetOperation(op *pb.Operation) {
 	m.operations.ended.Delete(op.Id)
 	m.journal.Forget(keyOperation + op.Id)
+	m.watches.wake(keyOperation+op.Id, 0) // This releases its timer.
 }
 
 func (m *Marathon) restoreOperation(s *framework.Session, op *pb.Operation) error {
 	if op.Format > operation.Format {
 		return fmt.Errorf("the operation has the format %d of a newer version; upgrade this instance", op.Format)
 	}
-	m.operations.newest = s.Now()
 	operation.Reload(op, s.Now())
 	m.indexOperation(op)
+	m.watches.wake(keyOperation+op.Id, batchTime)
 	return nil
 }
 
-// watchOperations sets the timer at the end of a turn.
-func (m *Marathon) watchOperations(s *framework.Session) {
-	o := &m.operations
-	wait, open := operationRetention, o.open.Len()+m.projects.open.Len()
+// reviewOperation advances an operation together with its revision, or forgets it after its retention.
+func (m *Marathon) reviewOperation(s *framework.Session, id string) {
+	op := m.operations.get(id)
 	switch {
-	case open > 0 && o.isUrgent:
-		wait = 0
-	case open > 0:
-		wait = min(max(s.Now().Sub(o.newest)/100, minOperationInterval), maxOperationInterval)
-	}
-	if o.isUrgent = false; open+o.ended.Len() == 0 || o.timer != 0 && !s.Now().Add(wait).Before(o.due) {
+	case op == nil:
 		return
+	case op.EndedAt != "":
+		if m.hasPassed(s, parseMoment(op.EndedAt).time(), operationRetention) {
+			defer m.forgetOperation(op) // Its revision may still need it.
+		}
+	case m.awaitsMaster(op):
+		m.watches.read(masterSubject)
+	case m.advanceOperation(s, op):
+		m.keepOperation(op)
 	}
-	if o.timer != 0 {
-		s.Cancel(o.timer)
+	if revised := op.Request.Revision; revised != nil {
+		m.followRevision(s, revised.Group)
 	}
-	o.timer, o.due = s.After(wait, &pb.OperationsDue{}), s.Now().Add(wait)
 }
 
-func (m *Marathon) operationsDue(s *framework.Session) {
-	m.operations.timer = 0
-	for _, op := range slices.Collect(m.operations.open.Values()) {
-		// Without a master, tasks can't start and steps may be refused. That must not count as the failure of a version.
-		if !m.connected && (op.Request.Rollback || slices.ContainsFunc(op.Parts, func(part *pb.Part) bool { return part.State == pb.Part_WAITING })) {
+// awaitsMaster reports whether an operation is suspended. Without a master, tasks can't start and steps may be refused. That must not
+// count as the failure of a version.
+func (m *Marathon) awaitsMaster(op *pb.Operation) bool {
+	return !m.connected && (op.Request.Rollback || slices.ContainsFunc(op.Parts, func(part *pb.Part) bool { return part.State == pb.Part_WAITING }))
+}
+
+// resumeOperations restarts the timeouts of the suspended operations.
+func (m *Marathon) resumeOperations(s *framework.Session) {
+	for op := range m.operations.open.Values() {
+		if m.awaitsMaster(op) {
 			operation.Reload(op, s.Now())
-		} else if m.advanceOperation(s, op) {
-			m.keepOperation(op)
-		}
-	}
-	m.followRevisions(s)
-	for _, op := range slices.Collect(m.operations.ended.Values()) {
-		if s.Now().Sub(parseMoment(op.EndedAt).time()) >= operationRetention {
-			m.forgetOperation(op)
 		}
 	}
 }
@@ -366,8 +357,11 @@ type appsView struct {
 
 func (v appsView) Now() time.Time { return v.s.Now() }
 
+// WakeAfter receives the deadlines of an operation.
+func (v appsView) WakeAfter(wait time.Duration) { v.m.watches.await(wait) }
+
 func (v appsView) find(id string) *app {
-	if a := v.m.apps.Get(id); a.definition() != nil && v.m.sees(id) {
+	if a := v.m.readApp(id); a.definition() != nil && v.m.sees(id) {
 		return a
 	}
 	return nil
@@ -412,6 +406,7 @@ func (v appsView) Deployments() (all []*pb.Deployment) {
 }
 
 func (v appsView) Deployment(id string) *pb.Deployment {
+	v.m.watches.read(id)
 	if d := v.m.deployments.Get(id); d != nil {
 		return d.record.GetDeployment()
 	}
@@ -425,5 +420,6 @@ func (v appsView) Abort(deploymentID string) *pb.Abort {
 func (v appsView) Replaced(id string) *pb.App { return v.m.replacedBy(id) }
 
 func (v appsView) HasActiveRelease(deploymentID string) bool {
+	v.m.watches.read(deploymentID)
 	return slices.ContainsFunc(v.m.sortedRuns(), func(r *run) bool { return r.record.Run.DeploymentId == deploymentID && r.record.Run.Active })
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
@@ -37,10 +38,10 @@ func TestStoredOperationContinues(t *testing.T) {
 	}
 	w := &world{t: t, kept: map[string][]byte{"marathon/lost/operation/o": stored}}
 	w.start(true)
-	w.receive(client, &pb.OperationsDue{})
+	w.see(w.rt.Advance(time.Second))
 	w.out.Reset()
 	w.receive(client, &pb.FindOperations{Id: "o"})
-	if got, want := w.out.String(), "operation: /shop/web SUCCEEDED; /shop/old DEPLOYING\n"; got != want {
+	if got, want := w.out.String(), "operation: /shop/web SUCCEEDED; /shop/old SUCCEEDED\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

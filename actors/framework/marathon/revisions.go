@@ -32,7 +32,6 @@ const maxRevisionBytes, maxProjectBytes = 32 << 10, 4 << 20
 // projects contains the groups that have revisions.
 type projects struct {
 	byGroup ordered.Map[string, *pb.ProjectRecord]
-	open    ordered.Map[string, bool] // the groups with an open revision
 	// storing contains the commits that aren't durable yet, oldest first.
 	storing []pendingCommit
 	// changed means that a project has changed since the last check for problems.
@@ -158,12 +157,6 @@ func (m *Marathon) startRevision(s *framework.Session, next *pb.Revision, op *pb
 	m.keepProject(p)
 }
 
-func (m *Marathon) followRevisions(s *framework.Session) {
-	for group := range m.projects.open.All() {
-		m.followRevision(s, group)
-	}
-}
-
 func (m *Marathon) followRevision(s *framework.Session, group string) {
 	if p := m.project(group); p.IsOpen() && p.Follow(m.operations.get(p.Last().OperationId), projectView{m, s}) {
 		m.keepProject(p)
@@ -181,9 +174,7 @@ func (m *Marathon) keepProject(p revision.Project) {
 func (m *Marathon) indexProject(p revision.Project) {
 	m.projects.byGroup.Set(p.Group, p.ProjectRecord)
 	if m.projects.changed = true; p.IsOpen() {
-		m.projects.open.Set(p.Group, true)
-	} else {
-		m.projects.open.Delete(p.Group)
+		m.watches.wake(keyProject+p.Group, batchTime)
 	}
 	m.referToRevisions(p)
 }
@@ -214,7 +205,7 @@ func (m *Marathon) projectsIn(group string) (groups []string) {
 func (m *Marathon) forgetProjects(group string) {
 	for _, id := range m.projectsIn(group) {
 		m.projects.byGroup.Delete(id)
-		m.projects.open.Delete(id)
+		m.watches.wake(keyProject+id, 0)
 		m.journal.Forget(keyProject + id)
 		m.journal.Refer(keyProject+id, "")
 	}
@@ -293,10 +284,10 @@ type projectView struct {
 
 func (v projectView) Now() time.Time { return v.s.Now() }
 
-func (v projectView) Definition(id string) *pb.App { return v.m.apps.Get(id).definition() }
+func (v projectView) Definition(id string) *pb.App { return v.m.readApp(id).definition() }
 
 func (v projectView) record(id string) *pb.AppRecord {
-	if a := v.m.apps.Get(id); a != nil {
+	if a := v.m.readApp(id); a != nil {
 		return a.record
 	}
 	return v.m.past.Get(id)
@@ -317,13 +308,13 @@ func (v projectView) Images(def *pb.App) (names []string) {
 }
 
 func (v projectView) Condition(id string) revision.Condition {
-	a, d := v.m.apps.Get(id), v.m.locks[id]
+	a, d := v.m.readApp(id), v.m.locks[id]
 	switch {
 	case d != nil && d.halted:
 		return revision.Failing
 	case d != nil && d.isInCanaryStep():
 		return revision.Paused
-	case a.phase() == pb.RolloutRecord_FAILED, a.fails(), a.isBetweenCrashes(v.s), v.m.hasInterruptedUpdate(a):
+	case a.phase() == pb.RolloutRecord_FAILED, a.fails(), v.m.isBetweenCrashes(v.s, a), v.m.hasInterruptedUpdate(a):
 		return revision.Failing
 	case d != nil, !definition.Computed(a.definition()) && v.m.rollout(v.s, a).GetReady() < a.definition().GetInstances():
 		return revision.Deploying

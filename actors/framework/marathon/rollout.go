@@ -120,10 +120,12 @@ func (a *app) fails() bool { return a.record.GetFailures() > 0 && a.readyInstanc
 const provenTime = 10 * time.Second
 
 // isBetweenCrashes reports whether the instances of a crashing version are ready only because they have just been started.
-func (a *app) isBetweenCrashes(s *framework.Session) bool {
+func (m *Marathon) isBetweenCrashes(s *framework.Session, a *app) bool {
 	current := a.current()
 	return a.queue.crashed && a.queue.failedRecently(s) && current != nil && !definition.IsChecked(current, true) &&
-		!slices.ContainsFunc(a.instances, func(i *instance) bool { return !i.stale(current) && i.ranFor(s, provenTime) })
+		!slices.ContainsFunc(a.instances, func(i *instance) bool {
+			return !i.stale(current) && i.started != 0 && m.hasPassed(s, i.started.time(), provenTime)
+		})
 }
 
 // forgetFailures resets the count when another instance becomes ready.

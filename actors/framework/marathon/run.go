@@ -156,6 +156,7 @@ func (m *Marathon) launchRun(s *framework.Session, r *run, offer *mesos.Offer, f
 func (m *Marathon) setRunState(s *framework.Session, r *run, state, message string) {
 	of := r.record.Run
 	of.State, of.Message = state, message
+	m.watches.changed(of.DeploymentId, batchTime)
 	m.journal.Keep(keyRun+of.Id, r.record)
 	m.sendEvent(s, "run_changed_event", &pb.Event{
 		Id: new(of.Id), AppId: new(of.AppId), Version: new(of.Version), Condition: &state, TaskId: values.TextOf(of.TaskId), Host: values.TextOf(of.Host), Message: values.TextOf(message),
@@ -264,6 +265,7 @@ func (m *Marathon) giveUpRun(s *framework.Session, r *run) {
 func (m *Marathon) closeRun(s *framework.Session, r *run) {
 	m.endMemberRun(r)
 	r.record.Run.Active, r.record.Definition = false, nil
+	m.watches.changed(r.record.Run.DeploymentId, batchTime)
 	m.journal.Keep(keyRun+r.id(), r.record)
 	m.runs.Delete(r.id()) // Finished runs are in the order of their ends.
 	m.runs.Set(r.id(), r)

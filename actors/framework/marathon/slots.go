@@ -9,7 +9,6 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // This file describes apps to package rollout, and sends it their events. balance.go carries out its plans.
@@ -74,7 +73,7 @@ func (m *Marathon) handle(a *app, event rollout.Event) bool {
 		return false
 	}
 	if phase := a.record.Rollout.Phase; phase != before && phase == pb.RolloutRecord_FAILED {
-		m.operations.isUrgent = true
+		m.watches.changed(a.id(), 0)
 	}
 	m.keep(a)
 	m.markDirty(a.id())
@@ -163,24 +162,6 @@ func (a *app) failure(taskID string) rollout.Failed {
 		failed.Reason = pb.RolloutRecord_NO_IMAGE
 	}
 	return failed
-}
-
-// timeOut tells the rollout of an app that its deployment has made no progress for too long.
-func (m *Marathon) timeOut(a *app) {
-	if !m.isDeploying(a.id()) {
-		return
-	}
-	current, isMissing := a.current(), a.queue.missing > 0
-	switch {
-	case a.coverage != nil:
-		isMissing = m.awaitsUpdatingAgent(a)
-	case a.set != nil:
-		isMissing = m.awaitsPrimary(a) || slices.ContainsFunc(a.set.queues, func(q *demand) bool { return q.missing > 0 && !q.isStale() })
-	}
-	isStarting := slices.ContainsFunc(a.instances, func(i *instance) bool {
-		return !i.stale(current) && !i.ready() && !i.isInactive() && i.state != mesos.TaskState_TASK_UNREACHABLE
-	})
-	m.handle(a, rollout.TimedOut{AwaitsTarget: isStarting || isMissing && !a.isPulling(), Ready: a.readyInstances() + a.record.GetFinished()})
 }
 
 // phase returns the phase of an app's latest definition.

@@ -35,13 +35,6 @@ type loss struct {
 	host    string // set if it became unreachable
 }
 
-// progress is the best state that a deployment has reached in its current step.
-type progress struct {
-	step  int32
-	score int
-	at    time.Time
-}
-
 // noteLoss records why an instance ends or can't be reached.
 func (i *instance) noteLoss(s *framework.Session, status *mesos.TaskStatus) {
 	lost := loss{at: momentOf(s.Now())}
@@ -154,7 +147,7 @@ func (i *instance) serves() bool {
 // isPlanned reports whether an app lacks instances because of a recent drain, move or preemption.
 func (m *Marathon) isPlanned(s *framework.Session, a *app) bool {
 	since := m.shortSince(s, a)
-	if s.Now().Sub(since.time()) >= plannedTime {
+	if m.hasPassed(s, since.time(), plannedTime) {
 		return false
 	}
 	if a.loss.at >= since {
@@ -182,12 +175,12 @@ func (m *Marathon) isStarting(s *framework.Session, a *app) bool {
 		grace = podGracePeriod(a)
 	}
 	short := m.troubles.short.Get(a.id())
-	if short == 0 || s.Now().Sub(short.time()) >= stallTime+grace {
+	if short == 0 || m.hasPassed(s, short.time(), stallTime+grace) {
 		return false
 	}
 	expected := 0
 	for _, i := range a.instances {
-		if i.serves() || i.isInTransition(s, grace) {
+		if i.serves() || m.isInTransition(s, i, grace) {
 			expected++
 		}
 	}
@@ -201,15 +194,16 @@ func podGracePeriod(a *app) (longest time.Duration) {
 	return longest
 }
 
-func (i *instance) isInTransition(s *framework.Session, grace time.Duration) bool {
+func (m *Marathon) isInTransition(s *framework.Session, i *instance, grace time.Duration) bool {
 	switch {
 	case i.state == mesos.TaskState_TASK_UNREACHABLE, i.state.IsTerminal(), i.awaitsVolumes():
 		return false
 	case !i.runs(), i.record.GetKilling():
 		return true
 	}
+	isLate := m.hasPassed(s, i.started.time(), grace)
 	for _, result := range i.record.GetHealth() { // any order: this checks whether one exists
-		if !result.GetAlive() && (result.GetFirstSuccess() != "" || i.ranFor(s, grace)) {
+		if !result.GetAlive() && (result.GetFirstSuccess() != "" || isLate) {
 			return false
 		}
 	}
@@ -219,53 +213,20 @@ func (i *instance) isInTransition(s *framework.Session, grace time.Duration) boo
 // isUpdating reports whether a deployment that makes progress changes an app.
 func (m *Marathon) isUpdating(s *framework.Session, a *app) bool {
 	d := m.locks[a.id()]
-	return d != nil && d.actions[a.id()] != nil && !d.isStuck(s) && s.Now().Sub(d.begun()) < plannedTime
+	return d != nil && d.actions[a.id()] != nil && !m.isStuck(s, d) && s.Now().Sub(d.begun()) < plannedTime
 }
 
 func (d *deployment) begun() time.Time {
 	return parseMoment(d.record.GetDeployment().GetVersion()).time()
 }
 
-func (d *deployment) isStuck(s *framework.Session) bool {
-	return s.Now().Sub(d.progress.at) >= stallTime
-}
-
-// measureProgress notes whether a deployment is closer to its end than ever before. Instances that start and fail again
-// are therefore no progress.
-func (m *Marathon) measureProgress(s *framework.Session, d *deployment) {
-	now := progress{step: d.record.GetDeployment().GetCurrentStep(), score: -len(d.open), at: s.Now()}
-	for id := range d.actions { // any order: this is a sum
-		a := m.apps.Get(id)
-		if a == nil {
-			continue
-		}
-		now.score -= len(a.unfinishedPulls()) + max(0, len(a.instances)-a.wanted())
-		for _, i := range a.instances {
-			switch {
-			case i.stale(a.definition()):
-				now.score -= 2
-			case i.serves():
-				now.score += 2
-			}
-		}
-	}
-	if best := d.progress; best.at.IsZero() || now.step != best.step || now.score > best.score || now.at.Before(best.at) {
-		d.progress = now
-	}
-}
-
-// stuckTrouble reports an app that a deployment has been waiting for without progress. It returns nil if there is no such
-// deployment, or if the wait is intended.
+// stuckTrouble returns nil unless an app is overdue.
 func (m *Marathon) stuckTrouble(s *framework.Session, a *app) *trouble.Trouble {
+	if !m.isOverdue(s, a) {
+		return nil
+	}
 	d := m.locks[a.id()]
-	if d == nil || !d.open[a.id()] || !d.isStuck(s) || d.isInCanaryStep() && d.record.GetCanariesReadyAt() != "" {
-		return nil
-	}
-	severity := m.severityOf(s, a)
-	if severity == trouble.Severity_NOTICE {
-		return nil
-	}
-	stuck := &trouble.Trouble{Kind: "deployment_stuck", Severity: severity, Since: inSeconds(d.progress.at), Next: "troupe why " + a.id()}
+	stuck := &trouble.Trouble{Kind: "deployment_stuck", Severity: m.severityOf(s, a), Since: inSeconds(d.progress.at), Next: "troupe why " + a.id()}
 	if d.actions[a.id()].GetAction() == releaseApplication {
 		stuck.Text = fmt.Sprintf("the release of app %s hasn't finished after %v minutes", a.id(), stallTime.Minutes())
 		return stuck

@@ -106,14 +106,6 @@ func (m *Marathon) watchTroubles(s *framework.Session) {
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	m.troubles.repeated = false
 	m.troubles.followClock(momentOf(s.Now()))
-	for d := range m.deployments.Values() {
-		m.measureProgress(s, d)
-		for _, id := range values.SortedKeys(d.open) {
-			if a := m.apps.Get(id); a != nil && m.connected && m.stuckTrouble(s, a) != nil {
-				m.timeOut(a)
-			}
-		}
-	}
 	found := m.appTroubles(s)
 	m.troubles.followRecoveries(found)
 	found = append(found, m.volumeView().Troubles(s.Now(), found, m.reclaimedTroubles(), m.unusedVolumeTrouble)...)

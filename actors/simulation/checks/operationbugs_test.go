@@ -63,7 +63,9 @@ var operationBugs = []*bug{
 	},
 	{
 		name: "does not continue operations", checker: "operations", says: "has not ended",
-		plant: func() mistake { return mistake{received: drop(func(*pb.OperationsDue) bool { return true })} },
+		plant: func() mistake {
+			return mistake{received: drop(func(due *local.DeadlineDue) bool { return strings.Contains(due.Key, "/operation/") })}
+		},
 	},
 }
 

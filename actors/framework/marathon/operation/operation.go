@@ -1,7 +1,7 @@
 // Package operation contains the rules for changes of apps that take several steps: applying files, stopping, starting and
 // restarting a group, and rolling back. It is not meant for use outside Troupe.
 //
-// Marathon stores an operation, and advances it until it has ended. If Marathon is too old for operations, the command runs the same loop:
+// Marathon stores an operation, and advances it when its apps change or a wait ends. If Marathon is too old for that, the command polls:
 //
 //	op, refused := operation.New(request, planned, cluster)
 //	for refused == nil && op.EndedAt == "" {
@@ -231,14 +231,31 @@ func timeText(t time.Time) string { return t.UTC().Format(timeFormat) }
 
 func (o *operation) now() string { return timeText(o.cluster.Now()) }
 
-// elapsed returns the time that has passed since a timeText.
-func (o *operation) elapsed(since string) time.Duration {
+// waker is a Cluster that doesn't poll. It calls Advance again after a step, after a change of something that Advance has read, and after
+// the shortest wait.
+type waker interface{ WakeAfter(wait time.Duration) }
+
+// instant is the resolution of stored times.
+const instant = time.Millisecond
+
+func (o *operation) wakeAfter(wait time.Duration) {
+	if w, ok := o.cluster.(waker); ok {
+		w.WakeAfter(wait)
+	}
+}
+
+// hasPassed reports whether a wait that began at a timeText is over. Otherwise, its end is a deadline of the operation.
+func (o *operation) hasPassed(since string, wait time.Duration) bool {
 	then, _ := time.Parse(timeFormat, since)
-	return o.cluster.Now().Sub(then)
+	left := then.Add(wait).Sub(o.cluster.Now())
+	if left > 0 {
+		o.wakeAfter(left)
+	}
+	return left <= 0
 }
 
 // hasTimedOut reports whether a part has been waiting for longer than the request allows.
 func (o *operation) hasTimedOut(part *pb.Part) bool {
 	timeout := o.Request.GetTimeout().AsDuration()
-	return timeout > 0 && o.elapsed(part.Since) > timeout
+	return timeout > 0 && o.hasPassed(part.Since, max(timeout, timeout+instant)) // The sum can overflow.
 }

@@ -74,7 +74,7 @@ func (o *operation) undo(n int) {
 	if revised := o.Request.Revision.GetSecrets(); len(revised) > 0 && slices.ContainsFunc(targets, o.isRevised) {
 		part.Secrets, part.SecretsRestored = revised, true
 	}
-	if len(part.Secrets) > 0 && !part.SecretsRestored && o.elapsed(part.Since) < secretsWait {
+	if len(part.Secrets) > 0 && !part.SecretsRestored && !o.hasPassed(part.Since, secretsWait) {
 		return
 	}
 	reasons := o.toRestore(part, targets)

@@ -21,11 +21,13 @@ const (
 	FirstMoments = 3 * time.Second
 	// releaseStopTime limits the wait for the end of an aborted release, whose host may be lost.
 	releaseStopTime = time.Minute
+	// atGate is the value of Target.Old while the timeout doesn't apply. The end of that wait thus counts as progress.
+	atGate = -1
 )
 
 // judge ends a deploying part if all its apps are done, or one has failed.
 func (o *operation) judge(part *pb.Part) {
-	if slices.ContainsFunc(part.Aborts, func(d *pb.GatedDeployment) bool { return o.cluster.HasActiveRelease(d.Id) }) && o.elapsed(part.Since) < releaseStopTime {
+	if slices.ContainsFunc(part.Aborts, func(d *pb.GatedDeployment) bool { return o.cluster.HasActiveRelease(d.Id) }) && !o.hasPassed(part.Since, releaseStopTime) {
 		return // The release may still use other apps.
 	}
 	var open []*pb.Target
@@ -33,15 +35,21 @@ func (o *operation) judge(part *pb.Part) {
 		if t.Done {
 			continue
 		}
-		app := o.cluster.App(t.Id)
+		app, version, deploymentID := o.cluster.App(t.Id), t.Version, t.DeploymentId
 		var failure *pb.Failure
 		if t.Done, failure = o.outcome(t, app); failure != nil {
 			failure.AppId = t.Id
 			o.fail(part, failure)
 			return
 		}
+		if t.Version != version || t.DeploymentId != deploymentID { // It now waits for another change, which may already have ended.
+			o.wakeAfter(instant)
+		}
 		old := max(countRunning(app, t.Version, false), int32(rollout.Count(app.GetRollout().GetHeld()))) // Restarts in held slots are no progress.
-		if ready := app.GetRollout().GetReady(); ready != t.Ready || old != t.Old || endsByItself(app.GetRollout()) {
+		if endsByItself(app.GetRollout()) {
+			old = atGate
+		}
+		if ready := app.GetRollout().GetReady(); ready != t.Ready || old != t.Old || old == atGate {
 			t.Ready, t.Old, part.Since, part.Hold, part.Failure = ready, old, o.now(), nil, nil
 		}
 		if lost := app.GetLastFailure().GetTimestamp(); o.Request.Rollback && endedWithHost(app) && lost > part.Since && lost <= o.now() {
@@ -78,6 +86,7 @@ func (o *operation) stall(part *pb.Part, open []*pb.Target) {
 		}
 		if awaitedHost {
 			part.Since = o.now()
+			o.wakeAfter(o.Request.Timeout.AsDuration())
 			return
 		}
 	}
@@ -210,7 +219,7 @@ func (o *operation) hasSettled(t *pb.Target, app *pb.AppStatus) bool {
 		return false
 	}
 	t.RunningSince = cmp.Or(t.RunningSince, o.now())
-	return o.elapsed(t.RunningSince) >= FirstMoments
+	return o.hasPassed(t.RunningSince, FirstMoments)
 }
 
 // outcomeOfReplaced is outcome for an app that has a later version than the target. If the later version only scales or restarts the app,
