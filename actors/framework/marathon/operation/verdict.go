@@ -10,8 +10,9 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// This file decides whether a deployment has succeeded or failed. The deployment itself doesn't show this: Marathon retries failing
-// instances forever, and completes a deployment as soon as the instances are ready, even if they exit a moment later.
+// This file decides whether a part has succeeded or failed. While an app gets a new configuration, the phase of its rollout is the verdict.
+// Tasks and failures are counted only where there is no phase: for scaling, for the first moments of an app that had no instances, and
+// with an earlier Marathon.
 
 const (
 	// Tolerated is the number of consecutive failures of new tasks after which a part has failed.
@@ -153,10 +154,15 @@ func (o *operation) outcomeOfApp(t *pb.Target, app *pb.AppStatus) (done bool, fa
 	case !deploying && len(app.Deployments) > 0: // Another deployment continues the change.
 		t.DeploymentId = app.Deployments[0]
 		return false, nil
-	case !t.Repeated && isInterrupted(app):
+	case !t.Repeated && isInterrupted(app), !deploying && isRollingOut(t, app) && len(app.Rollout.Held) > 0:
 		return false, &pb.Failure{Kind: pb.Failure_INTERRUPTED}
 	case launchesNothing(t, definition):
 		return !deploying, nil
+	case isRollingOut(t, app): // The end of its deployment, which a user can force, is no success.
+		if hasFailed(app.Rollout, failures) || hasCrashed && isNew {
+			return false, crashOf(app, failures)
+		}
+		return false, nil
 	case !deploying && t.Repeated && failures > 0 && app.Rollout.GetReady() == 0:
 		return false, crashOf(app, failures)
 	case !deploying && t.Repeated && app.LastFailure.GetVersion() != t.Version, !deploying && !t.Repeated && !isNew:
@@ -167,6 +173,12 @@ func (o *operation) outcomeOfApp(t *pb.Target, app *pb.AppStatus) (done bool, fa
 		return false, nil
 	}
 	return o.hasSettled(t, app), nil
+}
+
+// isRollingOut reports whether a change has begun a rollout that isn't complete.
+func isRollingOut(t *pb.Target, app *pb.AppStatus) bool {
+	phase := app.Rollout.GetPhase()
+	return !t.Repeated && definition.ConfigurationOf(app.App) != t.Before.GetConfiguration() && phase > pb.RolloutRecord_PENDING && phase != pb.RolloutRecord_COMPLETE
 }
 
 // hasFailed reports whether the failures since a change end it. A rollout in progress has the verdict. They are counted only for a change
