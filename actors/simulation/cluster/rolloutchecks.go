@@ -17,6 +17,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // The checks of Options.Rollouts:
@@ -37,6 +38,8 @@ type rolloutChecks struct {
 	tasks, volumes map[string]int
 	// agentIDs contains the ID of each host at its last launch.
 	agentIDs map[string]string
+	// hosts is the number of agents in the master's last report.
+	hosts int
 }
 
 const rolledAppKey = "marathon/app" + rolledApp
@@ -58,6 +61,9 @@ type rolloutTape struct {
 // Received implements actors.Tape.
 func (t rolloutTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg actors.Message) {
 	t.received = msg
+	if report, ok := msg.(*wire.VolumesSynced); ok && report.Error == "" {
+		t.hosts = len(report.Hosts)
+	}
 	if fetched, ok := msg.(*local.EntriesFetched); ok {
 		t.stored = t.recordIn(fetched.Entries)
 	}
@@ -80,11 +86,17 @@ func (t rolloutTape) Sent(_ actors.PID, msg actors.Message) {
 				t.launched(info)
 			}
 		}
-	case *pb.Refused: // New members are rightly refused while hosts are missing. The operator then tries again.
-		if _, isChange := t.received.(*pb.StartOperation); isChange && t.stored != nil && msg.Status != http.StatusServiceUnavailable {
+	case *pb.Refused:
+		request, isChange := t.received.(*pb.StartOperation)
+		if isChange && msg.Status != http.StatusServiceUnavailable && (msg.Status != http.StatusUnprocessableEntity || !t.lacksHostsFor(request)) {
 			t.cluster.fail("progress", "%v was refused: %v", t.received, msg)
 		}
 	}
+}
+
+// lacksHostsFor reports whether a request creates more members than the master has agents.
+func (w *rolloutWorkload) lacksHostsFor(request *pb.StartOperation) bool {
+	return w.stored == nil && w.hosts < int(request.Changes[0].App.GetMembers())
 }
 
 // recordIn returns the app in a list of entries; nil if it isn't there.
