@@ -42,7 +42,7 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 	}
 	m.forgetFailures(a)
 	if a.hasCanaries {
-		m.balanceCanaries(s, a)
+		m.fillCanarySlots(s, a)
 	}
 	var launch int
 	if a.set != nil {

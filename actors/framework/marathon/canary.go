@@ -2,6 +2,7 @@ package marathon
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -9,7 +10,9 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -53,28 +56,35 @@ func (i *instance) isCanaryOf(definition *pb.App) bool {
 	return i.record.GetCanary() && i.made.version == definition.GetVersion()
 }
 
-// balanceCanaries launches or kills the canaries of an app.
-func (m *Marathon) balanceCanaries(s *framework.Session, a *app) {
-	d, missing := m.canaryDeployment(a.id()), 0
-	if d != nil {
-		missing = int(canariesOf(a.definition()))
+// canaryStrategy is for the slots that a canary step adds. They don't count for the capacity of the app.
+type canaryStrategy struct{ strategy }
+
+func (canaryStrategy) Limits(string, int) rollout.Limits { return rollout.Limits{Maximum: math.MaxInt} }
+
+// isObsoleteCanary reports whether an instance is a canary that can't be promoted.
+func (i *instance) isObsoleteCanary() bool {
+	return i.record.GetCanary() && (i.record.GetInactive() || !i.isCanaryOf(i.app.definition()))
+}
+
+// fillCanarySlots chooses the number of slots for the latest version, and carries out their plan.
+func (m *Marathon) fillCanarySlots(s *framework.Session, a *app) {
+	slots := rolloutApp{Strategy: canaryStrategy{strategy{a}}}
+	slots.Instances = slices.DeleteFunc(slices.Clone(a.instances), func(i *instance) bool { return !i.record.GetCanary() })
+	d := m.canaryDeployment(a.id())
+	if a.hasCanaries = d != nil || len(slots.Instances) > 0; d != nil {
+		slots.Wanted = int(canariesOf(a.definition()))
 		m.dirtyDeployments.Set(d.id(), true)
-	}
-	regular := 0
-	for _, i := range slices.Clone(a.instances) {
-		switch wanted := d != nil && i.isCanaryOf(a.definition()); {
-		case !i.record.GetCanary():
-			regular++
-		case wanted && i.hasFailedCheck():
+		if i := ordered.First(slots.Instances, func(i *instance) bool { return i.isCanaryOf(a.definition()) && i.hasFailedCheck() }); i != nil {
 			d.failCanary(i, "became unhealthy: "+i.whyNotHealthy())
-		case i.record.GetKilling():
-		case wanted && missing > 0 && !i.record.GetInactive() && i.record.GetLeaving() == nil:
-			missing--
-		default:
-			m.decommission(s, i)
 		}
 	}
-	a.hasCanaries = d != nil || regular < len(a.instances)
+	plan, missing := rollout.Next(nil, slots), 0
+	for _, i := range plan.Stop {
+		m.decommission(s, i)
+	}
+	for _, launch := range plan.Launch {
+		missing += launch.Count
+	}
 	if a.canaries == nil || a.canaries.missing != missing || a.canaries.version.GetVersion() != a.definition().GetVersion() || missing == 0 {
 		m.withdraw(&a.canaries)
 		if missing > 0 {

@@ -22,7 +22,7 @@ type (
 func (i *instance) Facts() rollout.Facts {
 	return rollout.Facts{
 		Slot: i.slot(), Version: i.made.version, Configuration: i.made.configuration, Running: i.runs(), Ready: i.ready(),
-		Stopping: i.record.GetKilling() && !i.record.GetRestarts(), Leaving: i.record.GetLeaving() != nil,
+		Stopping: i.record.GetKilling() && !i.record.GetRestarts(), Leaving: i.record.GetLeaving() != nil || i.isObsoleteCanary(),
 		Inactive: i.record.GetInactive(), Suspended: i.awaitsVolumes(),
 	}
 }

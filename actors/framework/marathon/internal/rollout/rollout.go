@@ -38,7 +38,7 @@ type Facts struct {
 	// Slot is empty if the slots are counted.
 	Slot, Version, Configuration string
 	Running, Ready               bool
-	// Stopping means that it ends permanently. Leaving means that it must be replaced on another agent.
+	// Stopping means that it ends permanently. Leaving means that it must be replaced, whatever its configuration.
 	Stopping, Leaving bool
 	// Inactive means that it has been unreachable for too long. Suspended means that only its volumes are left.
 	Inactive, Suspended bool
@@ -48,7 +48,7 @@ func (f Facts) isActive() bool { return !f.Inactive && !f.Suspended }
 
 // App describes an app at one moment.
 type App[I Instance] struct {
-	// Instances doesn't contain canaries.
+	// Instances contains either the regular instances or the canaries, whose slots are planned without a state.
 	Instances []I
 	// Wanted is the number of instances that should run. Finished counts the others, which have done their work.
 	Wanted, Finished int
