@@ -28,6 +28,7 @@ type app struct {
 	vacant    []string   // IDs of the next tasks of instances that have no task now
 	ready     int32      // number of ready instances of the current configuration when failures were last considered
 	level     int        // the value of its entry under keyLevel; 0 if there is none
+	isSealed  bool       // It has an entry under keySeal.
 
 	servicePorts []int32 // its entries in the portIndex
 	refusals     []portRefusal
@@ -94,6 +95,7 @@ func (m *Marathon) keep(a *app) {
 	delete(m.sizes, a.id())
 	m.reviewReferences(a.id())
 	m.keepLevel(a)
+	m.keepSeal(a)
 	m.indexServicePorts(a)
 	m.watchPublishedPorts(a)
 }

@@ -161,9 +161,6 @@ func (m *Marathon) updateMembers(s *framework.Session, a *app, next []*instance)
 // planMembers is nextPlan for an app with members.
 func (m *Marathon) planMembers(a *app) rolloutPlan {
 	described := m.describe(a)
-	for number := range a.current().GetInstances() {
-		described.Names = append(described.Names, memberSlot(number))
-	}
 	if described.Chosen = described.Names; !m.restartsTogether(a) {
 		described.Chosen = []string{a.nextMember()}
 	}

@@ -36,6 +36,9 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 	m.auditApps()
 	m.restored, m.rolesChanged = true, true
 	for _, a := range m.apps {
+		if a.holdsData() && !a.isSealed { // The slots come from the tasks again, as at the upgrade.
+			a.record.Rollout = nil
+		}
 		a.ready = a.readyInstances()
 		m.keepLevel(a) // An earlier version may have stored a higher one than necessary.
 		m.resumeShortfall(s, a)
@@ -136,6 +139,8 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 		if op := (&pb.Operation{}); decodes(op) {
 			return m.restoreOperation(s, op)
 		}
+	case strings.HasPrefix(entry.Key, keySeal+"/") && m.apps.Get(entry.Key[len(keySeal):]) != nil:
+		m.apps.Get(entry.Key[len(keySeal):]).isSealed = true
 	case strings.HasPrefix(entry.Key, ingress.KeyPrefix):
 		return m.ingress.Restore(s.Now(), &m.journal, entry)
 	case strings.HasPrefix(entry.Key, keyRelease):
@@ -164,6 +169,7 @@ const (
 	keyProject    = "marathon/project"
 	// Earlier versions delete the entries with this prefix. After a downgrade and a later upgrade, no outdated operation continues.
 	keyOperation = ingress.KeyPrefix + "operation/"
+	keySeal      = ingress.KeyPrefix + "seal"
 )
 
 // Stored carries out actions that waited for this change.

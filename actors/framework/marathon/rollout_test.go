@@ -31,6 +31,7 @@ import (
 //	steps                 prints the remaining steps of all deployments
 //	slots APP             prints the app's stored rollout, with the commands of its versions
 //	unroll APP            removes the app's stored rollout, which version 0.3.0 didn't write
+//	unseal APP            removes the entry that version 0.3.0 deletes when it leads
 //	sample FILE           replaces the stored state with an app's record in testdata/former
 func (w *world) rollOut(t *testing.T, d *datadriven.TestData) {
 	var tasks []string
@@ -60,6 +61,8 @@ func (w *world) rollOut(t *testing.T, d *datadriven.TestData) {
 		}
 	case "slots", "unroll", "sample":
 		w.storedRollout(t, d.Cmd, d.CmdArgs[0].Key)
+	case "unseal":
+		delete(w.kept, "marathon/lost/seal"+d.CmdArgs[0].Key)
 	case "command":
 		fmt.Fprintln(&w.out, first.GetCommand().GetValue())
 	case "rejected":

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -49,15 +50,21 @@ func versionOf(def *pb.App) *pb.AppVersion {
 	return &pb.AppVersion{Version: def.GetVersion(), Configuration: definition.ConfigurationOf(def)}
 }
 
-// describe returns an app without the names of its slots.
+// describe returns an app without the agents of everyAgent.
 func (m *Marathon) describe(a *app) rolloutApp {
 	regular := a.instances
 	if a.hasCanaries {
 		regular = slices.DeleteFunc(slices.Clone(regular), func(i *instance) bool { return i.record.GetCanary() })
 	}
+	var members []string
+	if a.set != nil {
+		for number := range a.current().GetInstances() {
+			members = append(members, memberSlot(number))
+		}
+	}
 	return rolloutApp{
 		Instances: regular, Wanted: a.wanted(), Finished: int(a.record.GetFinished()), Deploying: m.isDeploying(a.id()), Pulling: a.isPulling(),
-		Named: a.set != nil || a.coverage != nil, Elastic: a.coverage != nil, Strategy: strategy{a},
+		Named: a.set != nil || a.coverage != nil, Names: members, Elastic: a.coverage != nil, Strategy: strategy{a},
 	}
 }
 
@@ -98,6 +105,7 @@ func (m *Marathon) adoptRollout(a *app) {
 		return
 	}
 	adopted := rollout.Adopted[*instance]{App: m.describe(a), Target: versionOf(current), Eager: m.locks[a.id()] == nil && a.set == nil}
+	adopted.HasFiles = appdata.Writes(current)
 	isUnproven, h := adopted.App.Deploying || a.fails() || a.hasOldInstances(), m.historyOf(a)
 	for n, def := range h.Versions {
 		if def.GetVersion() <= current.GetVersion() && (def != current || !isUnproven) && h.IsComplete(n) && def.GetInstances() > 0 {

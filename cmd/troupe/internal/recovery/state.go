@@ -48,7 +48,8 @@ const (
 	keyApp             = "marathon/app"
 	keyInstance        = "marathon/instance/"
 	keyVolume          = "marathon/volume/"
-	keyIngress         = "marathon/lost/" // the load balancers of the former hosts, and the problems that they have seen
+	keyIngress         = "marathon/lost/"     // the load balancers of the former hosts, and the problems that they have seen
+	keySeal            = keyIngress + "seal/" // shows that the slots of a rollout are valid
 	keyJobDrill        = "chronos/drill"
 	keyJob             = "chronos/job/"
 	keyBatchHeader     = "batch/header"
@@ -279,7 +280,9 @@ func removeReplaced(state *registry.Backup, present registry.Backup) (names []st
 func adaptMarathon(entries *[]*local.Entry, agents map[string]string, drill bool) error {
 	latest := "0" // precedes all versions
 	isMarathon := slices.ContainsFunc(*entries, hasPrefix(keyApp))
-	*entries = slices.DeleteFunc(*entries, hasPrefix(snapshots.DrillKey, keyIngress))
+	*entries = slices.DeleteFunc(*entries, func(entry *local.Entry) bool {
+		return hasPrefix(snapshots.DrillKey, keyIngress)(entry) && !hasPrefix(keySeal)(entry)
+	})
 	err := cmp.Or(
 		keepInterrupted(entries, agents),
 		each(entries, keyInstance, func(instance *marathon.InstanceRecord) bool {

@@ -66,6 +66,8 @@ type Adopted[I Instance] struct {
 	// Stable is nil if no version has worked.
 	Stable, Target *pb.AppVersion
 	Eager          bool
+	// HasFiles means that the target may already have changed the files of an empty slot, which therefore has advanced.
+	HasFiles bool
 }
 
 func (e Adopted[I]) apply(r *pb.RolloutRecord) {
@@ -76,6 +78,15 @@ func (e Adopted[I]) apply(r *pb.RolloutRecord) {
 	}
 	if enter(r, pb.RolloutRecord_COMPLETE); e.App.Deploying || len(r.Held) > 0 {
 		enter(r, pb.RolloutRecord_PROGRESSING)
+	}
+	switch {
+	case !e.HasFiles, r.Phase == pb.RolloutRecord_COMPLETE:
+	case e.App.Elastic: // Its empty slots can't be told from those that are added later.
+		r.Stable = nil
+	case e.App.Named:
+		followNames(r, e.App)
+	default:
+		r.Size = int32(e.App.Wanted)
 	}
 }
 

@@ -1,0 +1,29 @@
+package rollout
+
+import (
+	"testing"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// A failed update of an earlier Marathon has left a slot empty. The stable version returns only if the slot has no files.
+func TestEmptySlotAtUpgrade(t *testing.T) {
+	for name, app := range map[string]App[Instance]{
+		"counted":    {},
+		"member":     {Named: true, Names: []string{"0"}},
+		"everyAgent": {Named: true, Elastic: true},
+	} {
+		for hasFiles, want := range map[bool]int{false: 1, true: 0} {
+			r, app := &pb.RolloutRecord{}, app
+			app.Wanted, app.Deploying = 1, true
+			Handle(r, Adopted[Instance]{App: app, Stable: &pb.AppVersion{Configuration: "1"}, Target: &pb.AppVersion{Configuration: "2"}, HasFiles: hasFiles})
+			Handle(r, Failed{Reason: pb.RolloutRecord_CRASHED, Failures: Tolerated})
+			if app.Elastic {
+				app.Names = []string{"agent"}
+			}
+			if Handle(r, Observed[Instance]{App: app}); Count(r.Held) != want {
+				t.Errorf("%s, files %t: got {%v}, want %d held slots", name, hasFiles, r, want)
+			}
+		}
+	}
+}
