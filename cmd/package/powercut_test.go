@@ -40,6 +40,8 @@ func TestPowerCutAfterEachCommand(t *testing.T) {
 		app   = `troupe apply - <<< '{id: /shop/db, cmd: exec busybox sleep 9999, cpus: 0.1, mem: 32, taskKillGracePeriodSeconds: 1,
 			secrets: {db: {source: shop/db}}, env: {PASSWORD: {secret: db}}, networks: [{mode: container, name: troupe}],
 			container: {type: MESOS, docker: {image: "troupe.internal/shop/db:1"}, volumes: [{containerPath: /data, mode: RW, persistent: {name: data}}]}}'`
+		project = `echo '{name: shop, secrets: {key: {environment: KEY}}, services: {mail: {image: "troupe.internal/shop/db:1", command: "busybox echo $KEY",
+			secrets: [key], x-troupe: {schedule: "0 0 29 2 *"}}}}' > compose.yaml && `
 		inApp = "troupe exec shop/db -- busybox "
 	)
 	for _, step := range []struct{ command, check string }{
@@ -59,6 +61,10 @@ func TestPowerCutAfterEachCommand(t *testing.T) {
 		{"troupe backup state.backup", "troupe restore state.backup --work_dir=/run/restored"},
 		{"troupe invite --master", "troupe masters | grep 10.0.0.1:5050 && " + inApp + "env | grep PASSWORD=sesame"},
 		{"troupe app delete shop/db", "troupe app list -o json | jq -e 'length == 0'"},
+		{
+			project + "KEY=first troupe apply compose.yaml && KEY=second troupe apply compose.yaml",
+			project + "KEY=second troupe plan --detailed-exitcode compose.yaml && troupe app versions --group shop | grep 'current .*job shop_mail, secret shop/key'",
+		},
 		{"troupe token create ci --deployer=/shop", "troupe token list | grep ^ci"},
 		{"troupe invite --client=ann | su - eve", asUser("troupe agents --context=host1")},
 		{"troupe revoke ann", asUser("troupe agents --context=host1 2>&1 | grep 401")},
