@@ -27,6 +27,7 @@ type acceptedConn struct {
 	oneWay      atomic.Bool            // see Transport.OneWay
 	unheard     atomic.Pointer[string] // short description of data that no handler received; nil: none
 	closed      atomic.Bool
+	cancel      context.CancelFunc // ends the wait for a handshake
 }
 
 // says records that a client has begun to send data, and heard that a handler received it.
@@ -63,6 +64,7 @@ func (v *acceptedConn) Write(p []byte) (int, error) {
 func (v *acceptedConn) Close() error {
 	if v.closed.CompareAndSwap(false, true) {
 		v.port.leave(v)
+		v.cancel()
 	}
 	return v.Conn.Close()
 }

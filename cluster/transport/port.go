@@ -29,6 +29,7 @@ type port struct {
 	garbage     repeatedWarning
 
 	connections *connectionLimits
+	handshakes  *handshakeQueue
 	frames      *connListener // nodes
 	grpc        *connListener // nodes that use gRPC; each connection is a prefixedConn
 	web         *connListener
@@ -37,7 +38,7 @@ type port struct {
 
 func newPort(listener net.Listener, limits Limits, tls *certificates, note func(*repeatedWarning, net.Addr, string)) *port {
 	return &port{
-		listener: listener, limits: limits, tls: tls, note: note,
+		listener: listener, limits: limits, tls: tls, note: note, handshakes: newHandshakeQueue(),
 		refusals:    repeatedWarning{counter: "transport/connections_refused", message: "refusing connections"},
 		garbage:     repeatedWarning{counter: "transport/garbage", message: "closed invalid connections"},
 		connections: &connectionLimits{limit: limits.Connections, silence: limits.Greeting, pause: limits.Idle, subscribers: map[netip.Addr]int{}},
@@ -60,14 +61,18 @@ func (p *port) serve() {
 			time.Sleep(10 * time.Millisecond)
 			continue
 		}
-		v := p.admit(conn)
-		p.pending.Go(func() { p.sort(ctx, v) })
+		ctx, cancel := context.WithCancel(ctx)
+		v := p.admit(conn, cancel)
+		p.pending.Go(func() {
+			defer cancel()
+			p.sort(ctx, v)
+		})
 	}
 }
 
 // admit registers a new connection, and closes another one if there are too many.
-func (p *port) admit(conn net.Conn) *acceptedConn {
-	v := &acceptedConn{Conn: conn, port: p}
+func (p *port) admit(conn net.Conn, cancel context.CancelFunc) *acceptedConn {
+	v := &acceptedConn{Conn: conn, port: p, cancel: cancel}
 	if client, err := netip.ParseAddrPort(conn.RemoteAddr().String()); err == nil {
 		v.host = client.Addr().Unmap()
 	}
@@ -185,8 +190,11 @@ func isRecognizable(head []byte) bool {
 }
 
 func (p *port) handshakeTLS(ctx context.Context, v *acceptedConn, conn net.Conn) (*connListener, net.Conn) {
-	secure := tls.Server(conn, p.tls.Now().server)
-	if err := secure.HandshakeContext(ctx); err != nil {
+	queued := &queuedConn{Conn: conn, queue: p.handshakes}
+	secure := tls.Server(queued, p.tls.Now().server)
+	err := secure.HandshakeContext(ctx)
+	queued.endTurn()
+	if err != nil {
 		v.says(err.Error())
 		return nil, nil
 	}

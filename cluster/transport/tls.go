@@ -91,6 +91,8 @@ func (t *TLS) configs() (*configs, error) {
 		NextProtos:   []string{framedProtocol, grpcProtocol, "http/1.1"},
 		ClientCAs:    client.RootCAs,
 		CipherSuites: client.CipherSuites,
+
+		GetConfigForClient: awaitTurn,
 	}
 	switch {
 	case t.RequireClientCert:
