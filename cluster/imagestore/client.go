@@ -43,7 +43,8 @@ const (
 	hedgeDelay = time.Second
 	// outageTimeout is how long a request is repeated while no master can answer it.
 	outageTimeout = time.Minute
-	retryDelay    = 500 * time.Millisecond
+	// retryDelay doubles up to maxRetryDelay. Each agent waits a random part of it, because all of a deployment fail together.
+	retryDelay, maxRetryDelay = 500 * time.Millisecond, 4 * time.Second
 	// greetingInterval is the time after which an agent learns of new masters, and forgets the failure of one.
 	greetingInterval = time.Minute
 )
@@ -115,7 +116,8 @@ func (c *Client) RoundTrip(request *http.Request) (*http.Response, error) {
 	if request.URL.Path == images.DistributionPath+"/" { // Clients ask for the scheme of authentication.
 		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: http.NoBody, Request: request}, nil
 	}
-	for deadline := time.Now().Add(outageTimeout); ; {
+	deadline := time.Now().Add(outageTimeout)
+	for delay := retryDelay; ; delay = min(2*delay, maxRetryDelay) {
 		response, err := c.askAny(request)
 		if err == nil {
 			return response, nil
@@ -123,7 +125,7 @@ func (c *Client) RoundTrip(request *http.Request) (*http.Response, error) {
 		if errors.Is(err, errBusy) {
 			deadline = time.Now().Add(outageTimeout)
 		}
-		if time.Now().After(deadline) || !sleep.For(request.Context(), retryDelay) {
+		if time.Now().After(deadline) || !sleep.For(request.Context(), delay/2+rand.N(delay/2)) {
 			return nil, err
 		}
 	}
