@@ -48,6 +48,7 @@ var benchmarks = []benchmark{
 	{"failover", "the leading master is killed, with ZooKeeper and with the built-in quorum", measureFailover},
 	{"marathon", "Marathon with 10,000 apps, a single app, and a failover", measureMarathon},
 	{"platform", "the leader's CPU time and bytes per agent with 1,000 and 5,000 agents that run confined apps", measurePlatform},
+	{"fleet", "25 and 100 real hosts: idle cost, deployment, update, failover and the loss of hosts (root)", measureFleet},
 	{"batch", "the batch queue beside Slurm, with large arrays, and its preemption (root)", measureBatch},
 	{"teams", "the list of apps for users who are limited to some of 1,000 groups", measureTeams},
 	{"https", "the built-in proxy beside HAProxy, and a changed route among 1,000 domains", measureHTTPS},
@@ -63,11 +64,15 @@ type options struct {
 	comparison
 }
 
-// comparison has the flags for measurements in alternating order.
+// comparison has the flags for benchmarks that compare programs.
 type comparison struct {
 	former string
 	rounds int
 	peers  peersOptions
+	fleet  fleetOptions
+	// logs and phaseTimeout are for fleet.
+	logs         string
+	phaseTimeout time.Duration
 }
 
 // size is the size of the measured clusters, and the length of measurements.
@@ -127,12 +132,16 @@ func newCommand() *cobra.Command {
 	flags.IntVar(&o.tasks, "tasks", standard.tasks, "number of running tasks in state, reregister, marathon and teams, and of waiting jobs in batch")
 	flags.IntVar(&o.imageSize, "image_size", standard.imageSize, "size of the unpacked image in pull and push, in MB")
 	flags.IntVar(&o.volumeSize, "volume_size", standard.volumeSize, "size of the tables in move, in MB")
-	flags.BoolVar(&o.brief, "brief", false, "shorten offers, tasks, state, failover, platform, batch and webui, for many runs with --former")
+	flags.BoolVar(&o.brief, "brief", false, "shorten offers, tasks, state, failover, platform, fleet, batch and webui, for many runs with --former")
 	flags.StringVar(&o.former, "former", "", "troupe binary to compare with, in alternating runs")
 	flags.IntVar(&o.rounds, "rounds", 0, "number of alternating runs (default: 10 with --former; in peers, 3 to 9)")
 	flags.IntVar(&o.peers.instances, "instances", standardPeers.instances, "number of instances in peers; its other sizes are proportional")
 	flags.StringVar(&o.peers.parts, "parts", standardPeers.parts, "parts of peers to run, comma-separated")
 	flags.BoolVar(&o.peers.swarm, "swarm", standardPeers.swarm, "include Docker Swarm in peers")
+	flags.StringVar(&o.fleet.hosts, "hosts", standardFleet.hosts, "sizes to which the cluster of fleet grows, comma-separated")
+	flags.StringVar(&o.fleet.phases, "phases", standardFleet.phases, "phases of fleet to run, comma-separated")
+	flags.DurationVar(&o.phaseTimeout, "phase_timeout", 3*time.Minute, "timeout for a deployment, an update or a recovery in fleet")
+	flags.StringVar(&o.logs, "logs", "", "folder for the journals of the hosts of fleet")
 	root.AddCommand(newPlayCommand())
 	return root
 }
@@ -143,14 +152,17 @@ func list(out io.Writer) {
 	}
 }
 
+// isAlternated reports whether --former repeats a benchmark with each binary. The others run the former version themselves.
+func isAlternated(name string) bool { return name != "peers" && name != "fleet" }
+
 func (o *options) validate(names []string) error {
 	switch {
 	case o.rounds < 0:
 		return fmt.Errorf("flag --rounds: expected a positive number, got %d", o.rounds)
-	case o.write && (o.binary != "" || o.size != standard || o.rounds != 0 || o.peers != standardPeers):
+	case o.write && (o.binary != "" || o.size != standard || o.rounds != 0 || o.peers != standardPeers || o.fleet != standardFleet):
 		return fmt.Errorf("--write can't be used with --binary, or with flags that change the size of a benchmark")
-	case o.write && o.former != "" && !slices.Equal(names, []string{"peers"}):
-		return fmt.Errorf("--write can be used with --former only for peers")
+	case o.write && o.former != "" && slices.ContainsFunc(names, isAlternated):
+		return fmt.Errorf("--write can be used with --former only for peers and fleet")
 	case o.former != "":
 		if _, err := os.Stat(o.former); err != nil {
 			return fmt.Errorf("flag --former: %w", err)
@@ -183,7 +195,7 @@ func (o *options) run(ctx context.Context, out io.Writer, names []string) error 
 	var runs []report.Run
 	for _, b := range chosen {
 		run := report.Run{Benchmark: b.name, Conditions: report.ReadConditions()}
-		if o.former != "" && b.name != "peers" { // peers alternates by itself.
+		if o.former != "" && isAlternated(b.name) {
 			b.run = func(ctx context.Context, e *environment) []report.Measurement { return e.compareVersions(ctx, b.name) }
 		}
 		if err := catch(func() { run.Measurements = b.run(ctx, e) }); err != nil {

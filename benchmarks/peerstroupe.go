@@ -25,8 +25,6 @@ const (
 	marathonCredential = "MESOSPHERE_HTTP_CREDENTIALS=" + servicePrincipal + ":" + serviceSecret
 )
 
-var serviceNames = []string{"master", "agent", "marathon"}
-
 // services are troupe-master, troupe-agent and troupe-marathon on one machine.
 type services struct {
 	machineSettings

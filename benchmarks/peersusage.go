@@ -65,10 +65,22 @@ func (p process) name() string {
 	switch {
 	case len(p.line) == 0:
 		return "exited"
-	case len(p.line) > 1 && slices.Contains(serviceNames, p.line[1]):
+	case len(p.line) > 1 && isDaemon(p.line[1]):
 		return p.line[1]
 	}
 	return filepath.Base(p.line[0])
+}
+
+func isDaemon(command string) bool {
+	return slices.Contains([]string{"master", "agent", "marathon", "chronos", "batch", "lb"}, command)
+}
+
+// ownTime returns the CPU time without children. The clock of a process is more precise than its times in /proc. Its ID is that of
+// clock_getcpuclockid.
+func (p process) ownTime() (time.Duration, error) {
+	var own unix.Timespec
+	err := unix.ClockGettime(int32(^p.PID<<3|2), &own)
+	return time.Duration(own.Nano()), err
 }
 
 func isMeasured(process) bool { return true }
@@ -96,12 +108,14 @@ func cpuUsage(filter func(process) bool) usage {
 	used := usage{}
 	for _, p := range processes(filter) {
 		stat, err := p.Stat()
-		var own unix.Timespec
-		// The clock of a process is more precise than its times in /proc. Its ID is that of clock_getcpuclockid.
-		if err != nil || p.PID != os.Getpid() && unix.ClockGettime(int32(^p.PID<<3|2), &own) != nil {
+		var own time.Duration
+		if err == nil && p.PID != os.Getpid() {
+			own, err = p.ownTime()
+		}
+		if err != nil {
 			continue // The process has exited.
 		}
-		used[p.name()] += (time.Duration(own.Nano()) + time.Duration(stat.CUTime+stat.CSTime)*tick).Seconds() * 1000
+		used[p.name()] += (own + time.Duration(stat.CUTime+stat.CSTime)*tick).Seconds() * 1000
 	}
 	return used
 }

@@ -31,6 +31,8 @@ type Measurement struct {
 	// Goal is a limit for Value, and GoalRatio for its ratio to BaselineValue. Zero means no goal.
 	Goal      float64 `json:"goal,omitempty"`
 	GoalRatio float64 `json:"goal_ratio,omitempty"`
+	// GoalZero is for a number of events that must not occur.
+	GoalZero bool `json:"goal_zero,omitempty"`
 	// Operations is the amount of work that was done, if the measurement lasted for a fixed time.
 	Operations int64 `json:"operations,omitempty"`
 }
@@ -82,6 +84,8 @@ func (m Measurement) cells() []string {
 	}
 	met := false
 	switch {
+	case m.GoalZero:
+		cells[4], met = "0", m.Value == 0
 	case m.Goal == 0 && m.GoalRatio == 0:
 		return cells
 	case m.GoalRatio > 0 && m.Rate:

@@ -90,3 +90,11 @@ func TestWrite(t *testing.T) {
 		t.Errorf("a benchmark without a section: %v", err)
 	}
 }
+
+func TestGoalOfZero(t *testing.T) {
+	for value, want := range []string{"met", "MISSED"} {
+		if got := (Measurement{Value: float64(value), GoalZero: true}).cells()[5]; got != want {
+			t.Errorf("%d events: got %q, want %q", value, got, want)
+		}
+	}
+}

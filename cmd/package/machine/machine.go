@@ -114,6 +114,9 @@ func (m *Machine) awaitInspection() {
 // IsOn reports whether the machine is running.
 func (m *Machine) IsOn() bool { return m.init.ProcessState == nil }
 
+// PID returns the ID that the first process of the machine has on the host.
+func (m *Machine) PID() int { return m.init.Process.Pid }
+
 // PowerOn boots a machine that is off, with the files that it had. It returns when the boot is complete.
 func (m *Machine) PowerOn() {
 	m.t.Helper()

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -24,7 +25,7 @@ type Network struct {
 	shared    string // see Share
 	t         testing.TB
 	namespace *os.File
-	cards     int
+	cards     atomic.Int32
 }
 
 // NewNetwork creates a /24 network and moves the calling test into it, with the given address. Its listeners can then be
@@ -44,13 +45,12 @@ func NewNetwork(t testing.TB, address string) *Network {
 	return &Network{t: t, namespace: namespace}
 }
 
-// Boot starts a machine that ends with the test. Its interface eth0 has the given address.
+// Boot starts a machine that ends with the test. Its interface eth0 has the given address. Machines can boot concurrently.
 func (n *Network) Boot(name, address string) *Machine {
 	n.t.Helper()
 	m := newDebian(n.t, name)
 	m.shared = n.shared
-	n.cards++
-	m.card = &card{network: n, number: n.cards, address: address}
+	m.card = &card{network: n, number: int(n.cards.Add(1)), address: address}
 	return m.begin()
 }
 

@@ -1,0 +1,163 @@
+package main
+
+import (
+	"archive/tar"
+	"bytes"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"github.com/troupe-project/troupe/benchmarks/report"
+)
+
+// fleetProject needs the version and the instances of web, and the version of cache.
+const fleetProject = `name: shop
+services:
+  web:
+    image: troupe.internal/shop/web:%d
+    command: &server [/bin/busybox, httpd, -f, -p, "8000", -h, /www]
+    init: true
+    expose: [8000]
+    depends_on: [cache]
+    deploy: {replicas: %d}
+    x-troupe: {domain: shop.localhost, healthChecks: [{protocol: HTTP, path: /, intervalSeconds: 5}]}
+  cache: {image: "troupe.internal/shop/web:%d", command: *server, init: true, deploy: {replicas: 2}}
+`
+
+// fleetPage responds with its version if it reaches cache by name.
+const fleetPage = `#!/bin/sh
+result=$(/bin/busybox wget -qO/dev/null http://cache:8000/ 2>&1) && result=%d
+printf 'Content-Type: text/plain\r\n\r\n%%s' "$result"
+`
+
+const (
+	fleetLayerSize       = 5 << 20
+	fleetRequestInterval = 200 * time.Millisecond
+	fleetRequestTimeout  = 3 * time.Second
+)
+
+// push stores the next version of the image on the masters.
+func (f *fleet) push(ctx context.Context) {
+	f.version++
+	ballast := make([]byte, fleetLayerSize)
+	rand.Read(ballast)
+	var layer bytes.Buffer
+	files := tar.NewWriter(&layer)
+	for path, content := range map[string][]byte{"ballast": ballast, "www/index.html": []byte("ok"), "www/cgi-bin/version": fmt.Appendf(nil, fleetPage, f.version)} {
+		check(files.WriteHeader(&tar.Header{Name: path, Typeflag: tar.TypeReg, Mode: 0o755, Size: int64(len(content))}))
+		must(files.Write(content))
+	}
+	check(files.Close())
+	opened := must(tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(layer.Bytes())), nil }))
+	base := must(tarball.ImageFromPath(f.makeImage()+"/busybox.tar", nil))
+	check(tarball.WriteToFile(f.shared+"/image.tar", must(name.NewTag("web")), must(mutate.AppendLayers(base, opened))))
+	f.hosts[0].run(ctx, fmt.Sprintf("troupe image push shop/web:%d --from=/mnt/image.tar", f.version))
+}
+
+// apply deploys the last image, and waits until each balancer serves it.
+func (f *fleet) apply(ctx context.Context) {
+	check(os.WriteFile(f.shared+"/compose.yaml", fmt.Appendf(nil, fleetProject, f.version, len(f.hosts), f.cacheVersion), 0o644))
+	f.hosts[0].run(ctx, "troupe apply /mnt/compose.yaml")
+	concurrently(ctx, len(f.hosts), func(ctx context.Context, i int) {
+		check(eventually(ctx, fleetPollInterval, "the new version at "+f.hosts[i].name, func() error {
+			version, err := f.request(ctx, f.hosts[i])
+			if err == nil && version != f.version {
+				err = fmt.Errorf("got version %d", version)
+			}
+			return err
+		}))
+	})
+}
+
+// awaitInstances waits until all instances run on hosts with power. It returns the number of hosts that have one.
+func (f *fleet) awaitInstances(ctx context.Context) int {
+	used := map[string]bool{}
+	check(eventually(ctx, 2*fleetPollInterval, "all instances", func() error {
+		leader, _, err := f.leader(ctx)
+		if err != nil {
+			return err
+		}
+		type health struct{ Alive bool }
+		var list struct {
+			Tasks []struct {
+				AppID, Host, State string
+				HealthCheckResults []health
+			}
+		}
+		if err := f.get(ctx, leader, "/services/marathon/v2/tasks", &list); err != nil {
+			return err
+		}
+		clear(used)
+		missing := len(f.hosts) + 2
+		for _, task := range list.Tasks {
+			hasPower := slices.ContainsFunc(f.hosts, func(h *fleetHost) bool { return h.address == task.Host && h.IsOn() })
+			if hasPower && task.State == "TASK_RUNNING" && (task.AppID == "/shop/cache" || slices.Contains(task.HealthCheckResults, health{true})) {
+				used[task.Host] = true
+				missing--
+			}
+		}
+		if missing > 0 {
+			return fmt.Errorf("%d are missing", missing)
+		}
+		return nil
+	}))
+	return len(used)
+}
+
+// request returns the version of the instance that responds through the balancer of a host.
+func (f *fleet) request(ctx context.Context, h *fleetHost) (version int, err error) {
+	request := must(http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.address+"/cgi-bin/version", nil))
+	request.Host = "shop.localhost"
+	client := http.Client{Timeout: fleetRequestTimeout, Transport: &http.Transport{DialContext: f.network.Dial, DisableKeepAlives: true}}
+	response, err := client.Do(request)
+	if err != nil {
+		return 0, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		return 0, err
+	}
+	if version, err = strconv.Atoi(string(body)); err != nil {
+		return 0, fmt.Errorf("%s: %s: %.100q", h.name, response.Status, body)
+	}
+	return version, nil
+}
+
+// sendRequests sends requests to the balancers of hosts in turn. stop adds the number of failures to the results.
+func (f *fleet) sendRequests(ctx context.Context, hosts []*fleetHost, mayFail bool) (stop func()) {
+	var (
+		requests     sync.WaitGroup
+		mu           sync.Mutex
+		sent, failed int
+	)
+	stopSending := repeat(ctx, fleetRequestInterval, func(context.Context) {
+		h := hosts[sent%len(hosts)]
+		sent++
+		requests.Go(func() {
+			if _, err := f.request(ctx, h); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				if failed++; failed <= 5 {
+					f.log("request failed: %v", err)
+				}
+			}
+		})
+	})
+	return func() {
+		stopSending()
+		requests.Wait()
+		f.add(report.Measurement{Name: "failed", Unit: "requests", Value: float64(failed), Note: fmt.Sprint("of ", sent), GoalZero: !mayFail})
+	}
+}
