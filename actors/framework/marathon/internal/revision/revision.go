@@ -119,12 +119,26 @@ func (p Project) Next(request *pb.StartOperation, c Cluster) (*pb.Revision, *pb.
 	}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(asked.Apps))) {
 		a := &pb.RevisedApp{Id: id, Version: c.Definition(id).GetVersion()}
-		if earlier := appOf(last, id); !isCommitted(last) && hasMoved(earlier, c) && has(id, earlier.Version, c) {
+		if earlier := p.uncommittedChange(id, c); earlier != nil {
 			a.Changed, a.FormerVersion, a.Awaited = true, earlier.FormerVersion, true
 		}
 		next.Apps = append(next.Apps, a)
 	}
 	return next, nil
+}
+
+// uncommittedChange returns the entry of the uncommitted revision whose definition an app has; nil if there is none. That needn't be the
+// last revision, because an abort returns the app to the one before.
+func (p Project) uncommittedChange(id string, c Cluster) *pb.RevisedApp {
+	for _, r := range slices.Backward(p.GetRevisions()) {
+		if isCommitted(r) {
+			break
+		}
+		if a := appOf(r, id); hasMoved(a, c) && has(id, a.Version, c) {
+			return a
+		}
+	}
+	return nil
 }
 
 func (p Project) check(request *pb.StartOperation, c Cluster) *pb.Refused {

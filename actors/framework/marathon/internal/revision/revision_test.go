@@ -61,6 +61,18 @@ func TestOutcomeAfterFailure(t *testing.T) {
 	}
 }
 
+// A revision inherits an app that has the definition of any uncommitted revision, so that its rollback reaches the committed one.
+func TestInheritedApps(t *testing.T) {
+	p := awaiting(pb.Revision_REPLACED)
+	p.Start(&pb.Revision{Number: 2, State: pb.Revision_FAILED, Apps: []*pb.RevisedApp{{Id: "/shop/web", Version: "aborted", Changed: true, FormerVersion: "old"}}})
+	request := &pb.StartOperation{Revision: &pb.RevisionRequest{Group: "/shop", Key: keyAt(0), Apps: []string{"/shop/web"}}}
+	for latest, want := range map[string]string{"aborted": "old", "new": "old", "old": "", "updated by hand": ""} {
+		if next, refused := p.Next(request, oneApp{latest: web(latest, 1)}); refused != nil || next.Apps[0].FormerVersion != want {
+			t.Errorf("%s: got %v, %v, want the former version %q", latest, next, refused, want)
+		}
+	}
+}
+
 func TestRefusedStarts(t *testing.T) {
 	for want, asked := range map[string]*pb.RevisionRequest{
 		"invalid key":           {Key: "1"},
