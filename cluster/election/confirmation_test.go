@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/cluster/election"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/calls"
 )
 
@@ -47,7 +48,7 @@ func TestConfirmedLeaderIsNotQueried(t *testing.T) {
 		}).Watch(t.Context(), zerolog.Nop())
 		expect := func(state string, period time.Duration, least, most int32) {
 			t.Helper()
-			time.Sleep(period)
+			hosttest.Advance(period)
 			synctest.Wait()
 			if got := masters.queries.Swap(0); got < least || got > most {
 				t.Errorf("%s: got %d queries in %v, want %d to %d", state, got, period, least, most)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api/marathon"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -105,10 +106,10 @@ func TestIdleBalancer(t *testing.T) {
 			var background sync.WaitGroup
 			t.Cleanup(background.Wait)
 			f.Start(t.Context(), &background, s, false)
-			time.Sleep(idleTime + 5*time.Second)
+			hosttest.Advance(idleTime + 5*time.Second)
 			s.requests.Store(0)
 			test.event(s, f)
-			time.Sleep(test.period)
+			hosttest.Advance(test.period)
 			synctest.Wait()
 			if got, last := s.requests.Load(), s.last.Load(); got < test.least || got > test.most || last.Number != test.number || len(last.Down) != test.down {
 				t.Errorf("%s: got %d requests, want %d to %d; the last one is %v", name, got, test.least, test.most, last)
