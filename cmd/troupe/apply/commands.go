@@ -144,14 +144,14 @@ const definitionFormats = `Each file contains Marathon's definitions of apps, po
 all files in it and its subfolders; - is standard input. The services of a Compose file become a group of apps and jobs.`
 
 func newPlanCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "plan PATH...",
 		Short: "Show what files with apps and jobs would change",
 		Long:  "Compare definitions in files with the cluster, and show what `troupe apply` would change.\n\n" + definitionFormats,
 		Example: `  troupe plan shop/
   troupe plan --var=tag=1.5 --detailed-exitcode shop/
   troupe plan compose.yaml`,
-	}
+	})
 	set := flags.On(command.Flags())
 	common := defineCommon(set)
 	command.Args = common.paths

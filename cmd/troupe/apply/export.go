@@ -19,12 +19,13 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 func newExportCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "export --dir=FOLDER",
 		Short: "Write all apps and jobs to files for troupe apply",
 		Long: `Write the definitions of all apps, pods, groups and jobs to YAML files, one for each: the app /shop/web to FOLDER/apps/shop/web.yaml, its
@@ -33,7 +34,7 @@ FOLDER/access.yaml. Fields with default values are left out. Configuration files
 Only you can read the files. Existing files are not replaced.`,
 		Example: "  troupe export --dir=cluster && troupe plan cluster",
 		Args:    cli.NoArguments,
-	}
+	})
 	set := flags.On(command.Flags())
 	folder := set.Text("dir", "", "folder for the files; it is created if necessary")
 	planner := definePlanner(set)

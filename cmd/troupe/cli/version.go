@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/state"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -70,11 +71,11 @@ func describeBuild(info *debug.BuildInfo) state.Build {
 
 // NewVersionCommand is `troupe version`.
 func NewVersionCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
 		Args:  NoArguments,
-	}
+	})
 	short := command.Flags().Bool("short", false, "print only Troupe's version number")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		if !*short {

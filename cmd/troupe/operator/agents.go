@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -23,12 +24,12 @@ import (
 type agent = masterv1.Response_GetAgents_Agent
 
 func newAgentsCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "agents [AGENT]...",
 		Short: "List agents with their states and resource usage",
 		Long: "List agents with their states and resource usage: all of them, or those with these ids or hostnames. Agents that the master removed are " +
 			"listed with the time since their removal.",
-	}
+	})
 	set := flags.On(command.Flags())
 	state := set.Text("state", "", "filter by state: "+strings.Join(agentStates, ", "))
 	otherNames := map[string][]string{} // The arguments, by the hostname of the agent that they refer to.

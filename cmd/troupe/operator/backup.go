@@ -18,20 +18,21 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
 func newBackupCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "backup FILE",
 		Short: "Back up the masters' state of a running cluster",
 		Long: "Back up the current state of the leading master (agents, frameworks, weights, quota, maintenance, encrypted secrets) to a new file, for use with " +
 			"`troupe restore`. It includes the state of Marathon and Chronos. " +
 			"Tasks are not included; agents keep them. Pushed images are only in snapshots. With --work_dir, read the log of one stopped master instead.",
 		Args: cli.Arguments(1, 1, "a file to write"),
-	}
+	})
 	set := flags.On(command.Flags())
 	workDir := set.Text("work_dir", "", "working directory of a stopped master with a built-in quorum")
 	onlyMasters := set.Bool("only_masters", false, "leave out state of Marathon and Chronos that the masters don't store")

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/codec"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
@@ -31,7 +32,7 @@ const (
 )
 
 func newEventsCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "events [NAME]...",
 		Short: "Show events of tasks, agents and frameworks",
 		Long: `Show past events as far as the master keeps them: status updates of tasks, and registrations of agents and frameworks. With --follow, also
@@ -39,7 +40,7 @@ show new events. Arguments filter by names or ids of tasks, apps, jobs, agents a
 		Example: `  troupe events --follow          past and new events
   troupe events node1             events of one agent
   troupe events -f -o json | jq   events in JSON`,
-	}
+	})
 	set := flags.On(command.Flags())
 	master, way := cli.DefineMasterFlags(set), cli.DefineAccessFlags(set)
 	format := set.StringP("output", "o", inText, "output format: "+inText+" or "+inJSON+" (v1 API messages, one per line)")

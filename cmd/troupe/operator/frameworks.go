@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -21,11 +22,11 @@ import (
 type framework = masterv1.Response_GetFrameworks_Framework
 
 func newFrameworksCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "frameworks [FRAMEWORK]...",
 		Short: "List frameworks with their states and allocated resources",
 		Long:  "List frameworks with their states and allocated resources: all of them, or those with these ids or names.",
-	}
+	})
 	set := flags.On(command.Flags())
 	all := set.Bool("all", false, "include completed frameworks that the master still keeps")
 	state := set.Text("state", "", "filter by state: "+strings.Join(frameworkStates, ", "))
@@ -101,11 +102,11 @@ type offer struct {
 }
 
 func newOffersCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "offers [OFFER]...",
 		Short: "List outstanding offers",
 		Long:  "List outstanding offers, which frameworks have not answered yet: all of them, or those with these ids.",
-	}
+	})
 	set := flags.On(command.Flags())
 	to := set.Text("framework", "", "filter by framework ids or names, comma-separated")
 	of := set.Text("agent", "", "filter by agent ids or hostnames, comma-separated")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/units"
 )
@@ -81,10 +82,10 @@ func (a agentFlag) of(ctx context.Context, leader cli.Endpoint) (cli.Endpoint, e
 }
 
 func newFlagsCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "flags [FLAG]...",
 		Short: "List the flags of the leading master or an agent",
-	}
+	})
 	set := flags.On(command.Flags())
 	daemon := defineAgentFlag(set)
 	cli.List[*mesos.Flag]{

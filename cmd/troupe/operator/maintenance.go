@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	maintenancev1 "github.com/troupe-project/troupe/messages/mesos/v1/maintenance"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
@@ -22,12 +23,12 @@ import (
 )
 
 func newMaintenanceCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "maintenance",
 		Short: "Show and manage the maintenance schedule",
 		Long: `List machines with current or scheduled maintenance. Frameworks are asked to move away from scheduled machines. When maintenance starts, tasks
 that still run there are killed.`,
-	}
+	})
 	cli.List[*mesos.MachineInfo]{
 		Columns: []cli.Column[*mesos.MachineInfo]{
 			{Name: "HOST", Text: func(m *mesos.MachineInfo) string { return m.GetId().GetHostname() }},

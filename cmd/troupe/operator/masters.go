@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -32,13 +33,13 @@ type listedMaster struct {
 }
 
 func newMastersCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "masters",
 		Short: "List, add and remove masters, and release the stored data of frameworks",
 		Long: "List masters, beginning with the leading one. With a built-in quorum (troupe master --masters=…), BEHIND is the number of log entries that a " +
 			"master has not written to disk yet, and LAST WRITE the time since its last write.",
 		Args: cli.NoArguments,
-	}
+	})
 	cli.List[listedMaster]{
 		Thing: "master",
 		Columns: []cli.Column[listedMaster]{

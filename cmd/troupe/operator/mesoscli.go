@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
 // newMesosCommand returns the commands of Mesos' own command line tool, such as `mesos agent list`, with the same
@@ -65,7 +66,7 @@ const allOf = "?order=asc&limit=-1"
 
 // mesosList lists the items in /KEY of the master. If `chosen` is set, other items are only shown with --all.
 func mesosList(what, key, none string, chosen func(mesosObject) bool, head []string, row func(mesosObject) []string) *cobra.Command {
-	command := &cobra.Command{Use: "list", Short: "List the " + what, Args: cli.NoArguments}
+	command := target.Reader(&cobra.Command{Use: "list", Short: "List the " + what, Args: cli.NoArguments})
 	all := new(bool)
 	if chosen != nil {
 		all = command.Flags().BoolP("all", "a", false, "list all "+what)
@@ -116,9 +117,9 @@ func writePadded(out io.Writer, rows [][]string) error {
 
 // mesosInspect prints an item in the master's format without some members. It prints nothing if the item doesn't exist.
 func mesosInspect(thing, key string, without ...string) *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use: "inspect ID", Short: "Return low-level information on the " + thing, Args: cli.Arguments(1, 1, "the id of a "+thing),
-	}
+	})
 	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		var answer map[string][]json.RawMessage
 		if err := leader.Get(command.Context(), "/master/"+key+allOf, &answer); err != nil {

@@ -9,11 +9,12 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
 func newResolveCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "resolve [MASTER]",
 		Short: "Print the address of the leading master",
 		Args: func(_ *cobra.Command, args []string) error {
@@ -22,7 +23,7 @@ func newResolveCommand() *cobra.Command {
 			}
 			return nil
 		},
-	}
+	})
 	set := flags.On(command.Flags())
 	master, way := cli.DefineMasterFlags(set), cli.DefineAccessFlags(set)
 	command.RunE = func(command *cobra.Command, args []string) error {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
@@ -27,11 +28,11 @@ type role struct {
 }
 
 func newRolesCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "roles [ROLE]...",
 		Short: "List roles with their weights, quotas and resources",
 		Long:  "List roles with their frameworks, weights, allocated and offered resources, and quotas: all of them, or those with these names.",
-	}
+	})
 	set := flags.On(command.Flags())
 	amount := cli.Amounts(role.GetResources)
 	cli.List[role]{
@@ -85,11 +86,11 @@ func scalars(amounts map[string]*mesos.Value_Scalar) string {
 }
 
 func newWeightsCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "weights",
 		Short: "List and change weights of roles",
 		Long:  "List the weights of roles. A role with weight 2 gets twice the resources of a role with the default weight 1.",
-	}
+	})
 	cli.List[*mesos.WeightInfo]{
 		Columns: []cli.Column[*mesos.WeightInfo]{
 			{Name: "ROLE", Text: (*mesos.WeightInfo).GetRole},
@@ -149,10 +150,10 @@ func updateWeights(ctx context.Context, leader cli.Endpoint, weights ...*mesos.W
 }
 
 func newQuotaCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "quota",
 		Short: "List and change quotas of roles",
-	}
+	})
 	cli.List[*quotav1.QuotaConfig]{
 		Columns: []cli.Column[*quotav1.QuotaConfig]{
 			{Name: "ROLE", Text: (*quotav1.QuotaConfig).GetRole},

@@ -15,15 +15,16 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 func newTroubleCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "trouble",
 		Short: "Show problems in the cluster, most severe first",
 		Args:  cli.NoArguments,
-	}
+	})
 	set := flags.On(command.Flags())
 	master, way := cli.DefineMasterFlags(set), cli.DefineAccessFlags(set)
 	format := defineFormat(set)

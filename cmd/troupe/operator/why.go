@@ -20,12 +20,13 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
 func newWhyCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "why FRAMEWORK|TASK|AGENT|APP|JOB",
 		Short: "Explain why a framework, task, app, job or agent is idle or waiting",
 		Long: "Explain why a framework gets no offers, why a task does not start or keeps failing, why resources of an agent are unused, or what a\n" +
@@ -37,7 +38,7 @@ func newWhyCommand() *cobra.Command {
 			}
 			return nil
 		},
-	}
+	})
 	set := flags.On(command.Flags())
 	marathons, chronos := apps.DefineMarathons(set), jobs.DefineChronos(set)
 	format := defineFormat(set)

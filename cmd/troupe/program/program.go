@@ -96,7 +96,7 @@ func newRootCommand(line []string) *cobra.Command {
 		}
 		return command.Help()
 	}
-	root.PersistentPreRun = func(command *cobra.Command, _ []string) { target.OnlyReads.Store(onlyReads(command)) }
+	root.PersistentPreRun = func(command *cobra.Command, _ []string) { target.OnlyReads.Store(target.IsReader(command)) }
 	root.SetUsageFunc(printUsage)
 	root.SetHelpFunc(printHelp)
 	root.SetFlagErrorFunc(func(command *cobra.Command, err error) error {

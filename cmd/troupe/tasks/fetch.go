@@ -8,16 +8,17 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
 func newFilesGetCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "get TASK FILE [TO]",
 		Short: "Copy a file or directory from the sandbox of a task",
 		Long: `Copy a file, or a directory with its content, from the sandbox of a task to TO, a directory or file name (default: the current
 directory). Existing files are replaced; symbolic links and special files are skipped.`,
 		Args: cli.Arguments(2, 3, "a task id and a path in its sandbox (. for everything)"),
-	}
+	})
 	set := flags.On(command.Flags())
 	framework := set.Text("framework", "", "id of the framework (default: that of the newest task with this id)")
 	cli.AtLeader(command, set, taskIDs, func(command *cobra.Command, leader cli.Endpoint, args []string) error {

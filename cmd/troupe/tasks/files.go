@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -25,11 +26,11 @@ func newFilesCommand() *cobra.Command {
 }
 
 func newFilesListCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "ls TASK [FOLDER]",
 		Short: "List files in the sandbox of a task",
 		Args:  cli.Arguments(1, 2, "a task id"),
-	}
+	})
 	set := flags.On(command.Flags())
 	framework := set.Text("framework", "", "id of the framework (default: that of the newest task with this id)")
 	cli.List[*mesos.FileInfo]{

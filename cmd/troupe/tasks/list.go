@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
@@ -63,11 +64,11 @@ func (t listedTask) health() string {
 }
 
 func newTasksCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "tasks [TASK]...",
 		Short: "List tasks with their states, frameworks and agents",
 		Long:  "List tasks that have not finished. With arguments, list tasks with these ids or names in any state.",
-	}
+	})
 	set := flags.On(command.Flags())
 	all := set.Bool("all", false, "include finished tasks that the master still keeps")
 	state := set.Text("state", "", "filter by state, such as running,failed")

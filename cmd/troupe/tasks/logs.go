@@ -17,10 +17,11 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/logsearch"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
 func newLogsCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "logs [FRAMEWORK] TASK",
 		Short: "Print the output of a task, running or finished",
 		Long: `Print the output of a task, running or finished: its standard output to standard output, and its standard error to standard error. For the
@@ -29,7 +30,7 @@ name of an app, print the output of all its instances. With --since, --until or 
   troupe logs web --previous --tail=20
   troupe logs web.88 -f`,
 		Args: cli.Arguments(1, 2, "a task id, or a framework id and a task id"),
-	}
+	})
 	set := flags.On(command.Flags())
 	logs := DefineLogs(command)
 	cli.AtLeader(command, set, taskIDs, func(command *cobra.Command, leader cli.Endpoint, args []string) error {

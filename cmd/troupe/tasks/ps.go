@@ -14,12 +14,13 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
 func newPsCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "ps",
 		Short: "List running tasks with their resource usage",
 		Long: `List the tasks of a cluster that have not finished, with their resource usage.
@@ -27,7 +28,7 @@ func newPsCommand() *cobra.Command {
 With --long, list their states and full ids instead, for use with troupe cat, tail and kill. With --all, include finished tasks that the
 master still keeps.`,
 		Args: cli.NoArguments,
-	}
+	})
 	all := command.Flags().BoolP("all", "a", false, "include finished tasks; implies --long")
 	long := command.Flags().BoolP("long", "l", false, "list states and full ids")
 	cli.WithLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) error {

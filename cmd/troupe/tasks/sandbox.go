@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
 // sandboxFlags select a file in the sandbox of a task. Arguments can replace them: FRAMEWORK TASK FILE.
@@ -74,11 +75,11 @@ func (f *sandboxFlags) locate(ctx context.Context, args []string) (cli.Endpoint,
 }
 
 func newCatCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "cat [FRAMEWORK] TASK [FILE]",
 		Short: "Print a file from the sandbox of a task (default: its output)",
 		Args:  cli.Arguments(0, 3, ""),
-	}
+	})
 	f := defineSandboxFlags(command)
 	command.ValidArgsFunction = completeTasks(f.master, f.way)
 	command.RunE = func(command *cobra.Command, args []string) error {
@@ -92,11 +93,11 @@ func newCatCommand() *cobra.Command {
 }
 
 func newTailCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "tail [FRAMEWORK] TASK [FILE]",
 		Short: "Print the end of a file from the sandbox of a task and follow it",
 		Args:  cli.Arguments(0, 3, ""),
-	}
+	})
 	f := defineSandboxFlags(command)
 	command.ValidArgsFunction = completeTasks(f.master, f.way)
 	follow := command.Flags().BoolP("follow", "f", true, "print data that is added to the file")

@@ -13,17 +13,18 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
 func newTopCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "top",
 		Short: "Show live resource usage of the cluster and its tasks",
 		Long: `Show total, allocated and used resources of the cluster, and the tasks with the highest usage. The view is updated continuously on a
 terminal, and printed once otherwise. Tasks that share an executor are combined under the id of the executor.`,
 		Args: cli.NoArguments,
-	}
+	})
 	set := flags.On(command.Flags())
 	by := set.Text("by", "cpus", "sort order: cpus or mem")
 	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) error {

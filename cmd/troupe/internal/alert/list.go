@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -69,7 +70,7 @@ func status(r *alerts.Receiver) string {
 }
 
 func newListCommand() *cobra.Command {
-	command := &cobra.Command{Use: "list", Short: "List the receivers and the silences", Args: cli.NoArguments}
+	command := target.Reader(&cobra.Command{Use: "list", Short: "List the receivers and the silences", Args: cli.NoArguments})
 	return defineList(command, "/alerts", func(answer *alerts.AlertsListed) cli.Listed {
 		listed := cli.Listed{Table: func(out io.Writer) error {
 			err := cli.WriteTable(out, receiverColumns, answer.Receivers, false)
@@ -99,7 +100,7 @@ var problemColumns = []cli.Column[*alerts.Problem]{
 }
 
 func newHistoryCommand() *cobra.Command {
-	command := &cobra.Command{Use: "history", Short: "List the problems of the last week that lasted at least a minute", Args: cli.NoArguments}
+	command := target.Reader(&cobra.Command{Use: "history", Short: "List the problems of the last week that lasted at least a minute", Args: cli.NoArguments})
 	return defineList(command, "/alerts?history=true", func(answer *alerts.AlertsListed) cli.Listed {
 		listed := cli.Listed{Table: func(out io.Writer) error { return cli.WriteTable(out, problemColumns, answer.Problems, false) }}
 		for _, problem := range answer.Problems {

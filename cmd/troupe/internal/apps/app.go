@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -138,7 +139,7 @@ func newAppUpdateCommand() *cobra.Command {
 }
 
 func newAppListCommand() *cobra.Command {
-	command := &cobra.Command{Use: "list", Short: "List apps with their running instances", Args: cli.NoArguments}
+	command := target.Reader(&cobra.Command{Use: "list", Short: "List apps with their running instances", Args: cli.NoArguments})
 	set := flags.On(command.Flags())
 	way, listing := defineMarathonPlace(set), cli.DefineListing(set)
 	group := command.Flags().String("group", "", "list only the apps of this group")

@@ -18,12 +18,13 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/logsearch"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
 func newAppLogsCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "logs ID [TASK]",
 		Short: "Print the output of the instances of an app",
 		Long: `Print the output of all instances of an app, or of one. If an instance is missing, also print the output of the last one that failed.
@@ -39,7 +40,7 @@ cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its
   troupe app logs shop/web --since=1d --grep=ERROR
   troupe app logs --group shop --follow`,
 		Args: cli.Arguments(1, 2, "an app id"),
-	}
+	})
 	set := flags.On(command.Flags())
 	way := clientOf(marathon.DefineAddress(set)) // --credential is the cluster's.
 	logs := tasks.DefineLogs(command)

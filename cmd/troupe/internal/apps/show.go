@@ -12,11 +12,12 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
 func newAppShowCommand() *cobra.Command {
-	command := &cobra.Command{Use: "show ID", Short: "Show the instances of an app, and what it is waiting for", Args: cli.Arguments(1, 1, "an app id")}
+	command := target.Reader(&cobra.Command{Use: "show ID", Short: "Show the instances of an app, and what it is waiting for", Args: cli.Arguments(1, 1, "an app id")})
 	set := flags.On(command.Flags())
 	way, listing := defineMarathonPlace(set), cli.DefineListing(set)
 	command.ValidArgsFunction = way.complete

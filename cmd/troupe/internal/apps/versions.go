@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -102,11 +103,11 @@ func IsReleaseStep(definition map[string]any) bool {
 }
 
 func newAppVersionsCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "versions ID",
 		Short: "List the versions of an app, what changed in each, and whether it worked",
 		Args:  cli.Arguments(1, 1, "an app id"),
-	}
+	})
 	set := flags.On(command.Flags())
 	way, listing := defineMarathonPlace(set), cli.DefineListing(set)
 	isGroup := command.Flags().Bool("group", false, "list the revisions of the Compose project with this ID")

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	pb "github.com/troupe-project/troupe/messages/batch"
 )
 
@@ -64,7 +65,7 @@ func (c Client) ChangeEach(ctx context.Context, out io.Writer, ids []string, act
 }
 
 func newWaitCommand() *cobra.Command {
-	command := &cobra.Command{Use: "wait ID...", Short: "Wait for the end of jobs, and fail unless they succeed", Args: cli.Arguments(1, cli.Any, "the ID of a job")}
+	command := target.Reader(&cobra.Command{Use: "wait ID...", Short: "Wait for the end of jobs, and fail unless they succeed", Args: cli.Arguments(1, cli.Any, "the ID of a job")})
 	withClient(command, flags.On(command.Flags()), func(c Client, args []string) (all error) {
 		for _, arg := range args {
 			id, err := parseID(arg)

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -113,7 +114,7 @@ func explainRefusal(status *pb.Status, err error) error {
 }
 
 func newLogsCommand() *cobra.Command {
-	command := &cobra.Command{Use: "logs ID", Short: "Print the output of the latest attempts of a job's items", Args: cli.Arguments(1, 1, "the ID of a job")}
+	command := target.Reader(&cobra.Command{Use: "logs ID", Short: "Print the output of the latest attempts of a job's items", Args: cli.Arguments(1, 1, "the ID of a job")})
 	set := flags.On(command.Flags())
 	onlyFailed := set.Bool("failed", false, "print only the output of failed items")
 	withClient(command, set, func(c Client, args []string) error {
@@ -139,13 +140,13 @@ func newLogsCommand() *cobra.Command {
 }
 
 func newFetchCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "fetch ID PATH [DIRECTORY]",
 		Short: "Copy results from the sandboxes of a job",
 		Long: `Copy a file or directory that a job has written below $MESOS_SANDBOX, or into its uploaded folder, to DIRECTORY (default: the
 current one). Each task of an array or a gang gets its own subdirectory, such as 7_3. Existing files are replaced.`,
 		Args: cli.Arguments(2, 3, "the ID of a job and a path in its sandbox"),
-	}
+	})
 	withClient(command, flags.On(command.Flags()), func(c Client, args []string) error {
 		var status *pb.Status
 		defer func() { warnOfUnfinished(command.ErrOrStderr(), status, args[0]) }()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/units"
@@ -52,7 +53,7 @@ func (l jobList) MarshalJSON() ([]byte, error) {
 const latestJobs = 200
 
 func newListCommand() *cobra.Command {
-	command := &cobra.Command{Use: "list", Short: "List jobs with their progress", Args: cli.NoArguments}
+	command := target.Reader(&cobra.Command{Use: "list", Short: "List jobs with their progress", Args: cli.NoArguments})
 	set := flags.On(command.Flags())
 	listing, active := cli.DefineListing(set), set.Bool("active", false, "omit jobs that have ended")
 	all := set.Bool("all", false, fmt.Sprintf("show all jobs in the table, instead of the running ones and the latest %d", latestJobs))
@@ -89,7 +90,7 @@ func newListCommand() *cobra.Command {
 }
 
 func newShowCommand() *cobra.Command {
-	command := &cobra.Command{Use: "show ID", Short: "Show a job, and its running and failed items", Args: cli.Arguments(1, 1, "the ID of a job")}
+	command := target.Reader(&cobra.Command{Use: "show ID", Short: "Show a job, and its running and failed items", Args: cli.Arguments(1, 1, "the ID of a job")})
 	set := flags.On(command.Flags())
 	listing := cli.DefineListing(set)
 	withClient(command, set, func(c Client, args []string) error {

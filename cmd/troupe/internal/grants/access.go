@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -111,13 +112,13 @@ func listedGrants(all []access.Grant) cli.Listed {
 }
 
 func newListCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "list [GROUP]",
 		Short: "List the grants in your groups, or those that apply within one",
 		Long: "List the grants in your groups, or those that apply within one. Admins of / also see the laptops and other clients, as " +
 			"root@NAME.troupe or reader@NAME.troupe. `troupe revoke NAME` ends their access.",
 		Args: cli.Arguments(0, 1, ""),
-	}
+	})
 	defineList(command, func(ctx context.Context, leader cli.Endpoint, args []string) (cli.Listed, error) {
 		all, err := list(ctx, leader, "/access?clients=true")
 		if len(args) > 0 {
@@ -132,7 +133,7 @@ func newListCommand() *cobra.Command {
 }
 
 func newWhoamiCommand() *cobra.Command {
-	command := &cobra.Command{Use: "whoami", Short: "Show your principal and your levels in groups", Args: cli.NoArguments}
+	command := target.Reader(&cobra.Command{Use: "whoami", Short: "Show your principal and your levels in groups", Args: cli.NoArguments})
 	defineList(command, func(ctx context.Context, leader cli.Endpoint, _ []string) (cli.Listed, error) {
 		var own struct {
 			Principal string

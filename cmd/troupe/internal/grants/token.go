@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/units"
@@ -154,7 +155,7 @@ func parseValidity(text string) (time.Duration, error) {
 }
 
 func newTokenListCommand() *cobra.Command {
-	command := &cobra.Command{Use: "list", Short: "List the tokens of the groups that you administer", Args: cli.NoArguments}
+	command := target.Reader(&cobra.Command{Use: "list", Short: "List the tokens of the groups that you administer", Args: cli.NoArguments})
 	defineList(command, func(ctx context.Context, leader cli.Endpoint, _ []string) (cli.Listed, error) {
 		tokens, err := ListTokens(ctx, leader)
 		name := func(token access.TokenInfo) string { return token.Name }

@@ -9,14 +9,15 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
 func newListCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "list",
 		Short: "List the hosts with their masters, agents and SSH destinations",
 		Args:  cli.NoArguments,
-	}
+	})
 	listing := cli.DefineListing(flags.On(command.Flags()))
 	atCluster(command, func(_ context.Context, c *cluster, _ []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/units"
@@ -145,7 +146,7 @@ func scopeIn(args []string) (string, error) {
 }
 
 func newListCommand() *cobra.Command {
-	command := &cobra.Command{Use: "list [GROUP|REPOSITORY]", Short: "List the stored images with their sizes and users", Args: cli.Arguments(0, 1, "")}
+	command := target.Reader(&cobra.Command{Use: "list [GROUP|REPOSITORY]", Short: "List the stored images with their sizes and users", Args: cli.Arguments(0, 1, "")})
 	set := flags.On(command.Flags())
 	listing := cli.DefineListing(set)
 	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/logsearch"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secretflag"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -210,7 +211,7 @@ func setVariable(job, variable map[string]any) {
 }
 
 func newLogsCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "logs NAME",
 		Short: "Print the output of a run of a job",
 		Long: `Print the output of the last run of a job, or of an earlier one. With --follow, continue until the run finishes. With --since, --until
@@ -222,7 +223,7 @@ cluster; the credentials for Chronos come from CHRONOS_CREDENTIAL, or from its a
   troupe job logs backup --back=1
   troupe job logs backup --since=7d --grep=ERROR`,
 		Args: cli.Arguments(1, 1, aName),
-	}
+	})
 	set := flags.On(command.Flags())
 	way, logs := chronosAddress{chronos.DefineAddress(set)}, tasks.DefineLogs(command)
 	back := set.Uint("back", 0, "number of runs to go back from the last one")

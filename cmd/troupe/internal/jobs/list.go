@@ -18,13 +18,14 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
 func newListCommand() *cobra.Command {
-	command := &cobra.Command{Use: "list", Short: "List jobs with their next run and last result", Args: cli.NoArguments}
+	command := target.Reader(&cobra.Command{Use: "list", Short: "List jobs with their next run and last result", Args: cli.NoArguments})
 	set := flags.On(command.Flags())
 	way, listing := chronosAddress{chronos.Define(set)}, cli.DefineListing(set)
 	command.RunE = func(command *cobra.Command, _ []string) error {
@@ -109,7 +110,7 @@ func clock(at int64) string {
 }
 
 func newHistoryCommand() *cobra.Command {
-	command := &cobra.Command{Use: "history NAME", Short: "List recent runs of a job, newest first", Args: cli.Arguments(1, 1, aName)}
+	command := target.Reader(&cobra.Command{Use: "history NAME", Short: "List recent runs of a job, newest first", Args: cli.Arguments(1, 1, aName)})
 	way := chronosAddress{chronos.Define(flags.On(command.Flags()))}
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -114,13 +115,13 @@ doesn't change the value again.`,
 }
 
 func newListCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "list [NAME...]",
 		Short: "List secrets, and the apps and jobs that use them",
 		Long: `List the names of secrets. OUTDATED counts the tasks that started before the last change, and therefore may have another value.
 USED BY also names the apps that have a secret as their certificate or passwords. It omits other users without tasks; "troupe secret delete"
 checks these too.`,
-	}
+	})
 	count := func(of func(*local.SecretUser) uint32) func(*local.SecretInfo) string {
 		return func(secret *local.SecretInfo) string {
 			sum := 0

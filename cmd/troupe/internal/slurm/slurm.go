@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -28,20 +29,21 @@ import (
 type program struct {
 	name, short string
 	define      func(set *pflag.FlagSet) func(call invocation) error
+	onlyReads   bool
 }
 
 func programs() []program {
 	return []program{
-		{"sbatch", "Submit a script", defineSbatch},
-		{"srun", "Run tasks in the current job, or in a new one", defineSrun},
-		{"salloc", "Keep resources for srun while a local command runs", defineSalloc},
-		{"squeue", "List waiting and running jobs", defineSqueue},
-		{"sacct", "List jobs with their results", defineSacct},
-		{"sacctmgr", "List your accounts", defineSacctmgr},
-		{"sshare", "List your accounts, without shares", defineSshare},
-		{"scancel", "Cancel or signal jobs", defineScancel},
-		{"sinfo", "Show the state of the hosts", defineSinfo},
-		{"scontrol", "Show jobs, hosts and settings, or requeue a job", defineScontrol},
+		{name: "sbatch", short: "Submit a script", define: defineSbatch},
+		{name: "srun", short: "Run tasks in the current job, or in a new one", define: defineSrun},
+		{name: "salloc", short: "Keep resources for srun while a local command runs", define: defineSalloc},
+		{name: "squeue", short: "List waiting and running jobs", define: defineSqueue, onlyReads: true},
+		{name: "sacct", short: "List jobs with their results", define: defineSacct, onlyReads: true},
+		{name: "sacctmgr", short: "List your accounts", define: defineSacctmgr, onlyReads: true},
+		{name: "sshare", short: "List your accounts, without shares", define: defineSshare, onlyReads: true},
+		{name: "scancel", short: "Cancel or signal jobs", define: defineScancel},
+		{name: "sinfo", short: "Show the state of the hosts", define: defineSinfo, onlyReads: true},
+		{name: "scontrol", short: "Show jobs, hosts and settings, or requeue a job", define: defineScontrol},
 	}
 }
 
@@ -100,7 +102,11 @@ func keepContexts() {
 func Commands() []*cobra.Command {
 	all := []*cobra.Command{newEnvCommand(), newSessionCommand()}
 	for _, p := range programs() {
-		all = append(all, &cobra.Command{Use: p.name, Short: p.short, Hidden: true, DisableFlagParsing: true, RunE: p.run})
+		command := &cobra.Command{Use: p.name, Short: p.short, Hidden: true, DisableFlagParsing: true, RunE: p.run}
+		if p.onlyReads {
+			target.Reader(command)
+		}
+		all = append(all, command)
 	}
 	return all
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -72,7 +73,7 @@ var columns = []cli.Column[*snapshots.Snapshot]{
 }
 
 func newListCommand() *cobra.Command {
-	command := &cobra.Command{Use: "list [VOLUME]", Short: "List the snapshots, oldest first", Args: cli.Arguments(0, 1, "")}
+	command := target.Reader(&cobra.Command{Use: "list [VOLUME]", Short: "List the snapshots, oldest first", Args: cli.Arguments(0, 1, "")})
 	set := flags.On(command.Flags())
 	listing := cli.DefineListing(set)
 	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/spf13/cobra"
 )
 
 // Cluster is the kind of target that a command finds by its masters. The other kinds are the names of services.
@@ -20,6 +22,21 @@ var (
 	// FromUserSettings is true if a context or a login has selected the cluster, instead of an address or a file of this host.
 	FromUserSettings atomic.Bool
 )
+
+const readerKey = "reader"
+
+// Reader declares that a command uses a cluster without changing it. This doesn't include its subcommands. All other commands refuse to
+// run if TROUPE_LOGIN and the current context name different clusters.
+func Reader(command *cobra.Command) *cobra.Command {
+	if command.Annotations == nil {
+		command.Annotations = map[string]string{}
+	}
+	command.Annotations[readerKey] = "true"
+	return command
+}
+
+// IsReader reports whether a command was passed to Reader.
+func IsReader(command *cobra.Command) bool { return command.Annotations[readerKey] != "" }
 
 var (
 	mu sync.Mutex

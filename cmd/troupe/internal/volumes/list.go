@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/units"
 )
@@ -27,7 +28,7 @@ type listedVolume struct {
 }
 
 func newListCommand() *cobra.Command {
-	command := &cobra.Command{Use: "list", Short: "List named volumes with their hosts, apps, used sizes and last snapshots", Args: cli.NoArguments}
+	command := target.Reader(&cobra.Command{Use: "list", Short: "List named volumes with their hosts, apps, used sizes and last snapshots", Args: cli.NoArguments})
 	set := flags.On(command.Flags())
 	c, listing := defineClient(set), cli.DefineListing(set)
 	command.RunE = func(command *cobra.Command, _ []string) error {
