@@ -48,7 +48,7 @@ func annotation(set *flags.Set, key string) string {
 // inLogin selects the cluster of a login.
 func (p MasterFlags) inLogin(line string) error {
 	login, err := clienttoken.ParseLogin(line)
-	if err != nil { // This includes an empty variable, which is usually a secret that the pipeline doesn't get.
+	if err != nil {
 		return fmt.Errorf("environment variable %s: %w", loginVariable, err)
 	}
 	for flag := range login.Settings {

@@ -45,7 +45,8 @@ func TestLoginVariable(t *testing.T) {
 	}{
 		{name: "no home", login: login, want: "cluster: staging (from TROUPE_LOGIN)\nas \"ci\""},
 		{name: "comments", login: "# cluster: a\r\n" + login + "\r\n# A note.", want: `as "ci"`},
-		{name: "empty", want: "expected the whole line"},
+		{name: "empty", current: same, want: "cluster: production\nas \"admin\""},
+		{name: "only the token", login: token, current: same, want: "expected the whole line"},
 		{name: "truncated", login: login[:len(login)-8], want: "incomplete"},
 		{name: "unknown flag", login: login + " --later=1", want: "unknown flag --later"},
 		{name: "flag wins", login: login, flags: trust + " --master=" + address, want: `as ""`},

@@ -95,7 +95,7 @@ func (p MasterFlags) find() (origin string, err error) {
 		}
 		return "from " + masterVariable, nil
 	}
-	if line, isSet := os.LookupEnv(loginVariable); isSet && named == "" {
+	if line := os.Getenv(loginVariable); strings.TrimSpace(line) != "" && named == "" {
 		return "from " + loginVariable, p.inLogin(line)
 	}
 	if found, err := p.inContext(named); err != nil || found != "" {
