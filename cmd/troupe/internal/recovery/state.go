@@ -44,6 +44,7 @@ const (
 	keyMaster          = "master"
 	keySecret          = "secret/"
 	keyDataKey         = "data-key"
+	keyGrants          = "grants" // exists from the first grant on
 	keyAlert           = "alert-1/"
 	keyApp             = "marathon/app"
 	keyInstance        = "marathon/instance/"
@@ -227,7 +228,8 @@ func adaptRegistry(state *registry.Backup, present registry.Backup, agents map[s
 		return hasPrefix(keyAgent, keyUnreachable, keyMaintenance, keyHostMaintenance)(entry) || entry.Key == keySecret+settings.Secret || recovery.Drill && hasPrefix(keyAlert)(entry)
 	})
 	for _, entry := range present.Entries {
-		if hasPrefix(keyAgent, keyMaintenance)(entry) {
+		// Masters that have had a grant take a state without keyGrants for a loss, and refuse all users. They remember who was limited.
+		if hasPrefix(keyAgent, keyMaintenance)(entry) || entry.Key == keyGrants && !slices.ContainsFunc(state.Entries, hasPrefix(keyGrants)) {
 			state.Entries = append(state.Entries, entry)
 		}
 	}
