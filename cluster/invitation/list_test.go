@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -265,7 +266,7 @@ func TestListRequiresTheAuthoritysKey(t *testing.T) {
 
 // The files of version 0.1.0 and the list in format 1 stay readable. Their hosts keep their names and credentials.
 func TestStoredFormats(t *testing.T) {
-	for _, sample := range []string{"0.1.0", "format-1"} {
+	for _, sample := range []string{"0.1.0", "format-1", "format-1-records"} {
 		t.Run(sample, func(t *testing.T) {
 			folder := t.TempDir()
 			if _, err := OpenAuthority(folder); err != nil {
@@ -294,6 +295,12 @@ func TestStoredFormats(t *testing.T) {
 			joined, _ := s.directory.Joined()
 			if names := slices.Sorted(maps.Keys(joined)); !slices.Equal(names, []string{"alice", "host2", "host2_2", "host3"}) {
 				t.Errorf("an earlier version finds %v", names)
+			}
+			all, err := s.restarted().current()
+			agent := &local.JoinedHost_Agent{Id: "S2", Hostname: "10.0.0.2", Revision: 3}
+			hasRecords := all["host2"].Label() == "db_2" && proto.Equal(all["host2"].GetAgent(), agent) && all["host3"].GetRemoved() == 1790000000
+			if err != nil || hasRecords != (sample == "format-1-records") || !hasRecords && all["host2"].Label() != "host2" {
+				t.Errorf("the rewritten list is %v, %v", all, err)
 			}
 		})
 	}

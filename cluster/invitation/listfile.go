@@ -16,7 +16,8 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 )
 
-// listFormat must be increased if older versions could misinterpret the file.
+// listFormat must be increased if older versions could misinterpret the file. They ignore the displayed name, the removal and the agent of an
+// entry, so these fields are part of format 1, and a master can still be downgraded.
 const listFormat = 1
 
 // listFile is the content of a master's copy of the list.
