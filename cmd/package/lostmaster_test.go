@@ -27,7 +27,7 @@ func TestLostFirstMaster(t *testing.T) {
 	}
 	// Marathon is added later, and needs a standby.
 	hosts[1].MustRun("systemctl enable --now troupe-marathon")
-	agent.Await("troupe trouble | grep 'marathon runs only on 10.0.0.2'")
+	agent.Await("troupe trouble | grep 'marathon runs only on host2 (10.0.0.2)'")
 	hosts[2].MustRun("systemctl enable --now troupe-marathon")
 	agent.Await("troupe trouble | grep 'all is well'")
 	agent.Await("troupe masters | grep -c 'leads\\|follows' | grep 3")

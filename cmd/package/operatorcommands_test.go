@@ -288,6 +288,7 @@ func (o *operator) reinstateAgents() {
 
 var (
 	joinCommand  = regexp.MustCompile(`join \S+ --token=\S+`)
+	namedHost    = regexp.MustCompile(`\w+ \((10\.[\d.:]+)\)`)
 	agentAdvice  = regexp.MustCompile(`troupe ((?:reactivate|drain --mark_gone) [\w.-]+)`)
 	wipeAdvice   = regexp.MustCompile(`troupe (app wipe /notes/(\w+) [\w.-]+)`)
 	cloneAdvice  = regexp.MustCompile(`has a copy on (\S+) .* deleting WORK_DIR/meta/slaves/latest`)
@@ -310,6 +311,7 @@ func (o *operator) followAdvice() {
 	followed := map[string]bool{}
 	follow := func(advice *regexp.Regexp, name string, do func(subject, line string)) {
 		for _, line := range lines {
+			line = namedHost.ReplaceAllString(line, "$1") // The operator knows hosts by their addresses.
 			if found := advice.FindStringSubmatch(line); found != nil && !followed[found[1]] {
 				followed[found[1]] = true
 				o.counts["advice: "+name]++

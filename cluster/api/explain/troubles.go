@@ -112,6 +112,9 @@ func (t *Troubles) find(ctx context.Context, s *snapshot) []*trouble.Trouble {
 	defer cancel()
 	all := s.everyTrouble(t.View.Now())
 	t.explainWaiting(ctx, s, all)
+	for _, one := range all {
+		s.nameHosts(one)
+	}
 	return all
 }
 

@@ -117,10 +117,14 @@ func (p planner) noteMovablePorts(ctx context.Context, out io.Writer, changes []
 			continue
 		}
 		app, err := p.marathon.App(ctx, c.ID)
-		if err != nil || len(app.Tasks) != 1 || preflight.ListAgents(ctx, p.marathon.Service).Hosts() < 2 {
+		if err != nil || len(app.Tasks) != 1 {
 			continue
 		}
-		host := cli.Printable(app.Tasks[0].Host)
+		agents := preflight.ListAgents(ctx, p.marathon.Service)
+		if agents.Hosts() < 2 {
+			continue
+		}
+		host := cli.Printable(agents.NameOf(app.Tasks[0].Host))
 		constraint := fmt.Sprintf(`constraints: [["@hostname", "IS", %q]]`, host)
 		if p.project != nil {
 			constraint = fmt.Sprintf(`deploy: {placement: {constraints: ["node.hostname == %s"]}}`, host)

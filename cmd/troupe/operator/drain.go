@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 func newDrainCommand() *cobra.Command {
@@ -309,7 +310,7 @@ var agentNames = cli.NamesOf(allAgents, func(a *agent) []string { return []strin
 func hosts(agents []*agent) string {
 	var names []string
 	for _, a := range agents {
-		names = append(names, cli.Printable(a.GetAgentInfo().GetHostname()))
+		names = append(names, cli.Printable(routing.HostName(a.GetAgentInfo().GetAttributes(), a.GetAgentInfo().GetHostname())))
 	}
 	return strings.Join(names, ", ")
 }

@@ -140,9 +140,8 @@ func explainApp(ctx context.Context, client marathonapi.Client, leader cli.Endpo
 		if item.App.ID == app.ID || item.Pod.ID == app.ID {
 			e.Summary = fmt.Sprintf("%d of %d instances are running, and %d %s to be launched.", app.TasksRunning, app.Instances, item.Count, map[bool]string{true: "waits", false: "wait"}[item.Count == 1])
 			app.explainQueued(e, item)
-			preflight.ExplainShortage(ctx, leader, e, demandOf(app.Spec), func(host string) bool {
-				return app.mayRunOn(host, hostnames.Read(ctx, leader).Others(host))
-			})
+			names := hostnames.Read(ctx, leader)
+			preflight.ExplainShortage(ctx, leader, e, demandOf(app.Spec), func(host string) bool { return app.mayRunOn(host, names.Others(host)) })
 			if item.Delay.Overdue && item.VolumeProblem == "" {
 				explainBlockedUpdate(ctx, client, leader, app.App, e)
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // Agents are the agents of a cluster that the user may see.
@@ -19,6 +20,7 @@ type Agents struct {
 type agent struct {
 	ID, PID, Hostname string
 	Active            bool
+	Attributes        map[string]any
 	Resources         struct {
 		Demand
 		GPUs  float64
@@ -67,6 +69,17 @@ func (a Agents) Hosts() int {
 		}
 	}
 	return len(hosts)
+}
+
+// NameOf returns the name with which a constraint should select the host of an agent. Unlike a hostname that is an IP address, the name of
+// a joined host stays when its address changes.
+func (a Agents) NameOf(hostname string) string {
+	for _, one := range a.list {
+		if name, _ := one.Attributes[routing.NameAttribute].(string); one.Hostname == hostname && one.Active && name != "" {
+			return name
+		}
+	}
+	return hostname
 }
 
 // EnableGPUs is the advice for agents that don't offer the GPUs of their hosts.

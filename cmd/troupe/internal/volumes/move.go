@@ -71,7 +71,7 @@ continue on their former host. The former copy is kept as NAME@GENERATION.`,
 			}
 		}
 		for _, volume := range volumes {
-			fmt.Fprintln(out, cli.Printable(volume.Name+": "+describeMove(volume)))
+			fmt.Fprintln(out, c.named(ctx, volume.Name+": "+describeMove(volume)))
 		}
 		if *check || *detach {
 			return nil
@@ -137,7 +137,7 @@ func (c client) followMoves(ctx context.Context, timeout time.Duration, out, war
 		if ctx.Err() != nil {
 			return fmt.Errorf("%w\nThe move continues; repeat the command to follow it", err)
 		} else if err == nil {
-			fmt.Fprintln(out, now)
+			fmt.Fprintln(out, c.named(ctx, now.String()))
 			moved = append(moved, now)
 		}
 		failed = errors.Join(failed, err, c.printKept(ctx, out, volume.Name))
@@ -167,7 +167,7 @@ func (c client) awaitMove(ctx context.Context, volume marathonapi.Volume) (marat
 		case move == nil:
 			return now, cli.Refused(errors.New(cli.Printable("the move of " + now.Name + " was canceled; the volume is on " + now.Host)))
 		case move.State == "failed":
-			return now, errors.New(cli.Printable(move.Text) + "\n" + cli.Printable(now.Name+" stays on "+now.Host))
+			return now, errors.New(c.named(ctx, move.Text) + "\n" + c.named(ctx, now.Name+" stays on "+now.Host))
 		case move.State == "switching":
 			activity.Store(&move.Text)
 			err = cli.NotRunning(errors.New(cli.Printable(cmp.Or(move.Text, now.Problem))))

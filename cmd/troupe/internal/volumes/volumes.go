@@ -49,7 +49,7 @@ func (c client) awaitVolume(ctx context.Context, volume marathonapi.Volume, done
 	defer c.showActivity(func() string { return cli.Printable(*problem.Load()) })()
 	for began := time.Now(); !done(volume); {
 		if time.Since(began) > volumeTimeout {
-			return volume, cli.NotRunning(errors.New(cli.Printable(volume.Problem)))
+			return volume, cli.NotRunning(errors.New(c.named(ctx, volume.Problem)))
 		}
 		if !sleep.For(ctx, marathonapi.PollInterval) {
 			return volume, context.Cause(ctx)
@@ -117,6 +117,14 @@ func (c client) listedHost(ctx context.Context, host string) string {
 		return host
 	}
 	return hostnames.Listed(ctx, leader, host)[0]
+}
+
+// named returns a printable message, with the names of the hosts that it mentions.
+func (c client) named(ctx context.Context, message string) string {
+	if leader, err := c.Leader(ctx); err == nil {
+		message = hostnames.Namer(ctx, leader)(message)
+	}
+	return cli.Printable(message)
 }
 
 // checkHost returns an error for a host without an agent. If the agents are unknown, Marathon waits for the host instead.
@@ -201,7 +209,7 @@ func (c client) deleteVolume(ctx context.Context, out, errorOutput io.Writer, id
 		fmt.Fprintln(errorOutput, cli.Printable("warning: "+volume.Problem))
 	}
 	if len(volume.Apps) == 0 && !yes { // Otherwise Marathon refuses.
-		if err := terminal.Confirm("Delete " + cli.Printable(volume.ID+" on "+cmp.Or(volume.Host, "its host")) + " and all its data?"); err != nil {
+		if err := terminal.Confirm("Delete " + c.named(ctx, volume.ID+" on "+cmp.Or(volume.Host, "its host")) + " and all its data?"); err != nil {
 			return err
 		}
 	}
@@ -245,9 +253,9 @@ func (c client) printKept(ctx context.Context, out io.Writer, name string) error
 		case !v.Available && v.Problem != "":
 			fmt.Fprintln(out, cli.Printable(v.Problem))
 		case v.State == "abandoned":
-			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("%s on %s is from an unfinished restore, and is kept until `troupe volume delete %[1]s`", v.ID, v.Host)))
+			fmt.Fprintln(out, c.named(ctx, fmt.Sprintf("%s on %s is from an unfinished restore, and is kept until `troupe volume delete %[1]s`", v.ID, v.Host)))
 		default:
-			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("%s on %s is kept until `troupe volume delete %[1]s`", v.ID, v.Host)))
+			fmt.Fprintln(out, c.named(ctx, fmt.Sprintf("%s on %s is kept until `troupe volume delete %[1]s`", v.ID, v.Host)))
 		}
 	}
 	return err
