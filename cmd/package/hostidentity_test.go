@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -107,4 +109,52 @@ func TestLostHostsAreReplaced(t *testing.T) {
 	second.IP("link set eth0 up")
 	second.Await("! " + runs + " && [ $(systemctl is-active troupe-agent) = inactive ]")
 	second.MustRun(hasFiles)
+}
+
+// addCopy boots a server with the name, the keys and the data of a host, and starts the same services.
+func (s *site) addCopy(original *host) *host {
+	h, image := s.addServer(), filepath.Join(s.t.TempDir(), "image")
+	files := original.MustRun("tar --create --gzip --exclude='*reserve*' /etc/troupe /var/lib/{mesos,troupe*} /etc/systemd/system/*/troupe-* 2> /dev/null | base64")
+	if err := os.WriteFile(image, []byte(files), 0o600); err != nil {
+		s.t.Fatal(err)
+	}
+	h.Put(image, "/root/image")
+	h.Put(s.deb, "/root/troupe.deb")
+	h.changeName(original.name)
+	h.MustRun(`set -e; dpkg --install troupe.deb; base64 --decode image | tar --extract --gzip --directory=/
+		systemctl daemon-reload; cd /etc/systemd/system/multi-user.target.wants; systemctl start --no-block troupe-*`)
+	return h
+}
+
+// A copy of a running host has that host's key, but doesn't get its record. Messages call the hosts by the names in their records.
+func TestCopiesOfHostsAreRefused(t *testing.T) {
+	hosttest.Slow(t, "hosts")
+	s := newSite(t)
+	l := s.addLaptop()
+	originals := []*host{s.addServer(), s.addServer()}
+	l.must("troupe host add root@10.0.0.1 root@10.0.0.2")
+	const state = "troupe host list -o json; troupe context"
+	before := l.must(state)
+	for _, original := range originals { // The first one has the only master.
+		clone := s.addCopy(original)
+		l.Await(asUser("ssh root@" + clone.address + " true"))
+		want := "has the key of the host " + original.name + ", which still responds at " + original.address
+		l.refused("troupe host add root@"+clone.address, 5, want)
+		l.refused("troupe host add root@"+original.address+" root@"+clone.address, 5, want)
+		l.refused("troupe host reboot root@"+clone.address, 5, "but not its address")
+		if after := l.must(state); after != before {
+			t.Errorf("a copy of %s has changed\n%s\nto\n%s", original.name, before, after)
+		}
+		clone.PowerOff()
+	}
+
+	for _, step := range [][2]string{
+		{"troupe volume create notes --host=host1 && troupe volume move notes --check", "from host1 (10.0.0.1) to host2 (10.0.0.2)"},
+		{"troupe why host2", "agent host2 (10.0.0.2)"},
+		{`troupe apply - <<< '{id: mqtt, cmd: sleep 1000, cpus: 0.1, mem: 32, requirePorts: true, portDefinitions: [{port: 31883}]}'`, `"IS", "host`},
+	} {
+		if output := l.must(step[0]); !strings.Contains(output, step[1]) {
+			t.Errorf("the output of %s lacks %q:\n%s", step[0], step[1], output)
+		}
+	}
 }
