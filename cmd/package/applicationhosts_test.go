@@ -21,6 +21,7 @@ func TestApplicationFromLaptop(t *testing.T) {
 	a.serveImages(applicationImages(t))
 	a.serveRepository()
 	a.acme = newAuthority(a.site)
+	a.acme.RenewAfter(0) // The authority reaches only the first host, which reboots and may be removed. TestApplication has the renewal.
 	a.client = newClient(a.site, a.acme.Roots)
 	chat := a.serveChat()
 	l := a.addLaptop()
