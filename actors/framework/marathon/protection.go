@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // HAProxy protects apps by their labels, for example with a password. The built-in balancer must not serve a domain without
@@ -49,7 +51,7 @@ func protectionOf(definition *pb.App, domain ingress.Domain, secure bool) (found
 	return found
 }
 
-// undoWouldOpenDomains reports whether an untried version has added a protection, which already applies to the running one.
+// undoWouldOpenDomains reports whether an untried version has a protection that the running one lacks.
 func (m *Marathon) undoWouldOpenDomains(id string) bool {
 	latest := m.apps.Get(id).definition()
 	return m.isUntried(latest) && opensDomains(latest, m.running(id))
@@ -57,9 +59,23 @@ func (m *Marathon) undoWouldOpenDomains(id string) bool {
 
 // opensDomains reports whether the domains of the running definition lack a protection of the latest one.
 func opensDomains(latest, running *pb.App) bool {
-	adds := func(label string) bool { return latest.GetLabels()[label] != "" && running.GetLabels()[label] == "" }
+	now, before := latest.GetLabels(), running.GetLabels()
+	hasOtherUsers := now[pb.PasswordLabel] != "" && secrets.Name(now[pb.PasswordLabel]) != secrets.Name(before[pb.PasswordLabel])
+	admitsMore := hasOtherUsers || !allowsAllOf(now[pb.AllowLabel], before[pb.AllowLabel])
 	return slices.ContainsFunc(ingress.DomainsOf(running), func(d ingress.Domain) bool {
-		return adds(pb.PasswordLabel) || adds(pb.AllowLabel) || protectionOf(latest, d, true).unmet != "" && protectionOf(running, d, true).unmet == ""
+		return admitsMore || protectionOf(latest, d, true).unmet != "" && protectionOf(running, d, true).unmet == ""
+	})
+}
+
+// allowsAllOf reports whether each network of the other list is inside one of the first list. An empty list allows all addresses.
+func allowsAllOf(list, other string) bool {
+	if list == "" || list == other {
+		return true
+	}
+	allowed, _ := pb.ParseNetworks(list)
+	networks, err := pb.ParseNetworks(other)
+	return err == nil && !slices.ContainsFunc(networks, func(inner netip.Prefix) bool {
+		return !slices.ContainsFunc(allowed, func(outer netip.Prefix) bool { return outer.Bits() <= inner.Bits() && outer.Contains(inner.Addr()) })
 	})
 }
 

@@ -40,3 +40,29 @@ func TestProtectiveLabels(t *testing.T) {
 		t.Error("a domain that requires HTTPS is served without a certificate")
 	}
 }
+
+func TestRollbackOpensDomains(t *testing.T) {
+	for _, test := range []struct {
+		label, latest, earlier string
+		want                   bool
+	}{
+		{pb.AllowLabel, "10.0.0.9/32", "10.0.0.0/24", true},
+		{pb.AllowLabel, "10.0.0.0/25", "10.0.0.0/24", true},
+		{pb.AllowLabel, "10.0.0.9", "10.0.0.8", true},
+		{pb.AllowLabel, "0.0.0.0/0", "10.0.0.9,fd00::/64", true},
+		{pb.AllowLabel, "10.0.0.9", "", true},
+		{pb.AllowLabel, "fd00::/8, 10.0.0.0/24", "10.0.0.9,fd00::/64", false},
+		{pb.AllowLabel, "", "10.0.0.9", false},
+		{pb.PasswordLabel, "shop/admins", "shop/staff", true},
+		{pb.PasswordLabel, "shop/admins", "", true},
+		{pb.PasswordLabel, "shop/admins", "shop/admins", false},
+		{pb.PasswordLabel, "", "shop/staff", false},
+	} {
+		with := func(value string) *pb.App {
+			return &pb.App{Labels: map[string]string{pb.DomainLabel: "shop.example", test.label: value}}
+		}
+		if got := opensDomains(with(test.latest), with(test.earlier)); got != test.want {
+			t.Errorf("%+v: got %t", test, got)
+		}
+	}
+}
