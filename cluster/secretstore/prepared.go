@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -19,13 +20,26 @@ import (
 // A revision of a project prepares new values, which only its own tasks get. A value becomes current when a framework publishes the
 // commit of its revision. The store applies the published commits before each access, so no reader sees the former value afterwards.
 // Any other change of a secret drops its prepared values, so a commit never overwrites a later change.
+//
+// A secret can become reserved for the admins of / after another user has prepared a value. That value stays prepared while the secret is
+// reserved, so the tasks of its revision keep it, and no other task gets it.
+
+// limitedMark follows the stored author of a prepared value who wasn't an admin of /. The name alone can't show that later, because
+// permissions also depend on the groups of a login.
+const limitedMark = "\x00limited"
 
 // maxPrepared limits the prepared values of a secret.
 const maxPrepared = 20
 
-// Follow sets the source of the references that all frameworks have published, by group. Call it before the other methods.
-func (s *Store) Follow(published func(context.Context) map[string][]*references.Definition) {
-	s.published = published
+// Follow sets the source of the references that all frameworks have published, by group. checkUnreserved returns an error if only an admin
+// of / may change a secret, or if that is unknown. Call Follow before the other methods.
+func (s *Store) Follow(published func(context.Context) map[string][]*references.Definition, checkUnreserved func(ctx context.Context, name string) error) {
+	s.published, s.checkUnreserved = published, checkUnreserved
+}
+
+// Withheld returns why the values of committed revisions aren't current, by the name of the secret.
+func (s *Store) Withheld(ctx context.Context) (map[string]error, error) {
+	return locked(ctx, s, func() (map[string]error, error) { return maps.Clone(s.withheld), nil })
 }
 
 // Commit applies the published commits without waiting for the next access.
@@ -41,6 +55,9 @@ func (s *Store) Prepare(ctx context.Context, who rights.Set, name string, value 
 	}
 	if len(value) > MaxValueBytes {
 		return nil, refuse(http.StatusRequestEntityTooLarge, "the value exceeds the limit of %d KB", MaxValueBytes>>10)
+	}
+	if who.Level("/") < rights.Admin {
+		prepared.Author += limitedMark
 	}
 	return locked(ctx, s, func() (*local.SecretInfo, error) {
 		before, err := s.find(name)
@@ -102,12 +119,16 @@ func revisionsOf(secret *local.StoredSecret) *local.SecretRevisions {
 
 // follow applies the published revisions to the secrets with prepared values.
 func (s *Store) follow(ctx context.Context) error {
-	if len(s.prepared) == 0 || s.published == nil {
+	if clear(s.withheld); len(s.prepared) == 0 || s.published == nil {
 		return nil
 	}
 	published := s.published(ctx)
 	for _, name := range slices.Sorted(maps.Keys(s.prepared)) {
-		if next := revised(s.secrets[name], published, time.Now().UnixNano()); !proto.Equal(next, s.secrets[name]) {
+		next, refusal := revised(s.secrets[name], published, time.Now().UnixNano(), func() error { return s.checkUnreserved(ctx, name) })
+		if refusal != nil {
+			s.withheld[name] = refusal
+		}
+		if !proto.Equal(next, s.secrets[name]) {
 			if err := s.write(ctx, &local.ChangeSecrets{Put: []*local.StoredSecret{next}}); err != nil {
 				return err
 			}
@@ -116,9 +137,10 @@ func (s *Store) follow(ctx context.Context) error {
 	return nil
 }
 
-// revised returns a copy of a secret after the published commits, without the prepared values that nothing needs.
-func revised(secret *local.StoredSecret, published map[string][]*references.Definition, now int64) *local.StoredSecret {
-	next := proto.CloneOf(secret)
+// revised returns a copy of a secret after the published commits, without the prepared values that nothing needs. refusal is why it
+// lacks the last commit.
+func revised(secret *local.StoredSecret, published map[string][]*references.Definition, now int64, checkUnreserved func() error) (next *local.StoredSecret, refusal error) {
+	next = proto.CloneOf(secret)
 	all := next.Prepared
 	slices.SortStableFunc(all, func(a, b *local.PreparedValue) int { return cmp.Compare(a.Key, b.Key) })
 	next.Prepared = nil
@@ -127,8 +149,14 @@ func revised(secret *local.StoredSecret, published map[string][]*references.Defi
 		project.Add(published[p.Group])
 		p.InUse = slices.ContainsFunc(published[p.Group], func(d *references.Definition) bool { return slices.Contains(d.Prepared, p.Key) })
 		p.UnlistedNanos = cmp.Or(p.UnlistedNanos, now)
-		switch revision := project.Find(p.Key); {
-		case revision.GetCommitted():
+		revision := project.Find(p.Key)
+		if revision.GetCommitted() {
+			if refusal = nil; strings.HasSuffix(p.Author, limitedMark) && !proto.Equal(p.Value, next.Current) {
+				refusal = checkUnreserved()
+			}
+		}
+		switch {
+		case revision.GetCommitted() && refusal == nil:
 			commit(next, p, now)
 		case revision != nil || p.InUse:
 			p.UnlistedNanos, next.Prepared = 0, append(next.Prepared, p)
@@ -136,7 +164,7 @@ func revised(secret *local.StoredSecret, published map[string][]*references.Defi
 			next.Prepared = append(next.Prepared, p)
 		}
 	}
-	return next
+	return next, refusal
 }
 
 // commit makes a value current. It drops the secret's prepared values, which must be those of earlier revisions.
@@ -155,7 +183,7 @@ func commit(secret *local.StoredSecret, p *local.PreparedValue, now int64) {
 			since, secret.Holders = min(since, other.PreparedNanos), append(secret.Holders, other.Key)
 		}
 	}
-	secret.Current, secret.Author, secret.RolledBack = p.Value, p.Author, false
+	secret.Current, secret.Author, secret.RolledBack = p.Value, strings.TrimSuffix(p.Author, limitedMark), false
 	secret.ChangedNanos, secret.CommittedNanos = max(since, secret.ChangedNanos+1), now
 }
 

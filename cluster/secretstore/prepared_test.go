@@ -2,6 +2,7 @@ package secretstore
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/references"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 const firstKey, secondKey = "2026-01-01T00:00:01.000Z", "2026-01-01T00:00:02.000Z"
@@ -49,7 +51,7 @@ func TestPreparedValues(t *testing.T) {
 			s = lead(t, entries, protection)
 			s.Follow(func(context.Context) map[string]published {
 				return map[string]published{"/shop": test.published, "/blog": commit}
-			})
+			}, nil)
 			expect(t, s, "shop/db", test.current)
 			for group, want := range map[string]string{"/shop": test.ofTasks, "/shop/other": test.current} {
 				if got, _, err := s.GetForRevision(t.Context(), "shop/db", group, firstKey); string(got) != want {
@@ -60,10 +62,33 @@ func TestPreparedValues(t *testing.T) {
 	}
 }
 
+// Only the commit of an admin of / changes a reserved secret, also after a failover.
+func TestCommitOfReservedSecret(t *testing.T) {
+	for group, want := range map[string]string{"/": "new", "/shop": "old"} {
+		entries, protection := registry.NewMemory(), Protection{File: keyFile(t, "k")}
+		s, who := lead(t, entries, protection), rights.Levels(map[string]rights.Level{group: rights.Admin})
+		set(t, s, "shop/db", "old")
+		if _, err := s.Prepare(t.Context(), who, "shop/db", []byte("new"), &local.PreparedValue{Group: "/shop", Key: firstKey, Author: "ann"}); err != nil {
+			t.Fatal(err)
+		}
+		s = lead(t, entries, protection)
+		refusal := errors.New("reserved")
+		s.Follow(func(context.Context) map[string][]*references.Definition {
+			return map[string][]*references.Definition{"/shop": {listing(firstKey, true)}}
+		}, func(context.Context, string) error { return refusal })
+		expect(t, s, "shop/db", want)
+		refusal = nil
+		expect(t, s, "shop/db", "new")
+		if list, err := s.List(t.Context()); err != nil || list[0].Author != "ann" {
+			t.Errorf("got %v, %v, want the author ann", list, err)
+		}
+	}
+}
+
 func TestUnstartedValueExpires(t *testing.T) {
 	secret := &local.StoredSecret{Prepared: []*local.PreparedValue{{Group: "/shop", Key: firstKey, UnlistedNanos: 1}}}
 	for age, want := range map[time.Duration]int{23 * time.Hour: 1, 25 * time.Hour: 0} {
-		if got := revised(secret, nil, int64(age)).Prepared; len(got) != want {
+		if got, _ := revised(secret, nil, int64(age), nil); len(got.Prepared) != want {
 			t.Errorf("after %v: got %v, want %d values", age, got, want)
 		}
 	}
@@ -75,7 +100,7 @@ func TestStoredPreparedValue(t *testing.T) {
 	committed := false
 	s.Follow(func(context.Context) map[string][]*references.Definition {
 		return map[string][]*references.Definition{"/shop": {listing(secondKey, committed)}}
-	})
+	}, nil)
 	expect(t, s, "shop/db", "old")
 	info, err := s.Compare(t.Context(), "shop/db", []byte("new"))
 	if got := info.GetRevisions(); err != nil || got.GetCommitted() == 0 || !slices.Equal(got.Holders, []string{firstKey}) || !slices.Equal(got.Equal, []string{secondKey}) {

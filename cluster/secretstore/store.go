@@ -35,9 +35,10 @@ const (
 // Store reads and changes the secrets of a leading master. It must be the only one that changes them in the registry.
 // Its methods return errors of the type *Error, and changes are durable when they return.
 type Store struct {
-	ask        registrycache.Registrar
-	protection Protection
-	published  func(context.Context) map[string][]*references.Definition // see Follow
+	ask             registrycache.Registrar
+	protection      Protection
+	published       func(context.Context) map[string][]*references.Definition // see Follow
+	checkUnreserved func(ctx context.Context, name string) error
 
 	cache     registrycache.Cache[contents]
 	*contents      // of the cache, while it is locked
@@ -47,8 +48,9 @@ type Store struct {
 // contents is a copy of the registry's entries, which are never modified.
 type contents struct {
 	secrets  map[string]*local.StoredSecret
-	stored   *local.DataKey  // nil: none was needed yet
-	prepared map[string]bool // the names of the secrets with prepared values
+	stored   *local.DataKey   // nil: none was needed yet
+	prepared map[string]bool  // the names of the secrets with prepared values
+	withheld map[string]error // see Withheld
 }
 
 func (c *contents) put(secret *local.StoredSecret) {
@@ -81,7 +83,7 @@ func (s *Store) read(ctx context.Context) (*contents, error) {
 	if err != nil {
 		return nil, refuse(http.StatusServiceUnavailable, "failed to read the masters' state: %v", err)
 	}
-	read := &contents{map[string]*local.StoredSecret{}, listed.Key, map[string]bool{}}
+	read := &contents{map[string]*local.StoredSecret{}, listed.Key, map[string]bool{}, map[string]error{}}
 	for _, secret := range listed.Secrets {
 		read.put(secret)
 	}

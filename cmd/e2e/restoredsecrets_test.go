@@ -34,7 +34,7 @@ func TestRestoreOutdatesLaterSecrets(t *testing.T) {
 	c.master.kill(syscall.SIGTERM)
 	c.run(0, "", "restore old.backup --force --work_dir="+c.dir+"/master", "these secrets: shop/db\n")
 	c.master.restart()
-	c.await("secret list", "/shop/web")
+	c.awaitMatch("secret list", `shop/db .* 1 +\d+ +/shop/web`)
 	if db, smtp := c.outdated("shop/db"), c.outdated("shop/smtp"); db != 1 || smtp != 0 {
 		t.Errorf("got %d and %d outdated tasks, want 1 and 0", db, smtp)
 	}

@@ -147,7 +147,13 @@ func (p planner) awaitSecret(ctx context.Context, name, key string) (hasValue bo
 		}
 		info, err := secret.Compare(ctx, leader, name, p.project.SecretValues[name])
 		hasValue = info.GetUnchanged() || info.GetRevisions().GetEqualsCurrent()
-		return !slices.Contains(info.GetRevisions().GetPrepared(), key), err
+		if !slices.Contains(info.GetRevisions().GetPrepared(), key) {
+			return true, err
+		}
+		if err := secret.CheckAuthorized(ctx, leader, name); err != nil {
+			return false, fmt.Errorf("only the apps of this revision get the new value: %w", err)
+		}
+		return false, nil
 	})
 	return hasValue, err
 }

@@ -8,13 +8,16 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// Missing finds apps and jobs that run with a secret that was deleted since.
+// Missing finds apps and jobs that run with a secret that was deleted since, and the secrets that lack the value of a revision.
 func (s *Server) Missing(ctx context.Context) (found []*trouble.Trouble, err error) {
 	demands := s.View.SecretDemands(s.ServicePrincipals)
 	if len(demands) == 0 || s.Store == nil {
 		return nil, lookup.ErrSkipped
 	}
 	stored, err := s.Store.List(ctx)
+	if err == nil {
+		found, err = s.withheld(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}

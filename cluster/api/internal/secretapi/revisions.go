@@ -2,19 +2,26 @@ package secretapi
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/references"
+	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
 // WatchRevisions makes the store follow the revisions in the view.
 func (s *Server) WatchRevisions() {
 	if s.Store != nil {
-		s.Store.Follow(s.publishedByGroup)
+		s.Store.Follow(s.publishedByGroup, s.Inputs.CheckUnreservedSecret)
 	}
 }
 
@@ -37,6 +44,23 @@ func (s *Server) CommitRevisions(ctx context.Context) {
 	if err := s.Store.Commit(ctx); err != nil {
 		s.Log.Warn().Err(err).Msg("failed to commit prepared secrets")
 	}
+}
+
+// withheld reports the secrets that lack the value of a committed revision.
+func (s *Server) withheld(ctx context.Context) (found []*trouble.Trouble, err error) {
+	refusals, err := s.Store.Withheld(ctx)
+	for _, name := range slices.Sorted(maps.Keys(refusals)) {
+		reason := refusals[name].Error()
+		if refusal, is := errors.AsType[*web.Refusal](refusals[name]); is {
+			reason = refusal.Text
+		}
+		found = append(found, &trouble.Trouble{
+			Kind: "revision_incomplete", Group: secrets.Owner(name), Affected: []string{"secret " + name}, AffectedCount: 1,
+			Text: fmt.Sprintf("the new value of secret %s is held back, and only the apps of its revision get it: %s", name, reason),
+			Next: text.ShellLine("troupe", "secret", "set", name),
+		})
+	}
+	return found, err
 }
 
 // prepare stores a value for the revision in the parameters group and revision.

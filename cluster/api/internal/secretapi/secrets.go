@@ -3,6 +3,7 @@
 package secretapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/exposure"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -51,6 +53,7 @@ type Server struct {
 // Inputs protects the secrets that workloads use; see workloads.Index.
 type Inputs interface {
 	MayChange(r *http.Request, kind, name string) error
+	CheckUnreservedSecret(ctx context.Context, name string) error
 	CheckUnusedSecret(ctx context.Context, name string) error
 }
 
@@ -124,11 +127,33 @@ func (s *Server) list(w http.ResponseWriter, r *http.Request) error {
 		s.addRegistries(r.Context(), list.Secrets)
 	}
 	s.View.AddSecretUsers(list.Secrets, s.ServicePrincipals)
+	if web.Query(r).Get("definitions") == "true" {
+		s.addDefinitions(r.Context(), who, list.Secrets)
+	}
 	if err := s.Store.Check(r.Context()); err != nil {
 		list.Problem = err.Error()
 	}
 	handler.SendMessage(w, r, list)
 	return nil
+}
+
+// addDefinitions adds the apps and jobs without tasks to the users of secrets.
+func (s *Server) addDefinitions(ctx context.Context, who rights.Set, list []*local.SecretInfo) {
+	users := map[string][]*local.SecretUser{}
+	for group, definitions := range s.publishedByGroup(ctx) {
+		for _, d := range definitions {
+			for _, name := range d.Secrets {
+				if (d.Kind == images.App || d.Kind == images.Job) && who.Level(group) >= rights.Viewer {
+					users[name] = append(users[name], &local.SecretUser{Kind: d.Kind, Id: d.Id})
+				}
+			}
+		}
+	}
+	for _, secret := range list {
+		all := slices.Concat(secret.Users, users[secret.Name])
+		slices.SortStableFunc(all, func(a, b *local.SecretUser) int { return cmp.Compare(a.Id, b.Id) })
+		secret.Users = slices.CompactFunc(all, func(a, b *local.SecretUser) bool { return a.Id == b.Id })
+	}
 }
 
 // change sets a value or rolls it back.
@@ -150,6 +175,11 @@ func (s *Server) change(r *http.Request, name string) (*local.SecretInfo, error)
 		return nil, fmt.Errorf("read the value: %w", err)
 	}
 	if web.Query(r).Get("dry_run") == "true" {
+		if web.Query(r).Get("authorize") == "true" {
+			if err := s.Inputs.MayChange(r, exposure.Secret, name); err != nil {
+				return nil, err
+			}
+		}
 		return s.Store.Compare(r.Context(), name, value)
 	}
 	if err := s.Inputs.MayChange(r, exposure.Secret, name); err != nil {

@@ -38,6 +38,11 @@ func (x *Index) MayChange(r *http.Request, kind, name string) error {
 	return uncheckedInput(changes[0].Input, errors.New("this master doesn't lead, and has no credential of a service for asking the leader"))
 }
 
+// CheckUnreservedSecret returns a *web.Refusal unless deployers may change a secret. The master must lead.
+func (x *Index) CheckUnreservedSecret(ctx context.Context, name string) error {
+	return x.checkInputs(ctx, []exposure.Change{{Input: exposure.Input{Kind: exposure.Secret, Name: name}}}, http.StatusForbidden)
+}
+
 // ServeInputs handles gateway.InputsPath.
 func (x *Index) ServeInputs(w http.ResponseWriter, r *http.Request) {
 	const largest = 16 << 20

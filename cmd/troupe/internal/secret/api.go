@@ -21,8 +21,12 @@ import (
 
 // List returns the secrets that the user may see.
 func List(ctx context.Context, leader cli.Endpoint) (*local.SecretList, error) {
+	return listWith(ctx, leader, "")
+}
+
+func listWith(ctx context.Context, leader cli.Endpoint, query string) (*local.SecretList, error) {
 	list := &local.SecretList{}
-	err := leader.Get(ctx, secretstore.Path, list)
+	err := leader.Get(ctx, secretstore.Path+query, list)
 	if cli.IsNotFound(err) {
 		err = unsupported(leader)
 	}
@@ -64,6 +68,12 @@ func Prepare(ctx context.Context, leader cli.Endpoint, name string, value []byte
 // Compare is like Set, but changes nothing. For a missing secret, the result has only a name.
 func Compare(ctx context.Context, leader cli.Endpoint, name string, value []byte) (*local.SecretInfo, error) {
 	return change(ctx, leader, http.MethodPut, name, "?dry_run=true", value)
+}
+
+// CheckAuthorized returns an error unless the user may change a secret now.
+func CheckAuthorized(ctx context.Context, leader cli.Endpoint, name string) error {
+	_, err := change(ctx, leader, http.MethodPut, name, "?dry_run=true&authorize=true", nil)
+	return err
 }
 
 // Rollback restores the previous value, without restarting anything. In the result, Unchanged means that it was already restored.

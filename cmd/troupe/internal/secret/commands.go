@@ -49,7 +49,7 @@ func oneName(_ *cobra.Command, args []string) error {
 }
 
 func infos(ctx context.Context, leader cli.Endpoint) ([]*local.SecretInfo, error) {
-	list, err := List(ctx, leader)
+	list, err := listWith(ctx, leader, "?definitions=true")
 	return list.Secrets, err
 }
 
@@ -119,8 +119,7 @@ func newListCommand() *cobra.Command {
 		Use:   "list [NAME...]",
 		Short: "List secrets, and the apps and jobs that use them",
 		Long: `List the names of secrets. OUTDATED counts the tasks that started before the last change, and therefore may have another value.
-USED BY also names the apps that have a secret as their certificate or passwords. It omits other users without tasks; "troupe secret delete"
-checks these too.`,
+USED BY also names apps and jobs without tasks, and the apps that have a secret as their certificate or passwords.`,
 	})
 	count := func(of func(*local.SecretUser) uint32) func(*local.SecretInfo) string {
 		return func(secret *local.SecretInfo) string {
