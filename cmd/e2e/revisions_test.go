@@ -157,8 +157,9 @@ func TestRevisionsRollBack(t *testing.T) {
 
 	p.succeeds("", "app", "stop", "shop/worker")
 	p.fails("has never been current", "app", "rollback", "--group", "shop", "--revision=2")
-	p.succeeds("(?s)! app /shop/db  is skipped.*~ job shop_report.*secret shop/key has changed.*release of /shop/web has run.*job shop_report: restored",
+	p.fails("(?s)! app /shop/db  is skipped.*~ job shop_report.*secret shop/key has changed.*release of /shop/web has run.*job shop_report: restored.*is partial",
 		"app", "rollback", "--group", "shop")
+	p.succeeds("(?s)partial rollback to 1.*skipped by revision 4: /shop/db\n", "app", "versions", "--group", "shop")
 	s.awaitApps("1 good2", "web")
 	s.checkJob("1 good2")
 	p.succeeds("/shop/worker +0/0", "app", "list")
@@ -175,6 +176,34 @@ func TestRevisionsRollBack(t *testing.T) {
 	p.fails("nothing was changed: revision 3 needs the secret shop/key", "app", "rollback", "--group", "shop", "--revision=3")
 	p.succeeds("", "app", "delete", "--group", "shop")
 	p.fails("has no revisions", "app", "versions", "--group", "shop")
+}
+
+// A rollback undoes renames only with --prune, and keeps the restrictions of a renamed app.
+func TestRevisionsRollBackRenames(t *testing.T) {
+	c := startRevisionCluster(t)
+	if c == nil {
+		return
+	}
+	s := newRevisedShop(t, c, "shop")
+	p := s.commands
+	apply := func(app, job, allowed string) {
+		s.services = fmt.Sprintf(`%s: {BASE, command: "busybox httpd -f -p 8000", expose: [8000], healthcheck: {test: "true", ONCE},
+    labels: {TROUPE_DOMAIN: shop.localhost, TROUPE_ALLOW: %s}}, %s: {BASE, command: "true", x-troupe: {schedule: "0 0 29 2 *"}}`, app, allowed, job)
+		p.succeeds("", "apply", "--prune", s.file("1", "good"))
+	}
+	apply("front", "mail", "10.0.0.0/24")
+	apply("site", "post", "10.0.0.0/24")
+	p.fails("app /shop/front, job shop_mail would run again in addition to the later app /shop/site, job shop_post", "app", "rollback", "--group", "shop")
+	p.succeeds("(?s)/shop/site: deleted.*job shop_mail: restored.*job shop_post: removed", "app", "rollback", "--group", "shop", "--prune")
+	p.await("/shop/front, /shop/web, /shop/worker, job shop_mail, job shop_report\n", "secret", "list")
+
+	apply("front", "mail", "10.0.0.8/30")
+	p.fails("/shop/front  is skipped, because it would lose a restriction", "app", "rollback", "--group", "shop")
+	p.fails("(?s)lose a restriction of /shop/front.*! app /shop/front.*nothing was changed", "app", "rollback", "--group", "shop", "--revision=2", "--prune")
+	p.fails("(?s)job shop_mail was added later.*job shop_post: restored.*is partial", "app", "rollback", "--group", "shop", "--revision=2", "--prune=false")
+
+	s.services = strings.Replace(s.services, "/30", "/32", 1)
+	p.fails("/shop/front is less restricted", "apply", "--rollback", s.file("bad", "good"))
 }
 
 // A saved plan is a revision, and undoes no later change. A job that becomes an app stays until the app has succeeded.
@@ -265,6 +294,20 @@ func TestRevisionsOfDeployer(t *testing.T) {
 	p.succeeds("job shop_report: restored", "app", "rollback", "--group", "shop", "--revision=1")
 	s.has("1 good3")
 	p.succeeds("TAG=1", "exec", "shop/web", "--", "env")
+
+	// An admin's job on the host reserves the secret before the commit.
+	s.extension = "upgradeStrategy: {canary: {instances: 1}}"
+	p.succeeds("secret shop/key: is changed after the promotion", "apply", s.file("4", "good4"))
+	s.chronos.request("POST", "/v1/scheduler/iso8601", `{"name": "dump", "command": "true", "schedule": "0 0 29 2 *", "confined": false,
+		"environmentVariables": [{"name": "TROUPE_GROUP", "value": "/shop"}, {"name": "KEY", "secret": "shop/key"}]}`, http.StatusNoContent, nil)
+	p.await("job dump", "secret", "list")
+	p.succeeds("", "app", "promote", "shop/web")
+	s.checkJob("4 good3")
+	s.awaitApps("4 good4", "web", "worker")
+	eventually(t, "the problem is reported", func() error {
+		got := troupe(t, append(s.env(), p.env...), "trouble", "--output=json")
+		return errorUnless(strings.Contains(got.stdout, "secret shop/key is held back"), got)
+	})
 }
 
 // commitJobRevisions creates two revisions of a project that has only a job. It uses the API, because Compose needs agents with images.

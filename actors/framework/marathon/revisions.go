@@ -86,6 +86,11 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*p
 		if refused != nil {
 			return nil, nil, refused
 		}
+		for _, id := range msg.Remove {
+			if !slices.ContainsFunc(plan.Apps, func(a *pb.RestoredApp) bool { return a.Before.GetId() == id && a.After == nil && a.Skipped == "" }) {
+				return nil, nil, refusal.Outdated("The plan of the rollback doesn't remove %s; run the command again", id)
+			}
+		}
 		msg = withRestoredApps(msg, plan)
 	}
 	next, refused := p.Next(msg, view)
@@ -113,7 +118,7 @@ func withRestoredApps(msg *pb.StartOperation, plan *pb.RollbackPlan) *pb.StartOp
 		msg.Revision.Apps = append(msg.Revision.Apps, a.Id)
 	}
 	for _, a := range plan.Apps {
-		if a.Skipped == "" {
+		if a.Skipped == "" && a.After != nil {
 			msg.Changes = append(msg.Changes, &pb.AppChange{App: a.After, Kind: pb.AppChange_RESTORE, AcceptedWriters: msg.Revision.Apps})
 		}
 	}
@@ -125,8 +130,8 @@ func (m *Marathon) admitRevision(s *framework.Session, msg *pb.StartOperation) *
 	switch err := m.checkRevisions(); {
 	case err != nil:
 		return refusal.Conflict("%v", err)
-	case msg.Kind != pb.StartOperation_APPLY, asked.Restores != 0 && len(msg.Changes)+len(msg.Remove) > 0:
-		return refusal.Invalid("A revision needs the kind apply, and one that restores another can't have definitions or remove")
+	case msg.Kind != pb.StartOperation_APPLY, asked.Restores != 0 && len(msg.Changes) > 0:
+		return refusal.Invalid("A revision needs the kind apply, and one that restores another can't have definitions")
 	case proto.Size(asked) > maxRevisionBytes:
 		return refusal.Invalid("The names in the revision exceed the limit of %d KB; split the project", maxRevisionBytes>>10)
 	case asked.Key > m.version(s):
@@ -324,4 +329,9 @@ func (v projectView) Condition(id string) revision.Condition {
 
 func (projectView) LiftsRestrictions(latest, earlier *pb.App) bool {
 	return liftsRestrictions(latest, earlier) || opensDomains(latest, earlier)
+}
+
+func (projectView) TakesOver(restored *pb.RestoredApp, other *pb.App) bool {
+	id := restored.After.GetId()
+	return operation.Successors(other, map[string]*pb.App{id: restored.Before}, map[string]*pb.App{id: restored.After}) != nil
 }

@@ -43,6 +43,8 @@ type shownRevision struct {
 	Images map[string][]string `json:"images"`
 	// ChangedSince names the apps, jobs and secrets that differ from the current revision.
 	ChangedSince []string `json:"changedSince,omitempty"`
+	// Skipped names the apps that the current revision hasn't restored, if it is a rollback.
+	Skipped []string `json:"skipped,omitempty"`
 }
 
 var revisionResults = map[pb.Revision_State]string{
@@ -69,11 +71,30 @@ func (p marathonAddress) listRevisions(ctx context.Context, log io.Writer, group
 				fmt.Fprintf(log, "warning: failed to compare the jobs and secrets with revision %d: %v\n", r.Number, err)
 			}
 			shown.Result, shown.ChangedSince = "current", append(found.Modified, others...)
+			if shown.Skipped, err = p.skippedBy(ctx, group, r, found); err != nil {
+				fmt.Fprintf(log, "warning: failed to compare the apps with revision %d: %v\n", r.Restores, err)
+			} else if shown.Skipped != nil {
+				shown.Changes[0] = "partial " + shown.Changes[0]
+			}
 		}
 		all, listed.Names = append(all, shown), append(listed.Names, fmt.Sprint(r.Number))
 	}
 	listed.Objects, listed.Table = all, func(out io.Writer) error { return printRevisions(out, all) }
 	return listed, nil
+}
+
+// skippedBy returns the apps that are unchanged since the current revision, and differ from the one that it has restored.
+func (p marathonAddress) skippedBy(ctx context.Context, group string, current *pb.Revision, found *pb.RevisionsFound) (ids []string, err error) {
+	if !slices.ContainsFunc(found.Revisions, func(r *pb.Revision) bool { return r.Number == current.Restores }) {
+		return nil, nil
+	}
+	again, err := readRevisions(ctx, p.api, group, fmt.Sprint("?rollback=", current.Restores))
+	for _, app := range again.Rollback.GetApps() {
+		if app.After != nil && !slices.Contains(again.Modified, app.After.GetId()) {
+			ids = append(ids, app.After.GetId())
+		}
+	}
+	return ids, err
 }
 
 func showRevision(r *pb.Revision) shownRevision {
@@ -104,6 +125,9 @@ func printRevisions(out io.Writer, all []shownRevision) error {
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", r.Revision, r.Time, r.Result, cli.Printable(cmp.Or(r.Author, "-")), cli.Printable(strings.Join(r.Changes, ", ")))
 	}
 	for _, r := range all {
+		if len(r.Skipped) > 0 {
+			fmt.Fprintf(table, "skipped by revision %d: %s\n", r.Revision, cli.Printable(strings.Join(r.Skipped, ", ")))
+		}
 		if len(r.ChangedSince) > 0 {
 			fmt.Fprintf(table, "changed since revision %d: %s\n", r.Revision, cli.Printable(strings.Join(r.ChangedSince, ", ")))
 		}
@@ -151,18 +175,21 @@ type projectRollback struct {
 	group   string
 	jobs    *chronospb.RevisionPrepared
 	secrets *local.SecretList
+	// storedJobs names the existing jobs of the group, and laterJobs those of them that later revisions have added.
+	storedJobs, laterJobs []string
+	prune                 bool
 }
 
 // rollBackProject applies an earlier revision as a new one; 0 means the former one.
-func (f rollouts) rollBackProject(command *cobra.Command, group string, number int, yes bool) error {
+func (f rollouts) rollBackProject(command *cobra.Command, group string, number int, prune, yes bool) error {
 	ctx, out, chronos := command.Context(), command.OutOrStdout(), jobs.Of(f.Cluster)
 	found, err := readRevisions(ctx, f.api, group, fmt.Sprintf("?newKey=true&rollback=%d&force=%t", number, *f.force))
 	if err != nil || found.Key == "" {
 		return cmp.Or(err, noRevisions(group))
 	}
-	plan, target := projectRollback{RollbackPlan: found.Rollback, group: group}, found.Rollback.GetRevision()
-	if plan.secrets, err = f.listSecrets(ctx); err == nil && len(target.Jobs) > 0 {
-		plan.jobs, err = chronos.Prepare(ctx, group, found.Key, jobs.Revision{Restores: target.Key, Force: *f.force})
+	plan, target := projectRollback{RollbackPlan: found.Rollback, group: group, prune: prune}, found.Rollback.GetRevision()
+	if plan.secrets, err = f.listSecrets(ctx); err == nil {
+		err = plan.prepareJobs(ctx, chronos, found, *f.force)
 	}
 	if err = cmp.Or(err, f.checkSecrets(ctx, plan)); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
@@ -170,8 +197,9 @@ func (f rollouts) rollBackProject(command *cobra.Command, group string, number i
 	if *f.quiet {
 		out = io.Discard
 	}
-	if restored, skipped := plan.print(out); restored == 0 && skipped > 0 {
-		return cli.Refused(errors.New("nothing was changed, because all services that differ were skipped"))
+	effects := plan.print(out)
+	if err := effects.check(command.Flags().Changed("prune")); err != nil {
+		return cli.Refused(fmt.Errorf("nothing was changed, because %w", err))
 	}
 	if !yes {
 		if err := terminal.Confirm("Continue?"); err != nil {
@@ -182,19 +210,87 @@ func (f rollouts) rollBackProject(command *cobra.Command, group string, number i
 	for _, job := range plan.jobs.GetChanges() {
 		started.ChangedJobs, verbs[job.After.GetName()] = append(started.ChangedJobs, job.After.GetName()), "restored"
 	}
+	if prune {
+		for _, name := range plan.laterJobs {
+			started.ChangedJobs, verbs[name] = append(started.ChangedJobs, name), "removed"
+		}
+		for _, app := range plan.Apps {
+			if app.After == nil && app.Skipped == "" {
+				started.AwaitedRemovals = append(started.AwaitedRemovals, app.Before.GetId())
+			}
+		}
+	}
 	defer f.watchInterruptions(command)()
-	if err = f.runAndReport(command, Request{Kind: "apply", Revision: started}); command.Context().Err() != nil {
+	if err = f.runAndReport(command, Request{Kind: "apply", Remove: started.AwaitedRemovals, Revision: started}); command.Context().Err() != nil {
 		return err
 	}
 	_, other := f.Conclude(command.Context(), out, chronos, started, verbs, err != nil)
-	return errors.Join(err, other)
+	if err = errors.Join(err, other); err == nil && effects.skipped != nil {
+		return fmt.Errorf("the rollback is partial, because it has skipped %s; to complete it, run the command with --revision=%d --force",
+			joinTitles(effects.skipped), target.Number)
+	}
+	return err
 }
+
+// prepareJobs completes the plan, and gives Chronos its part.
+func (plan *projectRollback) prepareJobs(ctx context.Context, chronos jobs.Chronos, found *pb.RevisionsFound, force bool) error {
+	var added []string
+	for _, r := range found.Revisions {
+		if r.Number > plan.Revision.Number && r.State == pb.Revision_COMMITTED {
+			added = append(added, r.Jobs...)
+		}
+	}
+	if len(added)+len(plan.Revision.Jobs) == 0 {
+		return nil
+	}
+	stored, err := jobs.All(ctx, chronos)
+	for _, job := range stored {
+		if job.Group() != plan.group {
+			continue
+		}
+		plan.storedJobs = append(plan.storedJobs, job.Name)
+		if slices.Contains(added, job.Name) && !slices.Contains(plan.Revision.Jobs, job.Name) {
+			plan.laterJobs = append(plan.laterJobs, job.Name)
+		}
+	}
+	part := jobs.Revision{Force: force}
+	if len(plan.Revision.Jobs) > 0 {
+		part.Restores = plan.Revision.Key
+	}
+	if plan.prune {
+		part.Remove = plan.laterJobs
+	}
+	if err == nil && (part.Restores != "" || part.Remove != nil) {
+		plan.jobs, err = chronos.Prepare(ctx, plan.group, found.Key, part)
+	}
+	return err
+}
+
+// rollbackEffects contains the titles of services. absent lists the skipped ones that don't exist, and kept the later ones without --prune.
+type rollbackEffects struct{ changed, created, removed, kept, skipped, absent []string }
+
+// check returns why a rollback can't begin. Any later service may be a deleted one under a new name, which only the user knows. Its work
+// must neither run twice nor end unnoticed. hasDecided means that the command line has a value for --prune.
+func (e rollbackEffects) check(hasDecided bool) error {
+	switch {
+	case e.skipped != nil && len(e.changed)+len(e.created)+len(e.removed) == 0:
+		return errors.New("all services that differ were skipped")
+	case e.created != nil && e.kept != nil && !hasDecided:
+		return fmt.Errorf("%s would run again in addition to the later %s; remove the later services with --prune, or keep them with --prune=false",
+			joinTitles(e.created), joinTitles(e.kept))
+	case e.absent != nil && e.removed != nil:
+		return fmt.Errorf("--prune would remove %s without restoring %s; add --force, or omit --prune", joinTitles(e.removed), joinTitles(e.absent))
+	}
+	return nil
+}
+
+func joinTitles(titles []string) string { return cli.Printable(strings.Join(titles, ", ")) }
 
 // checkSecrets returns an error if a restored definition needs a secret that was deleted.
 func (f rollouts) checkSecrets(ctx context.Context, plan projectRollback) (err error) {
 	var needed []string
 	for _, app := range plan.Apps {
-		if app.Skipped == "" {
+		if app.Skipped == "" && app.After != nil {
 			needed = append(needed, exposure.ReferencesOfApp(app.After).Secrets...)
 		}
 	}
@@ -210,31 +306,55 @@ func (f rollouts) checkSecrets(ctx context.Context, plan projectRollback) (err e
 	return err
 }
 
-// print returns the numbers of the services that differ.
-func (plan projectRollback) print(out io.Writer) (restored, skipped int) {
+// print returns the services that differ.
+func (plan projectRollback) print(out io.Writer) (e rollbackEffects) {
 	line := func(format string, args ...any) { fmt.Fprintln(out, cli.Printable(fmt.Sprintf(format, args...))) }
-	service := func(title, reason string, before, after proto.Message) {
+	service := func(title, reason string, exists bool, before, after proto.Message) {
 		if reason != "" {
-			skipped++
+			if e.skipped = append(e.skipped, title); !exists {
+				e.absent = append(e.absent, title)
+			}
 			line("! %s  is skipped, because %s; --force restores it", title, reason)
-		} else if restored++; !before.ProtoReflect().IsValid() {
+		} else if !exists {
+			e.created = append(e.created, title)
 			line("+ %s", title)
 		} else {
+			e.changed = append(e.changed, title)
 			line("~ %s", title)
 			for _, difference := range cli.Differences(settingsOf(before), settingsOf(after)) {
 				line("    %s", difference)
 			}
 		}
 	}
+	later := func(title, reason string) {
+		switch {
+		case !plan.prune:
+			e.kept = append(e.kept, title)
+			line("note: the %s was added later, and stays; --prune removes it", title)
+		case reason != "":
+			e.skipped = append(e.skipped, title)
+			line("! %s  is skipped, because %s; --force removes it", title, reason)
+		default:
+			e.removed = append(e.removed, title)
+			line("- %s", title)
+		}
+	}
 	line("%s: restoring revision %d of %s", plan.group, plan.Revision.Number, plan.Revision.StartedAt)
 	for _, app := range plan.Apps {
-		service("app "+app.After.GetId(), app.Skipped, app.Before, app.After)
+		if app.After == nil {
+			later("app "+app.Before.GetId(), app.Skipped)
+		} else {
+			service("app "+app.After.GetId(), app.Skipped, app.Before != nil, app.Before, app.After)
+		}
 	}
 	for _, job := range plan.jobs.GetChanges() {
-		service("job "+job.After.GetName(), "", job.Before, job.After)
+		service("job "+job.After.GetName(), "", job.Before != nil, job.Before, job.After)
 	}
 	for _, name := range slices.Sorted(maps.Keys(plan.jobs.GetSkipped())) {
-		service("job "+name, plan.jobs.Skipped[name], nil, nil)
+		service("job "+name, plan.jobs.Skipped[name], slices.Contains(plan.storedJobs, name), nil, nil)
+	}
+	for _, name := range plan.laterJobs {
+		later("job "+name, "")
 	}
 	for _, name := range laterSecrets(plan.secrets, plan.group, plan.Revision) {
 		line("note: the secret %s has changed since, and keeps its present value", name)
@@ -242,7 +362,7 @@ func (plan projectRollback) print(out io.Writer) (restored, skipped int) {
 	for _, id := range plan.Releases {
 		line("note: the release of %s has run since, and is not undone", id)
 	}
-	return restored, skipped
+	return e
 }
 
 // settingsOf returns the JSON of a definition, without its version.

@@ -212,16 +212,19 @@ func newAppRollbackCommand() *cobra.Command {
 	isGroup := command.Flags().Bool("group", false, "restore the apps and jobs of the Compose project with this ID")
 	revision := command.Flags().Int("revision", 0, "with --group, the number of the revision (default: the former one)")
 	yes := command.Flags().BoolP("yes", "y", false, "with --group, don't ask for confirmation")
+	prune := command.Flags().Bool("prune", false, "with --group, remove the apps and jobs that later revisions have added")
 	command.Flag("force").Usage += "; with --group, also restore the services that the plan skips"
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		switch {
 		case command.Flags().Changed("revision") && (!*isGroup || *revision < 1):
 			return cli.UsageError{Err: errors.New("--revision needs --group, and a number from `troupe app versions --group`")}
+		case *prune && !*isGroup:
+			return cli.UsageError{Err: errors.New("--prune needs --group")}
 		case *isGroup && len(args) > 1:
 			return cli.UsageError{Err: errors.New("with --group, name the revision with --revision=N")}
 		case *isGroup:
-			return cli.ForScripts(way.rollBackProject(command, appid.Absolute(args[0]), *revision, *yes))
+			return cli.ForScripts(way.rollBackProject(command, appid.Absolute(args[0]), *revision, *prune, *yes))
 		}
 		defer way.watchInterruptions(command)()
 		return way.rollBack(command, args[0], strings.Join(args[1:], ""), len(args) == 1)

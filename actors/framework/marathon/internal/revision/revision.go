@@ -54,6 +54,8 @@ type Cluster interface {
 	Condition(id string) Condition
 	// LiftsRestrictions reports whether an earlier definition is less restricted than the latest one.
 	LiftsRestrictions(latest, earlier *pb.App) bool
+	// TakesOver reports whether a restored app needs a domain, a port or a volume of another app.
+	TakesOver(restored *pb.RestoredApp, other *pb.App) bool
 }
 
 // Condition is the state of an app's latest definition. The worst one has the highest value.

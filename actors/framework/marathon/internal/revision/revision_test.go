@@ -22,12 +22,13 @@ func web(version string, instances int32) *pb.App {
 	return &pb.App{Id: new("/shop/web"), Cmd: &version, Version: &version, Instances: &instances}
 }
 
-func (oneApp) Now() time.Time                        { return epoch }
-func (c oneApp) Definition(string) *pb.App           { return c.latest }
-func (oneApp) Version(_, version string) *pb.App     { return web(version, 1) }
-func (oneApp) Images(*pb.App) []string               { return nil }
-func (c oneApp) Condition(string) Condition          { return c.condition }
-func (c oneApp) LiftsRestrictions(_, _ *pb.App) bool { return c.lifts }
+func (oneApp) Now() time.Time                          { return epoch }
+func (c oneApp) Definition(string) *pb.App             { return c.latest }
+func (oneApp) Version(_, version string) *pb.App       { return web(version, 1) }
+func (oneApp) Images(*pb.App) []string                 { return nil }
+func (c oneApp) Condition(string) Condition            { return c.condition }
+func (c oneApp) LiftsRestrictions(_, _ *pb.App) bool   { return c.lifts }
+func (oneApp) TakesOver(*pb.RestoredApp, *pb.App) bool { return false }
 
 func keyAt(offset time.Duration) string { return epoch.Add(offset).Format(values.TimeFormat) }
 

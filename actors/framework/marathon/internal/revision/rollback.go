@@ -1,6 +1,7 @@
 package revision
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -15,6 +16,7 @@ import (
 // This file plans the return to an earlier revision. It changes code and settings, but no data.
 
 // PlanRollback returns the changes that restore the revision with a number; 0 means the former one. With force, it skips no app.
+// The apps of later revisions have entries without After. They stay unless the request removes them.
 func (p Project) PlanRollback(number uint32, force bool, c Cluster) (*pb.RollbackPlan, *pb.Refused) {
 	target := p.numbered(number)
 	if number == 0 {
@@ -28,7 +30,7 @@ func (p Project) PlanRollback(number uint32, force bool, c Cluster) (*pb.Rollbac
 	case !isCommitted(target):
 		return nil, refusal.Invalid("Revision %d of %s has never been current; to try it again, apply its files", number, p.Group)
 	}
-	plan, uncommitted := &pb.RollbackPlan{Revision: proto.CloneOf(target)}, p.uncommitted(c)
+	plan, uncommitted, later := &pb.RollbackPlan{Revision: proto.CloneOf(target)}, p.uncommitted(c), p.laterApps(target, c)
 	for _, a := range target.Apps {
 		latest, earlier := c.Definition(a.Id), c.Version(a.Id, a.Version)
 		if a.Version == "" {
@@ -42,9 +44,17 @@ func (p Project) PlanRollback(number uint32, force bool, c Cluster) (*pb.Rollbac
 			continue
 		}
 		if !force {
-			restored.Skipped = obstacle(latest, restored.After, c)
+			restored.Skipped = cmp.Or(obstacle(latest, restored.After, c), takeoverObstacle(restored, later, c))
 		}
 		plan.Apps = append(plan.Apps, restored)
+	}
+	restored := plan.Apps
+	for _, def := range later {
+		removal := &pb.RestoredApp{Before: def}
+		if !force {
+			removal.Skipped = removalObstacle(def, restored, c)
+		}
+		plan.Apps = append(plan.Apps, removal)
 	}
 	for _, r := range p.Revisions {
 		if r.Number > target.Number {
@@ -53,6 +63,22 @@ func (p Project) PlanRollback(number uint32, force bool, c Cluster) (*pb.Rollbac
 	}
 	plan.Releases = slices.Compact(slices.Sorted(slices.Values(plan.Releases)))
 	return plan, nil
+}
+
+// laterApps returns the existing apps that the revisions after the target have added.
+func (p Project) laterApps(target *pb.Revision, c Cluster) (later []*pb.App) {
+	var ids []string
+	for _, r := range p.Revisions {
+		for _, a := range r.Apps {
+			if r.Number > target.Number && a.Version != "" && appOf(target, a.Id) == nil && c.Definition(a.Id) != nil {
+				ids = append(ids, a.Id)
+			}
+		}
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		later = append(later, c.Definition(id))
+	}
+	return later
 }
 
 func (p Project) numbered(number uint32) *pb.Revision {
@@ -107,6 +133,29 @@ func obstacle(latest, earlier *pb.App, c Cluster) string {
 		return "its image would change on a writable volume"
 	case c.LiftsRestrictions(latest, earlier):
 		return "it would lose a restriction"
+	}
+	return ""
+}
+
+// takeoverObstacle is like obstacle, but compares an app with the later apps whose place it takes.
+func takeoverObstacle(restored *pb.RestoredApp, later []*pb.App, c Cluster) string {
+	for _, def := range later {
+		if c.TakesOver(restored, def) && c.LiftsRestrictions(def, restored.After) {
+			return "it would lose a restriction of " + def.GetId()
+		}
+	}
+	return ""
+}
+
+// removalObstacle returns why a later app is removed only with force; empty if nothing speaks against it.
+func removalObstacle(def *pb.App, restored []*pb.RestoredApp, c Cluster) string {
+	if appdata.Writes(def) || definition.Resident(def) {
+		return "it has data on a volume"
+	}
+	for _, a := range restored {
+		if a.Skipped != "" && c.TakesOver(a, def) {
+			return a.After.GetId() + " doesn't take its place"
+		}
 	}
 	return ""
 }
