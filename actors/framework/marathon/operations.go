@@ -147,7 +147,7 @@ func (m *Marathon) advanceOperation(s *framework.Session, op *pb.Operation) bool
 	for _, part := range op.Parts {
 		id := part.Failure.GetAppId()
 		if a := m.apps.Get(id); a != nil && operation.IsOpen(part) && part.Failure.Kind == pb.Failure_STALLED &&
-			slices.ContainsFunc(part.Targets, func(t *pb.Target) bool { return t.Id == id && t.Version == a.record.GetRunning() }) {
+			slices.ContainsFunc(part.Targets, func(t *pb.Target) bool { return t.Id == id && t.Version == m.triedVersion(a) }) {
 			m.timeOut(a)
 		}
 	}
@@ -380,6 +380,17 @@ func (v appsView) App(id string) *pb.AppStatus {
 		}
 	}
 	return status
+}
+
+// HeldInstances describes the held slots of an existing app.
+func (v appsView) HeldInstances(id string) (ready int, canLaunch bool) {
+	a := v.find(id)
+	for _, i := range a.instances {
+		if i.stale(a.current()) && i.ready() {
+			ready++
+		}
+	}
+	return ready, !slices.ContainsFunc(a.record.Rollout.GetHeld(), func(slots *pb.Slots) bool { return !v.m.mayLaunch(a, a.at(slots.Version)) })
 }
 
 func (v appsView) Apps(group string) (ids []string) {

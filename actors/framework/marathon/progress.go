@@ -38,6 +38,9 @@ func (m *Marathon) rollout(s *framework.Session, a *app) *pb.Rollout {
 	if d.isInCanaryStep() {
 		statuses, _ := m.canaryStatuses(d)
 		for _, status := range statuses {
+			if d.lateCanaries && status.AppId == a.id() && status.Ready < status.Instances {
+				rollout.Phase, rollout.Reason = pb.RolloutRecord_FAILED, pb.RolloutRecord_NOT_READY
+			}
 			if m.sees(status.AppId) {
 				status.Traffic = m.ingress.Traffic(s.Now(), status.AppId)
 				rollout.Canaries = append(rollout.Canaries, status)

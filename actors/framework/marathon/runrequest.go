@@ -37,13 +37,16 @@ func (m *Marathon) oneOffDefinition(a *app, member *int32, msg *pb.StartRun) (*p
 	if a.definition() == nil || definition.IsPod(a.definition()) {
 		return nil, refusal.NoSuchApp(id, false)
 	}
-	source, feature := a.current(), version.Runs
+	source, feature := a.servingVersion(), version.Runs
 	if member != nil {
 		source, feature = a.set.queues[*member].version, version.MemberRuns
 	}
 	switch {
 	case a.current() == nil:
 		return nil, refusal.Conflict("App '%s' has no released version yet; wait for its deployment", id)
+	case source.GetVersion() != a.current().GetVersion() && !m.mayLaunch(a, a.at(source.GetVersion())):
+		return nil, refusal.Conflict("The running version of %s gets no new tasks, because an unfinished update restricts the app, or changes its ports or volumes; "+
+			"complete the update or roll it back, or run the command in an instance with `troupe exec %[1]s`", id)
 	case !source.GetConfined() && m.rights().Level("/") < rights.Admin:
 		return nil, refusal.Forbidden("Not authorized: %s is not confined, so only an admin of / can run commands with its settings", id)
 	case m.oneOffsOf(a.id()) >= maxOneOffs:
@@ -71,7 +74,9 @@ func (m *Marathon) oneOffDefinition(a *app, member *int32, msg *pb.StartRun) (*p
 		}
 	}
 	definition.ValidateRunCommand(p, "", values.TextOf(msg.Cmd), msg.Args)
-	storage.CheckSecondCopy(p, a.current(), def, msg)
+	if storage.CheckSecondCopy(p, a.current(), def, msg); p.Refusal() == nil && member == nil {
+		storage.CheckSecondCopy(p, source, def, msg) // During an update, both versions can run.
+	}
 	definition.ValidateEnvironment(p, def)
 	if !(msg.TimeoutSeconds >= 0) {
 		p.Add("/timeoutSeconds", "expected 0 or more, not %v", msg.TimeoutSeconds)

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,6 +45,22 @@ func memberSlot(number int32) string { return strconv.Itoa(int(number)) }
 // versionOfSlot returns the definition for the next task in the slot with a name.
 func (a *app) versionOfSlot(name string) *pb.App {
 	return a.at(rollout.VersionOf(a.record.Rollout, name))
+}
+
+// servingVersion returns the former definition that an incomplete rollout still runs, preferably the stable one. Otherwise, it returns the
+// target, which may already have changed the app's files.
+func (a *app) servingVersion() *pb.App {
+	r := a.record.Rollout
+	stable := r.GetStable().GetConfiguration()
+	switch {
+	case r == nil, r.Phase == pb.RolloutRecord_COMPLETE:
+	case slices.ContainsFunc(r.Held, func(slots *pb.Slots) bool { return slots.Configuration == stable }), stable == r.Target.Configuration,
+		r.Eager && stable != "" && slices.ContainsFunc(a.instances, func(i *instance) bool { return i.made.configuration == stable && i.ready() }):
+		return cmp.Or(a.at(r.Stable.GetVersion()), a.current())
+	case len(r.Held) > 0:
+		return cmp.Or(a.at(r.Held[0].Version), a.current())
+	}
+	return a.current()
 }
 
 func versionOf(def *pb.App) *pb.AppVersion {

@@ -75,8 +75,19 @@ func (m *Marathon) isOverdue(s *framework.Session, a *app) bool {
 	return m.isStuck(s, d) && m.severityOf(s, a) > trouble.Severity_NOTICE
 }
 
+// triedVersion returns the version of an app's canaries, or else the target of its rollout.
+func (m *Marathon) triedVersion(a *app) string {
+	if m.canaryDeployment(a.id()) != nil {
+		return a.definition().GetVersion()
+	}
+	return a.record.GetRunning()
+}
+
 // timeOut tells the rollout of an app that its deployment has made no progress for too long.
 func (m *Marathon) timeOut(a *app) {
+	if d := m.canaryDeployment(a.id()); d != nil {
+		d.lateCanaries = d.record.CanariesReadyAt == nil
+	}
 	if !m.isDeploying(a.id()) {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
+	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -78,7 +79,12 @@ func isFailing(app *pb.AppStatus) bool {
 // isStuck reports whether the app's rollout has failed or stalled, or isFailing.
 func isStuck(app *pb.AppStatus) bool {
 	phase := app.GetRollout().GetPhase()
-	return isFailing(app) || (phase == pb.RolloutRecord_FAILED || phase == pb.RolloutRecord_STALLED) && !isAtGate(app.Rollout)
+	return isFailing(app) || (phase == pb.RolloutRecord_FAILED || phase == pb.RolloutRecord_STALLED) && (!isAtGate(app.Rollout) || unreadyCanaries(app) != nil)
+}
+
+// unreadyCanaries returns the app's own canaries if some of them aren't ready; nil otherwise.
+func unreadyCanaries(app *pb.AppStatus) *pb.CanaryStatus {
+	return ordered.First(app.Rollout.GetCanaries(), func(c *pb.CanaryStatus) bool { return c.AppId == app.App.GetId() && c.Ready < c.Instances })
 }
 
 // isAtGate reports whether a deployment waits for a release or canaries. The rollout's Ready and Failures then count old instances.

@@ -214,6 +214,9 @@ func (o *operation) replaces(d *pb.Deployment) bool {
 	removesAll, hasAll, fails := true, true, false
 	for _, id := range affected(d) {
 		t := targets[id]
+		if t != nil && o.scalesStable(t, o.cluster.App(id)) && o.areComplete(without(affected(d), []string{id})) {
+			return true
+		}
 		removesAll, hasAll = removesAll && isRemoved(t), hasAll && t != nil
 		fails = fails || t != nil && isReplaceable(o.cluster.App(id))
 	}
@@ -226,6 +229,12 @@ func (o *operation) replaces(d *pb.Deployment) bool {
 		return fails && hasAll && !awaits(d, releaseAction, "")
 	}
 	return fails && (hasAll || len(o.Request.Secrets) > 0)
+}
+
+func (o *operation) areComplete(ids []string) bool {
+	return !slices.ContainsFunc(ids, func(id string) bool {
+		return o.cluster.App(id).GetRollout().GetPhase() != pb.RolloutRecord_COMPLETE
+	})
 }
 
 func isRemoved(t *pb.Target) bool { return t.GetGoal() == pb.Target_REMOVED }

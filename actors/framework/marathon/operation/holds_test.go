@@ -110,3 +110,34 @@ func TestTimeoutAfterClockIsSetBack(t *testing.T) {
 	d.after(-time.Hour, false)
 	d.after(firstTimeout+time.Second, true)
 }
+
+func TestLostHostHoldsUntilReplacement(t *testing.T) {
+	canary := func() *pb.Rollout {
+		return &pb.Rollout{Phase: pb.RolloutRecord_PENDING, Ready: 1, Canaries: []*pb.CanaryStatus{{AppId: "/db", Instances: 1}}}
+	}
+	for name, c := range map[string]struct {
+		rollout      *pb.Rollout
+		host         string // of the only task
+		isOld, holds bool
+	}{
+		"replaced":        {rollout: &pb.Rollout{Ready: 1}},
+		"missing":         {rollout: &pb.Rollout{}, isOld: true, holds: true},
+		"host returned":   {rollout: &pb.Rollout{}, isOld: true, host: "lost"},
+		"not reached":     {rollout: &pb.Rollout{Phase: pb.RolloutRecord_PENDING}, isOld: true},
+		"canary replaced": {rollout: canary()},
+		"canary missing":  {rollout: canary(), isOld: true, holds: true},
+	} {
+		d := beginFirstDeployment(t)
+		d.failTask(&termination.Termination{Cause: termination.StatusLost}, 0)
+		d.hasTask("TASK_RUNNING")
+		d.app.Rollout, d.app.Running, d.app.LastFailure.Host, d.app.Tasks[0].Host = c.rollout, 1, new("lost"), &c.host
+		if c.isOld {
+			d.app.Tasks[0].Version = new("1")
+		}
+		target := d.op.Parts[0].Targets[0]
+		target.Before = &pb.Before{Instances: 1}
+		if hold := (&operation{d.op, d}).holdOf(target); (hold != nil) != c.holds {
+			t.Errorf("%s: the hold is %v", name, hold)
+		}
+	}
+}

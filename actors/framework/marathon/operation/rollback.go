@@ -119,7 +119,7 @@ func (o *operation) holdOf(t *pb.Target) *pb.Hold {
 	isUnreachable := func(task *pb.Task) bool {
 		return task.GetState() == "TASK_UNREACHABLE" || task.GetState() == "TASK_KILLING" && task.GetVersion() < definition.ConfigurationOf(app.App)
 	}
-	hasLostTask := app.GetLastFailure().GetTaskId() != t.Before.GetFailedTask() && endedWithHost(app) && !hasStartingTask(t, app)
+	hasLostTask := app.GetLastFailure().GetTaskId() != t.Before.GetFailedTask() && endedWithHost(app) && o.awaitsReplacement(t, app)
 	switch {
 	case hasLostTask || slices.ContainsFunc(app.GetTasks(), isUnreachable):
 		return &pb.Hold{Kind: pb.Hold_LOST_HOST, AppId: t.Id}
@@ -127,6 +127,22 @@ func (o *operation) holdOf(t *pb.Target) *pb.Hold {
 		return &pb.Hold{Kind: pb.Hold_STARTING_ON_VOLUME, AppId: t.Id}
 	}
 	return nil
+}
+
+// awaitsReplacement reports whether an app still lacks the task of its last failure, and has no sign that the host has returned.
+func (o *operation) awaitsReplacement(t *pb.Target, app *pb.AppStatus) bool {
+	if slices.ContainsFunc(app.Tasks, func(task *pb.Task) bool {
+		return task.GetState() == "TASK_RUNNING" && task.GetHost() == app.LastFailure.GetHost()
+	}) {
+		return false
+	}
+	if canaries := unreadyCanaries(app); canaries != nil {
+		return countRunning(app, t.Version, true) < canaries.Instances
+	}
+	if app.Rollout.GetPhase() == pb.RolloutRecord_PENDING { // It has only old instances.
+		return app.Running+app.Finished < t.Before.GetInstances()
+	}
+	return !o.isComplete(app) && !hasStartingTask(t, app)
 }
 
 // endedWithHost reports whether the last failure of an app is the loss or the reboot of a host.
@@ -340,9 +356,10 @@ func (o *operation) planRestore() *pb.Refused {
 	part := &pb.Part{Targets: []*pb.Target{restoration(id, version, pb.Target_REQUESTED)}}
 	o.add(part)
 	if at := h.index(version); at >= 0 { // Otherwise Marathon refuses the change.
+		keepScaling(part.Targets[0], app, h)
 		o.addPortPartners(part, app.App, h.Versions[at])
 	}
-	if !isStuck(app) || isAtGate(app.Rollout) {
+	if !isStuck(app) {
 		return nil
 	}
 	planned := setOf(Apps(o.Operation))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
+	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -92,8 +93,12 @@ func (o *operation) stall(part *pb.Part, open []*pb.Target) {
 		}
 	}
 	d := o.cluster.Deployment(part.DeploymentId)
-	at := slices.IndexFunc(open, func(t *pb.Target) bool { return stepOf(d, t.Id, isUpdate) <= d.GetCurrentStep() }) // Later apps wait for this app.
-	id := open[max(at, 0)].Id
+	isReached := func(t *pb.Target) bool { return stepOf(d, t.Id, isUpdate) <= d.GetCurrentStep() } // Later apps wait for these.
+	isLate := func(t *pb.Target) bool {
+		app := o.cluster.App(t.Id)
+		return isReached(t) && (app == nil || !o.isComplete(app) || unreadyCanaries(app) != nil)
+	}
+	id := cmp.Or(ordered.First(open, isLate), ordered.First(open, isReached), open[0]).Id
 	failure := &pb.Failure{Kind: pb.Failure_STALLED, AppId: id, Task: o.cluster.App(id).GetLastFailure()}
 	if rollsBack {
 		o.fail(part, failure)
@@ -142,6 +147,9 @@ func (o *operation) outcomeOfApp(t *pb.Target, app *pb.AppStatus) (done bool, fa
 	if !slices.Contains(app.Deployments, t.DeploymentId) && definition.GetVersion() < t.Version { // An identical definition makes no new version.
 		t.Repeated, t.Version, t.DeploymentId = true, definition.GetVersion(), cmp.Or(first(app.Deployments), t.DeploymentId)
 		t.Retry = t.Retry || t.Before.GetFailures() > 0 && t.Before.GetCurrent() > 0
+	}
+	if applies, done, failure := o.outcomeOfScaling(t, app); applies {
+		return done, failure
 	}
 	deploying := slices.Contains(app.Deployments, t.DeploymentId)
 	failures, hasCrashed := failuresOf(t, app, deploying)
