@@ -250,11 +250,11 @@ func (c *Change) reasonOf(ctx context.Context, t *pb.Target, f *pb.Failure) stri
 	case pb.Failure_CRASHED:
 		return DescribeCrash(f.Task.GetMessage(), f.Task.GetState(), int(f.Count))
 	case pb.Failure_STALLED:
-		if c.statuses[t.Id] == "" || !c.request.Rollback { // After a rollback, only the last status line has the reason.
+		if c.statuses[statusKey(t)] == "" || !c.request.Rollback { // After a rollback, only the last status line has the reason.
 			waits, _ := readWaits(ctx, c.api) // The failure matters more.
 			c.describe(ctx, t, waits)
 		}
-		return strings.TrimSuffix(fmt.Sprintf("no progress for %v: %s", *c.timeout, c.statuses[t.Id]), ": ")
+		return strings.TrimSuffix(fmt.Sprintf("no progress for %v: %s", *c.timeout, c.statuses[statusKey(t)]), ": ")
 	case pb.Failure_ABORTED:
 		return "the deployment was aborted: " + cli.Printable(text.FirstLine(f.Abort.GetReason()))
 	case pb.Failure_DELETED:

@@ -34,8 +34,13 @@ func (a shownApp) traffic() (lines []string) {
 }
 
 func promotionAdvice(id string, rollout marathonapi.Rollout) string {
-	if rollout.HasFailingCanaries() {
+	switch areIncomplete := slices.ContainsFunc(rollout.Canaries, marathonapi.Canaries.AreIncomplete); {
+	case rollout.HasFailingCanaries():
 		return fmt.Sprintf("The canaries fail more requests than the other instances. Abort with `troupe app cancel %s`.", cli.Printable(id))
+	case areIncomplete && rollout.Verdict() != "":
+		return fmt.Sprintf("The canaries weren't ready in time. Apply a corrected definition, or abort with `troupe app cancel %s`.", cli.Printable(id))
+	case areIncomplete:
+		return fmt.Sprintf("Wait until the canaries are ready, or abort with `troupe app cancel %s`.", cli.Printable(id))
 	}
 	return fmt.Sprintf("Continue with `troupe app promote %s`, or abort with `troupe app cancel %[1]s`.", cli.Printable(id))
 }

@@ -74,7 +74,7 @@ type Change struct {
 	before map[string]marathonapi.App
 	// sharing caches the result of sharers. It is nil before the first call.
 	sharing []marathonapi.App
-	// statuses contains the last progress of each app, by ID. The explanation of a timeout repeats it.
+	// statuses contains the last progress of each target, by statusKey. The explanation of a timeout repeats it.
 	statuses map[string]string
 
 	// The keys of the following maps are indexes of parts.

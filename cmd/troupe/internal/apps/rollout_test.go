@@ -6,7 +6,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -54,5 +56,43 @@ func TestFailureCountsOnlyOldInstances(t *testing.T) {
 	got := c.advise(t.Context(), &pb.Part{}, &pb.Target{Id: "/db", Version: "2", Repeated: true, Before: &pb.Before{Running: 2, Current: 1}})
 	if !strings.HasPrefix(got, "The old instance still serves.") {
 		t.Errorf("got %q", got)
+	}
+}
+
+// The progress of a rollback neither replaces the reason of the failure, nor repeats it.
+func TestRollbackKeepsReasonOfFailure(t *testing.T) {
+	const rest = `"id": "/db", "instances": 1, "tasksRunning": 2, "tasks": [{"state": "TASK_RUNNING", "version": "1"},
+		{"state": "TASK_RUNNING", "version": "2", "healthCheckResults": [{"lastFailureCause": "500"}]}]}`
+	c, update := changeWith(t, `{"version": "2", `+rest), &pb.Target{Id: "/db", Version: "2"}
+	c.describe(t.Context(), update, nil)
+	c.rollouts = changeWith(t, `{"version": "3", "rollout": {"ready": 1}, `+rest).rollouts
+	c.request.Rollback, c.timeout = true, new(time.Second)
+	c.describe(t.Context(), update, nil)
+	if got, _ := c.describe(t.Context(), &pb.Target{Id: "/db", Version: "3"}, nil); got != "/db: 1 of 1 new instances ready; 1 old instances still running" {
+		t.Errorf("the rollback prints %q", got)
+	}
+	if got := c.reasonOf(t.Context(), update, &pb.Failure{Kind: pb.Failure_STALLED}); got != "no progress for 1s: its health check fails: 500" {
+		t.Errorf("the reason is %q", got)
+	}
+}
+
+func TestNoAdviceToPromoteUnreadyCanaries(t *testing.T) {
+	for phase, want := range map[string]string{"PENDING": "Wait until", "FAILED": "Apply a corrected"} {
+		got := promotionAdvice("/db", marathonapi.Rollout{Phase: phase, Canaries: []marathonapi.Canaries{{Instances: 1}}})
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: %s", phase, got)
+		}
+	}
+}
+
+func TestRecoveredAppIsNotFailing(t *testing.T) {
+	for ready, want := range map[string]string{"0": "failing", "1": "deploying"} {
+		c := changeWith(t, `{"id": "/db", "instances": 1, "tasksRunning": 1, "version": "2", "deployments": [{"id": "1"}],
+			"lastTaskFailure": {"state": "TASK_FAILED", "version": "2"}, "rollout": {"phase": "COMPLETE", "ready": `+ready+`}}`)
+		app, err := c.App(t.Context(), "/db")
+		app.Rollout = marathonapi.Rollout{}
+		if got := c.listedStatus(t.Context(), app, nil); got != want || err != nil {
+			t.Errorf("%s ready: got %q, %v; want %q", ready, got, err, want)
+		}
 	}
 }

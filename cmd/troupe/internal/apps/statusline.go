@@ -89,8 +89,13 @@ func (c *Change) describe(ctx context.Context, t *pb.Target, waits map[string]st
 	if err != nil { // It can be a pod.
 		return id + ": waiting for the deployment", false
 	}
-	check := app.FailedCheck()
-	if check != "" {
+	if last := c.statuses[statusKey(t)]; last != "" && app.Version > t.Version { // Its rollback has just begun.
+		return id + ": " + last, false
+	}
+	check, old := app.FailedCheck(), app.OldInstances(t.Version)
+	if app.Rollout.Ready >= app.Instances && !app.Rollout.IsAtGate() { // All other instances are about to stop.
+		check, old = "", max(0, app.TasksRunning-app.Rollout.Ready)
+	} else if check != "" {
 		check = "its health check fails: " + check
 	}
 	reason := cmp.Or(app.LostHost(), pullProgress(ctx, c.api, app, t.Version), app.Rollout.Pulling(), waits[app.ID], check, app.Rollout.Refusal(), app.UnreachableHost())
@@ -99,18 +104,21 @@ func (c *Change) describe(ctx context.Context, t *pb.Target, waits map[string]st
 	case gate != "" && reason != "" && len(app.Rollout.Canaries) > 0:
 		status, prefix = gate+"; "+reason, id+": "
 	case gate != "":
-		c.statuses[t.Id] = cli.Printable(gate)
+		c.statuses[statusKey(t)] = cli.Printable(gate)
 		app.ID = app.GateOwner() // The line is about the app that has the release or the canaries.
 		return cli.Printable(app.ID + ": " + app.Gate()), reason != ""
 	case reason == "":
-		status = fmt.Sprintf("%d old instances still running", app.OldInstances(t.Version))
+		status = fmt.Sprintf("%d old instances still running", old)
 		if awaited := awaitedApps(ctx, c.api, app); awaited != "" {
 			status, prefix = "its update waits for "+awaited, id+": "
 		}
 	}
-	c.statuses[t.Id] = cli.Printable(status)
-	return prefix + c.statuses[t.Id], reason != ""
+	c.statuses[statusKey(t)] = cli.Printable(status)
+	return prefix + c.statuses[statusKey(t)], reason != ""
 }
+
+// statusKey distinguishes the update of an app from its rollback.
+func statusKey(t *pb.Target) string { return t.Id + " " + t.Version }
 
 // pullProgress returns the agent's last report about the image of a new task that hasn't started, or "".
 func pullProgress(ctx context.Context, client marathonapi.Client, app marathonapi.App, version string) string {

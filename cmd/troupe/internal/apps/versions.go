@@ -73,10 +73,12 @@ func readVersions(ctx context.Context, client marathonapi.Client, id string) (ve
 }
 
 // changesTo names the fields in which a version differs from the current one, as the end of a sentence.
-func (v versions) changesTo(version string) string {
+func (v versions) changesTo(version string, keepsSize bool) string {
 	var paths []string
 	for _, difference := range cli.Differences(v.Definitions[0], v.Definitions[slices.Index(v.Versions, version)]) {
-		paths = append(paths, difference.Path)
+		if !keepsSize || difference.Path != "instances" {
+			paths = append(paths, difference.Path)
+		}
 	}
 	if v.history.HasOtherImages(slices.Index(v.Versions, version), 0) && !slices.Contains(paths, "container.docker.image") {
 		paths = append(paths, "the digest of its image")
@@ -235,20 +237,14 @@ func newAppRollbackCommand() *cobra.Command {
 // rollBack restores a version of an app, or the last one that worked.
 func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool) error {
 	ctx := command.Context()
-	var notes strings.Builder // They are printed if Marathon accepts the change.
+	var found versions
 	if last {
-		found, err := readVersions(ctx, f.api, id)
-		if err != nil {
+		var err error
+		if found, err = readVersions(ctx, f.api, id); err != nil {
 			return err
 		}
 		if version = found.history.LastWorking(found.isStopped(0)); version == "" {
 			return errors.New(id + " has no earlier version that worked" + mentionPrune(ctx, f.api, id))
-		}
-		if !*f.quiet {
-			fmt.Fprintf(&notes, "%s: restoring version %s%s\n", cli.Printable(id), cli.Printable(version), cli.Printable(found.changesTo(version)))
-			if earlier := found.history.BeforeScaling(version); earlier != "" {
-				fmt.Fprintf(&notes, "%s: this only undoes the scaling; to undo the last update: troupe app rollback %[1]s %s\n", cli.Printable(id), cli.Printable(earlier))
-			}
 		}
 	}
 	if former, err := f.AppVersion(ctx, id, version); err == nil { // The rollback reports errors.
@@ -264,14 +260,20 @@ func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool
 	} else if err != nil {
 		return err
 	}
+	if last && !*f.quiet {
+		keepsSize := c.op.Parts[0].Targets[0].Change.GetKind() == pb.AppChange_RESTORE // The app was scaled after its failed update.
+		fmt.Fprintf(c.out, "%s: restoring version %s%s\n", cli.Printable(id), cli.Printable(version), cli.Printable(found.changesTo(version, keepsSize)))
+		if earlier := found.history.BeforeScaling(version); earlier != "" {
+			fmt.Fprintf(c.out, "%s: this only undoes the scaling; to undo the last update: troupe app rollback %[1]s %s\n", cli.Printable(id), cli.Printable(earlier))
+		}
+	}
 	app := c.before[request.Apps[0]]
 	if len(app.Secrets) > 0 && app.Labels[pb.SecretsLabel] > version { // Both are times.
 		found, _ := readRevisions(ctx, f.api, appid.Parent(app.ID), "") // It only decides about a note.
 		if r := revisionWithKey(found, app.Labels[pb.SecretsLabel]); r == nil || r.State == pb.Revision_COMMITTED {
-			fmt.Fprintf(&notes, "%s: its secrets keep their new values; to restore one: troupe secret rollback NAME\n", cli.Printable(id))
+			fmt.Fprintf(c.out, "%s: its secrets keep their new values; to restore one: troupe secret rollback NAME\n", cli.Printable(id))
 		}
 	}
-	fmt.Fprint(c.out, notes.String())
 	c.printIncluded(app.ID)
 	all := []error{c.followAndReport(command)}
 	if all[0] == nil {

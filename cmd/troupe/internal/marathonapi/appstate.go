@@ -29,6 +29,9 @@ func (a App) Status(waits map[string]string) string {
 		Running: int32(a.TasksRunning), Finished: int32(a.TasksFinished), Deployments: make([]string, len(a.Deployments)),
 		LastFailure: &pb.TaskFailure{State: &last.State, Version: &last.Version, Termination: a.LastEnd()},
 	}
+	if r := a.Rollout; r.Phase != "" && r.Failures == 0 && r.Ready >= a.Instances { // It has recovered, and only waits for other apps.
+		status.LastFailure = nil
+	}
 	if state := appstate.Of(status); state != appstate.Waiting {
 		return state
 	}
