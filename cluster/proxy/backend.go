@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -23,12 +24,13 @@ const (
 	lookupTimeout  = 2 * time.Second
 	// silenceTimeout is the time after which a host that doesn't acknowledge data counts as lost.
 	silenceTimeout = 2 * time.Second
-	// probeInterval is the pause between connection attempts to an instance that is down.
-	probeInterval = 250 * time.Millisecond
+	// probeInterval is the pause between connection attempts to an instance that is down. Each timeout doubles it, up to
+	// maxProbeInterval, because the instance or its host may be overloaded.
+	probeInterval, maxProbeInterval = 250 * time.Millisecond, 8 * time.Second
 	// checkWait limits how long a report waits for the first connections to new instances.
 	checkWait = 500 * time.Millisecond
-	// enoughInstances is the number of working instances of a version after which the others get no such connection.
-	enoughInstances = 8
+	// enoughInstances is the number of instances of a version that get such a connection.
+	enoughInstances = 3
 	// backendIdleTimeout is shorter than the timeouts of common servers, which begin at two seconds. A POST that is sent
 	// while the server closes the connection can't be repeated.
 	backendIdleTimeout = 1500 * time.Millisecond
@@ -137,29 +139,25 @@ func (p *Proxy) checkNew() {
 	<-waiting.Done()
 }
 
-// selectChecks returns new instances until enoughInstances of their version have accepted a connection. Otherwise, each deployment
-// would connect all balancers to all instances.
+// selectChecks returns the new instances among the first enoughInstances of their version; requests find the failures of the others. A failed
+// check causes no further ones, or an overloaded cluster would connect all balancers to all instances, and never recover.
 func (p *Proxy) selectChecks() map[*backend]bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	due := map[*backend]bool{}
 	for _, one := range p.table.Load().sites {
-		working, selected := map[*versionMetrics]int{}, map[*versionMetrics]int{}
+		known := map[*versionMetrics]int{}
 		for _, m := range one.members {
-			if due[m.backend] { // for another domain
-				selected[m.version]++
-			} else if m.checked && !m.down.Load() {
-				working[m.version]++
+			if m.checked {
+				known[m.version]++
 			}
 		}
 		for _, m := range one.members {
-			switch {
-			case m.checked || working[m.version] >= enoughInstances:
-				m.checked = true
-			case working[m.version]+selected[m.version] < enoughInstances:
-				m.checked, due[m.backend] = true, true
-				selected[m.version]++
+			if !m.checked && known[m.version] < enoughInstances {
+				due[m.backend] = true
+				known[m.version]++
 			}
+			m.checked = true
 		}
 	}
 	return due
@@ -167,12 +165,16 @@ func (p *Proxy) selectChecks() map[*backend]bool {
 
 // probe waits until the instance accepts connections again, so that no request has to find out.
 func (b *backend) probe() {
-	for sleep.For(context.Background(), probeInterval) && !b.closed.Load() {
-		if conn, err := b.connect(context.Background()); err == nil {
+	for pause := probeInterval; sleep.For(context.Background(), pause) && !b.closed.Load(); {
+		conn, err := b.connect(context.Background())
+		if err == nil {
 			conn.Close()
 			b.down.Store(false)
 			b.log.Info().Str("instance", b.address).Msg("instance accepts connections again")
 			return
+		}
+		if pause = min(2*pause, maxProbeInterval); !os.IsTimeout(err) {
+			pause = probeInterval
 		}
 	}
 }

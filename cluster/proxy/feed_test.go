@@ -118,7 +118,7 @@ func TestIdleBalancer(t *testing.T) {
 	}
 }
 
-// Checks of new instances end when enough of their version work.
+// Only a few instances of each version are checked, also if these fail.
 func TestChecksOfManyInstances(t *testing.T) {
 	p := newProxy(zerolog.Nop(), 100, nil)
 	var backends, versions []string
@@ -129,14 +129,30 @@ func TestChecksOfManyInstances(t *testing.T) {
 		p.Use(map[string]*pb.Route{"/shop": {Domains: []*pb.Domain{
 			{Name: shop, Backends: backends, Versions: versions}, {Name: "www." + shop, Backends: backends, Versions: versions},
 		}}}, "")
-		for round, want := range []int{enoughInstances, enoughInstances, 0} {
+		for round, want := range []int{enoughInstances, 0} {
 			due := p.selectChecks()
 			if len(due) != want {
 				t.Errorf("version %s, round %d: got %d checks, want %d", version, round, len(due), want)
 			}
 			for b := range due {
-				b.down.Store(round == 0)
+				b.down.Store(true)
 			}
 		}
+	}
+}
+
+func TestBalancersBeginWithDifferentInstances(t *testing.T) {
+	var backends []string
+	for port := range 100 {
+		backends = append(backends, fmt.Sprint("127.0.0.1:", port+1))
+	}
+	first := map[uint32]bool{}
+	for range 20 {
+		p := newProxy(zerolog.Nop(), 100, nil)
+		p.Use(map[string]*pb.Route{"/shop": {Domains: []*pb.Domain{{Name: shop, Backends: backends}}}}, "")
+		first[p.table.Load().sites[siteKey{shop, ""}].turn.Load()%100] = true
+	}
+	if len(first) == 1 {
+		t.Errorf("all balancers begin at %v", first)
 	}
 }

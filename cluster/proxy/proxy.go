@@ -13,6 +13,7 @@ package proxy
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/netip"
@@ -141,6 +142,11 @@ func (p *Proxy) addEntry(to *site, entry *pb.Domain) {
 			m.version = to.app.versions[entry.Versions[n]]
 		}
 		to.members = append(to.members, m)
+	}
+	// A large app changes often. Its first instances would otherwise get the next requests of all balancers each time.
+	const manyInstances = 8
+	if len(to.members) > manyInstances {
+		to.turn.Store(rand.Uint32())
 	}
 }
 
