@@ -20,10 +20,15 @@ type countingMasters struct {
 	members     atomic.Value
 	queries     atomic.Int32
 	isConnected atomic.Bool
+	isSlow      atomic.Bool
 }
 
 func (m *countingMasters) RoundTrip(r *http.Request) (*http.Response, error) {
 	m.queries.Add(1)
+	if m.isSlow.Load() {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
 	m.isConnected.Store(true)
 	header := http.Header{"Location": {"//a:5050"}, calls.MastersHeader: {m.members.Load().(string)}}
 	return &http.Response{StatusCode: http.StatusTemporaryRedirect, Header: header, Body: http.NoBody, Request: r}, nil
@@ -66,5 +71,23 @@ func TestConfirmedLeaderIsNotQueried(t *testing.T) {
 		broken <- struct{}{}
 		expect("broken connection", 5*time.Second, 5, 31)
 		expect("repair", 10*time.Minute, 1, 3)
+	})
+}
+
+func TestConfirmedLeaderOutlastsFailedQueries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		masters := &countingMasters{}
+		masters.members.Store("a:5050,b:5050")
+		source, err := election.ParseSource("a:5050,b:5050", election.SourceOptions{Client: &http.Client{Transport: masters}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		silence := time.Now().Add(time.Hour)
+		statuses := election.Confirm(source, func([]string) time.Duration { return time.Until(silence) }).Watch(t.Context(), zerolog.Nop())
+		<-statuses
+		masters.isSlow.Store(true)
+		if next := <-statuses; next.Leader != nil || time.Since(silence).Abs() > 5*time.Second {
+			t.Errorf("got the leader %v at %v from its silence", next.Leader, time.Since(silence))
+		}
 	})
 }

@@ -187,9 +187,16 @@ func (l list) Watch(ctx context.Context, log zerolog.Logger) <-chan Status {
 		publish = OnChange(publish)
 		known := l.roster(log)
 		var former string
+		var last Status
 		var alerted time.Time
 		for ctx.Err() == nil {
 			now := l.ask(ctx, known, log)
+			// On an overloaded host, queries time out although the leader's frames arrive. Registering again would add to the load.
+			isConfirmed := l.validity != nil && l.validity(known.members) > 0 && time.Since(alerted) >= alertFor && !known.warned
+			if now.Leader == nil && isConfirmed {
+				now = last
+			}
+			last = now
 			publish(now)
 			if leader := now.Leader.GetPid(); leader != "" && leader != former {
 				former, alerted = leader, time.Time{}
