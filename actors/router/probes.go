@@ -18,7 +18,8 @@ import (
 //   - the hosts on which a decision depends; see peer.isWatched
 //   - the hosts that haven't answered their last probe, until they count as failed
 //   - one of the failed hosts, in turn
-//   - every rotationRounds, one of all hosts, in turn, which finds a blocked tunnel before it is needed
+//   - every rotationRounds, one of all hosts, in turn, which finds a blocked tunnel before it is needed. This pauses while more than
+//     fewPeers hosts don't answer: WireGuard repeats its handshake with each of them, which would keep an overloaded cluster busy.
 
 const (
 	probeInterval = time.Second
@@ -151,8 +152,14 @@ func (s *probes) noteTraffic() {
 // duePeers returns the addresses to probe in this round.
 func (s *probes) duePeers() (due []string) {
 	var failed []string
+	unanswered := 0
+	for _, address := range s.order {
+		if s.peers[address].isSilent() {
+			unanswered++
+		}
+	}
 	for n, address := range s.order {
-		hasTurn := len(s.order) <= fewPeers || s.round%(rotationRounds*len(s.order)) == rotationRounds*n
+		hasTurn := len(s.order) <= fewPeers || unanswered <= fewPeers && s.round%(rotationRounds*len(s.order)) == rotationRounds*n
 		switch p := s.peers[address]; {
 		case hasTurn || p.isWatched(s.round):
 			due = append(due, address)

@@ -111,7 +111,10 @@ func TestManyFailedHosts(t *testing.T) {
 	for n := range 20 {
 		f.dead = append(f.dead, fmt.Sprintf("10.212.%d.1", n+1))
 	}
-	f.rounds(25 * rotationRounds)
+	f.traffic = &local.TrafficSeen{Servers: f.dead}
+	f.rounds(1)
+	f.traffic = &local.TrafficSeen{}
+	f.rounds(maxMisses)
 	if sent := f.rounds(100); sent > 120 || len(f.report.FailedProbes) != 20 {
 		t.Errorf("%d probes in 100 seconds, %d failed hosts", sent, len(f.report.FailedProbes))
 	}
@@ -144,4 +147,17 @@ func TestIdleConnectionsOfLostMembersEnd(t *testing.T) {
 	if f.rounds(maxMisses + 1); !slices.Equal(f.lost, []string{"10.212.70.2", "10.212.71.2"}) {
 		t.Errorf("lost members: %v", f.lost)
 	}
+}
+
+func TestRotationPausesWhileManyHostsAreSilent(t *testing.T) {
+	f := newFleet(25)
+	for n := range 25 {
+		f.dead = append(f.dead, fmt.Sprintf("10.212.%d.1", n))
+	}
+	if f.rounds(25 * rotationRounds); len(f.report.GetFailedProbes()) != fewPeers+1 {
+		t.Errorf("failed probes: %v, want %d", f.report.GetFailedProbes(), fewPeers+1)
+	}
+	f.dead = nil
+	f.rounds(2)
+	f.expectFailed(t)
 }
