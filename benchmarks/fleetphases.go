@@ -12,7 +12,7 @@ import (
 
 const (
 	fleetPollInterval = 500 * time.Millisecond
-	// fleetIdleWindow is the duration of an idle measurement. It includes one of each agent's queries of systemd.
+	// fleetIdleWindow is the duration of an idle measurement.
 	fleetIdleWindow = 20 * time.Second
 	// failoverAftermath is longer than agent_reregister_timeout of troupe-master, after which missing agents lose their routes.
 	failoverAftermath = 20 * time.Second

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"os"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -14,10 +15,14 @@ import (
 // servicesInterval is the time between two queries of systemd, which restarts a failing service every five seconds.
 const servicesInterval = 20 * time.Second
 
+// unitsDir has an entry for each running unit of systemd, so it changes with each restart.
+const unitsDir = "/run/systemd/units"
+
 // serviceWatch finds the other services of an agent's host that systemd keeps restarting. The masters don't miss a service
 // that has never started.
 type serviceWatch struct {
 	checked  time.Time
+	modified time.Time      // of unitsDir, at the last check
 	restarts map[string]int // by unit, at the last check
 	found    []*trouble.Trouble
 }
@@ -25,6 +30,13 @@ type serviceWatch struct {
 func (w *serviceWatch) find(ctx context.Context) []*trouble.Trouble {
 	if time.Since(w.checked) >= servicesInterval {
 		w.checked = time.Now()
+		if info, err := os.Stat(unitsDir); err == nil {
+			if info.ModTime().Equal(w.modified) { // The query would double the CPU time of an idle host.
+				w.found = nil
+				return nil
+			}
+			w.modified = info.ModTime()
+		}
 		// Without an answer from systemd, there is nothing to report.
 		output, _ := exec.CommandContext(ctx, "systemctl", "show", "--property=Id,NRestarts",
 			units.Of("master"), units.Of("marathon"), units.Of("chronos"), units.Of("dns"), "troupe-lb", "troupe-batch").Output()
