@@ -21,10 +21,14 @@ const trafficMemory = 10 * time.Second
 // The roles of an address in a connection.
 const asServer, asClient = 1, 2
 
+// trafficCapacity is the kernel's default for a set that rules fill. With an explicit size, it would allocate all buckets at once, and walk
+// them every second.
+const trafficCapacity = 1<<16 - 1
+
 // trafficSet contains addresses with their roles.
 var trafficSet = &nftables.Set{
 	Table: table, ID: 22, Name: "traffic", KeyType: types(nftables.TypeIPAddr, nftables.TypeMark),
-	Dynamic: true, HasTimeout: true, Timeout: trafficMemory, Size: 1<<16 - 1,
+	Dynamic: true, HasTimeout: true, Timeout: trafficMemory,
 }
 
 // ofClient matches the packets of the side that has opened a connection.
@@ -59,7 +63,7 @@ func (k *kernel) readTraffic() []nftables.SetElement {
 			members[address] = true
 		}
 	}
-	hasRoom := len(elements) < int(trafficSet.Size)/2 // Expired elements also take room.
+	hasRoom := len(elements) < trafficCapacity/2 // Expired elements also take room.
 	k.flows.addContacts(members, err == nil && hasRoom && time.Since(f.trafficRead) < trafficMemory)
 	f.trafficRead = began
 	return elements
