@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -23,10 +22,6 @@ import (
 //
 // A secret can become reserved for the admins of / after another user has prepared a value. That value stays prepared while the secret is
 // reserved, so the tasks of its revision keep it, and no other task gets it.
-
-// limitedMark follows the stored author of a prepared value who wasn't an admin of /. The name alone can't show that later, because
-// permissions also depend on the groups of a login.
-const limitedMark = "\x00limited"
 
 // maxPrepared limits the prepared values of a secret.
 const maxPrepared = 20
@@ -56,9 +51,7 @@ func (s *Store) Prepare(ctx context.Context, who rights.Set, name string, value 
 	if len(value) > MaxValueBytes {
 		return nil, refuse(http.StatusRequestEntityTooLarge, "the value exceeds the limit of %d KB", MaxValueBytes>>10)
 	}
-	if who.Level("/") < rights.Admin {
-		prepared.Author += limitedMark
-	}
+	prepared.Limited = who.Level("/") < rights.Admin
 	return locked(ctx, s, func() (*local.SecretInfo, error) {
 		before, err := s.find(name)
 		if err == nil {
@@ -151,7 +144,7 @@ func revised(secret *local.StoredSecret, published map[string][]*references.Defi
 		p.UnlistedNanos = cmp.Or(p.UnlistedNanos, now)
 		revision := project.Find(p.Key)
 		if revision.GetCommitted() {
-			if refusal = nil; strings.HasSuffix(p.Author, limitedMark) && !proto.Equal(p.Value, next.Current) {
+			if refusal = nil; p.Limited && !proto.Equal(p.Value, next.Current) {
 				refusal = checkUnreserved()
 			}
 		}
@@ -183,7 +176,7 @@ func commit(secret *local.StoredSecret, p *local.PreparedValue, now int64) {
 			since, secret.Holders = min(since, other.PreparedNanos), append(secret.Holders, other.Key)
 		}
 	}
-	secret.Current, secret.Author, secret.RolledBack = p.Value, strings.TrimSuffix(p.Author, limitedMark), false
+	secret.Current, secret.Author, secret.RolledBack = p.Value, p.Author, false
 	secret.ChangedNanos, secret.CommittedNanos = max(since, secret.ChangedNanos+1), now
 }
 

@@ -150,7 +150,9 @@ type PreparedValue struct {
 	// A version from which tasks are launched names the key.
 	InUse bool `protobuf:"varint,7,opt,name=in_use,json=inUse" json:"in_use,omitempty"`
 	// The current value has never worked, so the commit keeps the previous one.
-	KeepPrevious  bool `protobuf:"varint,8,opt,name=keep_previous,json=keepPrevious" json:"keep_previous,omitempty"`
+	KeepPrevious bool `protobuf:"varint,8,opt,name=keep_previous,json=keepPrevious" json:"keep_previous,omitempty"`
+	// The author wasn't an admin of /. The name can't show that later, because permissions also depend on the groups of a login.
+	Limited       bool `protobuf:"varint,9,opt,name=limited" json:"limited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -237,6 +239,13 @@ func (x *PreparedValue) GetInUse() bool {
 func (x *PreparedValue) GetKeepPrevious() bool {
 	if x != nil {
 		return x.KeepPrevious
+	}
+	return false
+}
+
+func (x *PreparedValue) GetLimited() bool {
+	if x != nil {
+		return x.Limited
 	}
 	return false
 }
@@ -910,7 +919,7 @@ const file_local_secrets_proto_rawDesc = "" +
 	"rolledBack\x127\n" +
 	"\bprepared\x18\a \x03(\v2\x1b.troupe.local.PreparedValueR\bprepared\x12'\n" +
 	"\x0fcommitted_nanos\x18\b \x01(\x03R\x0ecommittedNanos\x12\x18\n" +
-	"\aholders\x18\t \x03(\tR\aholders\"\x8a\x02\n" +
+	"\aholders\x18\t \x03(\tR\aholders\"\xa4\x02\n" +
 	"\rPreparedValue\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12/\n" +
@@ -919,7 +928,8 @@ const file_local_secrets_proto_rawDesc = "" +
 	"\x0eprepared_nanos\x18\x05 \x01(\x03R\rpreparedNanos\x12%\n" +
 	"\x0eunlisted_nanos\x18\x06 \x01(\x03R\runlistedNanos\x12\x15\n" +
 	"\x06in_use\x18\a \x01(\bR\x05inUse\x12#\n" +
-	"\rkeep_previous\x18\b \x01(\bR\fkeepPrevious\"<\n" +
+	"\rkeep_previous\x18\b \x01(\bR\fkeepPrevious\x12\x18\n" +
+	"\alimited\x18\t \x01(\bR\alimited\"<\n" +
 	"\vSealedValue\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x16\n" +
 	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"O\n" +
