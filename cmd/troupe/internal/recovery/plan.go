@@ -115,6 +115,12 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 	recovery := current.record.Recovery
 	p.Resumed = recovery != nil && !options.Force && p.checkKey(present) == nil
 	switch {
+	case !current.isEmpty() && p.hasOtherKey(present):
+		err := fmt.Errorf("this cluster is not empty (%s), and the kit belongs to another cluster or an earlier data key; check --kit and --context", current)
+		if !options.Force && !options.DryRun {
+			return nil, cli.Refused(err)
+		}
+		p.warn("%v", err)
 	case p.Resumed && (recovery.Drill != options.Drill || !options.At.IsZero() && options.At.Unix() != recovery.Until):
 		return nil, cli.Refused(fmt.Errorf("this cluster was restored with other flags: --at=%s --drill=%t; use those to continue, or add --force to begin again",
 			formatTime(recovery.Until), recovery.Drill))
@@ -178,6 +184,12 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 	p.findDisplaced(current.volumes)
 	p.findHostPaths()
 	return p, nil
+}
+
+// hasOtherKey reports whether a state has a data key that isn't the kit's.
+func (p *Plan) hasOtherKey(state registry.Backup) bool {
+	stored, err := registrar.Secrets(state.Entries)
+	return err == nil && stored.Key.GetId() != "" && stored.Key.GetId() != p.kit.DataKey.ID()
 }
 
 // warnOfDrill warns if a drill replaces a cluster that may be in use.

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"fmt"
 	"math"
 	"os/exec"
 	"path/filepath"
@@ -69,6 +70,18 @@ func TestFormat1(t *testing.T) {
 	at := time.Unix(recordIn(plan.State.Entries).Recovery.Until, 0)
 	if again, err := NewPlan(t.Context(), kit, plan.State, Options{At: at, Force: true}); err != nil || !strings.Contains(again.warnings[0], "already restored") {
 		t.Errorf("a second restore to the same time: %v, %v", again, err)
+	}
+
+	other := registry.Backup{Frameworks: plan.State.Frameworks}
+	for _, entry := range plan.State.Entries {
+		id := kit.DataKey.ID()
+		other.Entries = append(other.Entries, &local.Entry{Key: entry.Key, Value: []byte(strings.ReplaceAll(string(entry.Value), id, strings.Repeat("0", len(id))))})
+	}
+	if _, err := NewPlan(t.Context(), kit, other, Options{}); err == nil || !strings.Contains(err.Error(), "another cluster") || strings.Contains(err.Error(), "--force") {
+		t.Errorf("the kit of another cluster: %v", err)
+	}
+	if forced, err := NewPlan(t.Context(), kit, other, Options{Force: true, DryRun: true}); err != nil || !strings.Contains(fmt.Sprint(forced.warnings), "kit belongs to another") {
+		t.Errorf("the kit of another cluster with --force: %v, %v", forced, err)
 	}
 
 	if _, err := NewPlan(t.Context(), kit, registry.Backup{Entries: present.Entries, Frameworks: plan.State.Frameworks}, Options{}); err == nil ||
