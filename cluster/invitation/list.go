@@ -220,7 +220,7 @@ func (l list) find(text string) ([]*local.JoinedHost, error) {
 		known := l.where(func(host *local.JoinedHost) bool {
 			return hasAccess(host) && host.Kind != local.JoinedHost_FIRST_MASTER
 		})
-		return nil, refuse(http.StatusGone, "no host or client %s has joined the cluster; hosts: %s", text, cmp.Or(describe(known), "none"))
+		return nil, refuse(http.StatusGone, "no host or client %s has joined the cluster; hosts and clients: %s", text, cmp.Or(describe(known), "none"))
 	}
 	isSame := func(host *local.JoinedHost) bool { return isSameServer(host, found[0]) }
 	if slices.ContainsFunc(found, func(host *local.JoinedHost) bool { return !isSame(host) }) {

@@ -194,7 +194,7 @@ func TestFind(t *testing.T) {
 		"10.0.0.4": "db (10.0.0.4)",
 		"10.0.0.5": "10.0.0.5 matches several hosts; give the name of one: db_2 (10.0.0.5), old (10.0.0.5)",
 		"ann":      "ann",
-		"":         "no host or client  has joined the cluster; hosts: ann, db_2 (10.0.0.5), old (10.0.0.5), web (10.0.0.2), web_2 (10.0.0.3), web_3 (10.0.0.2)",
+		"":         "no host or client  has joined the cluster; hosts and clients: ann, db_2 (10.0.0.5), old (10.0.0.5), web (10.0.0.2), web_2 (10.0.0.3), web_3 (10.0.0.2)",
 	} {
 		found, err := all.find(text)
 		got := describe(found)

@@ -40,6 +40,10 @@ func storeToken(contexts *cli.Contexts, name, text string, input io.Reader, valu
 		if authority, _ := os.ReadFile(present["ssl_ca_file"]); !bytes.Equal(authority, token.Authority) {
 			return fmt.Errorf("context %s belongs to another cluster; choose another name, or run `troupe context remove %[1]s` first", cli.Printable(name))
 		}
+		if displacesAdmin(present, values, token) {
+			return fmt.Errorf("context %s has an administrator's credential and SSH destinations, which this login would replace; "+
+				"choose another name, or run `troupe context remove %[1]s` first", cli.Printable(name))
+		}
 	}
 	for setting, content := range map[string][]byte{"credential": token.Credential, "ssl_ca_file": token.Authority} {
 		if values[setting], err = userfile.OfContext(tokenFiles[setting], name); err != nil {
@@ -50,6 +54,14 @@ func storeToken(contexts *cli.Contexts, name, text string, input io.Reader, valu
 		}
 	}
 	return nil
+}
+
+// displacesAdmin reports whether another client's login would replace a context of `troupe host add`. A renewal keeps the SSH destinations.
+func displacesAdmin(present, values map[string]string, token clienttoken.Token) bool {
+	credential, _ := os.ReadFile(present["credential"]) // Without the file, nothing is lost.
+	principal, _, _ := strings.Cut(string(credential), " ")
+	isAdmin := strings.HasPrefix(principal, "root@") && present["ssh"] != ""
+	return isAdmin && present["ssh"] != values["ssh"] && !bytes.HasPrefix(token.Credential, []byte(principal+" "))
 }
 
 // contextFiles maps the kinds of files that are named after a context to the settings that refer to them.

@@ -123,3 +123,29 @@ func TestRenameContext(t *testing.T) {
 		t.Errorf("the current context is %s, and production has %v", contexts.Current, values)
 	}
 }
+
+func TestLoginOfColleagueKeepsAdmin(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	token, _ := newToken(t)
+	for _, step := range []struct {
+		principal, ssh string
+		refused        bool
+	}{
+		{"root@laptop-1.troupe", "root@a", false},
+		{"token:ci", "", true},
+		{"token:ci", "ci@a", true},
+		{"root@laptop-2.troupe", "root@a", false}, // `troupe host add` renews the credential,
+		{"root@laptop-2.troupe", "", false},       // and falls back to a direct connection.
+		{"token:ci", "ci@a", false},
+		{"token:other", "", false},
+	} {
+		token.Credential = []byte(step.principal + " secret\n")
+		text, err := token.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := runContext("", "set", "prod", "--master=a:5050", "--ssh="+step.ssh, "--token="+text); (err != nil) != step.refused {
+			t.Fatalf("%+v: %v", step, err)
+		}
+	}
+}

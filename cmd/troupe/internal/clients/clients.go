@@ -72,8 +72,11 @@ func ThroughContext(command *cobra.Command) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if !route.Exists() && *named == "" {
+		if !route.Exists() && !target.FromUserSettings.Load() {
 			return runHere(command, args)
+		} else if !route.Exists() {
+			return errors.New("this command needs root on the host of a master; run it there, or with a context from `troupe host add`. " +
+				"The admin of a group can use `troupe token create` and `troupe token revoke` instead")
 		}
 		return forward(command, route, args)
 	}
