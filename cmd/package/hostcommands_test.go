@@ -78,7 +78,7 @@ func TestHostCommands(t *testing.T) {
 	if strings.Count(output, "Password for sudo") != 1 || !strings.Contains(output, "next: troupe context use host1-2") || !strings.Contains(output, "reaches none of the cluster's ports") {
 		t.Errorf("the first host is added with the output:\n%s", output)
 	}
-	client := regexp.MustCompile(`troupe revoke ([\w-]+)`).FindString(output)
+	client := regexp.MustCompile(`troupe revoke --context=host1-2 [\w-]+`).FindString(output)
 	first.MustRun("echo 'eve ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/eve")
 	l.must("troupe context use host1-2; echo value | troupe secret set shop/key")
 	l.refused("troupe host remove host1", 5, "is the only host")
@@ -143,6 +143,6 @@ func TestHostCommands(t *testing.T) {
 	// A removed host can return, and the laptop can be locked out.
 	l.must("troupe host add root@10.0.0.1")
 	l.wantHosts("host1 " + last.name + "*")
-	last.MustRun(client)
+	last.MustRun(strings.Replace(client, " --context=host1-2", "", 1)) // A host has no contexts.
 	l.Await(asUser("troupe agents 2>&1 | grep 401"))
 }

@@ -75,3 +75,28 @@ func TestTwoClusters(t *testing.T) {
 	l.must("sed -i s/10.0.0.1/10.0.0.2/ .ssh/config")
 	l.refused("troupe revoke ann", 1, "doesn't belong to the cluster of the context")
 }
+
+// The user works on a cluster that isn't the current one.
+func TestCommandsNameTheirCluster(t *testing.T) {
+	hosttest.Slow(t, "hosts")
+	s := newSite(t)
+	l := s.addLaptop()
+	s.addServer()
+	s.addServer()
+	l.must("troupe context set production --master=127.0.0.1:1; echo '{id: web, cmd: sleep 1000, cpus: 0.1, mem: 32}' > app.yaml")
+	for _, step := range [][2]string{
+		{"troupe invite --client=ci --deployer=/shop", "`troupe token create`"},
+		{"troupe revoke ci", "`troupe token revoke`"},
+		{"troupe host add --name=staging root@10.0.0.1", "`troupe revoke --context=staging laptop-"},
+		{"troupe host add --context=staging root@10.0.0.2", "(?m)^cluster: staging$"},
+		{"troupe host remove host2 --lost --context=staging", "(?s)^cluster: staging\n.*leave out --lost"},
+		{"echo n | script --quiet --command='troupe host remove host2 --context=staging' /dev/null", `cluster: staging\s+Remove host2\?.*nothing was changed`},
+		{"troupe plan app.yaml --context=staging --save=plan && troupe context rename staging stg && troupe apply plan --context=stg && cat plan", `"authority":"\w+","marathon":"\w`},
+		{"troupe app stop web --context=stg && troupe why web --context=stg", `troupe app \w+ --context=stg /?web`},
+		{"ssh root@10.0.0.2 'systemctl stop troupe-agent; rm /etc/troupe/ssl/host.key'; troupe host add root@10.0.0.2 --context=stg", "`troupe host remove --context=stg --lost host2`"},
+	} {
+		if output, _ := l.run(step[0]); !regexp.MustCompile(step[1]).MatchString(output) {
+			t.Errorf("the output of %s doesn't match %s:\n%s", step[0], step[1], output)
+		}
+	}
+}

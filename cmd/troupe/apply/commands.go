@@ -113,7 +113,7 @@ func (c *common) changes(command *cobra.Command, set *flags.Set, paths []string)
 		printProjectNotes(command.ErrOrStderr(), converted.Project)
 	}
 	if *c.output == "json" {
-		return changes, writeJSON(command.OutOrStdout(), changes)
+		return changes, writeJSON(target.Verbatim(command.OutOrStdout()), changes)
 	}
 	return changes, printChanges(command.OutOrStdout(), changes)
 }
@@ -164,8 +164,12 @@ func newPlanCommand() *cobra.Command {
 			defer target.Announce(command.ErrOrStderr())()
 		}
 		changes, err := common.changes(command, set, args)
+		var cluster savedCluster
+		if err == nil && *file != "" && !common.withoutCluster {
+			cluster, _, err = common.identify(command.Context(), changes)
+		}
 		if err == nil && *file != "" {
-			err = common.save(command.Context(), *file, changes)
+			err = common.save(command.Context(), *file, cluster, changes)
 		}
 		if err == nil && *detailed && slices.ContainsFunc(changes, func(c change) bool { return c.isOne() && c.Action != scale }) {
 			return cli.ExitStatus(statusDifferent)
@@ -228,6 +232,9 @@ A definition describes an app completely: fields that are missing in the file ge
 			}
 			if len(args) > 1 {
 				return cli.UsageError{Err: errors.New("a saved plan can't be applied together with other files")}
+			}
+			if err := common.checkCluster(command.Context(), saved); err != nil {
+				return cli.ForScripts(err)
 			}
 			if len(saved.Changes) == 0 {
 				fmt.Fprintln(out, nothingToChange)

@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
 // signs begin the lines of changes.
@@ -18,6 +19,7 @@ const nothingToChange = "nothing to change"
 
 // printChanges prints the changes: one line for each app, pod or job, and its fields that differ.
 func printChanges(out io.Writer, changes []change) error {
+	out = target.Verbatim(out)
 	if !slices.ContainsFunc(changes, change.isOne) {
 		printNotes(out, changes)
 		_, err := fmt.Fprintln(out, nothingToChange)
@@ -45,7 +47,7 @@ func printNotes(out io.Writer, changes []change) {
 		if c.Restarts > 0 {
 			note = strings.TrimSuffix(replaced(c.Restarts)+"; "+note, "; ")
 		}
-		fmt.Fprintln(out, strings.TrimRight(fmt.Sprintf("%s %-*s  %s", signs[c.Action], width, c.title(), cli.Printable(note)), " "))
+		fmt.Fprintln(out, strings.TrimRight(fmt.Sprintf("%s %-*s  %s", signs[c.Action], width, c.title(), target.Advise(cli.Printable(note))), " "))
 		fields := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		for _, difference := range c.Fields {
 			path, values, _ := strings.Cut(difference.String(), ": ")
@@ -56,7 +58,7 @@ func printNotes(out io.Writer, changes []change) {
 		}
 		fields.Flush()
 		for _, warning := range c.Warnings {
-			fmt.Fprintln(out, "    ! "+cli.Printable(warning))
+			fmt.Fprintln(out, "    ! "+target.Advise(cli.Printable(warning)))
 		}
 	}
 }

@@ -27,6 +27,8 @@ type savedPlan struct {
 	Changes []savedChange `json:"changes"`
 	// Project is nil without a Compose file. Earlier builds ignore it, and apply the plan without a revision.
 	Project *outline `json:"project,omitempty"`
+	// Cluster is missing in the plans of earlier builds, which also ignore it.
+	Cluster savedCluster `json:"cluster,omitzero"`
 }
 
 // planFormat is the current version of the format. A plan is saved with the lowest version that earlier builds apply correctly. Images need
@@ -59,11 +61,11 @@ type savedChange struct {
 }
 
 // save writes the changes to a file that only its owner can read, because definitions can contain secrets.
-func (p planner) save(ctx context.Context, path string, changes []change) (err error) {
+func (p planner) save(ctx context.Context, path string, cluster savedCluster, changes []change) (err error) {
 	if err := checkCompared(changes); err != nil {
 		return err
 	}
-	plan := savedPlan{Format: 1, Force: p.force, Changes: []savedChange{}, Project: p.outline}
+	plan := savedPlan{Format: 1, Force: p.force, Changes: []savedChange{}, Project: p.outline, Cluster: cluster}
 	if p.outline != nil {
 		if p.outline.LastRevision, err = p.marathon.LastRevision(ctx, p.outline.Group); err != nil {
 			return err

@@ -50,7 +50,7 @@ func TestFormatOfSavedPlan(t *testing.T) {
 		want    int
 	}{{[]change{web}, 1}, {[]change{pinned}, 2}, {[]change{dependent}, 3}, {[]change{pinned, web}, 3}} {
 		path := filepath.Join(t.TempDir(), "plan")
-		if err := (planner{}).save(t.Context(), path, test.changes); err != nil {
+		if err := (planner{}).save(t.Context(), path, savedCluster{}, test.changes); err != nil {
 			t.Fatal(err)
 		}
 		if saved, err := openPlan(path); err != nil || saved.Format != test.want {
@@ -70,7 +70,7 @@ func TestPlanOfFormat3(t *testing.T) {
 	if db := changes[0]; db.Kind != app || db.Action != modify || db.definition.fields["cmd"] != "exec sh /serve v2" || len(saved.Changes[0].WithData) != 3 {
 		t.Errorf("got %+v, want the update of three members with data", saved.Changes[0])
 	}
-	err = planner{force: saved.Force}.save(t.Context(), path, changes)
+	err = planner{force: saved.Force}.save(t.Context(), path, saved.Cluster, changes)
 	got, _ := os.ReadFile(path)
 	if want, _ := os.ReadFile(sample); err != nil || string(got) != string(want) {
 		t.Errorf("got %s, %v, want %s", got, err, want)

@@ -150,6 +150,11 @@ func (p MasterFlags) inContext(name string) (string, error) {
 	}
 	*p.context = "" // It is now in --master.
 	p.annotate(nameKey, name)
+	if name == contexts.Current && cmp.Or(os.Getenv(contextVariable), name) == name && os.Getenv(masterVariable)+os.Getenv(loginVariable) == "" {
+		target.SetContext("")
+	} else {
+		target.SetContext(Printable(name))
+	}
 	return name, nil
 }
 

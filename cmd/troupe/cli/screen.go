@@ -16,11 +16,12 @@ import (
 	"golang.org/x/term"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
 // IsScreen reports whether the output is a terminal that supports cursor movement.
 func IsScreen(out io.Writer) bool {
-	file, ok := out.(*os.File)
+	file, ok := target.Verbatim(out).(*os.File)
 	return ok && isatty.IsTerminal(file.Fd()) && os.Getenv("TERM") != "dumb"
 }
 
@@ -39,7 +40,7 @@ const (
 func Watch(ctx context.Context, out io.Writer, show func(ctx context.Context, out io.Writer, colours bool) error) error {
 	var screen *canvas
 	if IsScreen(out) {
-		screen = &canvas{out.(*os.File)}
+		screen = &canvas{target.Verbatim(out).(*os.File)}
 		fmt.Fprint(out, "\x1b[?1049h\x1b[?25l")
 		defer screen.close()
 	}

@@ -198,7 +198,7 @@ func printTrouble(text *strings.Builder, one *trouble.Trouble, bullet string, co
 	if colours {
 		word = "\x1b[" + severity.colour + "m" + word + "\x1b[0m"
 	}
-	fmt.Fprintf(text, "%s%s: %s", bullet, word, cli.Printable(one.GetText()))
+	fmt.Fprintf(text, "%s%s: %s", bullet, word, target.Advise(cli.Printable(one.GetText())))
 	if since := one.GetSince(); since > 0 {
 		fmt.Fprintf(text, " (for %s)", cli.Age(since))
 	}
@@ -211,6 +211,6 @@ func printTrouble(text *strings.Builder, one *trouble.Trouble, bullet string, co
 		text.WriteByte('\n')
 	}
 	if one.GetNext() != "" {
-		fmt.Fprintf(text, "%snext: %s\n", indent, cli.Printable(one.GetNext()))
+		fmt.Fprintf(text, "%snext: %s\n", indent, target.Advise(cli.Printable(one.GetNext())))
 	}
 }

@@ -154,12 +154,12 @@ func printExplanation(out io.Writer, e *explain.Explanation, named func(string) 
 	}
 	lines := []string{named(title + ": " + e.Summary)}
 	for _, reason := range e.Reasons {
-		lines = append(lines, "- "+named(reason.Text))
+		lines = append(lines, "- "+target.Advise(named(reason.Text)))
 		for _, detail := range details(reason) {
 			lines = append(lines, "  > "+detail)
 		}
 		if reason.Advice != "" {
-			lines = append(lines, "  "+reason.Advice)
+			lines = append(lines, "  "+target.Advise(reason.Advice))
 		}
 	}
 	for _, line := range lines {

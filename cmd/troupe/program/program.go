@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -47,6 +48,7 @@ func run(args []string) int {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
 	ctx = prepareSystem(ctx)
+	target.Commands = sync.OnceValue(advisedCommands)
 	line := arguments(args)
 	root := newRootCommand(line)
 	root.SetArgs(line)
@@ -60,7 +62,7 @@ func run(args []string) int {
 	if errors.As(err, new(cli.UsageError)) {
 		err = fmt.Errorf("%s (see `%s --help`)", strings.ReplaceAll(err.Error(), "\n", "; "), command.CommandPath())
 	}
-	fmt.Fprintf(os.Stderr, "%s: %v\n", command.CommandPath(), err)
+	fmt.Fprintf(os.Stderr, "%s: %s\n", command.CommandPath(), target.Advise(err.Error()))
 	return cli.StatusOf(err)
 }
 
@@ -96,7 +98,7 @@ func newRootCommand(line []string) *cobra.Command {
 		}
 		return command.Help()
 	}
-	root.PersistentPreRun = func(command *cobra.Command, _ []string) { target.OnlyReads.Store(target.IsReader(command)) }
+	root.PersistentPreRunE = prepareContext
 	root.SetUsageFunc(printUsage)
 	root.SetHelpFunc(printHelp)
 	root.SetFlagErrorFunc(func(command *cobra.Command, err error) error {

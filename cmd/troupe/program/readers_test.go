@@ -18,7 +18,7 @@ func TestOnlyDeclaredCommandsCountAsReaders(t *testing.T) {
 		if err != nil || len(rest) > 0 {
 			t.Fatalf("troupe %s isn't a command", path)
 		}
-		if root.PersistentPreRun(command, nil); target.OnlyReads.Load() != want {
+		if err := root.PersistentPreRunE(command, nil); err != nil || target.OnlyReads.Load() != want {
 			t.Errorf("troupe %s only reads: got %t, want %t", path, !want, want)
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/termination"
 )
 
@@ -241,7 +242,7 @@ func (c *runClient) follow(ctx context.Context, command *cobra.Command, leader c
 	}
 	over := make(chan struct{})
 	var copying sync.WaitGroup
-	for name, out := range map[string]io.Writer{"stdout": command.OutOrStdout(), "stderr": command.ErrOrStderr()} {
+	for name, out := range map[string]io.Writer{"stdout": target.Verbatim(command.OutOrStdout()), "stderr": target.Verbatim(command.ErrOrStderr())} {
 		log := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: -1}
 		copying.Go(func() {
 			err := copier.follow(func(out io.Writer) error { return log.CopyTo(ctx, out) }, out, over)

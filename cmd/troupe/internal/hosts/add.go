@@ -1,6 +1,7 @@
 package hosts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
 func newAddCommand() *cobra.Command {
@@ -99,6 +101,9 @@ func (a *addition) prepare(ctx context.Context, destinations []string, isNew boo
 	}
 	if err := a.findCluster(ctx, isNew); err != nil {
 		return err
+	}
+	if len(a.hosts) > 0 {
+		fmt.Fprint(a.notes, target.Describe())
 	}
 	if err := a.includeStranded(ctx); err != nil {
 		return err
@@ -342,8 +347,8 @@ func (a *addition) summarize(ctx context.Context) error {
 		return err
 	}
 	next := "troupe apply compose.yaml"
-	if own := contextsOf(contexts, a.hosts[0].authority); len(own) > 0 && own[0] != contexts.Current {
-		next = "troupe context use " + cli.Printable(own[0])
+	if own := contextsOf(contexts, a.hosts[0].authority); len(own) > 0 && cmp.Or(a.namedContext(), own[0]) != contexts.Current {
+		next = "troupe context use " + cli.Printable(cmp.Or(a.namedContext(), own[0]))
 	}
 	a.report("next: %s", next)
 	return nil

@@ -73,7 +73,8 @@ vmbr0	00000000	017100CB	0003	0	0	0	00000000	0	0	0
 vmbr0	007100CB	00000000	0001	0	0	0	00FFFFFF	0	0	0
 eth1	0000000A	00000000	0001	0	0	0	00FFFFFF	0	0	0
 docker0	000011AC	00000000	0001	0	0	0	0000FFFF	0	0	0`})
-	for address, want := range map[string]bool{"203.0.113.5": false, "10.0.0.1": false, "172.17.0.1": true} {
+	m.facts["gateways"] = "7: troupe2    inet 172.30.0.1/32 scope global troupe2"
+	for address, want := range map[string]bool{"172.30.0.1": true, "203.0.113.5": false, "10.0.0.1": false, "172.17.0.1": true} {
 		if got := m.isOnContainerBridge(address); got != want {
 			t.Errorf("%s: got %t", address, got)
 		}
@@ -98,5 +99,11 @@ func TestPrivateAddressesMustLeadToTheHosts(t *testing.T) {
 	wantError(t, err, "a can't connect to 10.0.0.2:5050")
 	if chosen, err := r.choose(all, all, false); err != nil || chosen[a] != "203.0.113.1" || chosen[b] != "203.0.113.2" {
 		t.Errorf("got %v, %v", chosen, err)
+	}
+}
+
+func TestMachineHasNameOfItsHost(t *testing.T) {
+	if got := names([]*machine{server("node", nil), server("node", map[string]string{"joined": "node_2"})}); got != "node, node_2" {
+		t.Errorf("got %s", got)
 	}
 }

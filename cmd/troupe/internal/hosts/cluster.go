@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
 )
@@ -69,9 +70,12 @@ func (c *cluster) find(ctx context.Context) (servers, error) {
 
 // isConfigured reports whether a flag, a variable, a context or a file of this host selects a cluster.
 func (c *cluster) isConfigured() bool {
+	if len(c.selection) > 0 {
+		return true
+	}
 	master := cli.DefineMasterFlags(flags.On(pflag.NewFlagSet("", pflag.ContinueOnError)))
 	_, err := master.Find()
-	return len(c.selection) > 0 || err != nil || master.Configured()
+	return err != nil || master.Configured()
 }
 
 // list returns the cluster's servers and hosts.
@@ -123,4 +127,6 @@ func (c *cluster) troupe(ctx context.Context, args ...string) error {
 }
 
 // report prints a line of progress.
-func (c *cluster) report(format string, values ...any) { fmt.Fprintf(c.out, format+"\n", values...) }
+func (c *cluster) report(format string, values ...any) {
+	fmt.Fprintln(c.out, target.Advise(fmt.Sprintf(format, values...)))
+}

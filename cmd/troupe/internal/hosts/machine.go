@@ -1,6 +1,7 @@
 package hosts
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
@@ -42,7 +43,8 @@ type machine struct {
 	copied *remote.Package
 }
 
-func (m *machine) String() string { return cli.Printable(m.name) }
+// String prefers the name that the cluster has given the machine, because several servers can have the same host name.
+func (m *machine) String() string { return cli.Printable(cmp.Or(m.facts["joined"], m.name)) }
 
 // is reports whether the machine is the host h. Only the key proves a record. A host without a record has no other identity than its address.
 func (m *machine) is(h *host) bool {
@@ -90,6 +92,7 @@ fact addresses hostname -I
 fact advertised sed -n 's/^advertise_ip: *["'\'']\?\([0-9a-f.:]*\).*/\1/p' /etc/troupe/agent.yaml
 fact routes cat /proc/net/route
 fact bridges sh -c 'cd /sys/class/net && ls -d */bridge'
+fact gateways ip -oneline -4 address show label 'troupe*'
 fact tcp awk '$4 == "0A" { print $2 }' /proc/net/tcp /proc/net/tcp6
 fact udp awk '{ print $2 }' /proc/net/udp /proc/net/udp6
 for daemon in $daemons; do fact "$daemon.yaml" cat "/etc/troupe/$daemon.yaml"; done

@@ -29,8 +29,10 @@ func (m *machine) ipv4() []string {
 	return where(m.addresses, func(address string) bool { return net.ParseIP(address).To4() != nil })
 }
 
-// isOnContainerBridge reports whether an address belongs to a bridge without the default route, such as docker0.
+// isOnContainerBridge reports whether an address belongs to Troupe's links to containers, or to a bridge without the default route,
+// such as docker0.
 func (m *machine) isOnContainerBridge(address string) (found bool) {
+	found = strings.Contains(m.facts["gateways"], " inet "+address+"/")
 	ip := binary.LittleEndian.Uint32(net.ParseIP(address).To4())
 	for _, bridge := range strings.Fields(m.facts["bridges"]) {
 		contains, isDefault := false, false

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -25,7 +26,7 @@ func newRemoveCommand() *cobra.Command {
 		Use:   "remove HOST",
 		Short: "Move everything from a host to the others, and uninstall Troupe there",
 		Long: `Remove a host from its cluster. The command first checks that the host's instances and volumes have another place, and changes nothing
-otherwise. It names data in paths of the host, and domains that point to it; on a terminal, it then asks. In a script or with --yes, such
+otherwise. It names data in paths of the host, and domains that point to it. On a terminal, it always asks. In a script or with --yes, such
 data requires --host_paths_copied.
 
 It moves the volumes and instances, hands over the master, revokes the host, and uninstalls Troupe. An app with a volume pauses during the
@@ -39,12 +40,13 @@ its tasks when it reaches a master, and keeps their files.`,
 	set := flags.On(command.Flags())
 	lost := set.Bool("lost", false, "remove a host that is permanently down, without connecting to it")
 	deleteData := set.Bool("delete_data", false, "also delete the files of volumes, sandboxes and backups on the host")
-	yes := set.BoolP("yes", "y", false, "don't ask before data or domains are left behind")
+	yes := set.BoolP("yes", "y", false, "don't ask for confirmation")
 	copied := set.Bool("host_paths_copied", false, "confirm that you have copied the data that apps and jobs write to paths of the host")
 	atCluster(command, func(ctx context.Context, c *cluster, args []string) error {
 		if *lost && *deleteData {
 			return cli.UsageError{Err: errors.New("--lost and --delete_data can't be used together")}
 		}
+		defer target.Announce(c.notes)()
 		r := &removal{cluster: c, lost: *lost, deleteData: *deleteData, mayLeavePaths: *copied || !*yes && terminal.IsAttended()}
 		if err := r.findHost(ctx, args[0]); err != nil {
 			return err
@@ -57,8 +59,12 @@ its tasks when it reaches a master, and keeps their files.`,
 		if err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
 		}
-		if leavesSomething && !*yes {
-			if err := terminal.Confirm("Remove " + r.leaving.String() + " anyway?"); err != nil {
+		question := "Remove " + r.leaving.String()
+		if leavesSomething {
+			question += " anyway"
+		}
+		if !*yes {
+			if err := terminal.Confirm(question + "?"); err != nil {
 				return err
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -65,7 +66,7 @@ func (e engine) build(ctx context.Context, b Build, log io.Writer, tags ...strin
 	command := exec.CommandContext(ctx, string(e), slices.Concat(args, b.Options, []string{"--", b.Context})...)
 	// Podman's default format omits HEALTHCHECK.
 	command.Env = slices.Concat([]string{"BUILDAH_FORMAT=docker"}, os.Environ(), b.Environment)
-	command.Stdin, command.Stdout, command.Stderr = strings.NewReader(b.DockerfileInline), log, log
+	command.Stdin, command.Stdout, command.Stderr = strings.NewReader(b.DockerfileInline), target.Verbatim(log), target.Verbatim(log)
 	if err := command.Run(); err != nil {
 		return fmt.Errorf("%s build failed: %w", e, cmp.Or(context.Cause(ctx), err))
 	}

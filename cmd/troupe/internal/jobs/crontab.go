@@ -19,6 +19,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/schedule"
 	"github.com/troupe-project/troupe/messages/text"
@@ -223,7 +224,7 @@ are replaced, and others are kept.`,
 				if err != nil {
 					return err
 				}
-				fmt.Fprintf(command.OutOrStdout(), "%s\n", written)
+				fmt.Fprintf(target.Verbatim(command.OutOrStdout()), "%s\n", written)
 				continue
 			}
 			if _, err := way.send(command.Context(), "POST", "iso8601", job); err != nil {

@@ -145,6 +145,9 @@ func DefineChronos(set *flags.Set) Chronos {
 	return Chronos{chronosAddress{chronos.DefineAddress(set)}}
 }
 
+// HasAddress reports whether the user has named a Chronos instance.
+func (c Chronos) HasAddress() bool { return c.configured.Configured().Address != "" }
+
 // In returns the Chronos of a cluster, unless the user has named another one.
 func (c Chronos) In(cluster *cli.Cluster) Chronos {
 	c.configured.Cluster = cluster

@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -54,6 +55,13 @@ func Select(kind, name string) {
 		fmt.Fprint(listener, line)
 	}
 	lines[kind] = line
+}
+
+// Name returns the name of a target, or an empty string.
+func Name(kind string) string {
+	mu.Lock()
+	defer mu.Unlock()
+	return strings.TrimSpace(strings.TrimPrefix(lines[kind], kind+":"))
 }
 
 // Announce prints each target when the command selects it, until stop is called.
