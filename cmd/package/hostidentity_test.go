@@ -41,7 +41,8 @@ func TestHostsKeepTheirRecords(t *testing.T) {
 	// Two servers with one name get different ones, which their balancers and constraints use.
 	l.must("troupe host add root@10.0.0.3")
 	l.wantHosts("debian* debian_2* host1*")
-	l.must(`troupe apply - <<< '{id: writer, cmd: "echo start >> data/starts; exec sleep 1000", cpus: 0.1, mem: 32, constraints: [[hostname, LIKE, debian_2|db]],
+	l.must(`troupe apply - <<< '{id: writer, cmd: "echo start >> data/starts; exec systemd-socket-activate --accept --listen=$PORT0 true",
+		cpus: 0.1, mem: 32, constraints: [[hostname, LIKE, debian_2|db]],
 		portDefinitions: [{port: 0}], labels: {TROUPE_DOMAIN: shop.example.com}, container: {volumes: [{containerPath: data, mode: RW, persistent: {name: notes}}]}}'`)
 	const starts = "cat " + workDir + "/volumes/roles/*/notes*/data/starts | wc -l | grep -x "
 	third.Await(starts + "1")
