@@ -103,7 +103,7 @@ func (p *Project) checkContentFlag() {
 			p.reject("--content="+given, "no service mounts this path; write it as in the Compose file")
 		} else if !kind.isContent {
 			p.reject("--content="+given, "it needs a volume, because %s", cmp.Or(kind.obstacle, "it overlaps a mount without :ro"))
-		} else if volume := p.existingVolume(p.absolute(given)); volume != "" {
+		} else if volume := p.existingVolume(p.absolute(given)); volume != "" && p.checkFiles(p.absolute(given)) != nil { // as in deployedAs
 			p.note("--content="+given, "afterwards, run `troupe volume delete %s`, or the project returns to that volume after `app delete`", path.Join(p.Group, volume))
 		}
 	}
