@@ -20,6 +20,7 @@ func TestInvalidCommandLines(t *testing.T) {
 		"trace shwo":                        `unknown command "shwo" (did you mean show?)`,
 		"execute --comand=true":             `unknown flag: --comand (did you mean --command?)`,
 		"master":                            "flag --work_dir is required",
+		"apply --profile tools":             "in the variable COMPOSE_PROFILES",
 		"master --nope":                     "unknown flag: --nope",
 		"master --prot=1 --ip=x --quorom=1": "unknown flag: --quorom (did you mean --quorum?)", // after the first one
 		"master --work_dir=/x extra":        `unexpected argument "extra"`,

@@ -197,6 +197,9 @@ func listUnknownFlags(command *cobra.Command, args []string, err error) error {
 
 // suggestFlag adds a suggestion to an error about an unknown flag.
 func suggestFlag(command *cobra.Command, err error, unknown string) error {
+	if unknown == "profile" && command.Flags().Lookup("compose") != nil {
+		return fmt.Errorf("%w; list the profiles of a Compose file in the variable COMPOSE_PROFILES", err)
+	}
 	var names []string
 	command.Flags().VisitAll(func(flag *pflag.Flag) {
 		if !flag.Hidden {
