@@ -110,6 +110,7 @@ type Project struct {
 	pendingImages []string
 
 	addresses map[string]map[string]netip.Prefix // by service and network
+	joined    map[string]otherNetwork            // by the key in the file
 
 	kinds       map[string]pathKind // by path
 	volumeNames map[volumeSource]string
@@ -182,6 +183,7 @@ func (p *Project) Translate(existing Existing) error {
 		p.note(p.place("services."+name), "service %s is left out, because none of its profiles is in COMPOSE_PROFILES", name)
 	}
 	p.joinNamedNetworks()
+	p.joinOtherProjects()
 	p.assignAddresses()
 	if err := p.nameVolumes(); err != nil {
 		return err

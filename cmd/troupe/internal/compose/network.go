@@ -72,21 +72,21 @@ func (s *composeService) setNetwork() {
 
 // networkLabels returns the groups that stand for the service's networks, its names in them, and its name servers.
 func (s *composeService) networkLabels() object {
-	var aliases, groups []string
+	var aliases []string
 	internal := true
 	for _, name := range sortedKeys(s.Networks) {
 		network := s.model.Networks[name]
 		if !slices.Contains([]string{"", "bridge", "overlay"}, network.Driver) {
 			s.refuse(s.place("networks."+name+".driver"), "network %s: the driver %s has no equivalent", name, network.Driver)
 		}
-		aliases, groups, internal = append(aliases, s.namesOf(s.ServiceConfig, name)...), append(groups, s.groupOf(name)), internal && network.Internal
+		aliases, internal = append(aliases, s.namesOf(s.ServiceConfig, name)...), internal && network.Internal
 	}
 	aliases = slices.DeleteFunc(aliases, func(alias string) bool { return strings.EqualFold(alias, path.Base(s.idOf(s.Name))) })
 	labels := object{}
-	if slices.Sort(aliases); len(aliases) > 0 {
-		labels["aliases"] = strings.Join(slices.Compact(aliases), ",")
+	if aliases = distinct(aliases); len(aliases) > 0 {
+		labels["aliases"] = strings.Join(aliases, ",")
 	}
-	if !slices.Equal(groups, []string{s.Group}) {
+	if groups := s.groups(aliases); !slices.Equal(groups, []string{s.Group}) {
 		labels["groups"] = strings.Join(groups, ",")
 	}
 	if internal {
@@ -189,12 +189,13 @@ func (p *Project) DescribeSharedNames(id string) string {
 // checkOtherProjects warns of names that a service shares with an app of another project in one of its networks.
 func (p *Project) checkOtherProjects() {
 	for _, one := range p.Apps {
-		groups := networkLabel(one.Fields, "groups")
+		groups := networkGroups(one.Fields, p.Group)
 		for _, id := range sortedKeys(p.existing.Apps) {
-			at := slices.IndexFunc(networkLabel(p.existing.Apps[id], "groups"), func(group string) bool { return slices.Contains(groups, group) })
+			others := networkGroups(p.existing.Apps[id], appid.Parent(id))
+			at := slices.IndexFunc(others, func(group string) bool { return slices.Contains(groups, group) })
 			if at >= 0 && appid.Parent(id) != p.Group && sharedNames(one.Fields, p.existing.Apps[id]) != "" {
 				p.Warnings = append(p.Warnings, fmt.Sprintf("%s and %s share the name %s in the network %s, where it reaches only one of them; let clients use an alias",
-					one.ID, id, sharedNames(one.Fields, p.existing.Apps[id]), networkLabel(p.existing.Apps[id], "groups")[at]))
+					one.ID, id, sharedNames(one.Fields, p.existing.Apps[id]), others[at]))
 			}
 		}
 	}
@@ -218,7 +219,7 @@ func sharedNames(one, other object) string {
 	return text.Printable(strings.Join(distinct(shared), " and "))
 }
 
-// groupOf returns the group for a network. Other projects can join an external one, and one that has its own name.
+// groupOf returns the group for a network. An external one, and one that has its own name, is outside the project; see also othernetworks.go.
 func (p *Project) groupOf(name string) string {
 	switch network := p.model.Networks[name]; {
 	case bool(network.External), p.isShared(name):
@@ -247,7 +248,7 @@ func (p *Project) isShared(name string) bool {
 // because clients reach the groups above their own. It stays one, so that the removal of a network restarts no other services.
 func (p *Project) hasOwnNetworks() bool {
 	for _, service := range p.model.Services {
-		if groups := p.networkGroups(p.existing.Apps[p.idOf(service.Name)]); slices.Contains(groups, appid.Under(p.Group, "default")) && !slices.Contains(groups, p.Group) {
+		if groups := networkGroups(p.existing.Apps[p.idOf(service.Name)], p.Group); slices.Contains(groups, appid.Under(p.Group, "default")) && !slices.Contains(groups, p.Group) {
 			return true
 		}
 		for name := range service.Networks {

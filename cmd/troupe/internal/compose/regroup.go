@@ -11,12 +11,24 @@ import (
 // Services that move to another network together must reach each other while only some of them are updated. That state can last if the
 // update fails. The services therefore join the new network in one deployment, and leave the former network in a second.
 
-// networkGroups returns the groups of a service of the project; nil if it isn't on the network.
-func (p *Project) networkGroups(app object) []string {
-	if !joinsNetwork(app) {
-		return nil
+// networkGroups returns the groups of an app or job of a project; nil if it isn't on the network.
+func networkGroups(service object, project string) []string {
+	if joinsNetwork(service) {
+		return routing.Groups(strings.Join(networkLabel(service, routing.GroupsLabel), ","), project)
 	}
-	return routing.Groups(strings.Join(networkLabel(app, routing.GroupsLabel), ","), p.Group)
+	for _, network := range listAt(service, "container", "networkInfos") {
+		if field(network, "name") != routing.Name {
+			continue
+		}
+		groups := ""
+		for _, label := range listAt(network, "labels") {
+			if field(label, "key") == routing.GroupsLabel {
+				groups, _ = field(label, "value").(string)
+			}
+		}
+		return routing.Groups(groups, project)
+	}
+	return nil
 }
 
 // SetNetworkGroups replaces the groups of an app in the network for service names.
@@ -42,7 +54,7 @@ func (p *Project) keepFormerNetworks(ctx context.Context, cluster Cluster) error
 	former, wanted, leaves := map[string][]string{}, map[string][]string{}, false
 	for _, one := range p.Apps {
 		if joinsNetwork(p.existing.Apps[one.ID]) && joinsNetwork(one.Fields) {
-			former[one.ID], wanted[one.ID] = p.networkGroups(p.existing.Apps[one.ID]), p.networkGroups(one.Fields)
+			former[one.ID], wanted[one.ID] = networkGroups(p.existing.Apps[one.ID], p.Group), networkGroups(one.Fields, p.Group)
 			leaves = leaves || len(without(former[one.ID], wanted[one.ID])) > 0
 		}
 	}
@@ -53,7 +65,7 @@ func (p *Project) keepFormerNetworks(ctx context.Context, cluster Cluster) error
 		if running, err := cluster.OutdatedDefinition(ctx, id); err != nil {
 			return err
 		} else if running != nil {
-			former[id] = p.networkGroups(running)
+			former[id] = networkGroups(running, p.Group)
 		}
 	}
 	isSeparated := func(client, server string) bool {
