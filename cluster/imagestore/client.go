@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/internal/backoff"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/images"
@@ -116,8 +117,8 @@ func (c *Client) RoundTrip(request *http.Request) (*http.Response, error) {
 	if request.URL.Path == images.DistributionPath+"/" { // Clients ask for the scheme of authentication.
 		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: http.NoBody, Request: request}, nil
 	}
-	deadline := time.Now().Add(outageTimeout)
-	for delay := retryDelay; ; delay = min(2*delay, maxRetryDelay) {
+	delay := backoff.Delay{Min: retryDelay, Max: maxRetryDelay}
+	for deadline := time.Now().Add(outageTimeout); ; {
 		response, err := c.askAny(request)
 		if err == nil {
 			return response, nil
@@ -125,7 +126,7 @@ func (c *Client) RoundTrip(request *http.Request) (*http.Response, error) {
 		if errors.Is(err, errBusy) {
 			deadline = time.Now().Add(outageTimeout)
 		}
-		if time.Now().After(deadline) || !sleep.For(request.Context(), delay/2+rand.N(delay/2)) {
+		if time.Now().After(deadline) || !delay.Wait(request.Context()) {
 			return nil, err
 		}
 	}

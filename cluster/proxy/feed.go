@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"slices"
@@ -19,9 +18,9 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/troupe-project/troupe/cluster/internal/backoff"
 	"github.com/troupe-project/troupe/cluster/internal/traffic"
 	"github.com/troupe-project/troupe/cluster/rest"
-	"github.com/troupe-project/troupe/cluster/sleep"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -133,7 +132,7 @@ func (f *Feed) reportNow() {
 
 // follow requests changes until ctx ends. Each request confirms the previous response.
 func (f *Feed) follow(ctx context.Context, to Consumer, use func(*snapshot)) {
-	last, failure, delay := &pb.RoutesFetched{}, "", minRetryDelay
+	last, failure, delay := &pb.RoutesFetched{}, "", backoff.Delay{Min: minRetryDelay, Max: maxRetryDelay}
 	var reported string  // the last report
 	var active time.Time // when it has last changed
 	isNew := func(report url.Values) bool { return report.Encode() != reported || f.served.hasCounts() }
@@ -169,14 +168,14 @@ func (f *Feed) follow(ctx context.Context, to Consumer, use func(*snapshot)) {
 			if fetched.Term != last.Term || fetched.Number != last.Number {
 				use(f.current.Load().with(fetched))
 			}
-			last, failure, delay = fetched, "", minRetryDelay
+			last, failure = fetched, ""
+			delay.Reset()
 		case !interrupted:
 			if failure != err.Error() {
 				f.Log.Warn().Err(err).Msg("failed to fetch routes; keeping the last ones and retrying")
 			}
 			failure = err.Error()
-			sleep.For(ctx, delay/2+rand.N(delay/2))
-			delay = min(2*delay, maxRetryDelay)
+			delay.Wait(ctx)
 		}
 	}
 	if f.marathon.Load() != nil { // Otherwise, Marathon reports the balancer as lost.
