@@ -1,7 +1,6 @@
 package secretapi
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,8 +9,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-
-	"github.com/distribution/reference"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
@@ -74,11 +71,14 @@ func (s *Server) sendLogin(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	usable := slices.DeleteFunc(all, func(secret *local.SecretInfo) bool {
-		return secrets.CheckScope(secret.Name, group, who.Level("/") < rights.Admin) != nil
-	})
+	confined := who.Level("/") < rights.Admin
+	usable := slices.DeleteFunc(all, func(secret *local.SecretInfo) bool { return secrets.CheckScope(secret.Name, group, confined) != nil })
 	s.addRegistries(r.Context(), usable)
-	name := nearestLogin(usable, web.Query(r).Get("login_for"))
+	logins := map[string][]string{}
+	for _, secret := range usable {
+		logins[secret.Name] = secret.Registries
+	}
+	name := secretstore.LoginFor(logins, web.Query(r).Get("login_for"), group, confined)
 	if name == "" {
 		web.Empty(w, http.StatusNoContent)
 		return nil
@@ -88,22 +88,4 @@ func (s *Server) sendLogin(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return sendValue(w, r, value)
-}
-
-// nearestLogin selects the secret for an image like the translation of Compose: the first one in the innermost group; empty if there is none.
-func nearestLogin(usable []*local.SecretInfo, image string) string {
-	named, err := reference.ParseNormalizedNamed(image)
-	if err != nil {
-		return ""
-	}
-	slices.SortFunc(usable, func(a, b *local.SecretInfo) int {
-		return cmp.Or(len(secrets.Owner(b.Name))-len(secrets.Owner(a.Name)), cmp.Compare(a.Name, b.Name))
-	})
-	host := reference.Domain(named)
-	for _, secret := range usable {
-		if slices.Contains(secret.Registries, host) || host == "docker.io" && slices.Contains(secret.Registries, "index.docker.io") {
-			return secret.Name
-		}
-	}
-	return ""
 }

@@ -1,12 +1,12 @@
 package compose
 
 import (
-	"path"
 	"slices"
 	"strings"
 
 	"github.com/distribution/reference"
 
+	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/document"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -27,20 +27,7 @@ func repositoryOf(image string) string {
 
 // loginFor returns the secret with a login for the registry of an image, from the group or the nearest one above it; empty if there is none.
 func (p *Project) loginFor(image string, confined bool) string {
-	host, _, _ := strings.Cut(repositoryOf(image), "/")
-	matches := func(registry string) bool {
-		return registry == host || registry == "index.docker.io" && host == "docker.io"
-	}
-	for owner := p.Group; ; owner = path.Dir(owner) {
-		for _, name := range sortedKeys(p.existing.Logins) {
-			if secrets.Owner(name) == owner && slices.ContainsFunc(p.existing.Logins[name], matches) && secrets.CheckScope(name, p.Group, confined) == nil {
-				return name
-			}
-		}
-		if owner == "/" {
-			return ""
-		}
-	}
+	return secretstore.LoginFor(p.existing.Logins, image, p.Group, confined)
 }
 
 // login returns the secret for the image of the service's new app or job. former is the one that it has in the cluster.
