@@ -26,10 +26,19 @@ const masterName = "master"
 // the service troupe-master pings agents.
 const leaderSilence = 2500 * time.Millisecond
 
+// confirmable is implemented by sources that poll the masters.
+type confirmable interface {
+	// ConfirmedBy returns a source that omits its queries while the leader confirms in another way that it leads these members of a
+	// quorum. validity returns how much longer the last confirmation counts.
+	ConfirmedBy(validity func(masters []string) time.Duration) election.Source
+}
+
 // Follow sends MasterDetected to an actor on every change, until stop is called. The transport is updated first, so
 // that no messages of a previous leader arrive after the actor has switched to the new one.
 func Follow(messenger actors.Messenger, wire *transport.Transport, source election.Source, follower actors.PID, log zerolog.Logger) (stop func()) {
-	source = election.Confirm(source, func(masters []string) time.Duration { return wire.LeaderConfirmation(masters, leaderSilence) })
+	if polling, ok := source.(confirmable); ok {
+		source = polling.ConfirmedBy(func(masters []string) time.Duration { return wire.LeaderConfirmation(masters, leaderSilence) })
+	}
 	return watch(election.Alert(source, wire.Breaks()), log, func(ctx context.Context, now election.Status, same bool) error {
 		leader, err := resolveMaster(ctx, now.Leader)
 		if err != nil {

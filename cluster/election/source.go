@@ -142,7 +142,7 @@ type list struct {
 	options   SourceOptions
 	// broken receives a value when a connection broke, which may have been to the leader.
 	broken <-chan struct{}
-	// validity is the argument of Confirm; it can be nil.
+	// validity is the argument of ConfirmedBy; it can be nil.
 	validity func(masters []string) time.Duration
 }
 
@@ -156,14 +156,10 @@ func Alert(source Source, broken <-chan struct{}) Source {
 	return source
 }
 
-// Confirm makes a source omit its queries while the leader confirms in another way that it leads these members of a quorum.
-// validity returns how much longer the last confirmation counts.
-func Confirm(source Source, validity func(masters []string) time.Duration) Source {
-	if l, ok := source.(list); ok {
-		l.validity = validity
-		return l
-	}
-	return source
+// ConfirmedBy implements the interface confirmable of package detector.
+func (l list) ConfirmedBy(validity func(masters []string) time.Duration) Source {
+	l.validity = validity
+	return l
 }
 
 const (

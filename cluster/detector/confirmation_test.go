@@ -1,4 +1,4 @@
-package election_test
+package detector
 
 import (
 	"net/http"
@@ -45,7 +45,7 @@ func TestConfirmedLeaderIsNotQueried(t *testing.T) {
 			t.Fatal(err)
 		}
 		var isSilent atomic.Bool
-		election.Confirm(election.Alert(source, broken), func(known []string) time.Duration {
+		election.Alert(source, broken).(confirmable).ConfirmedBy(func(known []string) time.Duration {
 			if isSilent.Load() || strings.Join(known, ",") != masters.members.Load() {
 				return 0
 			}
@@ -83,7 +83,7 @@ func TestConfirmedLeaderOutlastsFailedQueries(t *testing.T) {
 			t.Fatal(err)
 		}
 		silence := time.Now().Add(time.Hour)
-		statuses := election.Confirm(source, func([]string) time.Duration { return time.Until(silence) }).Watch(t.Context(), zerolog.Nop())
+		statuses := source.(confirmable).ConfirmedBy(func([]string) time.Duration { return time.Until(silence) }).Watch(t.Context(), zerolog.Nop())
 		<-statuses
 		masters.isSlow.Store(true)
 		if next := <-statuses; next.Leader != nil || time.Since(silence).Abs() > 5*time.Second {
