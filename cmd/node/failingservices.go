@@ -22,7 +22,7 @@ const unitsDir = "/run/systemd/units"
 // that has never started.
 type serviceWatch struct {
 	checked  time.Time
-	modified time.Time      // of unitsDir, at the last check
+	modified time.Time      // of unitsDir, at the last successful query
 	restarts map[string]int // by unit, at the last check
 	found    []*trouble.Trouble
 }
@@ -30,19 +30,24 @@ type serviceWatch struct {
 func (w *serviceWatch) find(ctx context.Context) []*trouble.Trouble {
 	if time.Since(w.checked) >= servicesInterval {
 		w.checked = time.Now()
-		if info, err := os.Stat(unitsDir); err == nil {
-			if info.ModTime().Equal(w.modified) { // The query would double the CPU time of an idle host.
-				w.found = nil
-				return nil
-			}
-			w.modified = info.ModTime()
-		}
-		// Without an answer from systemd, there is nothing to report.
-		output, _ := exec.CommandContext(ctx, "systemctl", "show", "--property=Id,NRestarts",
-			units.Of("master"), units.Of("marathon"), units.Of("chronos"), units.Of("dns"), "troupe-lb", "troupe-batch").Output()
-		w.update(string(output))
+		w.check(unitsDir, exec.CommandContext(ctx, "systemctl", "show", "--property=Id,NRestarts",
+			units.Of("master"), units.Of("marathon"), units.Of("chronos"), units.Of("dns"), "troupe-lb", "troupe-batch").Output)
 	}
 	return w.found
+}
+
+// check skips the query while the folder of the units is unchanged, because it would double the CPU time of an idle host.
+func (w *serviceWatch) check(folder string, query func() ([]byte, error)) {
+	info, _ := os.Stat(folder) // Without the folder, no query is skipped.
+	if info != nil && info.ModTime().Equal(w.modified) {
+		w.found = nil
+		return
+	}
+	output, err := query()
+	w.update(string(output)) // Without an answer from systemd, there is nothing to report.
+	if info != nil && err == nil {
+		w.modified = info.ModTime()
+	}
 }
 
 // update compares the output of `systemctl show` with the previous one.
