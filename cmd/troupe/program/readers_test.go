@@ -12,7 +12,7 @@ func TestOnlyDeclaredCommandsCountAsReaders(t *testing.T) {
 	root := newRootCommand(nil)
 	for path, want := range map[string]bool{
 		"plan": true, "apply": false, "quota": true, "quota set": false, "masters": true, "masters remove": false, "app list": true, "app scale": false,
-		"batch squeue": true, "batch scancel": false, "files cat": true, "cp": false, "mesos task list": true,
+		"batch squeue": true, "batch scancel": false, "files cat": true, "cp": false, "mesos task list": true, "actors": true, "trace record": true,
 	} {
 		command, rest, err := root.Find(strings.Fields(path))
 		if err != nil || len(rest) > 0 {

@@ -14,11 +14,12 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/observer"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
 // NewActorsCommand returns `troupe actors`.
 func NewActorsCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "actors [HOST]",
 		Short: "Show the supervision tree of a daemon",
 		Long: `Show the actors of a daemon, by default of the leading master. POLICY is what happens after a panic. MAILBOX counts the waiting messages, and
@@ -27,7 +28,7 @@ WAIT is the longest recent wait. An actor is stuck if WAIT grows and HANDLED doe
 ` + hostHelp,
 		Example: "  troupe actors\n  troupe actors marathon --watch",
 		Args:    cli.Arguments(0, 1, ""),
-	}
+	})
 	set := flags.On(command.Flags())
 	cluster, listing := defineClusterFlags(set), cli.DefineListing(set)
 	command.RunE = func(command *cobra.Command, args []string) error {
@@ -35,9 +36,9 @@ WAIT is the longest recent wait. An actor is stuck if WAIT grows and HANDLED doe
 		if len(args) > 0 {
 			name = args[0]
 		}
-		target, err := cluster.find(command.Context(), name)
+		node, err := cluster.find(command.Context(), name)
 		if err == nil {
-			err = listing.Print(command, target.list)
+			err = listing.Print(command, node.list)
 		}
 		return cli.ForScripts(err)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/observer"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/units"
 )
@@ -38,24 +39,24 @@ type recording struct {
 
 // NewRecordCommand returns `troupe trace record`.
 func NewRecordCommand() *cobra.Command {
-	command := &cobra.Command{
+	command := target.Reader(&cobra.Command{
 		Use:   "record HOST",
 		Short: "Record the actors of a running daemon",
 		Long: `Record the messages and effects of a running daemon's actors, until --for has passed, --max_size is reached, or you press Ctrl-C. Each actor
 first pauses for a snapshot of its state. ` + privacy + "\n\n" + hostHelp,
 		Example: "  troupe trace record master --for=30s -o master.trace\n  troupe trace replay master.trace",
 		Args:    cli.Arguments(1, 1, "a host, or master, marathon or chronos"),
-	}
+	})
 	set, r := flags.On(command.Flags()), recording{duration: 30 * time.Second, maxSize: 256 << 20}
 	cluster := defineClusterFlags(set)
 	set.DurationVar(&r.duration, "for", "duration of the recording, at most 1hrs")
 	set.BytesVar(&r.maxSize, "max_size", "maximum size of the file, at most 1GB")
 	set.StringVarP(&r.path, "output", "o", "", "file to create (default: HOST-TIME.trace)")
 	command.RunE = func(command *cobra.Command, args []string) error {
-		target, err := cluster.find(command.Context(), args[0])
+		node, err := cluster.find(command.Context(), args[0])
 		if err == nil {
 			r.path = cmp.Or(r.path, strings.ReplaceAll(args[0], ":", "-")+time.Now().UTC().Format("-20060102-150405")+".trace")
-			err = r.run(command.Context(), target, command.OutOrStdout(), command.ErrOrStderr())
+			err = r.run(command.Context(), node, command.OutOrStdout(), command.ErrOrStderr())
 		}
 		return cli.ForScripts(err)
 	}
@@ -63,13 +64,13 @@ first pauses for a snapshot of its state. ` + privacy + "\n\n" + hostHelp,
 }
 
 // run keeps the file after an error, too: the messages before the end of a daemon are the most interesting ones.
-func (r *recording) run(ctx context.Context, target daemon, out, notes io.Writer) error {
+func (r *recording) run(ctx context.Context, node daemon, out, notes io.Writer) error {
 	// Other users may be able to read an existing file.
 	file, err := os.OpenFile(r.path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("%w; choose a new file with --output", err)
 	}
-	if err = r.download(ctx, target, file, notes); ctx.Err() != nil {
+	if err = r.download(ctx, node, file, notes); ctx.Err() != nil {
 		err = nil // Ctrl-C is a regular end.
 	}
 	err = cmp.Or(err, file.Close())
@@ -83,9 +84,9 @@ func (r *recording) run(ctx context.Context, target daemon, out, notes io.Writer
 	return err
 }
 
-func (r *recording) download(ctx context.Context, target daemon, file, notes io.Writer) error {
+func (r *recording) download(ctx context.Context, node daemon, file, notes io.Writer) error {
 	limits := url.Values{"duration": {units.FormatDuration(r.duration)}, "size": {units.Bytes(r.maxSize).String()}}
-	body, err := target.open(ctx, http.MethodPost, observer.RecordingPath+"?"+limits.Encode())
+	body, err := node.open(ctx, http.MethodPost, observer.RecordingPath+"?"+limits.Encode())
 	if err != nil {
 		return err
 	}
@@ -97,7 +98,7 @@ func (r *recording) download(ctx context.Context, target daemon, file, notes io.
 		var event observer.Event
 		switch err := events.Decode(&event); {
 		case err != nil:
-			return fmt.Errorf("the recording ended early: read from %s: %w", target.endpoint.Address, err)
+			return fmt.Errorf("the recording ended early: read from %s: %w", node.endpoint.Address, err)
 		case event.End != nil:
 			r.summary = event.End
 		case event.Data == nil:
