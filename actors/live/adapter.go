@@ -225,7 +225,7 @@ func (a *adapter) receive(message any) {
 	}
 	defer func() {
 		if cause := recover(); cause != nil {
-			a.node.config.Log.Error().Str("actor", a.self.pid.Name).Str("panic", fmt.Sprint(cause)).Type("message", msg).
+			a.node.config.Log.Error().Str("actor", a.self.pid.Name).Str("panic", fmt.Sprint(cause)).Type("handling", msg).
 				Bytes("stack", debug.Stack()).Msg("adapter panicked")
 			a.close(&local.ActorTerminated{Pid: a.self.pid.Text(), Crashed: true, Reason: fmt.Sprint(cause)})
 		}

@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/live"
@@ -133,12 +136,16 @@ func TestReuseNameOfClosedAdapter(t *testing.T) {
 }
 
 func TestPanickingAdapter(t *testing.T) {
-	n := newNode(t)
+	var log strings.Builder
+	n := newNode(t, func(c *live.Config) { c.Log = zerolog.New(&log).Level(zerolog.ErrorLevel) })
 	in := openInbox(t, n, "inbox")
 	messenger := open(t, n, "disk", func(actors.Messenger, actors.PID, actors.Message) { panic("disk on fire") })
 	in.messenger.Watch(messenger.Self())
 	in.messenger.Send(messenger.Self(), text("write"))
 	in.expectCrash(messenger.Self(), "disk on fire")
+	if strings.Count(log.String(), `"message":`) != 1 { // Readers of JSON keep only one value of a key.
+		t.Errorf("the log has %s", &log)
+	}
 }
 
 func TestActorCanStopAnAdapter(t *testing.T) {

@@ -325,6 +325,6 @@ func (n *Node) countDeadLetter(event any) {
 func (n *Node) countUndeliverable(to *actor.PID, msg any) {
 	n.Count(deadLetters, 1)
 	if e := n.config.Log.Debug(); e.Enabled() {
-		e.Str("to", to.GetId()).Str("address", to.GetAddress()).Type("message", msg).Msg("dead letter")
+		e.Str("to", to.GetId()).Str("address", to.GetAddress()).Type("type", msg).Msg("dead letter")
 	}
 }
