@@ -14,7 +14,7 @@ import (
 
 // Each sample has entries that a master of that version stored. The .txtpb file next to it has their meaning.
 func TestStoredEntries(t *testing.T) {
-	for _, sample := range []string{"testdata/0.3.0", "testdata/0.4.0"} {
+	for _, sample := range []string{"testdata/0.3.0", "testdata/0.3.0-drain", "testdata/0.4.0"} {
 		entries, want := map[string][]byte{}, &local.Registry{}
 		stored, storedErr := os.ReadFile(sample + ".json")
 		text, textErr := os.ReadFile(sample + ".txtpb")

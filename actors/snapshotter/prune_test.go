@@ -1,12 +1,14 @@
 package snapshotter
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
@@ -55,7 +57,6 @@ func TestFailedBackupIsPruned(t *testing.T) {
 	}
 }
 
-// A requested prune decides by a new list.
 // The next master would otherwise report the failure as resolved while it repeats the snapshot.
 func TestFailureSurvivesFailover(t *testing.T) {
 	w, survey := newConfiguredWorld(t, &snapshots.Settings{})
@@ -75,6 +76,22 @@ func TestFailureSurvivesFailover(t *testing.T) {
 	w.expectTroubles()
 }
 
+// Version 0.3.0 stored this record after its repository had disappeared.
+func TestStoredRecord(t *testing.T) {
+	record, err := os.ReadFile("testdata/0.3.0.binpb")
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &world{t: t, counts: map[snapshots.Job_Kind]int{}, record: []*local.Entry{{Value: record}}}
+	w.failOver()
+	w.expectTroubles("repository_unreadable", "state_snapshot_failed")
+	const want = "the snapshots in /mnt/repo can't be read: on 127.0.0.1: restic snapshots: unable to open config file: stat /mnt/repo/config: no such file or directory"
+	if got := w.report.Troubles[0]; got.Text != want || got.Since != 1798886945 {
+		t.Errorf("got %v", got)
+	}
+}
+
+// A requested prune decides by a new list.
 func TestRequestedPrune(t *testing.T) {
 	w, survey := newConfiguredWorld(t, &snapshots.Settings{})
 	prune := func() *snapshots.Outcome {

@@ -65,6 +65,18 @@ func TestLoad(t *testing.T) {
 	}
 }
 
+// Version 0.3.0 left this link. It isn't in testdata, because the archives of Go modules omit links.
+func TestStoredRetirement(t *testing.T) {
+	const id = "a9144d27-051c-4bd4-a092-4ef597af5099-S3"
+	work := ramFolder(t)
+	if err := errors.Join(os.MkdirAll(work+"/meta/slaves/"+id, 0o755), os.Symlink(id, work+"/meta/slaves/retired")); err != nil {
+		t.Fatal(err)
+	}
+	if loaded := newAgent(t, work).load(); !loaded.Retired || loaded.Agent != nil {
+		t.Errorf("got %v", loaded)
+	}
+}
+
 // A retirement lasts until the operator ends it, or until another agent has registered in spite of it.
 func TestRetirement(t *testing.T) {
 	work := ramFolder(t)

@@ -332,10 +332,10 @@ func TestLimitOfDeployers(t *testing.T) {
 	s.expect(id, "71 WAITING 129 RUNNING")
 }
 
-// Every later version must read this sample of format 1, which has a running, a failed, a succeeded and two waiting items.
-func TestStoredFormat(t *testing.T) {
+// openSample starts a queue with stored entries, and without agents.
+func openSample(t *testing.T, path string) *scene {
 	var entries []*local.Entry
-	content, err := os.ReadFile("testdata/format1.json")
+	content, err := os.ReadFile(path)
 	if err := cmp.Or(err, json.Unmarshal(content, &entries)); err != nil {
 		t.Fatal(err)
 	}
@@ -343,7 +343,31 @@ func TestStoredFormat(t *testing.T) {
 		return altered{queue: q, entries: func([]*local.Entry) []*local.Entry { return entries }}
 	})
 	s.pass(time.Minute)
-	s.expect(7, "2 WAITING 1 RUNNING 1 SUCCEEDED 1 FAILED")
+	return s
+}
+
+// Every later version must read this sample of format 1, which has a running, a failed, a succeeded and two waiting items.
+func TestStoredFormat(t *testing.T) {
+	openSample(t, "testdata/format1.json").expect(7, "2 WAITING 1 RUNNING 1 SUCCEEDED 1 FAILED")
+}
+
+// Version 0.3.0 stored an array with numbered items, and a job with hosts that depends on the failure of its second item.
+func TestStoredFieldsOfThirdRelease(t *testing.T) {
+	s := openSample(t, "testdata/0.3.0.json")
+	s.expect(1, "1 WAITING 1 FAILED")
+	if end := s.expect(1_111_111_112, "1 FAILED").Items[0].Termination; end.GetCause() != "exited" {
+		t.Errorf("the second item has ended with %v", end)
+	}
+	job := s.job(2).Job
+	want := &pb.Job{
+		Hosts: []string{"127.0.0.1"}, ExcludedHosts: []string{"host2"}, After: []*pb.Dependency{{Job: 1, Condition: pb.Dependency_FAILURE, Index: new(uint32(1))}},
+	}
+	if got := (&pb.Job{Hosts: job.Hosts, ExcludedHosts: job.ExcludedHosts, After: job.After}); !proto.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if next := s.status(&pb.Submit{Job: withCommand("true", &pb.Job{Array: "0-1"}), Numbered: true}); next.FirstNumber != 1_111_111_113 {
+		t.Errorf("the next array begins with the number %d", next.FirstNumber)
+	}
 }
 
 // The jobs since a backup have left files that are named after their IDs.

@@ -58,6 +58,9 @@ func ReadContexts() (*Contexts, error) {
 	if err == nil {
 		err = yaml.Unmarshal([]byte(content), &c.file)
 	}
+	if err == nil {
+		err = checkContextsFormat(&c.file)
+	}
 	var routes struct{ SSH, Public map[string]string }
 	if err == nil && len(c.file.Content) > 0 {
 		err = cmp.Or(c.file.Decode(&c.contextsFile), c.file.Decode(&routes))
@@ -78,6 +81,17 @@ func ReadContexts() (*Contexts, error) {
 		}
 	}
 	return c, nil
+}
+
+// contextsFormat is also the format of a file without the key "format".
+const contextsFormat = 1
+
+func checkContextsFormat(file *yaml.Node) error {
+	var header struct{ Format int }
+	if file.Decode(&header) == nil && header.Format > contextsFormat {
+		return fmt.Errorf("the file has the format %d, and this version reads only %d; upgrade troupe", header.Format, contextsFormat)
+	}
+	return nil
 }
 
 // withoutValues removes quoted file contents from a YAML error.

@@ -66,6 +66,17 @@ func TestInvalidContexts(t *testing.T) {
 	}
 }
 
+func TestFormatOfContexts(t *testing.T) {
+	for _, content := range []string{"", "format: 1"} {
+		if _, _, err := contextsIn(t, content); err != nil {
+			t.Errorf("%q: %v", content, err)
+		}
+	}
+	if _, _, err := contextsIn(t, "format: 2\ncontexts: [prod]"); err == nil || !strings.Contains(err.Error(), "upgrade troupe") {
+		t.Errorf("a later format: %v", err)
+	}
+}
+
 // `troupe context set` of each version wrote its sample.
 func TestStoredContexts(t *testing.T) {
 	for release, want := range map[string]map[string]string{
