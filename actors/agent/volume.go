@@ -40,7 +40,7 @@ type namedVolumes struct {
 	// unread: the first read is in progress. syncing: any read is. again: another one must follow it.
 	unread, syncing, again bool
 	timer                  actors.Timer
-	// copies contains the notices about tasks that run the same program on one volume. The list is replaced, never modified.
+	// copies contains the notices about tasks that run the same database on one volume. The list is replaced, never modified.
 	copies []*trouble.Trouble
 	// examining is the ID of the volume whose last write is being searched; empty if there is none.
 	examining string

@@ -152,7 +152,7 @@ var table = []Kind{
 	{"volume_unused", warning, critical, Work, Separate, usual, "A volume has data that no app uses."},
 	{"volume_former", notice, notice, Work, Separate, usual, "A host has returned with the former volumes of members that were replaced."},
 	{"volume_restoring", notice, notice, Work, Separate, usual, "The restore of a volume hasn't finished."},
-	{"volume_writers", notice, notice, Work, Separate, usual, "Two tasks run the same program on one volume."},
+	{"volume_writers", notice, notice, Work, Separate, usual, "Two tasks run the same well-known database server on one volume."},
 	{"volume_not_mounted", critical, critical, Work, Separate, usual, "A task of an earlier version writes next to its volume, and loses these files when it ends."},
 	{"volume_oversized", warning, warning, Work, Separate, usual, "A volume uses over a tenth more than its size, and hasn't fit since. Agents measure every ten seconds, or less often if that takes long."},
 	{"volume_shrunk", notice, warning, Work, Separate, usual, "A volume's latest snapshot is much smaller than the one before it."},
