@@ -92,7 +92,7 @@ func (ct *dockerContainer) use(named reference.Named, id string) (imageaccess.Us
 		return ct.containerizer.engine.do(ctx, func(ctx context.Context, api *client.Client) error {
 			_, err := api.DistributionInspect(ctx, named.String(), options)
 			if isDenial(err) {
-				return fmt.Errorf("%w by %s", imageaccess.ErrDenied, reference.Domain(named))
+				return fmt.Errorf("%w by %s", images.ErrDenied, reference.Domain(named))
 			}
 			return err
 		})

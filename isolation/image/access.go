@@ -99,7 +99,7 @@ func (k keychain) login(repository name.Repository) string {
 func (r registry) ask(ctx context.Context, wanted name.Reference, credentials keychain) error {
 	_, err := r.digest(ctx, wanted, credentials)
 	if isDenial(err) {
-		return fmt.Errorf("%w by %s", imageaccess.ErrDenied, wanted.Context().RegistryStr())
+		return fmt.Errorf("%w by %s", images.ErrDenied, wanted.Context().RegistryStr())
 	}
 	return err
 }

@@ -24,6 +24,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/download"
 	"github.com/troupe-project/troupe/isolation/internal/imageaccess"
+	"github.com/troupe-project/troupe/messages/images"
 )
 
 // registry pulls images from a Docker or OCI registry.
@@ -218,10 +219,10 @@ func explain(err error, wanted name.Reference, credentials keychain) error {
 		return err
 	}
 	if found, _ := credentials.Resolve(wanted.Context()); found != authn.Anonymous {
-		return fmt.Errorf("%w by %s with the configured credentials: %w", imageaccess.ErrDenied, host, err)
+		return fmt.Errorf("%w by %s with the configured credentials: %w", images.ErrDenied, host, err)
 	}
 	return fmt.Errorf("%w by %s: %w; there are no credentials for it in %s; %s",
-		imageaccess.ErrDenied, host, err, strings.Join(credentials.places, " or "), imageaccess.LoginAdvice(host))
+		images.ErrDenied, host, err, strings.Join(credentials.places, " or "), imageaccess.LoginAdvice(host))
 }
 
 // isDenial reports whether a registry has refused the credentials, or demanded some.

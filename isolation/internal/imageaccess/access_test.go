@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/messages/egress"
+	"github.com/troupe-project/troupe/messages/images"
 )
 
 func TestLedger(t *testing.T) {
@@ -23,7 +24,7 @@ func TestLedger(t *testing.T) {
 			case image == "public" || !anonymous && login == "right":
 				return nil
 			}
-			return ErrDenied
+			return images.ErrDenied
 		}}
 	}
 	want := func(outcome string, u Use) {

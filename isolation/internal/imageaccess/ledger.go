@@ -28,9 +28,6 @@ import (
 	"github.com/troupe-project/troupe/messages/images"
 )
 
-// ErrDenied is wrapped by errors with which a registry has refused credentials, or demanded some.
-var ErrDenied = images.ErrDenied
-
 // LoginAdvice ends the error about a registry that demands credentials.
 func LoginAdvice(registry string) string {
 	return "for a private image, run `troupe secret set GROUP/pull --registry=" + registry + " --user=USER`, and apply the Compose file again, or name that secret in pullConfig"
@@ -142,7 +139,7 @@ func (l *Ledger) Admit(ctx context.Context, use Use) (decided bool, err error) {
 	}
 	login := use.Login
 	err = use.ask(ctx, login == "")
-	if errors.Is(err, ErrDenied) && login != "" && use.ask(ctx, true) == nil { // A public image needs no valid password.
+	if errors.Is(err, images.ErrDenied) && login != "" && use.ask(ctx, true) == nil { // A public image needs no valid password.
 		login, err = "", nil
 	}
 	// If an update fails, the registry is asked again next time.
@@ -150,7 +147,7 @@ func (l *Ledger) Admit(ctx context.Context, use Use) (decided bool, err error) {
 	case err == nil:
 		_ = l.update(use.Image, func(e *entry) { e.accept(use.ID, login) })
 		return true, nil
-	case !errors.Is(err, ErrDenied) && !errors.Is(err, egress.ErrForbidden):
+	case !errors.Is(err, images.ErrDenied) && !errors.Is(err, egress.ErrForbidden):
 		if inherited {
 			return false, nil
 		}
@@ -160,7 +157,7 @@ func (l *Ledger) Admit(ctx context.Context, use Use) (decided bool, err error) {
 			e.Inherited = slices.DeleteFunc(e.Inherited, func(group string) bool { return group == use.Group })
 		})
 	}
-	if errors.Is(err, ErrDenied) {
+	if errors.Is(err, images.ErrDenied) {
 		err = fmt.Errorf("a confined app or job needs its own password for a private image, also for a stored one; set pullConfig to a secret with it: %w", err)
 	}
 	return true, err
