@@ -99,7 +99,9 @@ func (s *Snapshotter) countRunning(matches func(*job) bool) (count int) {
 }
 
 // dispatch starts the jobs that may run now. The jobs behind an exclusive one wait for it, except for restores.
-func (s *Snapshotter) dispatch(ctx actors.Context) {
+//
+// A backup of volumes starts only in response to a survey, because a restore may have replaced their generations while it waited.
+func (s *Snapshotter) dispatch(ctx actors.Context, justSurveyed bool) {
 	if s.countRunning((*job).isExclusive) > 0 {
 		return
 	}
@@ -120,6 +122,10 @@ func (s *Snapshotter) dispatch(ctx actors.Context) {
 			s.finish(ctx, j, &snapshots.JobFinished{Error: refusal})
 			i--
 			continue
+		}
+		if order != nil && j.kind == snapshots.Job_SAVE_VOLUMES && !justSurveyed {
+			ctx.Send(s.runner, &snapshots.Survey{})
+			return
 		}
 		if order != nil {
 			s.start(ctx, j, order)
@@ -257,6 +263,6 @@ func (s *Snapshotter) jobFinished(ctx actors.Context, result *snapshots.JobFinis
 	if (j.canceled != "" || result.Error != "") && s.survey != nil { // A new list is due.
 		s.plan(ctx)
 	}
-	s.dispatch(ctx)
+	s.dispatch(ctx, false)
 	s.report(ctx)
 }

@@ -62,7 +62,7 @@ func (s *Snapshotter) handle(ctx actors.Context, accept func(id uint64) *snapsho
 	if s.jobs[len(s.jobs)-1].isRestore() {
 		s.abort(ctx, func(j *job) bool { return j.sent != nil && j.isExclusive() && j.kind != snapshots.Job_DELETE }, "a restore comes first")
 	}
-	s.dispatch(ctx)
+	s.dispatch(ctx, false)
 }
 
 func (s *Snapshotter) hasJobsOf(request uint64) bool {

@@ -8,6 +8,7 @@
 // Guarantees:
 //   - A job that removes or checks data runs alone. A restore cancels it, and waits for no other job.
 //   - An agent runs one backup at a time, and so does a group.
+//   - A backup saves the generations that are current at its start.
 //   - New snapshots are read back while the repository may be damaged: after damage was found or a used repository was adopted,
 //     until a check has read all data.
 //   - Nothing is removed after another cluster has taken over the repository. No prune starts if the list of snapshots is old or
@@ -135,7 +136,7 @@ func (s *Snapshotter) surveyed(ctx actors.Context, survey *snapshots.Surveyed) {
 	s.takeSurvey(ctx, survey)
 	s.followRollback(ctx)
 	s.plan(ctx)
-	s.dispatch(ctx)
+	s.dispatch(ctx, true)
 	s.report(ctx)
 }
 

@@ -306,3 +306,15 @@ func TestMembersAreSavedSeparately(t *testing.T) {
 		t.Errorf("got %q, want %s", got, want)
 	}
 }
+
+// A restore replaces the generation while its snapshot waits for another job.
+func TestWaitingSnapshotSavesCurrentGeneration(t *testing.T) {
+	w, survey := newConfiguredWorld(t, &snapshots.Settings{})
+	w.send(&snapshots.CreateSnapshots{Volume: "/shop/data", Survey: survey})
+	state := w.running[0]
+	w.running, w.generation = nil, "restored"
+	w.send(&snapshots.JobFinished{Id: state.Id})
+	if len(w.running) != 1 || w.running[0].Snapshots[0].PersistenceId != "restored" {
+		t.Errorf("jobs: %v; want a snapshot of the restored generation", w.running)
+	}
+}

@@ -44,8 +44,9 @@ func (s *Server) Receive(messenger actors.Messenger, from actors.PID, msg actors
 	case *snapshots.Survey:
 		if s.View.Self().GetRecovered() && s.surveying.CompareAndSwap(false, true) {
 			go func() {
-				defer s.surveying.Store(false)
-				messenger.Send(from, s.surveyVolumes(context.Background()))
+				survey := s.surveyVolumes(context.Background())
+				s.surveying.Store(false) // A request that follows the response must not be dropped.
+				messenger.Send(from, survey)
 			}()
 		}
 	case *snapshots.Job:
