@@ -68,6 +68,7 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	c.fails("kit of another cluster or repository", "snapshot", "setup", "--to="+repository+"2", "--kit="+kit)
 	first := c.snapshotsOf("shop/data")[0]
 	c.succeeds(`\w{8} +state `, "snapshot", "list", "state")
+	c.succeeds(`GENERATION\n.* automatic +1\n`, "snapshot", "list", "shop/data")
 	c.succeeds("/shop/dat has no snapshot .*did you mean /shop/data", "snapshot", "list", "shop/dat")
 	c.await(`/shop/db +\d+KB +\d+[sm]\n`, "volume", "list")
 

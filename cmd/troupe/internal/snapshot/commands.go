@@ -70,6 +70,12 @@ var columns = []cli.Column[*snapshots.Snapshot]{
 		}
 		return "automatic"
 	}},
+	{Name: "GENERATION", Text: func(one *snapshots.Snapshot) string {
+		if one.Volume == "" {
+			return "-"
+		}
+		return fmt.Sprint(one.Generation)
+	}},
 }
 
 func newListCommand() *cobra.Command {

@@ -38,15 +38,20 @@ func (c client) restoreChosen(ctx context.Context, out io.Writer, name string, s
 	if err != nil {
 		return nil, err
 	}
+	volumes, err := c.Volumes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	candidates := o.candidates(status, volumes)
 	if settings.WholeSet {
-		chosen := chooseMember(status, users, name, o.choice)
+		chosen := chooseMember(candidates, users, name, o.choice)
 		if chosen != name && (settings.Host != "" || o.discard) {
 			return nil, cli.Refused(errors.New(cli.Printable("the snapshot to restore is that of " + chosen + ", but --host and --discard_current apply to " + name +
 				"; name that volume instead, or choose a snapshot of this one by its ID")))
 		}
 		name = chosen
 	}
-	one, err := o.choose(status, appid.Absolute(name))
+	one, err := o.choose(candidates, appid.Absolute(name))
 	if err != nil {
 		return nil, err
 	}
@@ -67,18 +72,15 @@ func (c client) restoreChosen(ctx context.Context, out io.Writer, name string, s
 		return nil, err
 	}
 	if o.choice == "latest" {
-		volumes, err := c.Volumes(ctx)
-		if err != nil {
-			return nil, err
-		}
 		warnOfGeneration(out, volumes, one)
 		if (warnOfNewStart(out, volumes, status, one) || warnOfEmptied(out, status, one)) && !o.yes {
 			if err := terminal.Confirm("Restore the snapshot " + cli.Printable(one.Id) + " anyway?"); err != nil {
 				return nil, err
 			}
 		}
-	} else if newest, err := snapshot.Choose(status, one.Volume, "latest"); err == nil && newest.Time > one.Time {
-		fmt.Fprintln(out, "note: newer snapshots exist; the latest is the", snapshot.Describe(newest))
+	}
+	if newest, err := snapshot.Choose(status, one.Volume, "latest"); err == nil && newest.Time > one.Time {
+		fmt.Fprintln(out, "note: newer snapshots exist; the latest is the", snapshot.Describe(newest)+", of generation", newest.Generation)
 	}
 	if o.discard && !o.yes {
 		if !terminal.IsAttended() {
@@ -89,6 +91,27 @@ func (c client) restoreChosen(ctx context.Context, out io.Writer, name string, s
 		}
 	}
 	return c.restoreSnapshots(ctx, restores, o.discard)
+}
+
+// candidates returns the snapshots among which --snapshot selects. If a volume's current generation has a complete snapshot, "latest"
+// ignores its other generations, whose files the operator has replaced. The generation of a lost volume doesn't count: it comes from a
+// saved state, which can be older than the snapshots.
+func (o snapshotOptions) candidates(status *snapshots.Status, volumes []marathonapi.Volume) *snapshots.Status {
+	if o.choice != "latest" {
+		return status
+	}
+	for _, v := range volumes {
+		if !v.IsCurrent() || v.Lost {
+			continue
+		}
+		narrowed := &snapshots.Status{Settings: status.Settings, Snapshots: slices.DeleteFunc(slices.Clone(status.Snapshots), func(one *snapshots.Snapshot) bool {
+			return one.Volume == v.Name && (one.PersistenceId != v.PersistenceID || one.Behind)
+		})}
+		if _, err := snapshot.Choose(narrowed, v.Name, o.choice); err == nil {
+			status = narrowed
+		}
+	}
+	return status
 }
 
 // choose returns the snapshot that --snapshot selects. It prefers snapshots that were taken while the member was healthy, because an
@@ -134,7 +157,7 @@ func (o snapshotOptions) restores(status *snapshots.Status, users restoreplan.De
 	return all, nil
 }
 
-// warnOfGeneration warns if a snapshot is not of the current generation, for example because a restore was undone after it.
+// warnOfGeneration warns if a snapshot is not of the current generation, which has none yet.
 func warnOfGeneration(out io.Writer, volumes []marathonapi.Volume, one *snapshots.Snapshot) {
 	for _, v := range volumes {
 		if v.ID == one.Volume && v.PersistenceID != one.PersistenceId {

@@ -181,3 +181,23 @@ func TestSnapshotOfLaggingMemberNeedsConfirmation(t *testing.T) {
 		}
 	}
 }
+
+func TestLatestIsOfCurrentGeneration(t *testing.T) {
+	status := &snapshots.Status{Settings: &snapshots.Settings{}}
+	for i, generation := range []string{"good", "good", "rejected", "lagging"} {
+		status.Snapshots = append(status.Snapshots, &snapshots.Snapshot{Id: strconv.Itoa(i), Volume: "/data", PersistenceId: generation, Behind: i == 3})
+	}
+	for _, c := range []struct {
+		current, choice, want string
+		lost                  bool
+	}{
+		{"good", "latest", "1", false}, {"good", "2", "2", false}, {"good", "2020-01-01 10:00", "2", false},
+		{"good", "latest", "2", true}, {"unsaved", "latest", "2", false}, {"lagging", "latest", "2", false},
+	} {
+		volumes := []marathonapi.Volume{{ID: "/data@2", Name: "/data", PersistenceID: "rejected"}, {ID: "/data", Name: "/data", PersistenceID: c.current, Lost: c.lost}}
+		o := snapshotOptions{choice: c.choice}
+		if one, err := o.choose(o.candidates(status, volumes), "/data"); one.GetId() != c.want {
+			t.Errorf("%+v: got %v, %v", c, one, err)
+		}
+	}
+}
