@@ -399,7 +399,8 @@ func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error
 			}
 		}
 		delete(latest, v.Name)
-		if v.isRestored() && v.source != nil && v.source.PersistenceId != v.Id {
+		isSuccessor := v.source.GetGeneration() > v.Generation && p.source != nil && v.source.Time >= p.source.Time
+		if v.isRestored() && v.source != nil && v.source.PersistenceId != v.Id && !isSuccessor {
 			p.warn("the last snapshot of %s is of its generation %d, but generation %d had replaced that; if you had gone back to an earlier snapshot, "+
 				"repeat this afterwards with `troupe volume restore %[1]s --snapshot=ID`", v.Name, v.source.Generation, v.Generation)
 		}

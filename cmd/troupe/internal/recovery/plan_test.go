@@ -321,3 +321,16 @@ func TestKitWithoutGrantsIsNoLoss(t *testing.T) {
 		}
 	}
 }
+
+// The state of time 10 has generation 5. A snapshot of generation 6 is outdated only if the volume has returned to 5 after it.
+func TestSnapshotOfReplacedGeneration(t *testing.T) {
+	for one, warns := range map[*snapshots.Snapshot]bool{{Generation: 4, Time: 9}: true, {Generation: 4, Time: 11}: true, {Generation: 6, Time: 9}: true, {Generation: 6, Time: 11}: false} {
+		one.Volume, one.PersistenceId = "/data", "other"
+		list := []*snapshots.Snapshot{one}
+		p := lostPlan(list, nil)
+		p.source.Time, p.contents.volumes[0].Generation = 10, 5
+		if err := p.chooseVolumes(list, nil); err != nil || strings.Contains(fmt.Sprint(p.warnings), "had replaced") != warns {
+			t.Errorf("%v: got %q, %v", one, p.warnings, err)
+		}
+	}
+}
