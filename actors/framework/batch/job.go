@@ -212,7 +212,7 @@ func (q *queue) obstacle(d *pb.Dependency) string {
 		return fmt.Sprintf("it depends on job %d, which is no longer stored", d.Job)
 	case !parent.stateFor(d).Ended():
 	case d.Condition == pb.Dependency_SUCCESS && parent.stateFor(d) != pb.State_SUCCEEDED:
-		return fmt.Sprintf("it depends on job %s, which has not succeeded", nameOf(d))
+		return fmt.Sprintf("it depends on job %s, which did not succeed", nameOf(d))
 	case d.Condition == pb.Dependency_FAILURE && parent.stateFor(d) == pb.State_SUCCEEDED:
 		return fmt.Sprintf("it depends on a failure of job %s, which has succeeded", nameOf(d))
 	}

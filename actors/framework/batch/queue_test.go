@@ -77,7 +77,7 @@ func TestCancelAndRetryWithDependencies(t *testing.T) {
 	s.expect(first, "5 CANCELED")
 	s.expect(onSuccess, "1 CANCELED")
 	s.expect(onFailure, "1 SUCCEEDED")
-	s.refuses(&pb.ChangeJob{Id: onSuccess, Action: pb.ChangeJob_RETRY}, "has not succeeded")
+	s.refuses(&pb.ChangeJob{Id: onSuccess, Action: pb.ChangeJob_RETRY}, "did not succeed")
 	s.status(&pb.ChangeJob{Id: first, Action: pb.ChangeJob_RETRY})
 	s.status(&pb.ChangeJob{Id: onSuccess, Action: pb.ChangeJob_RETRY})
 	s.pass(2 * time.Minute)

@@ -41,9 +41,31 @@ func withClient(command *cobra.Command, set *flags.Set, run func(c Client, args 
 func newChangeCommand(name, short string, action pb.ChangeJob_Action) *cobra.Command {
 	command := &cobra.Command{Use: name + " ID...", Short: short, Args: cli.Arguments(1, cli.Any, "the ID of a job")}
 	withClient(command, flags.On(command.Flags()), func(c Client, args []string) error {
-		return c.ChangeEach(command.Context(), command.OutOrStdout(), args, action)
+		err := c.ChangeEach(command.Context(), command.OutOrStdout(), args, action)
+		if err == nil && action == pb.ChangeJob_RETRY {
+			jobs, _ := c.Jobs(command.Context(), false, false) // The retry has succeeded, even without the note.
+			if ids := canceledDependents(jobs, args); len(ids) > 0 {
+				fmt.Fprintf(command.ErrOrStderr(), "note: dependent jobs stay canceled; `troupe batch retry %s` runs them\n", strings.Join(ids, " "))
+			}
+		}
+		return err
 	})
 	return command
+}
+
+// canceledDependents returns the canceled jobs that have waited for the retried ones, directly or not. Jobs are ordered by ID.
+func canceledDependents(jobs []*pb.Status, retried []string) (ids []string) {
+	parents := map[uint32]bool{}
+	for _, id := range retried {
+		selection, _ := ParseSelection(id) // ChangeEach has validated it.
+		parents[selection.ID] = true
+	}
+	for _, job := range jobs {
+		if job.State == pb.State_CANCELED && slices.ContainsFunc(job.Progress.GetAwaited(), func(d *pb.Dependency) bool { return parents[d.Job] }) {
+			parents[job.Id], ids = true, append(ids, fmt.Sprint(job.Id))
+		}
+	}
+	return ids
 }
 
 // ChangeEach changes the jobs or items with the IDs, and prints their states. It continues after an error.
