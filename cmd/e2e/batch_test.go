@@ -76,6 +76,14 @@ func TestBatchCommands(t *testing.T) {
 	sh(`troupe batch fetch 7 . whole`, "warning: 7: the file stdout has only the latest output…"+missing)
 }
 
+func TestBatchReportsWhatIsMissing(t *testing.T) {
+	t.Parallel()
+	sh, _ := batchShell(t)
+	sh(`troupe batch submit --cpus=0.1 --tasks=2 --wait true; troupe batch fetch 1 nosuch`, "1\n1: \"nosuch\": not in…of 2 of 2 tasks")
+	sh(`troupe batch submit --cpus=0.1 sleep 1000; troupe batch submit --after=2 true; troupe batch submit --after=3 true
+		troupe batch cancel 2; troupe batch wait 2 3 4; troupe batch retry 2; troupe batch cancel 2`, "…stay canceled; `troupe batch retry 3 4` runs them…")
+}
+
 func TestSlurmCommands(t *testing.T) {
 	t.Parallel()
 	sh, _ := batchShell(t, "--agents=2")
@@ -279,6 +287,10 @@ func TestBatchUpload(t *testing.T) {
 	}
 	sh(`troupe image prune > /dev/null; touch go; troupe batch wait 7; troupe batch logs 7 2> /dev/null`, "base")
 	sh(`troupe batch submit --array=1-2 --image=`+public+`0 true`, "warning: tasks can get different versions of …python:30…")
+
+	// Without a copy, the sandbox gets only the files that the job has written.
+	sh(`echo old > src/gone; job=$(troupe batch submit --image=`+public+` --upload=src --directory=/upload --wait -- sh -c 'pwd > model; echo more >> /upload/run; rm gone')
+		troupe batch fetch $job model; troupe batch fetch $job upload; cat model; tail -c 5 upload/run; ls upload`, "/upload\nmore\nmodel\nrun")
 
 	// The copy keeps the times of the files.
 	sh(`touch -d @1000000000 src/old; job=$(troupe batch submit --image=`+public+` --upload=src --wait -- stat -c '%Y %a' old)

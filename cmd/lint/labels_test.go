@@ -19,7 +19,7 @@ func TestLabelsAreInTheTable(t *testing.T) {
 	for _, label := range marathon.AppLabels() {
 		ofApps[label.Name] = true
 	}
-	ofTasksAndFrameworks := map[string]bool{"TROUPE_AWAIT_FILTERS": true, "TROUPE_GANG": true, "TROUPE_PREEMPTIBLE": true}
+	ofTasksAndFrameworks := map[string]bool{"TROUPE_AWAIT_FILTERS": true, "TROUPE_GANG": true, "TROUPE_KEEP_UPLOAD": true, "TROUPE_PREEMPTIBLE": true}
 	// The name follows the word label: in a declaration, an index, a map or a sentence.
 	asLabel := regexp.MustCompile(`(?i:label)\w*(?:\(\))?\W{1,6}(TROUPE_[A-Z_]+)`)
 	quoted := regexp.MustCompile(`"(TROUPE_[A-Z_]+)"`)

@@ -40,6 +40,7 @@ func TestDocker(t *testing.T) {
 		{"named ports", namedPorts},
 		{"confined containers", confinedContainers},
 		{"volumes", volumes},
+		{"kept upload", keptUpload},
 		{"pulls", pulls},
 		{"pushed images", pushedImages},
 		{"images of confined containers", confinedImages},

@@ -9,7 +9,9 @@ import (
 	types "github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
+	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/internal/lowmemory"
+	"github.com/troupe-project/troupe/isolation/internal/upload"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/termination"
@@ -37,6 +39,11 @@ func (ct *dockerContainer) await() (*local.ContainerTerminated, error) {
 		case errdefs.IsNotFound(err):
 			return &local.ContainerTerminated{WaitStatus: unknownStatus, Message: "the container was removed from Docker"}, nil
 		case err == nil && hasEnded(found.Container.State):
+			if err := ct.keepUpload(); c.life.Err() != nil && err != nil {
+				return nil, errClosed // The next agent continues.
+			} else if err != nil {
+				container.WriteMessage(ct.order, upload.Failure+err.Error())
+			}
 			return ct.resultOf(found.Container.State), nil
 		}
 		select {
@@ -45,6 +52,29 @@ func (ct *dockerContainer) await() (*local.ContainerTerminated, error) {
 			return nil, errClosed
 		}
 	}
+}
+
+// keepUpload copies the results of a batch job to its sandbox. There is no time limit, because they can be large.
+func (ct *dockerContainer) keepUpload() error {
+	if !upload.IsKept(ct.order.GetLabels()) {
+		return nil
+	}
+	return ct.containerizer.engine.do(ct.containerizer.life, func(ctx context.Context, api *client.Client) error {
+		diff, err := api.ContainerDiff(ctx, ct.name(), client.ContainerDiffOptions{})
+		changed := map[string]bool{}
+		for _, change := range diff.Changes {
+			changed[change.Path] = change.Kind != types.ChangeDelete
+		}
+		if err != nil || !changed["/"+upload.Folder] {
+			return err
+		}
+		copied, err := api.CopyFromContainer(ctx, ct.name(), client.CopyFromContainerOptions{SourcePath: "/" + upload.Folder})
+		if err != nil {
+			return err
+		}
+		defer copied.Content.Close()
+		return upload.Extract(copied.Content, changed, ct.order.GetSandbox())
+	})
 }
 
 func hasEnded(state *types.State) bool { return !state.Running && !state.Paused && !state.Restarting }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/isolation/volume"
+	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 )
@@ -96,5 +97,15 @@ func volumes(a *agent) {
 		if _, err := a.launch(order); err == nil || !strings.Contains(err.Error(), "contains a symbolic link") {
 			a.t.Errorf("%s: error %v", id, err)
 		}
+	}
+}
+
+// The files that a batch job writes to its uploaded folder outlast the container.
+func keptUpload(a *agent) {
+	order := a.order("upload", "mkdir -p /upload/out; cd /upload; echo new > out/model; ln out/model same; ln -s same link")
+	order.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(batch.KeepUploadLabel)}}}
+	a.expect(order, "")
+	if got, err := os.ReadFile(filepath.Join(order.GetSandbox(), "upload/link")); string(got) != "new\n" {
+		a.t.Errorf("got %q, %v", got, err)
 	}
 }

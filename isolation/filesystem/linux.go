@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/image"
+	"github.com/troupe-project/troupe/isolation/internal/upload"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -80,6 +81,9 @@ func (l linux) Shape(ctx context.Context, launch *container.Launch) error {
 		l.Images.Refresh(ctx, wanted, func(line string) { container.WriteMessage(launch.Order, line) })
 	}
 	root, err := l.makeRoot(ctx, launch, image.MainRoot, wanted)
+	if err == nil && upload.IsKept(launch.Order.GetLabels()) {
+		err = l.Images.KeepUpload(launch.Order.GetContainerId(), launch.Order.GetSandbox())
+	}
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,8 @@ import (
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/internal/inroot"
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
+	"github.com/troupe-project/troupe/isolation/internal/upload"
+	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -41,9 +43,11 @@ const MainRoot = "root"
 //
 //	0, 1, …     links to the layers, topmost first
 //	digest      see digestLink
+//	sandbox     link to the sandbox; see KeepUpload
 //	upper       changes of the container
 //	work        working directory of overlayfs
 const (
+	sandboxLink = "sandbox"
 	upperFolder = "upper"
 	workFolder  = "work"
 )
@@ -137,6 +141,22 @@ func readIn(directory, name string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(file, maxFile))
 }
 
+// KeepUpload makes the removal of a container's main root move its changes below /upload to a sandbox, even after a restart.
+func (s *Store) KeepUpload(id *mesos.ContainerID, sandbox string) error {
+	return os.Symlink(sandbox, filepath.Join(s.rootsOf(id), MainRoot, sandboxLink))
+}
+
+func (s *Store) moveUpload(roots string) {
+	sandbox, err := os.Readlink(filepath.Join(roots, MainRoot, sandboxLink))
+	if err != nil { // KeepUpload wasn't called.
+		return
+	}
+	if err := upload.Move(filepath.Join(roots, MainRoot, upperFolder), sandbox); err != nil {
+		s.options.Log.Error().Err(err).Str("sandbox", sandbox).Msg("failed to keep the results of a batch job")
+		container.WriteMessage(&local.LaunchContainer{Sandbox: sandbox}, upload.Failure+err.Error())
+	}
+}
+
 // deletionDelay lets the other containers of an app stop first, and their replacements start.
 const deletionDelay = time.Second
 
@@ -147,6 +167,7 @@ func (s *Store) RemoveRoots(id *mesos.ContainerID) error {
 	if digest := s.ImageDigest(id); digest != "" {
 		s.released.Store(digest, time.Now())
 	}
+	s.moveUpload(s.rootsOf(id))
 	removed := s.path(removedFolder, rand.Text())
 	if syscall.Rename(s.rootsOf(id), removed) != nil { // There are none, or the disk is full.
 		return s.deleteRoots(s.rootsOf(id))
@@ -187,6 +208,7 @@ func (s *Store) KeepRoots(running []*mesos.ContainerID) error {
 	var err error
 	for _, roots := range host.Glob(s.path(rootsFolder), "*") {
 		if !kept[roots] {
+			s.moveUpload(roots)
 			err = errors.Join(err, os.RemoveAll(roots))
 		}
 	}

@@ -435,6 +435,13 @@ func TestOpenAfterCrash(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	sandbox := t.TempDir() // It gets the results of a batch job that has ended meanwhile.
+	if err := s.KeepUpload(id("over"), sandbox); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.MkdirAll(filepath.Join(s.rootsOf(id("over")), MainRoot, upperFolder, "upload/out"), 0o755); err != nil {
+		t.Fatal(err)
+	}
 	half := filepath.Join(options.Dir, stagingFolder, "layer-1", "files")
 	if err := os.MkdirAll(half, 0o755); err != nil {
 		t.Fatal(err)
@@ -444,7 +451,7 @@ func TestOpenAfterCrash(t *testing.T) {
 	if err := s.KeepRoots([]*mesos.ContainerID{id("running")}); err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string]bool{half: false, s.rootsOf(id("running")): true, s.rootsOf(id("over")): false} {
+	for path, want := range map[string]bool{half: false, s.rootsOf(id("running")): true, s.rootsOf(id("over")): false, sandbox + "/upload/out": true} {
 		if _, err := os.Stat(path); (err == nil) != want {
 			t.Errorf("%s exists: %v, want %v", path, err == nil, want)
 		}

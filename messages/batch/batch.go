@@ -18,6 +18,14 @@ const Service = "troupe-batch"
 // UploadCopy is the name of the copy of Job.Upload in a sandbox.
 const UploadCopy = "upload"
 
+// KeepUploadLabel is the label of a task whose changes to /upload the agent moves to UploadCopy when the container has ended.
+const KeepUploadLabel = "TROUPE_KEEP_UPLOAD"
+
+// RunsInUpload reports whether a job works in the uploaded folder of its image, instead of in a copy.
+func (j *Job) RunsInUpload() bool {
+	return j.GetImage() != "" && strings.HasPrefix(path.Clean(j.Directory)+"/", "/"+UploadCopy+"/")
+}
+
 // RestoredKey is the key of the entry that a restore adds to the state of the queue. Its value is a Submission with the time of the
 // backup, and with the highest ID in the replaced state if that is known.
 const RestoredKey = "batch/restored"

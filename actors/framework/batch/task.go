@@ -74,6 +74,9 @@ func (j *job) task(frameworkID string, item *pb.Item, rank int, taken resources.
 		task.MaxCompletionTime = &mesos.DurationInfo{Nanoseconds: new(int64(seconds(spec.TimeSeconds) + seconds(spec.GraceSeconds) + overtime))}
 	}
 	framework.AwaitFilters(task)
+	if spec.RunsInUpload() {
+		task.Labels.Labels = append(task.Labels.Labels, &mesos.Label{Key: new(pb.KeepUploadLabel), Value: new("true")})
+	}
 	if spec.Tasks > 1 {
 		framework.SetGang(task, id)
 	}

@@ -55,6 +55,7 @@ var allowed = map[string]string{
 	"isolation/image/root.go":               "the root of a container",
 	"isolation/internal/dockerrun/names.go": "a container's files for name resolution",
 	"isolation/internal/freeze/freeze.go":   "the list of paused containers",
+	"isolation/internal/upload/upload.go":   "files of a task, which it hasn't synced either",
 	"isolation/namespaces/ipc.go":           "a mount point",
 	"isolation/network/files.go":            "a container's files for name resolution",
 	"isolation/network/fixed.go":            "the interfaces of a container",

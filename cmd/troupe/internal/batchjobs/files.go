@@ -81,11 +81,11 @@ func (c Client) eachTask(command *cobra.Command, id string, onlyFailed bool, vis
 				return cmp.Or(err, ctx.Err())
 			}
 			if errors.Is(err, errNoFile) {
-				if missing++; missing < ranksOf(status.Job) {
-					continue
+				if missing++; missing == ranksOf(status.Job) {
+					failed += missing
+					fmt.Fprintf(command.ErrOrStderr(), "%s: %v\n", ItemName(status, item), err)
 				}
-			}
-			if err != nil {
+			} else if err != nil {
 				failed++
 				fmt.Fprintf(command.ErrOrStderr(), "%s: %v\n", t.name(), err)
 			}
@@ -165,13 +165,16 @@ current one). Each task of an array or a gang gets its own subdirectory, such as
 				return fetching.Folder(command.Context(), box.Directory, ".", 0o755)
 			}
 			err := fetching.Named(command.Context(), path.Join(box.Directory, inside))
-			if uploaded := path.Join(pb.UploadCopy, inside); t.status.Job.GetUpload() != "" {
+			if uploaded := path.Join(pb.UploadCopy, inside); t.status.Job.GetUpload() != "" || t.status.Job.RunsInUpload() {
 				if cli.IsNotFound(err) {
 					err = fetching.Named(command.Context(), path.Join(box.Directory, uploaded))
 				} else if err == nil && exists(command.Context(), box, uploaded) {
 					fmt.Fprintf(command.ErrOrStderr(), "warning: %s: copied %q from $MESOS_SANDBOX; for the one in the uploaded folder, fetch %q\n",
 						t.name(), args[1], uploaded)
 				}
+			}
+			if cli.IsNotFound(err) && t.status.Job.RunsInUpload() {
+				return cli.NotFound(fmt.Errorf("%q: %w; upgraded agents add its changes to /upload when it has ended", args[1], errNoFile))
 			}
 			if cli.IsNotFound(err) {
 				return cli.NotFound(fmt.Errorf("%q: %w", args[1], errNoFile))
