@@ -18,6 +18,7 @@ import (
 //   - the hosts on which a decision depends; see peer.isWatched
 //   - the hosts that haven't answered their last probe, until they count as failed
 //   - one of the failed hosts, in turn
+//   - the host of one instance that may have been given up; see unlistedMember
 //   - every rotationRounds, one of all hosts, in turn, which finds a blocked tunnel before it is needed. This pauses while more than
 //     fewPeers hosts don't answer: WireGuard repeats its handshake with each of them, which would keep an overloaded cluster busy.
 
@@ -26,10 +27,11 @@ const (
 	// maxMisses is the number of unanswered probes after which a host has failed.
 	maxMisses = 3
 	// rotationRounds is high because a probe of an unused host also costs a handshake and a keepalive of WireGuard.
-	rotationRounds = 5
-	// useRounds is how long a host stays in use after repeated traffic. A single exchange costs only one probe, because in a rollout, each
-	// load balancer tries new instances.
+	rotationRounds = 10
+	// useRounds is how long a host stays in use after repeated traffic. A single exchange costs only one probe.
 	useRounds = 10
+	// unlistedRounds is the time in which the agent of an instance without an endpoint usually begins to stop it.
+	unlistedRounds = 5
 	// fewPeers is the number of related hosts up to which each round probes all of them.
 	fewPeers = 4
 )
@@ -41,8 +43,9 @@ type probes struct {
 	peers    map[string]*peer
 	order    []string
 	outdated bool
-	// watched contains the result of watchedMembers by service, if it isn't empty.
-	watched map[string][]*routing.Member
+	// databases contains the members of each database by its service.
+	databases map[string][]*routing.Member
+	unlisted  []unlistedMember // the oldest first
 	// traffic is the kernel's report for the next round.
 	traffic *local.TrafficSeen
 
@@ -61,36 +64,40 @@ type peer struct {
 	usedIn, usedUntil int
 	// contacted means that there has been a connection in either direction.
 	contacted bool
-	// hasDatabase means that it has a member of a database, and hasUnlisted that it has another instance without an endpoint.
-	hasDatabase, hasUnlisted bool
+	// hasDatabase means that it has a member of a database.
+	hasDatabase bool
+}
+
+// unlistedMember has lost its endpoint in a round. If its agent doesn't stop it, it may have been given up with its host, and its idle
+// connections must be reset. One probe decides that. Probing until it has stopped would connect all pairs of hosts in a rollout.
+type unlistedMember struct {
+	address string
+	round   int
 }
 
 func (p *peer) isSilent() bool  { return p.small > maxMisses }
 func (p *peer) hasFailed() bool { return p.large > maxMisses }
 
 // isWatched reports whether a failure of the host must be noticed at once. That also applies without traffic to the members of a database,
-// whose names and primary depend on it, and to an instance that may have been given up, whose idle connections must be reset.
-func (p *peer) isWatched(round int) bool {
-	return round <= p.usedUntil || p.hasDatabase || p.hasUnlisted && p.contacted && !p.isSilent()
-}
+// whose names and primary depend on it.
+func (p *peer) isWatched(round int) bool { return round <= p.usedUntil || p.hasDatabase }
 
 func isDatabase(service *routing.Service) bool {
 	return service.GetHostname() != "" || service.GetExclusive()
 }
 
-// watchedMembers returns all members of a database, and those of another service that have no endpoint and aren't being stopped.
-func (r *Router) watchedMembers(service string) []*routing.Member {
-	all := isDatabase(r.table.Services[service])
-	return slices.DeleteFunc(r.table.MembersOf(service), func(member *routing.Member) bool {
-		return !all && (member.Withdrawn || r.table.Endpoints[member.Instance] != nil)
-	})
-}
-
-// updateProbes follows a change of the table that has touched these services.
-func (r *Router) updateProbes(ctx actors.Context, services []string) {
-	for _, id := range services {
-		if r.watched[id] = r.watchedMembers(id); len(r.watched[id]) == 0 {
-			delete(r.watched, id)
+// updateProbes follows a change of the table.
+func (r *Router) updateProbes(ctx actors.Context, touched routing.Touched) {
+	removed := slices.DeleteFunc(touched.Endpoints, func(instance string) bool { return r.table.Endpoints[instance] != nil })
+	for _, id := range touched.Targets {
+		if delete(r.databases, id); isDatabase(r.table.Services[id]) {
+			r.databases[id] = r.table.MembersOf(id)
+		} else if len(removed) > 0 {
+			for _, member := range r.table.MembersOf(id) {
+				if _, found := slices.BinarySearch(removed, member.Instance); found && member.AgentId != r.agentID {
+					r.unlisted = append(r.unlisted, unlistedMember{member.Address, r.round})
+				}
+			}
 		}
 	}
 	if r.outdated = true; r.probeTimer == 0 && len(r.table.Hosts) > 1 {
@@ -115,20 +122,36 @@ func (r *Router) reviewPeers() {
 		if p == nil || p.agentID != id {
 			p = &peer{agentID: id}
 		}
-		p.hasDatabase, p.hasUnlisted = false, false
+		p.hasDatabase = false
 		r.peers[address], r.order = p, append(r.order, address)
 	}
-	for id, members := range r.watched { // any order: it only sets flags
+	for _, members := range r.databases { // any order: it only sets flags
 		for _, member := range members {
-			switch p := r.peers[routerAddress(r.table.Hosts[member.AgentId])]; {
-			case p == nil || !r.classes.isRelated(member.Address):
-			case isDatabase(r.table.Services[id]):
+			if p := r.peerOf(member); p != nil {
 				p.hasDatabase = true
-			default:
-				p.hasUnlisted = true
 			}
 		}
 	}
+}
+
+// peerOf returns the host of a member; nil unless the member is related.
+func (r *Router) peerOf(member *routing.Member) *peer {
+	if member == nil || !r.classes.isRelated(member.Address) {
+		return nil
+	}
+	return r.peers[routerAddress(r.table.Hosts[member.AgentId])]
+}
+
+// takeUnlisted returns the host of the next unlisted member that is due for its probe; nil if there is none.
+func (r *Router) takeUnlisted() *peer {
+	for len(r.unlisted) > 0 && r.round > r.unlisted[0].round+unlistedRounds {
+		member := r.table.Members[r.unlisted[0].address]
+		r.unlisted = r.unlisted[1:]
+		if p := r.peerOf(member); p != nil && p.contacted && p.small == 0 && !member.Withdrawn && r.table.Endpoints[member.Instance] == nil {
+			return p
+		}
+	}
+	return nil
 }
 
 // noteTraffic marks the peers in the kernel's report.
@@ -150,7 +173,7 @@ func (s *probes) noteTraffic() {
 }
 
 // duePeers returns the addresses to probe in this round.
-func (s *probes) duePeers() (due []string) {
+func (s *probes) duePeers(unlisted *peer) (due []string) {
 	var failed []string
 	unanswered := 0
 	for _, address := range s.order {
@@ -161,7 +184,7 @@ func (s *probes) duePeers() (due []string) {
 	for n, address := range s.order {
 		hasTurn := len(s.order) <= fewPeers || unanswered <= fewPeers && s.round%(rotationRounds*len(s.order)) == rotationRounds*n
 		switch p := s.peers[address]; {
-		case hasTurn || p.isWatched(s.round):
+		case hasTurn || p.isWatched(s.round) || p == unlisted:
 			due = append(due, address)
 		case p.hasFailed() && !s.returned:
 			failed = append(failed, address)
@@ -182,7 +205,7 @@ func (r *Router) probe(ctx actors.Context) {
 	}
 	r.noteTraffic()
 	request := &local.ProbeHosts{}
-	for _, address := range r.duePeers() {
+	for _, address := range r.duePeers(r.takeUnlisted()) {
 		// The answer to a large probe shows that all is well. Without it, a small one tells a silent host from a small MTU.
 		p := r.peers[address]
 		if !p.isSilent() {

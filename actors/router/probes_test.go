@@ -63,7 +63,7 @@ func (f *fleet) expectFailed(t *testing.T, want ...string) {
 
 func TestIdleProbesAreConstant(t *testing.T) {
 	for _, hosts := range []int{25, 100} {
-		if sent := newFleet(hosts).rounds(100); sent != 20 {
+		if sent := newFleet(hosts).rounds(100); sent != 10 {
 			t.Errorf("%d probes in 100 seconds with %d hosts", sent, hosts)
 		}
 	}
@@ -144,8 +144,27 @@ func TestIdleConnectionsOfLostMembersEnd(t *testing.T) {
 	f.traffic, f.dead = &local.TrafficSeen{}, []string{"10.212.70.1", "10.212.71.1", "10.212.72.1"}
 	f.rounds(60)
 	f.apply(&routing.Change{RemovedEndpoints: []string{"10.212.70.2", "10.212.71.2", "10.212.72.2"}})
-	if f.rounds(maxMisses + 1); !slices.Equal(f.lost, []string{"10.212.70.2", "10.212.71.2"}) {
+	if f.rounds(unlistedRounds + maxMisses + 2); !slices.Equal(slices.Compact(f.lost), []string{"10.212.70.2", "10.212.71.2"}) {
 		t.Errorf("lost members: %v", f.lost)
+	}
+}
+
+// In a rollout, all hosts have a starting instance, and then one that waits for its kill.
+func TestRolloutCostsAtMostOneProbePerRound(t *testing.T) {
+	f := newFleet(100)
+	starting, stopping := &routing.Change{}, &routing.Change{}
+	for n := range 100 {
+		f.traffic.Clients = append(f.traffic.Clients, fmt.Sprintf("10.212.%d.1", n))
+		starting.Members = append(starting.Members, app("/shop/web", 1, member(n, 3, "")).Members...)
+		stopping.RemovedEndpoints = append(stopping.RemovedEndpoints, fmt.Sprintf("10.212.%d.2", n))
+	}
+	f.apply(starting)
+	if sent := f.rounds(rotationRounds); sent != 1 {
+		t.Errorf("%d probes while instances start", sent)
+	}
+	f.apply(stopping)
+	if sent := f.rounds(rotationRounds); sent > 1+rotationRounds-unlistedRounds {
+		t.Errorf("%d probes while instances stop", sent)
 	}
 }
 

@@ -49,7 +49,7 @@ type Router struct {
 func New(config *local.RouterConfig) *Router {
 	return &Router{
 		agent: actors.MustParsePID("router", config.AgentPid), kernel: actors.MustParsePID("router", config.KernelPid),
-		probes: probes{watched: map[string][]*routing.Member{}}, skipped: map[string]bool{},
+		probes: probes{databases: map[string][]*routing.Member{}}, skipped: map[string]bool{},
 	}
 }
 
@@ -85,7 +85,7 @@ func (r *Router) applyTable(ctx actors.Context, msg *local.ApplyTable) {
 	change := &local.ChangeKernel{Correlation: msg.Correlation, All: r.virtual == nil || r.table.Range != formerRange || r.agentID != msg.AgentId}
 	r.agentID = msg.AgentId
 	if change.All {
-		clear(r.watched)
+		clear(r.databases)
 		r.classes, r.virtual = newClasses(), map[string]string{}
 		touched.Members, touched.Targets = slices.Sorted(maps.Keys(r.table.Members)), slices.Sorted(maps.Keys(r.table.Services))
 	}
@@ -97,7 +97,7 @@ func (r *Router) applyTable(ctx actors.Context, msg *local.ApplyTable) {
 	}
 	r.updateTargets(change, touched.Targets)
 	ctx.Send(r.kernel, change)
-	r.updateProbes(ctx, touched.Targets)
+	r.updateProbes(ctx, touched)
 }
 
 // tunnel returns the wanted state of the tunnel.

@@ -23,10 +23,10 @@ const (
 // The kernel adds a connection to both sets with its first packet. If they are full, its packets are only dropped.
 var waitingSet, attemptSet = newConnectionSet(20, "waiting", tableWait), newConnectionSet(21, "attempts", attemptMemory)
 
-// newConnectionSet returns a set whose keys are the source, the destination, and both ports.
+// newConnectionSet returns a set whose keys are the source, the destination, and both ports. It has the defaultCapacity.
 func newConnectionSet(id uint32, name string, timeout time.Duration) *nftables.Set {
 	s := newSet(id, name, types(nftables.TypeIPAddr, nftables.TypeIPAddr, nftables.TypeMark))
-	s.Dynamic, s.HasTimeout, s.Timeout, s.Size = true, true, timeout, 1<<16-1
+	s.Dynamic, s.HasTimeout, s.Timeout = true, true, timeout
 	return s
 }
 

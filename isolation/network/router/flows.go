@@ -14,8 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cleanInterval is the minimum time between two searches for stale flows, each of which reads all connections.
-const cleanInterval = 500 * time.Millisecond
+// Each search for stale flows reads all connections. The pause after it is pauseFactor times its duration, within these limits, so that
+// an overloaded host searches less often.
+const minSearchPause, maxSearchPause, pauseFactor = 500 * time.Millisecond, 5 * time.Second, 20
 
 // destination is a virtual address with all its ports, or a published port.
 type destination struct {
@@ -71,7 +72,7 @@ func (f *flows) run(space namespace, log zerolog.Logger) {
 		if stale == nil {
 			continue
 		}
-		s := &search{staleFlows: stale, contacted: addressSet{}}
+		s, began := &search{staleFlows: stale, contacted: addressSet{}}, time.Now()
 		err := space.do(func() error {
 			_, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, s)
 			return errors.Join(err, resetConnections(s.established, s.removed, s.evictions))
@@ -79,7 +80,7 @@ func (f *flows) run(space namespace, log zerolog.Logger) {
 		if f.addContacts(s.contacted, err == nil); err != nil {
 			log.Warn().Err(err).Msg("failed to end the flows to removed instances")
 		}
-		time.Sleep(cleanInterval)
+		time.Sleep(min(max(pauseFactor*time.Since(began), minSearchPause), maxSearchPause))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -21,16 +22,19 @@ func limitMemory() {
 type memory struct {
 	// allocated is the sum of all allocations at the previous call of release, and released that at the last release.
 	allocated, released uint64
+	// lastChange is the time of the last change of the table.
+	lastChange time.Time
 }
 
 // release frees garbage after a burst of allocations has ended. The first time, it also unmaps the pages of the program,
 // most of which only its initialization has used. This saves about 25 MB. It returns false during a burst.
 func (m *memory) release() bool {
 	const calm, worthwhile = 256 << 10, 2 << 20
+	const rolloutGap = 3 * time.Second // longer than the time between the changes of a rollout
 	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
 	metrics.Read(sample)
 	previous := m.allocated
-	if m.allocated = sample[0].Value.Uint64(); m.allocated-previous > calm {
+	if m.allocated = sample[0].Value.Uint64(); m.allocated-previous > calm || time.Since(m.lastChange) < rolloutGap {
 		return false
 	}
 	if m.released == 0 || m.allocated-m.released >= worthwhile {

@@ -200,7 +200,7 @@ func (p *process) run(msg actors.Message) actors.Message {
 		switch sent := sent.(type) {
 		case *local.ChangeKernel:
 			p.kernel.change(sent)
-			p.unsynchronized = true
+			p.unsynchronized, p.memory.lastChange = true, time.Now()
 			p.endRest()
 		case *local.ProbeHosts:
 			go p.prober.probe(sent, p.kernel.mtu)

@@ -28,8 +28,13 @@ const (
 
 const savedFormat = 1
 
-// saveInterval combines changes of the table, because each save writes all of it.
-const saveInterval = time.Second
+// savePause returns the time for which changes are combined. It grows with the table, because each save writes all of it.
+func (r *Router) savePause() time.Duration {
+	const perHost, least, limit = 200 * time.Millisecond, time.Second, 10 * time.Second
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return min(max(time.Duration(len(r.table.Hosts))*perHost, least), limit)
+}
 
 // load reads the files of the previous agent. They are obsolete if the namespace is gone, as after a reboot.
 func (r *Router) load() {
@@ -90,7 +95,7 @@ func (r *Router) saveTables() {
 		if err != nil && !failed {
 			r.options.Log.Warn().Err(err).Msg("failed to save the table of the router; retrying")
 		}
-		if failed = err != nil; !r.pause(saveInterval) {
+		if failed = err != nil; !r.pause(r.savePause()) {
 			return
 		}
 	}

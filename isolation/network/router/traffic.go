@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
@@ -18,12 +19,12 @@ import (
 // trafficMemory is how long trafficSet keeps an address after a packet.
 const trafficMemory = 10 * time.Second
 
-// The roles of an address in a connection.
-const asServer, asClient = 1, 2
+// The roles of an address; see local.TrafficSeen.
+const asServer, asContact = 1, 2
 
-// trafficCapacity is the kernel's default for a set that rules fill. With an explicit size, it would allocate all buckets at once, and walk
+// defaultCapacity is the kernel's default for a set that rules fill. With an explicit size, it would allocate all buckets at once, and walk
 // them every second.
-const trafficCapacity = 1<<16 - 1
+const defaultCapacity = 1<<16 - 1
 
 // trafficSet contains addresses with their roles.
 var trafficSet = &nftables.Set{
@@ -39,6 +40,17 @@ func note(field, role uint32) part {
 	value := number(role)
 	return append(load(field, first), &expr.Immediate{Register: second, Data: value[:]},
 		&expr.Dynset{SrcRegKey: first, SetID: trafficSet.ID, SetName: trafficSet.Name, Operation: unix.NFT_DYNSET_OP_UPDATE})
+}
+
+// sentChain returns the chain for the packets that clients send through the tunnel. A load balancer or health check on the host chooses an
+// instance itself, and notices its failure. Probes wouldn't help it, and it connects to all hosts.
+func sentChain() chain {
+	const destinationNAT = 1 << 5 // IPS_DST_NAT
+	untranslated := part{&expr.Ct{Key: expr.CtKeySTATUS, Register: first}, mask(binaryutil.NativeEndian.PutUint32(destinationNAT)), equals(0, 0, 0, 0)}
+	return chain{&nftables.Chain{Table: table, Name: "sent"}, []rule{
+		newRule("from this host to an instance", from(uplinkName), untranslated, note(destinationField, asContact), part{&expr.Verdict{Kind: expr.VerdictReturn}}),
+		newRule("servers in use", note(destinationField, asServer)),
+	}}
 }
 
 // routerOf returns the address of the router of a member.
@@ -63,7 +75,7 @@ func (k *kernel) readTraffic() []nftables.SetElement {
 			members[address] = true
 		}
 	}
-	hasRoom := len(elements) < trafficCapacity/2 // Expired elements also take room.
+	hasRoom := len(elements) < defaultCapacity/2 // Expired elements also take room.
 	k.flows.addContacts(members, err == nil && hasRoom && time.Since(f.trafficRead) < trafficMemory)
 	f.trafficRead = began
 	return elements

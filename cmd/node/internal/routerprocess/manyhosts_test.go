@@ -48,9 +48,6 @@ func TestTrafficSelectsProbes(t *testing.T) {
 
 	s.run(s.Outside, "ip link set "+b.ID+" down; ip link set "+c.ID+" down")
 	s.expect(web.Namespace, "tcp", s.Service(db.Member.Service), 5432, "no answer")
-	hasFailed := func(report *routing.RouterReport, h *routertest.Host) bool {
-		return slices.ContainsFunc(report.FailedProbes, func(p *routing.FailedProbe) bool { return p.AgentId == h.ID })
-	}
 	s.awaitReport(a, "report the server's host", func(report *routing.RouterReport) bool { return hasFailed(report, b) })
 	if hasFailed(a.Report(), c) {
 		t.Error("the host of a client was probed")
@@ -59,4 +56,25 @@ func TestTrafficSelectsProbes(t *testing.T) {
 	if got := readLine(accepted, hosttest.Patience); !strings.Contains(got, "reset by peer") {
 		t.Errorf("the connection of the lost client: %s", got)
 	}
+}
+
+// A load balancer connects to instances on all hosts, and avoids failed ones itself. Only a client of a virtual address needs the router for that.
+func TestConnectionsFromHostToInstancesCauseNoProbes(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	a, b, c := s.AddHost(1500), s.AddHost(1500), s.AddHost(1500)
+	s.addAbsentHosts(200)
+	a.Run("/shop/front")
+	web, db := s.server(b, "/shop/web"), s.server(c, "/shop/db")
+	s.run(s.Outside, "ip link set "+b.ID+" down; ip link set "+c.ID+" down")
+	s.expect(a.Namespace, "tcp", web.Address, 5432, "no answer")
+	s.expect(a.Namespace, "tcp", s.Service(db.Member.Service), 5432, "no answer")
+	s.awaitReport(a, "report the host of the service", func(report *routing.RouterReport) bool { return hasFailed(report, c) })
+	if hasFailed(a.Report(), b) {
+		t.Error("the host of the instance was probed")
+	}
+}
+
+func hasFailed(report *routing.RouterReport, h *routertest.Host) bool {
+	return slices.ContainsFunc(report.FailedProbes, func(p *routing.FailedProbe) bool { return p.AgentId == h.ID })
 }
