@@ -22,10 +22,10 @@ const (
 
 	// A long series of changes, as in a rollout, is limited to one message per messageInterval for all routers together, so that its cost
 	// per second doesn't grow with the cluster. The limit applies once the series is changeBurst ahead of that rate. It delays a change by at
-	// most maxThrottle, which leaves the routers most of the time for which a withdrawal waits.
-	messageInterval = 5 * time.Millisecond
+	// most maxThrottle, which leaves the routers half of the time for which a withdrawal waits.
+	messageInterval = 10 * time.Millisecond
 	changeBurst     = 2 * time.Second
-	maxThrottle     = routing.WithdrawalTimeout / 4
+	maxThrottle     = routing.WithdrawalTimeout / 2
 )
 
 // distribution is the state of sending the table to the routers.
