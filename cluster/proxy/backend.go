@@ -31,6 +31,8 @@ const (
 	checkWait = 500 * time.Millisecond
 	// enoughInstances is the number of instances of a version that get such a connection.
 	enoughInstances = 3
+	// manyInstances is the size above which an app gets none. In its rollout, all balancers would connect to the first new instances at once.
+	manyInstances = 10
 	// backendIdleTimeout is shorter than the timeouts of common servers, which begin at two seconds. A POST that is sent
 	// while the server closes the connection can't be repeated.
 	backendIdleTimeout = 1500 * time.Millisecond
@@ -153,7 +155,7 @@ func (p *Proxy) selectChecks() map[*backend]bool {
 			}
 		}
 		for _, m := range one.members {
-			if !m.checked && known[m.version] < enoughInstances {
+			if !m.checked && known[m.version] < enoughInstances && len(one.members) <= manyInstances {
 				due[m.backend] = true
 				known[m.version]++
 			}
@@ -212,7 +214,8 @@ var errSilent = errors.New("its host doesn't acknowledge data")
 
 // closeSilent closes idle connections, and those to lost hosts, until ctx ends. Their requests go to other instances.
 func (p *Proxy) closeSilent(ctx context.Context) {
-	for sleep.For(ctx, silenceTimeout/4) {
+	for interval := silenceTimeout; sleep.UntilNext(ctx, interval); {
+		interval = silenceTimeout // A connection that doesn't exist yet can't be silent earlier.
 		var all []*backend
 		p.mu.Lock()
 		for _, b := range p.backends {
@@ -222,6 +225,7 @@ func (p *Proxy) closeSilent(ctx context.Context) {
 		for _, b := range all {
 			b.closeIdle(backendIdleTimeout)
 			for key := range b.connections.Range {
+				interval = silenceTimeout / 4
 				if conn := key.(*backendConnection); conn.isSilent() {
 					b.markDown(errSilent)
 					conn.SetLinger(0) // If the host returns, it must not receive a request that another instance has processed.

@@ -112,7 +112,8 @@ func (f *Feed) keepCertificates(ctx context.Context, wakeup <-chan struct{}, cha
 		}
 		var fetches errgroup.Group
 		fetches.SetLimit(concurrentFetches)
-		for _, domain := range f.lacking() {
+		lacking := f.lacking()
+		for _, domain := range lacking {
 			fetches.Go(func() error { return f.fetchCertificate(ctx, domain.Name) })
 		}
 		if err := fetches.Wait(); err == nil {
@@ -122,7 +123,9 @@ func (f *Feed) keepCertificates(ctx context.Context, wakeup <-chan struct{}, cha
 			f.Log.Warn().Err(err).Msg("failed to fetch a certificate; retrying")
 		}
 		f.fetchFails.Store(failure != "")
-		changed()
+		if len(lacking) > 0 {
+			changed()
+		}
 		if retry = nil; len(f.lacking()) > 0 {
 			retry = time.After(certificateRetry)
 		}

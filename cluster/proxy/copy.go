@@ -80,16 +80,27 @@ func (f *Feed) load() *snapshot {
 const (
 	// saveInterval is the minimum pause between two updates of the copy, and saveRetry the pause after a failed one.
 	saveInterval, saveRetry = 200 * time.Millisecond, 10 * time.Second
+	// savePerInstance extends the pause for changed routes, up to saveRetry, because each update writes all of them.
+	savePerInstance = 100 * time.Millisecond
 )
 
-// keepCopy updates the copy after changes until ctx ends.
-func (f *Feed) keepCopy(ctx context.Context, wakeup chan struct{}) {
+// keepCopy updates the copy after changes of the routes or certificates, until ctx ends. HAProxy reads its certificates from the copy.
+func (f *Feed) keepCopy(ctx context.Context, routes, certificates chan struct{}) {
 	written := map[string]*certificate{} // by file name
+	var routesPause <-chan time.Time     // nil after its end
 	for failed := false; ; {
+		changedRoutes := routes
+		if routesPause != nil {
+			changedRoutes = nil
+		}
 		select {
-		case <-wakeup:
+		case <-routesPause:
+			routesPause = nil
+			continue
+		case <-changedRoutes:
+		case <-certificates:
 		case <-ctx.Done():
-			if len(wakeup) > 0 {
+			if len(routes)+len(certificates) > 0 {
 				f.save(written)
 			}
 			return
@@ -100,13 +111,22 @@ func (f *Feed) keepCopy(ctx context.Context, wakeup chan struct{}) {
 				f.Log.Error().Err(err).Msg("failed to save the routes and certificates; after a restart, the balancer needs Marathon")
 			}
 			pause = saveRetry
-			notify(wakeup)
+			notify(routes)
 		}
-		failed = err != nil
+		failed, routesPause = err != nil, time.After(min(time.Duration(f.current.Load().countInstances())*savePerInstance, saveRetry))
 		if !sleep.For(ctx, pause) && failed {
 			return
 		}
 	}
+}
+
+func (s *snapshot) countInstances() (count int) {
+	for _, route := range s.routes {
+		for _, domain := range domainsOf(route) {
+			count += len(domain.Backends)
+		}
+	}
+	return count
 }
 
 func (f *Feed) save(written map[string]*certificate) error {

@@ -84,7 +84,7 @@ const (
 // Start passes the routes of the copy to the consumer, and follows Marathon until ctx ends. The returned channel is
 // closed when the consumer has routes from either source; with nonEmpty, when it has at least one.
 func (f *Feed) Start(ctx context.Context, background *sync.WaitGroup, to Consumer, nonEmpty bool) <-chan struct{} {
-	known, toSave, toFetch := make(chan struct{}), make(chan struct{}, 1), make(chan struct{}, 1)
+	known, toSave, toFetch, fetched := make(chan struct{}), make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	announce := sync.OnceFunc(func() { close(known) })
 	use := func(next *snapshot) {
 		f.current.Store(next)
@@ -97,8 +97,8 @@ func (f *Feed) Start(ctx context.Context, background *sync.WaitGroup, to Consume
 	if saved := f.load(); saved != nil {
 		use(saved)
 	}
-	background.Go(func() { f.keepCopy(ctx, toSave) })
-	background.Go(func() { f.keepCertificates(ctx, toFetch, func() { notify(toSave) }) })
+	background.Go(func() { f.keepCopy(ctx, toSave, fetched) })
+	background.Go(func() { f.keepCertificates(ctx, toFetch, func() { notify(fetched) }) })
 	background.Go(func() {
 		f.follow(ctx, to, func(next *snapshot) {
 			use(next)

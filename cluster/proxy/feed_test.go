@@ -122,14 +122,15 @@ func TestIdleBalancer(t *testing.T) {
 func TestChecksOfManyInstances(t *testing.T) {
 	p := newProxy(zerolog.Nop(), 100, nil)
 	var backends, versions []string
-	for _, version := range []string{"1", "2"} {
-		for range 50 {
+	for n, first := range []int{enoughInstances, enoughInstances, 0} {
+		version := fmt.Sprint(n)
+		for range manyInstances / 2 {
 			backends, versions = append(backends, fmt.Sprint("127.0.0.1:", len(backends)+1)), append(versions, version)
 		}
 		p.Use(map[string]*pb.Route{"/shop": {Domains: []*pb.Domain{
 			{Name: shop, Backends: backends, Versions: versions}, {Name: "www." + shop, Backends: backends, Versions: versions},
 		}}}, "")
-		for round, want := range []int{enoughInstances, 0} {
+		for round, want := range []int{first, 0} {
 			due := p.selectChecks()
 			if len(due) != want {
 				t.Errorf("version %s, round %d: got %d checks, want %d", version, round, len(due), want)
