@@ -60,6 +60,10 @@ const (
 // pullOfferTimeout is how long a pull waits for an offer. A full or deactivated agent must not prevent an update.
 const pullOfferTimeout = 10 * time.Second
 
+// An update pulls on as many agents at a time as it has new instances, so that a gradual one doesn't load all hosts and the registry at once.
+// It uses at least minConcurrentPulls, and enough to finish in maxPullRounds.
+const minConcurrentPulls, maxPullRounds = 5, 20
+
 func pullKey(def *pb.App, on *agent) string {
 	if on == nil {
 		return definition.ImageOf(def)
@@ -132,7 +136,19 @@ func (m *Marathon) distribute(s *framework.Session, a *app, image *pb.App) (comp
 	}
 	complete = true
 	tried := placed > 0 // An agent pulls the image or has pulled it.
+	room := max(placed, minConcurrentPulls, current.GetInstances()/maxPullRounds)
+	for p := range a.pulls.all.Values() {
+		if p.state < pullDone && definition.ImageOf(p.definition) == definition.ImageOf(image) {
+			room--
+		}
+	}
 	await := func(on *agent) {
+		if !a.pulls.all.Has(pullKey(image, on)) {
+			if room--; room < 0 {
+				complete = false
+				return
+			}
+		}
 		state := m.ensurePull(s, a, image, on).state
 		complete, tried = complete && state >= pullDone, tried || state != pullSkipped
 	}
