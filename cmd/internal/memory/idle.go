@@ -11,7 +11,8 @@ import (
 
 const (
 	// idleInterval is the time between two checks. A process is idle if it allocates less than idleAllocations in it,
-	// or a quarter of its heap, because periodic work grows with the cluster. The checks coincide with those of a node's monitor.
+	// or than its live heap. Garbage that accumulates slowly, as while hosts join, would fragment the heap.
+	// The checks coincide with those of a node's monitor.
 	idleInterval    = 4 * time.Second
 	idleAllocations = 1 << 20
 	// worthReleasing is the least garbage for a release, which takes a collection.
@@ -36,7 +37,7 @@ func ReleaseWhenIdle(ctx context.Context) {
 type activity struct{ checked, released uint64 }
 
 func (a *activity) shouldRelease(allocated, live uint64) bool {
-	isIdle := allocated-a.checked < max(idleAllocations, live/4)
+	isIdle := allocated-a.checked < max(idleAllocations, live)
 	if a.checked = allocated; !isIdle || allocated-a.released < max(worthReleasing, live/2) || live > smallHeap {
 		return false
 	}

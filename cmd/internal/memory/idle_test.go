@@ -21,6 +21,7 @@ func TestMemoryIsReleasedOnceAfterWork(t *testing.T) {
 		{"idle after the heap has shrunk", 50 * kb, 20 * mb, true},
 		{"work in a larger cluster", 20 * mb, 20 * mb, false},
 		{"its periodic work", 2 * mb, 20 * mb, true},
+		{"hosts join", 12 * mb, 20 * mb, true},
 	} {
 		allocated += step.more
 		if got := a.shouldRelease(allocated, step.live); got != step.want {
