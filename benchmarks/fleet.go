@@ -17,7 +17,7 @@ import (
 // fleetOptions are the flags that change what the benchmark fleet measures.
 type fleetOptions struct{ hosts, phases string }
 
-var standardFleet = fleetOptions{hosts: "25,100", phases: "empty,deploy,idle,update,failover,loss"}
+var standardFleet = fleetOptions{hosts: "25,100", phases: "empty,deploy,idle,update,gradual,failover,loss"}
 
 // Rows that have a goal for their change from the smallest to the largest cluster.
 const (
@@ -36,7 +36,7 @@ type fleetStep struct {
 
 func (s fleetStep) String() string { return fmt.Sprintf("%d hosts, %s", s.hosts, s.phase) }
 
-// steps returns the selected phases, with those that they require. Only the largest cluster has faults.
+// steps returns the selected phases, with those that they require. Only the largest cluster has faults and a gradual update.
 func (o fleetOptions) steps() (steps []fleetStep, err error) {
 	all, phases := strings.Split(standardFleet.phases, ","), strings.Split(o.phases, ",")
 	for _, phase := range phases {
@@ -55,7 +55,7 @@ func (o fleetOptions) steps() (steps []fleetStep, err error) {
 		}
 		steps, previous = append(steps, fleetStep{hosts, "join"}), hosts
 		for _, phase := range all {
-			if isFault := phase == "failover" || phase == "loss"; slices.Contains(phases, phase) && (!isFault || i == len(sizes)-1) {
+			if onlyLargest := phase == "gradual" || phase == "failover" || phase == "loss"; slices.Contains(phases, phase) && (!onlyLargest || i == len(sizes)-1) {
 				steps = append(steps, fleetStep{hosts, phase})
 			}
 		}

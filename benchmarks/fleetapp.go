@@ -21,7 +21,7 @@ import (
 	"github.com/troupe-project/troupe/benchmarks/report"
 )
 
-// fleetProject needs the version and the instances of web, and the version of cache.
+// fleetProject needs the version, the instances and the surge of web, and the version of cache.
 const fleetProject = `name: shop
 services:
   web:
@@ -31,7 +31,10 @@ services:
     expose: [8000]
     depends_on: [cache]
     deploy: {replicas: %d}
-    x-troupe: {domain: shop.localhost, healthChecks: [{protocol: HTTP, path: /, intervalSeconds: 5}]}
+    x-troupe:
+      domain: shop.localhost
+      healthChecks: [{protocol: HTTP, path: /, intervalSeconds: 5}]
+      upgradeStrategy: {minimumHealthCapacity: 1, maximumOverCapacity: %g}
   cache: {image: "troupe.internal/shop/web:%d", command: *server, init: true, deploy: {replicas: 2}}
 `
 
@@ -44,7 +47,10 @@ printf 'Content-Type: text/plain\r\n\r\n%%s' "$result"
 const (
 	fleetLayerSize       = 5 << 20
 	fleetRequestInterval = 200 * time.Millisecond
-	fleetRequestTimeout  = 3 * time.Second
+	// A request is slow after slowRequest, and has failed after fleetRequestTimeout. The goal is to have neither kind.
+	slowRequest, fleetRequestTimeout = 3 * time.Second, 30 * time.Second
+	// gradualInstances is the number of instances that a gradual update replaces at a time.
+	gradualInstances = 5
 )
 
 // push stores the next version of the image on the masters.
@@ -67,7 +73,11 @@ func (f *fleet) push(ctx context.Context) {
 
 // apply deploys the last image, and waits until each balancer serves it.
 func (f *fleet) apply(ctx context.Context) {
-	check(os.WriteFile(f.shared+"/compose.yaml", fmt.Appendf(nil, fleetProject, f.version, len(f.hosts), f.cacheVersion), 0o644))
+	surge := 1.0 // the default
+	if f.step.phase == "gradual" {
+		surge = gradualInstances / float64(len(f.hosts))
+	}
+	check(os.WriteFile(f.shared+"/compose.yaml", fmt.Appendf(nil, fleetProject, f.version, len(f.hosts), surge, f.cacheVersion), 0o644))
 	f.hosts[0].run(ctx, "troupe apply /mnt/compose.yaml")
 	concurrently(ctx, len(f.hosts), func(ctx context.Context, i int) {
 		check(eventually(ctx, fleetPollInterval, "the new version at "+f.hosts[i].name, func() error {
@@ -135,29 +145,37 @@ func (f *fleet) request(ctx context.Context, h *fleetHost) (version int, err err
 	return version, nil
 }
 
-// sendRequests sends requests to the balancers of hosts in turn. stop adds the number of failures to the results.
+// sendRequests sends requests to the balancers of hosts in turn. stop adds their times and failures to the results.
 func (f *fleet) sendRequests(ctx context.Context, hosts []*fleetHost, mayFail bool) (stop func()) {
 	var (
-		requests     sync.WaitGroup
-		mu           sync.Mutex
-		sent, failed int
+		requests           sync.WaitGroup
+		mu                 sync.Mutex
+		sent, failed, slow int
+		times              report.Sample
 	)
 	stopSending := repeat(ctx, fleetRequestInterval, func(context.Context) {
 		h := hosts[sent%len(hosts)]
 		sent++
 		requests.Go(func() {
-			if _, err := f.request(ctx, h); err != nil {
-				mu.Lock()
-				defer mu.Unlock()
+			began := time.Now()
+			_, err := f.request(ctx, h)
+			took := time.Since(began)
+			mu.Lock()
+			defer mu.Unlock()
+			if times = append(times, took.Seconds()*1000); err != nil {
 				if failed++; failed <= 5 {
 					f.log("request failed: %v", err)
 				}
+			} else if took > slowRequest {
+				slow++
 			}
 		})
 	})
 	return func() {
 		stopSending()
 		requests.Wait()
+		f.add(report.Median("response time", "ms", times))
 		f.add(report.Measurement{Name: "failed", Unit: "requests", Value: float64(failed), Note: fmt.Sprint("of ", sent), GoalZero: !mayFail})
+		f.add(report.Measurement{Name: fmt.Sprint("answered after more than ", slowRequest), Unit: "requests", Value: float64(slow), GoalZero: !mayFail})
 	}
 }

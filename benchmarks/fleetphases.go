@@ -12,8 +12,8 @@ import (
 
 const (
 	fleetPollInterval = 500 * time.Millisecond
-	// fleetIdleWindow is the duration of an idle measurement.
-	fleetIdleWindow = 20 * time.Second
+	// An idle measurement begins after fleetCalm, when the balancers have reported their last requests, and lasts fleetIdleWindow.
+	fleetCalm, fleetIdleWindow = 25 * time.Second, 20 * time.Second
 	// failoverAftermath is longer than agent_reregister_timeout of troupe-master, after which missing agents lose their routes.
 	failoverAftermath = 20 * time.Second
 	// collapseTimeout is the time without a leader's response after which a cluster is given up.
@@ -22,7 +22,7 @@ const (
 
 var fleetPhases = map[string]func(*fleet, context.Context){
 	"join": (*fleet).join, "empty": (*fleet).idle, "deploy": (*fleet).deploy, "idle": (*fleet).idle,
-	"update": (*fleet).update, "failover": (*fleet).failover, "loss": (*fleet).loss,
+	"update": (*fleet).update, "gradual": (*fleet).update, "failover": (*fleet).failover, "loss": (*fleet).loss,
 }
 
 // join removes the apps of the previous size, and adds hosts.
@@ -40,7 +40,7 @@ func (f *fleet) join(ctx context.Context) {
 
 func (f *fleet) idle(ctx context.Context) {
 	leader := f.awaitAgents(ctx, len(f.hosts))
-	check(pause(ctx, f.lasting(stableAfter)))
+	check(pause(ctx, f.lasting(fleetCalm)))
 	var memory report.Sample
 	began, before := time.Now(), f.counters()
 	for len(memory) == 0 || time.Since(began) < f.lasting(fleetIdleWindow) {
