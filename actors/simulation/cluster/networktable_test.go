@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// A long series of changes costs 200 messages per second, however many routers there are. A revocation doesn't wait for that limit.
+// A long series of changes costs 100 messages per second, however many routers there are. A revocation doesn't wait for that limit.
 func TestTableChangesAreLimited(t *testing.T) {
 	for _, routers := range []int{10, 30} {
 		s := newScene(t, routers)
@@ -28,7 +28,7 @@ func TestTableChangesAreLimited(t *testing.T) {
 				addService()
 			}
 		}
-		if len(s.changes) > 200+routers {
+		if len(s.changes) > 100+routers {
 			t.Errorf("%d messages in a second for %d routers", len(s.changes), routers)
 		}
 		for s.changes = nil; len(s.changes) == 0; { // The next wait has just begun.
