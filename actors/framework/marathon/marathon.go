@@ -302,6 +302,7 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.changeVolume(s, msg)
 	case *wire.VolumesSynced, *local.SyncVolumesDue:
 		m.receiveVolumes(s, msg)
+		m.followAddresses(msg)
 	case *pb.SwitchDue:
 		m.volumeTurn(s).EndSwitch(msg.Name)
 	case *pb.ResetDelay:

@@ -174,7 +174,7 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 		if a := m.apps.Get(id); a == nil || f.over(s, a) {
 			m.troubles.failing.Delete(id)
 		} else {
-			add(a, f.trouble(s, a))
+			add(a, f.trouble(s, a, m.hostName))
 		}
 	}
 	for _, r := range m.roles.All() {
@@ -217,7 +217,7 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 	}
 	for id := range m.troubles.failing.All() {
 		a := m.apps.Get(id)
-		add(a, hostMemoryTrouble(a))
+		add(a, m.hostMemoryTrouble(a))
 	}
 	if m.ingress.HasDomains() {
 		for _, a := range m.apps {
@@ -228,19 +228,19 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 }
 
 // hostMemoryTrouble reports even a single failure if the host ran out of memory, because that threatens all of its tasks.
-func hostMemoryTrouble(a *app) *trouble.Trouble {
+func (m *Marathon) hostMemoryTrouble(a *app) *trouble.Trouble {
 	last := a.record.GetLastFailure()
 	if last.GetTermination().GetCause() != termination.HostMemory {
 		return nil
 	}
 	return &trouble.Trouble{
 		Kind: "app_out_of_memory", Severity: trouble.Severity_WARNING, Next: "troupe why " + a.id(), Reason: last.GetHost(),
-		Text: fmt.Sprintf("app %s was killed, because %s ran out of memory; set mem_limit for the largest services there", a.id(), last.GetHost()),
+		Text: fmt.Sprintf("app %s was killed, because %s ran out of memory; set mem_limit for the largest services there", a.id(), m.hostName(last.GetHost())),
 	}
 }
 
 // trouble returns nil unless the failures are repeated. They are critical unless an instance has outlasted them.
-func (f *failures) trouble(s *framework.Session, a *app) *trouble.Trouble {
+func (f *failures) trouble(s *framework.Session, a *app, hostName func(string) string) *trouble.Trouble {
 	last := a.record.GetLastFailure()
 	if f.count < 2 || last == nil {
 		return nil
@@ -248,7 +248,7 @@ func (f *failures) trouble(s *framework.Session, a *app) *trouble.Trouble {
 	end := termination.Stored(last.Termination, last.GetMessage())
 	one := &trouble.Trouble{
 		Kind: "app_failing", Severity: trouble.Severity_CRITICAL, Since: inSeconds(f.first), Next: "troupe why " + a.id(),
-		Text: fmt.Sprintf("app %s fails repeatedly, last on %s", a.id(), last.GetHost()), Reason: end.GetCause(),
+		Text: fmt.Sprintf("app %s fails repeatedly, last on %s", a.id(), hostName(last.GetHost())), Reason: end.GetCause(),
 	}
 	one.Quote(cmp.Or(last.GetMessage(), last.GetState()), end.Summary(last.GetMessage()))
 	if a.isUsable() && slices.ContainsFunc(a.instances, func(i *instance) bool {
