@@ -52,7 +52,7 @@ func EndedTokens(hosts []*local.JoinedHost) (digests [][]byte) {
 	return digests
 }
 
-// merge adds an entry of another copy. The later join, revocation, removal and agent apply, and all tokens are remembered.
+// merge adds an entry of another copy. The later join, revocation, removal, agent and services apply, and all tokens are remembered.
 func (l list) merge(host *local.JoinedHost) {
 	known := l[host.Name]
 	if known == nil {
@@ -69,10 +69,14 @@ func (l list) merge(host *local.JoinedHost) {
 	agent := slices.MaxFunc([]*local.JoinedHost_Agent{later.Agent, known.Agent, host.Agent}, func(a, b *local.JoinedHost_Agent) int {
 		return cmp.Or(cmp.Compare(a.GetRevision(), b.GetRevision()), cmp.Compare(a.GetId(), b.GetId()), cmp.Compare(a.GetHostname(), b.GetHostname()))
 	})
+	services := slices.MaxFunc([]*local.JoinedHost_Services{later.Services, known.Services, host.Services}, func(a, b *local.JoinedHost_Services) int {
+		return cmp.Or(cmp.Compare(a.GetRevision(), b.GetRevision()), slices.Compare(a.GetAddresses(), b.GetAddresses()))
+	})
 	revoked, removed := max(known.Revoked, host.Revoked), max(known.Removed, host.Removed)
-	if later.Revoked != revoked || later.Removed != removed || later.Agent != agent || len(earlierTokens) > 0 {
+	if later.Revoked != revoked || later.Removed != removed || later.Agent != agent || later.Services != services || len(earlierTokens) > 0 {
 		later = proto.CloneOf(later)
-		later.Revoked, later.Removed, later.Agent, later.Tokens = revoked, removed, agent, append(earlierTokens, later.Tokens...)
+		later.Agent, later.Services = agent, services
+		later.Revoked, later.Removed, later.Tokens = revoked, removed, append(earlierTokens, later.Tokens...)
 	}
 	l[host.Name] = later
 }
@@ -102,6 +106,9 @@ func (l list) digest() string {
 		fmt.Fprintf(sum, "%q %q %q %d %d %d %d\n", host.Name, host.Hostname, host.Address, host.Kind, host.Joined, host.Revoked, len(host.Tokens))
 		if host.DisplayName != "" || host.Removed > 0 || host.Agent != nil { // Other entries have the digest of earlier versions.
 			fmt.Fprintf(sum, "%q %d %q %d\n", host.DisplayName, host.Removed, host.Agent.GetId(), host.Agent.GetRevision())
+		}
+		if host.Services != nil {
+			fmt.Fprintf(sum, "%q %d\n", host.Services.Addresses, host.Services.Revision)
 		}
 	}
 	return hex.EncodeToString(sum.Sum(nil))
@@ -181,6 +188,9 @@ func (l list) admitted(joining *local.JoinedHost, now time.Time) *local.JoinedHo
 	host.Revoked, host.Tokens = former.GetRevoked(), slices.Concat(former.GetTokens(), host.Tokens)
 	if host.Removed, host.Agent = former.GetRemoved(), former.GetAgent(); host.Agent != nil && !hasAccess(former) { // It may be another server.
 		host.Agent = &local.JoinedHost_Agent{Revision: host.Agent.Revision + 1}
+	}
+	if host.Services = former.GetServices(); host.Services != nil && !hasAccess(former) {
+		host = withServices(host, nil)
 	}
 	if !isClient(host) {
 		host.DisplayName = l.displayName(host)

@@ -158,10 +158,10 @@ func TestRevokeAndJoinAgain(t *testing.T) {
 func TestFirstHostCanBeRevokedWithoutItsMaster(t *testing.T) {
 	s := newSite(t, t.TempDir())
 	first := &local.JoinedHost{Name: "host1", Address: "10.0.0.1", Kind: local.JoinedHost_FIRST_MASTER}
-	if err := checkRevocable(first, []string{"10.0.0.1:5050", "10.0.0.2:5050"}); err == nil {
+	if err := list(nil).checkRevocable(first, []string{"10.0.0.1:5050", "10.0.0.2:5050"}); err == nil {
 		t.Error("it can be revoked while it runs a master")
 	}
-	if err := checkRevocable(first, []string{"10.0.0.2:5050"}); err != nil {
+	if err := list(nil).checkRevocable(first, []string{"10.0.0.2:5050"}); err != nil {
 		t.Error(err)
 	}
 	certificate := s.directory.ownCertificate()
@@ -298,7 +298,8 @@ func TestStoredFormats(t *testing.T) {
 			}
 			all, err := s.restarted().current()
 			agent := &local.JoinedHost_Agent{Id: "S2", Hostname: "10.0.0.2", Revision: 3}
-			hasRecords := all["host2"].Label() == "db_2" && proto.Equal(all["host2"].GetAgent(), agent) && all["host3"].GetRemoved() == 1790000000
+			hasRecords := all["host2"].Label() == "db_2" && proto.Equal(all["host2"].GetAgent(), agent) && all["host3"].GetRemoved() == 1790000000 &&
+				slices.Equal(all["host2"].Services.GetAddresses(), []string{"10.0.0.2:5050"})
 			if err != nil || hasRecords != (sample == "format-1-records") || !hasRecords && all["host2"].Label() != "host2" {
 				t.Errorf("the rewritten list is %v, %v", all, err)
 			}

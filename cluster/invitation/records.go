@@ -120,6 +120,39 @@ func (s *Server) BindAgents(agents []Agent) error {
 	return err
 }
 
+// maxServices leaves room for the services at a host's former addresses, which the cluster may still miss.
+const maxServices = 16
+
+// BindService stores the address of a master or scheduler in the entry of its verified certificate, and removes it from other entries.
+func (s *Server) BindService(address string, certificate *x509.Certificate) error {
+	s.naming.Lock()
+	defer s.naming.Unlock()
+	all, err := s.current()
+	key := HolderOf(certificate)
+	if err != nil || !hasAccess(all[key]) || s.IsRevoked(certificate) {
+		return err
+	}
+	var changed []*local.JoinedHost
+	for _, host := range all {
+		addresses := host.Services.GetAddresses()
+		if at := slices.Index(addresses, address); at >= 0 && host.Name != key {
+			changed = append(changed, withServices(host, slices.Concat(addresses[:at], addresses[at+1:])))
+		} else if at < 0 && host.Name == key {
+			changed = append(changed, withServices(host, append(slices.Clone(addresses), address)))
+		}
+	}
+	if len(changed) > 0 {
+		_, err = s.merge(changed...)
+	}
+	return err
+}
+
+func withServices(host *local.JoinedHost, addresses []string) *local.JoinedHost {
+	host = proto.CloneOf(host)
+	host.Services = &local.JoinedHost_Services{Addresses: addresses[max(0, len(addresses)-maxServices):], Revision: host.Services.GetRevision() + 1}
+	return host
+}
+
 // Records returns the entries of the hosts that have access.
 func (s *Server) Records() ([]*local.JoinedHost, error) {
 	all, err := s.current()

@@ -2,7 +2,9 @@ package invitation
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -101,14 +103,55 @@ func TestRemovalAndAgentsBelongToCertificates(t *testing.T) {
 	}
 }
 
+// All hosts of this test have the same address.
+func TestServicesBelongToCertificates(t *testing.T) {
+	s := newSite(t, t.TempDir())
+	a, b := s.certificateOf(s.join("a", "")).Leaf, s.certificateOf(s.join("b", "")).Leaf
+	bind := func(certificate *x509.Certificate, want ...string) {
+		t.Helper()
+		const address = "127.0.0.1:5050"
+		failure := s.restarted().BindService(address, certificate)
+		records, err := s.restarted().Records()
+		var owners []string
+		for _, record := range records {
+			if slices.Contains(record.Services.GetAddresses(), address) {
+				owners = append(owners, record.Name)
+			}
+		}
+		if failure != nil || err != nil || !slices.Equal(owners, want) {
+			t.Errorf("the master belongs to %q, want %q: %v, %v", owners, want, failure, err)
+		}
+	}
+	bind(a, "a")
+	bind(b, "b")
+	if _, err := s.Revoke(t.Context(), "b"); err != nil {
+		t.Fatal(err)
+	}
+	s.join("b", "") // Another server gets the name, but not the services.
+	bind(b)
+}
+
 // A master of an earlier version returns entries without the fields that it doesn't know.
 func TestEarlierMastersEraseNothing(t *testing.T) {
 	earlier := &local.JoinedHost{Name: "a", Joined: 3, Revoked: 2}
 	whole := &local.JoinedHost{Name: "a", Joined: 3, Revoked: 2, Removed: 2, DisplayName: "db", Agent: &local.JoinedHost_Agent{Id: "S1", Revision: 1}}
+	whole = withServices(whole, []string{"10.0.0.1:5050"})
 	for _, order := range [][]*local.JoinedHost{{earlier, whole}, {whole, earlier}} {
 		all := list{"a": order[0]}
 		if all.merge(order[1]); !proto.Equal(all["a"], whole) {
 			t.Errorf("got %v", all["a"])
 		}
+	}
+}
+
+// The master at the address of a lost host belongs to its successor.
+func TestOnlyItsOwnMasterKeepsAHost(t *testing.T) {
+	masters := []string{"10.0.0.2:5050"}
+	all := list{
+		"a": {Name: "a", Hostname: "a", Address: "10.0.0.2", Kind: local.JoinedHost_MASTER, Joined: 1},
+		"b": withServices(&local.JoinedHost{Name: "b", Hostname: "b", Address: "10.0.0.2", Kind: local.JoinedHost_MASTER, Joined: 2}, masters),
+	}
+	if lost, successor := all.checkRevocable(all["a"], masters), all.checkRevocable(all["b"], masters); lost != nil || successor == nil {
+		t.Errorf("got %v and %v", lost, successor)
 	}
 }

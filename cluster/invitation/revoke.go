@@ -72,7 +72,7 @@ func (s *Server) endAccess(ctx context.Context, text string, isRemoval bool) (ou
 		return outcome, fmt.Errorf("list the masters: %w", err)
 	}
 	for _, host := range found {
-		if err := checkRevocable(host, masters); err != nil {
+		if err := all.checkRevocable(host, masters); err != nil {
 			return outcome, err
 		}
 		ended := revoked(host, time.Now())
@@ -100,12 +100,15 @@ func (s *Server) endAccess(ctx context.Context, text string, isRemoval bool) (ou
 }
 
 // checkRevocable returns an error if a host runs a master, which would keep its access but lose its place in the quorum.
-func checkRevocable(host *local.JoinedHost, masters []string) error {
+func (l list) checkRevocable(host *local.JoinedHost, masters []string) error {
 	if host.Kind == local.JoinedHost_FIRST_MASTER && len(masters) == 0 {
 		return refuse(http.StatusConflict, "%s runs the only master and can't be revoked", host.Name)
 	}
 	for _, master := range masters {
-		if ip, _, _ := net.SplitHostPort(master); ip == host.Address && host.Kind != local.JoinedHost_AGENT {
+		otherOwners := l.where(func(other *local.JoinedHost) bool {
+			return hasAccess(other) && other.Joined > host.Joined && !isSameServer(other, host) && slices.Contains(other.Services.GetAddresses(), master)
+		})
+		if ip, _, _ := net.SplitHostPort(master); ip == host.Address && host.Kind != local.JoinedHost_AGENT && len(otherOwners) == 0 {
 			return refuse(http.StatusConflict, "%s runs a master; first remove it with `troupe masters remove %s`", host.Name, master)
 		}
 	}

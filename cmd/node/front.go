@@ -91,6 +91,9 @@ func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*op
 	}
 	secrets := secretstore.New(t.askRegistrar, f.options.protection())
 	f.secrets.Store(secrets)
+	if f.hosts != nil {
+		f.hosts.services.Store(services)
+	}
 	runtime := f.node.runtime
 	config := api.MasterConfig{
 		Messenger: runtime.Messenger(), Actor: runtime.PID(masterName), Registrar: runtime.PID(registrarName),

@@ -14,10 +14,12 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/registrar"
+	"github.com/troupe-project/troupe/cluster/api/operator"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/internal/hostrecord"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/version"
@@ -31,6 +33,8 @@ type joinedHosts struct {
 	term   atomic.Pointer[hostsInTerm] // nil unless this master has read its registry
 	// all contains the hosts of the last call of Exclude.
 	all atomic.Pointer[[]*local.JoinedHost]
+	// services contains the instances of schedulers; nil between terms.
+	services atomic.Pointer[operator.Services]
 	// elected wakes the synchronization. A restored registry may contain the tunnels of revoked hosts.
 	elected chan struct{}
 }
@@ -62,6 +66,9 @@ func (f *front) followJoinedHosts() *joinedHosts {
 
 // synchronize runs until the node stops.
 func (h *joinedHosts) synchronize(ctx context.Context) {
+	var binding sync.WaitGroup
+	defer binding.Wait()
+	binding.Go(func() { h.bindServices(ctx) })
 	logged := ""
 	for ctx.Err() == nil {
 		err := errors.Join(h.bindAgents(), h.server.Synchronize(ctx))
@@ -241,27 +248,24 @@ func (h *joinedHosts) entries() []*local.JoinedHost {
 	return *h.all.Load()
 }
 
-// nameAt returns the name of the host that has last joined with an IP address or with an agent of this hostname, or an empty string.
-func (h *joinedHosts) nameAt(name string) string {
-	if h == nil || h.all.Load() == nil {
-		return ""
-	}
-	var last *local.JoinedHost
-	for _, host := range *h.all.Load() {
-		if host.Address != "" && isKnownAs(host, name) && host.Joined >= last.GetJoined() {
-			last = host
-		}
-	}
-	return last.Label()
+// nameAt returns the name of the host whose nodes report a hostname, or an empty string.
+func (h *joinedHosts) nameAt(hostname string) string {
+	return hostrecord.OfHostname(h.entries(), hostname).Label()
 }
 
 // runsMaster reports whether this master or another one of its quorum has an address, which a revoked host may have had before.
 func (f *front) runsMaster(ip string) bool {
+	return slices.ContainsFunc(f.masterAddresses(), func(address string) bool { return strings.HasPrefix(address, ip+":") })
+}
+
+// masterAddresses returns the addresses of this master and of the others in its quorum.
+func (f *front) masterAddresses() []string {
 	addresses := []string{f.node.Address()}
 	if own, ok := f.agreement.(*ownQuorum); ok {
 		addresses = append(addresses, own.Now().GetMembers()...)
 	}
-	return slices.ContainsFunc(addresses, func(address string) bool { return strings.HasPrefix(address, ip+":") })
+	slices.Sort(addresses)
+	return slices.Compact(addresses)
 }
 
 func (h *joinedHosts) Exclude(ctx context.Context, hosts []*local.JoinedHost) error {
@@ -313,7 +317,8 @@ func (h *joinedHosts) Store(ctx context.Context, hosts []*local.JoinedHost, begi
 		stored := term.stored[host.Name]
 		// A concurrent call may have stored a later entry.
 		return stored.GetAuthority() == host.Authority && stored.GetJoined() >= host.Joined && stored.GetRevoked() >= host.Revoked &&
-			stored.GetRemoved() >= host.Removed && stored.GetAgent().GetRevision() >= host.Agent.GetRevision()
+			stored.GetRemoved() >= host.Removed && stored.GetAgent().GetRevision() >= host.Agent.GetRevision() &&
+			stored.GetServices().GetRevision() >= host.Services.GetRevision()
 	})
 	runtime := h.front.node.runtime
 	for part := range slices.Chunk(changed, hostsPerWrite) {

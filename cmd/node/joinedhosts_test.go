@@ -20,3 +20,17 @@ func TestHostOfAgentIsRevoked(t *testing.T) {
 		}
 	}
 }
+
+// A scheduler at a former address keeps the name of its host.
+func TestNamesOfServices(t *testing.T) {
+	hosts := &joinedHosts{}
+	hosts.all.Store(&[]*local.JoinedHost{
+		{Hostname: "moved", Address: "192.0.2.11", Joined: 2, Services: &local.JoinedHost_Services{Addresses: []string{"192.0.2.1:8443"}}},
+		{Hostname: "former", Address: "192.0.2.1", Joined: 1}, {Hostname: "unseen", Address: "192.0.2.2", Joined: 1},
+	})
+	for hostname, want := range map[string]string{"192.0.2.1": "moved", "192.0.2.2": "unseen", "192.0.2.3": "", "": ""} {
+		if got := hosts.nameAt(hostname); got != want {
+			t.Errorf("%s: got %q, want %q", hostname, got, want)
+		}
+	}
+}

@@ -110,7 +110,9 @@ type JoinedHost struct {
 	// The last revocation that was part of a removal from the cluster. The holder of an earlier certificate must stop its tasks.
 	Removed int64 `protobuf:"varint,21,opt,name=removed" json:"removed,omitempty"`
 	// The agent that has last registered with the host's certificate; unset if no leading master has seen one.
-	Agent         *JoinedHost_Agent `protobuf:"bytes,22,opt,name=agent" json:"agent,omitempty"`
+	Agent *JoinedHost_Agent `protobuf:"bytes,22,opt,name=agent" json:"agent,omitempty"`
+	// The master and the schedulers that have presented the host's certificate; unset if no leading master has seen one.
+	Services      *JoinedHost_Services `protobuf:"bytes,23,opt,name=services" json:"services,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -222,6 +224,13 @@ func (x *JoinedHost) GetAgent() *JoinedHost_Agent {
 	return nil
 }
 
+func (x *JoinedHost) GetServices() *JoinedHost_Services {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
 // Replaces the entries of these hosts.
 type SetJoinedHosts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -267,6 +276,60 @@ func (x *SetJoinedHosts) GetHosts() []*JoinedHost {
 	return nil
 }
 
+type JoinedHost_Services struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Their addresses with ports, the latest last.
+	Addresses []string `protobuf:"bytes,1,rep,name=addresses" json:"addresses,omitempty"`
+	// Increases with each change.
+	Revision      int64 `protobuf:"varint,2,opt,name=revision" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JoinedHost_Services) Reset() {
+	*x = JoinedHost_Services{}
+	mi := &file_local_joinedhosts_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JoinedHost_Services) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JoinedHost_Services) ProtoMessage() {}
+
+func (x *JoinedHost_Services) ProtoReflect() protoreflect.Message {
+	mi := &file_local_joinedhosts_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JoinedHost_Services.ProtoReflect.Descriptor instead.
+func (*JoinedHost_Services) Descriptor() ([]byte, []int) {
+	return file_local_joinedhosts_proto_rawDescGZIP(), []int{0, 0}
+}
+
+func (x *JoinedHost_Services) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *JoinedHost_Services) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 type JoinedHost_Agent struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Id       string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
@@ -279,7 +342,7 @@ type JoinedHost_Agent struct {
 
 func (x *JoinedHost_Agent) Reset() {
 	*x = JoinedHost_Agent{}
-	mi := &file_local_joinedhosts_proto_msgTypes[2]
+	mi := &file_local_joinedhosts_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -291,7 +354,7 @@ func (x *JoinedHost_Agent) String() string {
 func (*JoinedHost_Agent) ProtoMessage() {}
 
 func (x *JoinedHost_Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_local_joinedhosts_proto_msgTypes[2]
+	mi := &file_local_joinedhosts_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -304,7 +367,7 @@ func (x *JoinedHost_Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinedHost_Agent.ProtoReflect.Descriptor instead.
 func (*JoinedHost_Agent) Descriptor() ([]byte, []int) {
-	return file_local_joinedhosts_proto_rawDescGZIP(), []int{0, 0}
+	return file_local_joinedhosts_proto_rawDescGZIP(), []int{0, 1}
 }
 
 func (x *JoinedHost_Agent) GetId() string {
@@ -332,7 +395,7 @@ var File_local_joinedhosts_proto protoreflect.FileDescriptor
 
 const file_local_joinedhosts_proto_rawDesc = "" +
 	"\n" +
-	"\x17local/joinedhosts.proto\x12\ftroupe.local\"\xb1\x04\n" +
+	"\x17local/joinedhosts.proto\x12\ftroupe.local\"\xb6\x05\n" +
 	"\n" +
 	"JoinedHost\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
@@ -345,7 +408,11 @@ const file_local_joinedhosts_proto_rawDesc = "" +
 	"\x06tokens\x18\b \x03(\fR\x06tokens\x12!\n" +
 	"\fdisplay_name\x18\x14 \x01(\tR\vdisplayName\x12\x18\n" +
 	"\aremoved\x18\x15 \x01(\x03R\aremoved\x124\n" +
-	"\x05agent\x18\x16 \x01(\v2\x1e.troupe.local.JoinedHost.AgentR\x05agent\x1aO\n" +
+	"\x05agent\x18\x16 \x01(\v2\x1e.troupe.local.JoinedHost.AgentR\x05agent\x12=\n" +
+	"\bservices\x18\x17 \x01(\v2!.troupe.local.JoinedHost.ServicesR\bservices\x1aD\n" +
+	"\bServices\x12\x1c\n" +
+	"\taddresses\x18\x01 \x03(\tR\taddresses\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x03R\brevision\x1aO\n" +
 	"\x05Agent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x1a\n" +
@@ -376,22 +443,24 @@ func file_local_joinedhosts_proto_rawDescGZIP() []byte {
 }
 
 var file_local_joinedhosts_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_local_joinedhosts_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_local_joinedhosts_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_local_joinedhosts_proto_goTypes = []any{
-	(JoinedHost_Kind)(0),     // 0: troupe.local.JoinedHost.Kind
-	(*JoinedHost)(nil),       // 1: troupe.local.JoinedHost
-	(*SetJoinedHosts)(nil),   // 2: troupe.local.SetJoinedHosts
-	(*JoinedHost_Agent)(nil), // 3: troupe.local.JoinedHost.Agent
+	(JoinedHost_Kind)(0),        // 0: troupe.local.JoinedHost.Kind
+	(*JoinedHost)(nil),          // 1: troupe.local.JoinedHost
+	(*SetJoinedHosts)(nil),      // 2: troupe.local.SetJoinedHosts
+	(*JoinedHost_Services)(nil), // 3: troupe.local.JoinedHost.Services
+	(*JoinedHost_Agent)(nil),    // 4: troupe.local.JoinedHost.Agent
 }
 var file_local_joinedhosts_proto_depIdxs = []int32{
 	0, // 0: troupe.local.JoinedHost.kind:type_name -> troupe.local.JoinedHost.Kind
-	3, // 1: troupe.local.JoinedHost.agent:type_name -> troupe.local.JoinedHost.Agent
-	1, // 2: troupe.local.SetJoinedHosts.hosts:type_name -> troupe.local.JoinedHost
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 1: troupe.local.JoinedHost.agent:type_name -> troupe.local.JoinedHost.Agent
+	3, // 2: troupe.local.JoinedHost.services:type_name -> troupe.local.JoinedHost.Services
+	1, // 3: troupe.local.SetJoinedHosts.hosts:type_name -> troupe.local.JoinedHost
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_local_joinedhosts_proto_init() }
@@ -405,7 +474,7 @@ func file_local_joinedhosts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_joinedhosts_proto_rawDesc), len(file_local_joinedhosts_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -47,6 +47,7 @@ var allowed = map[string]string{
 	"cluster/client/references.go":    "asks a master for its version after a refusal",
 	"cluster/predecessor/registry.go": "checks whether a master of Mesos still runs",
 	"cmd/node/monitor.go":             "compares the clock and the version with those of the leading master",
+	"cmd/node/hostservices.go":        "reads the certificate of each master and scheduler once",
 	"cmd/node/ownaddress.go":          "checks the node's own address",
 	"cmd/node/versions.go":            "asks the other masters for their versions",
 	"cmd/troupe/daemon/invite.go":     "waits for the master of this host",

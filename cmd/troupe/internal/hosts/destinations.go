@@ -15,16 +15,6 @@ type (
 	login        = hostnames.Login
 )
 
-// addressOf returns the address of the host with a name. It returns an unknown name unchanged.
-func (d destinations) addressOf(name string) string {
-	for address, known := range d {
-		if known.Name == name {
-			return address
-		}
-	}
-	return name
-}
-
 // authorityOf returns the digest of a cluster's CA certificate. The digest identifies the cluster, whereas two clusters can have the same
 // private addresses or context name.
 func authorityOf(ctx context.Context, leader cli.Endpoint) (string, error) {

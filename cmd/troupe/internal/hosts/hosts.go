@@ -72,10 +72,6 @@ func listHosts(ctx context.Context, leader cli.Endpoint) ([]*host, error) {
 		return nil, err
 	}
 	maps.DeleteFunc(known, func(_ string, host login) bool { return host.Removed })
-	type absentAgent struct {
-		ID, Hostname string
-		isRecovering bool
-	}
 	var absent struct {
 		Agents []absentAgent `json:"lost_slaves"`
 	}
@@ -96,58 +92,30 @@ func listHosts(ctx context.Context, leader cli.Endpoint) ([]*host, error) {
 	if err := leader.Get(ctx, local.HostRecordsPath, records); err != nil && !cli.IsNotFound(err) {
 		return nil, err
 	}
-	// Of several records with one agent or address, the latest applies.
-	slices.SortStableFunc(records.Hosts, func(a, b *local.JoinedHost) int { return cmp.Compare(b.Joined, a.Joined) })
-	recordOf := func(agentID string) *local.JoinedHost {
-		return ordered.First(records.Hosts, func(record *local.JoinedHost) bool { return record.Agent.GetId() == agentID })
-	}
-
-	var table hostnames.Table
-	if len(records.Hosts) == 0 { // A leader of an earlier version has only the names.
-		table = hostnames.Read(ctx, leader)
-	}
-	var all []*host
-	// add returns the host at an address. The first call decides its record, so a running host hides a lost one whose address it has taken.
-	add := func(record *local.JoinedHost, address, name string) *host {
-		if h := ordered.First(all, func(h *host) bool { return h.address == address }); h != nil {
-			return h
-		}
-		record = cmp.Or(record, ordered.First(records.Hosts, func(record *local.JoinedHost) bool { return record.Address == address }))
-		saved, others := known[address], where(table.Others(address), func(name string) bool { return net.ParseIP(name) == nil })
-		name = cmp.Or(record.Label(), saved.Name, cmp.Or(others...), name)
-		all = append(all, &host{record: record, address: address, name: name, destination: saved.Destination, authority: authority})
-		return all[len(all)-1]
+	l := &hostList{authority: authority, records: records.Hosts, known: known}
+	if len(records.Hosts) == 0 {
+		l.otherNames = hostnames.Read(ctx, leader)
 	}
 	registered := agents.GetGetAgents().GetAgents()
 	for _, agent := range slices.Concat(where(registered, (*masterv1.Response_GetAgents_Agent).GetActive), registered) { // A former agent can still be listed.
-		id, hostname := agent.GetAgentInfo().GetId().GetValue(), agent.GetAgentInfo().GetHostname()
-		address := cmp.Or(withoutPort(actors.AddressOf(agent.GetPid())), recordOf(id).GetAddress(), known.addressOf(hostname))
-		if h := add(recordOf(id), address, hostname); h.agent == nil {
-			h.agentID, h.agent = id, agent
-		}
+		l.addAgent(agent)
 	}
 	for _, info := range agents.GetGetAgents().GetRecoveredAgents() {
 		absent.Agents = append(absent.Agents, absentAgent{info.GetId().GetValue(), info.GetHostname(), true})
 	}
 	for _, agent := range absent.Agents {
-		record := recordOf(agent.ID)
-		if slices.ContainsFunc(all, func(h *host) bool { return h.agentID == agent.ID || record == nil && h.hasName(agent.Hostname) }) {
-			continue
-		}
-		if h := add(record, cmp.Or(record.GetAddress(), known.addressOf(agent.Hostname)), agent.Hostname); h.agentID == "" || h.agent == nil && record != nil && h.record == record {
-			h.agentID, h.isRecovering = agent.ID, agent.isRecovering
-		}
+		l.addAbsentAgent(agent)
 	}
 	for _, member := range quorum.Members {
-		add(nil, withoutPort(member.Address), withoutPort(member.Address)).master = member
+		l.addMaster(member)
 	}
-	slices.SortFunc(all, func(a, b *host) int { return cli.Natural(a.address, b.address) })
-	return all, nil
+	slices.SortStableFunc(l.hosts, func(a, b *host) int { return cli.Natural(a.address, b.address) })
+	return l.hosts, nil
 }
 
-// hostAt returns the host with an address. If the list has none, the result has neither a master nor an agent.
-func hostAt(all []*host, address string) *host {
-	return cmp.Or(ordered.First(all, func(h *host) bool { return h.address == address }), &host{address: address})
+// in returns the host's entry in a later list. If the list has none, the result has neither a master nor an agent.
+func (h *host) in(all []*host) *host {
+	return cmp.Or(ordered.First(all, func(other *host) bool { return other.isServer(h.record, h.address) }), &host{address: h.address})
 }
 
 func withoutPort(address string) string {

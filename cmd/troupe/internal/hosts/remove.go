@@ -26,7 +26,7 @@ func newRemoveCommand() *cobra.Command {
 		Use:   "remove HOST",
 		Short: "Move everything from a host to the others, and uninstall Troupe there",
 		Long: `Remove a host from its cluster. The command first checks that the host's instances and volumes have another place, and changes nothing
-otherwise. It names data in paths of the host, and domains that point to it. On a terminal, it always asks. In a script or with --yes, such
+otherwise. It names data in paths of the host, and domains that point to it; on a terminal, it then asks. In a script or with --yes, such
 data requires --host_paths_copied.
 
 It moves the volumes and instances, hands over the master, revokes the host, and uninstalls Troupe. An app with a volume pauses during the
@@ -40,7 +40,7 @@ its tasks when it reaches a master, and keeps their files.`,
 	set := flags.On(command.Flags())
 	lost := set.Bool("lost", false, "remove a host that is permanently down, without connecting to it")
 	deleteData := set.Bool("delete_data", false, "also delete the files of volumes, sandboxes and backups on the host")
-	yes := set.BoolP("yes", "y", false, "don't ask for confirmation")
+	yes := set.BoolP("yes", "y", false, "don't ask before data or domains are left behind")
 	copied := set.Bool("host_paths_copied", false, "confirm that you have copied the data that apps and jobs write to paths of the host")
 	atCluster(command, func(ctx context.Context, c *cluster, args []string) error {
 		if *lost && *deleteData {
@@ -59,12 +59,8 @@ its tasks when it reaches a master, and keeps their files.`,
 		if err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
 		}
-		question := "Remove " + r.leaving.String()
-		if leavesSomething {
-			question += " anyway"
-		}
-		if !*yes {
-			if err := terminal.Confirm(question + "?"); err != nil {
+		if leavesSomething && !*yes {
+			if err := terminal.Confirm("Remove " + r.leaving.String() + " anyway?"); err != nil {
 				return err
 			}
 		}
@@ -204,7 +200,7 @@ func (r *removal) refresh(ctx context.Context) error {
 		}
 		r.servers = servers
 		for _, h := range append(slices.Clone(r.staying), r.leaving) {
-			h.master = hostAt(all, h.address).master
+			h.master = h.in(all).master
 		}
 		return updateContexts(all)
 	})
@@ -373,6 +369,9 @@ func (r *removal) uninstall(ctx context.Context) error {
 		if !r.deleteData && data != "" {
 			r.printOutput(h.machine, "the files of its volumes stay in "+data)
 		}
+	}
+	if slices.ContainsFunc(r.staying, func(other *host) bool { return other.address == h.address }) {
+		return nil // The saved destination is that of the other host.
 	}
 	return changeDestinations(h.authority, func(known destinations) {
 		known[h.address] = login{Name: h.name, Destination: h.destination, Removed: true}

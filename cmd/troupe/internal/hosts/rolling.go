@@ -223,7 +223,7 @@ func (r *rolling) maintainNext(ctx context.Context) error {
 // to an earlier version.
 func nextHost(record *local.HostMaintenance, chosen, all []*host) *host {
 	rank := func(h *host) int {
-		switch now := hostAt(all, h.address); {
+		switch now := h.in(all); {
 		case record.Current().GetName() == h.address:
 			return 0
 		case !now.hasMaster():
@@ -305,7 +305,7 @@ func (r *rolling) takeDown(ctx context.Context, h *host, bootID string) (*local.
 	}
 	return state, r.await(ctx, func(ctx context.Context, s servers) error { // A master may have failed while enter was waiting.
 		all, err := listHosts(ctx, s.leader)
-		return cmp.Or(err, checkQuorum(all, hostAt(all, h.address)))
+		return cmp.Or(err, checkQuorum(all, h.in(all)))
 	})
 }
 

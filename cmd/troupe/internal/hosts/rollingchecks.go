@@ -28,7 +28,7 @@ func (r *rolling) checkReady(ctx context.Context, s servers, h *host) error {
 	if err != nil {
 		return err
 	}
-	now := hostAt(all, h.address)
+	now := h.in(all)
 	switch err := checkQuorum(all, now); {
 	case err != nil || now.agentID == "":
 		return err
@@ -120,7 +120,7 @@ func checkServices(ctx context.Context, s servers, h *host) error {
 	if err != nil {
 		return err
 	}
-	now := hostAt(all, h.address)
+	now := h.in(all)
 	if now.hasMaster() && !now.isFollowing() {
 		return obstacle{reason: fmt.Sprintf("the master of %s %s; see `troupe masters`", h, now.masterState())}
 	}
