@@ -43,6 +43,22 @@ func TestWebUIStates(t *testing.T) {
 	b.fits("app-down", os.Getenv("PICTURES"))
 }
 
+// Pages show the name of a joined host instead of its agent's hostname.
+func TestWebUINamesHosts(t *testing.T) {
+	hosttest.Slow(t, "webui")
+	t.Parallel()
+	b, dir := openBrowser(t), processtest.TempDir(t)
+	master := start(t, "master", "--work_dir="+filepath.Join(dir, "master"), "--service_principals=marathon")
+	startAgents(t, master, dir, 1, "--attributes=troupe.name:attic")
+	marathon := start(t, "marathon", "--master="+master.address, "--work_dir="+filepath.Join(dir, "marathon"), "--mesos_authentication_principal=marathon")
+	marathon.request("POST", "/v2/apps", `{"id": "/web", "cmd": "exec sleep 600", "cpus": 0.1, "mem": 32,
+		"container": {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"name": "notes"}}]}}`, 201, nil)
+	settled(t, marathon, "/web", 1)
+	b.must("Page.navigate", map[string]any{"url": "http://" + master.address + "/#/apps/web"}, nil)
+	b.awaitText("Instances 1", "attic:", "/notes")
+	b.fits("app-hosts", os.Getenv("PICTURES"))
+}
+
 // The next steps of problems lead to pages with the answers that the commands print. Failures are grouped by task name.
 func TestNextSteps(t *testing.T) {
 	hosttest.Slow(t, "webui")

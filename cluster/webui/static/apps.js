@@ -4,7 +4,7 @@ import {withoutEscapes} from './ansi.js';
 import {create, destroy, edit, restart, scale, suspend, useVersion} from './appforms.js';
 import {appList, groupOf, shortImage} from './applist.js';
 import {changeList, differences, masked, rotatedLabel} from './changes.js';
-import {tasksNamed} from './cluster.js';
+import {hostName, tasksNamed} from './cluster.js';
 import {deploymentList, deploymentTable} from './deployments.js';
 import {domainAddress, domainTable} from './domains.js';
 import {h} from './dom.js';
@@ -48,7 +48,7 @@ function failures(app, framework, errors) {
   if (!last) return null;
   const count = tasksNamed(framework, taskName(app.id)).filter((task) => stateKind(task.state) === 'bad').length; // Only the master knows the former tasks.
   const old = app.tasks?.filter((task) => task.state === 'TASK_RUNNING' && !isCurrent(app, task)).length ?? 0;
-  const text = [h('strong', null, wasKilled(app) ? 'An instance was killed ' : count > 1 ? `${number(count)} failures, the last one ` : 'Last failure '), ago(seconds(last.timestamp)), ` on ${last.host}: `, h('bdi', null, last.message || last.state), ' ', outputLinks(framework, last.slaveId, last.taskId)];
+  const text = [h('strong', null, wasKilled(app) ? 'An instance was killed ' : count > 1 ? `${number(count)} failures, the last one ` : 'Last failure '), ago(seconds(last.timestamp)), ` on ${hostName(last.host)}: `, h('bdi', null, last.message || last.state), ' ', outputLinks(framework, last.slaveId, last.taskId)];
   return stateOf(app)[1] === 'good' || !hasFailed(app) ? h('p', {class: 'empty'}, text) : notice(text, errors && ['\n', h('code', null, errors)],
     old > 0 && `\n${number(old)} ${old === 1 ? 'instance of the previous version is' : 'instances of the previous version are'} still running.`);
 }

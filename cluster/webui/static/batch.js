@@ -1,5 +1,6 @@
 // The jobs of the batch queue. Its JSON omits zeros, including the state WAITING.
 
+import {hostName} from './cluster.js';
 import {ask} from './dialog.js';
 import {h} from './dom.js';
 import {badge, bar, button, facts, heading, link, missing, notice, outputLinks, to} from './parts.js';
@@ -104,7 +105,7 @@ export function oneBatchJob(id) {
   let status;
   /** @param {any} item */
   const outputs = ({index = 0, attempts, tasks = []}) => tasks.map((/** @type {any} */ task, /** @type {number} */ rank) =>
-    h('div', null, `${task.host} `, status.job.image || mayReadFilesOf(status.principal) ?
+    h('div', null, `${hostName(task.host)} `, status.job.image || mayReadFilesOf(status.principal) ?
       outputLinks(status.framework_id, task.agent_id, `batch-${status.id}-${index}.${attempts}.${rank}`) : h('small', null, 'only for the submitter')));
   return {
     title: 'Batch job',

@@ -29,6 +29,9 @@ export const cluster = {
   trouble: '',
 };
 
+/** Returns the name that users see for the hostname of an agent. @param {string} hostname */
+export const hostName = (hostname) => [...cluster.agents.values()].find((agent) => agent.hostname === hostname)?.host ?? hostname;
+
 /** @param {string} framework @param {string} task */
 export const taskKey = (framework, task) => `${framework}/${task}`;
 

@@ -1,6 +1,7 @@
 // The instances of an app, or its members with their volumes.
 
 import {killInstance} from './appforms.js';
+import {hostName} from './cluster.js';
 import {h} from './dom.js';
 import {ago, seconds} from './format.js';
 import {badge, button, instanceLink, outputLinks, stateBadge, terminalLink} from './parts.js';
@@ -20,12 +21,12 @@ const health = ({healthCheckResults: results = []}) => results.length === 0 ? ba
     [badge('unhealthy', 'bad'), ' ', results.map((/** @type {any} */ result) => result.lastFailureCause).filter(Boolean).join('; ')];
 
 /** Links to the ports of a task. @param {any} task */
-export const portLinks = ({host, ports = []}) => ports.map((/** @type {number} */ port) => [h('a', {class: 'whole', href: `http://${host}:${port}/`}, `${host}:${port}`), ' ']);
+export const portLinks = ({host, ports = []}) => ports.map((/** @type {number} */ port) => [h('a', {class: 'whole', href: `http://${host}:${port}/`}, `${hostName(host)}:${port}`), ' ']);
 
 /** @param {App} app @param {string} framework @returns {import('./table.js').Column<any>[]} */
 const taskColumns = (app, framework) => [
   {title: 'Instance', cell: (task) => instanceLink(framework, task.id)},
-  {title: 'Host', wide: true, cell: (task) => task.ports?.length ? portLinks(task) : task.host},
+  {title: 'Host', wide: true, cell: (task) => task.ports?.length ? portLinks(task) : hostName(task.host)},
   {title: 'State', cell: (task) => [stateBadge(task.state), marks(task)]},
   {title: 'Health', cell: (task) => !!app.healthChecks?.length && health(task)},
   {title: 'Version', wide: true, cell: ({version}) => h('span', {title: `Version ${version}`}, version < (app.versionInfo?.lastConfigChangeAt ?? '') ? ['of ', ago(seconds(version))] : 'latest')},
@@ -51,7 +52,7 @@ export function memberTable(app, framework, volumes, changed) {
     ({number, task: tasks.findLast(({member}) => member === number), own: volumes.filter(({member}) => member === number)}));
   /** @typedef {typeof rows[number]} Member */
   /** @type {Record<string, (member: Member) => any>} */
-  const withoutTask = {Host: ({own}) => own[0]?.host, State: () => app.instances === 0 ? badge('stopped', 'over') : badge('not running', 'bad')};
+  const withoutTask = {Host: ({own}) => hostName(own[0]?.host), State: () => app.instances === 0 ? badge('stopped', 'over') : badge('not running', 'bad')};
   const [instance, host, state, healthy, ...others] = taskColumns(app, framework).map(({title, wide, cell}) =>
     ({title, wide: wide && title !== 'Host', cell: (/** @type {Member} */ member) => member.task ? cell(member.task) : withoutTask[title]?.(member)}));
   return table({

@@ -2,6 +2,7 @@
 
 import {calendar} from './calendar.js';
 import {api, chronos, inBothZones, jobState, lackOf, lastResult, readJobs, result, stateOf} from './chronosstate.js';
+import {hostName} from './cluster.js';
 import {h} from './dom.js';
 import {ago, amounts, amountsText, duration, number, time} from './format.js';
 import {drawing, graph, relatives} from './graph.js';
@@ -61,7 +62,7 @@ function history(runs, framework, changed) {
       {title: 'Duration', number: true, cell: (run) => took(run) < 10 ? `${number(took(run), 1)} s` : duration(took(run)), by: took},
       {title: 'Output', cell: (run) => outputLinks(framework, run.agentId, run.taskId)},
       {title: 'Attempt', wide: true, cell: (run) => (run.wish?.attempt ?? 0) + 1},
-      {title: 'Host', wide: true, cell: (run) => run.host},
+      {title: 'Host', wide: true, cell: (run) => hostName(run.host)},
       {title: 'Message', wide: true, cell: (run) => run.message},
     ],
   });

@@ -1,6 +1,6 @@
 // The problems of the cluster, with the most severe ones first.
 
-import {cluster} from './cluster.js';
+import {cluster, hostName} from './cluster.js';
 import {h} from './dom.js';
 import {ago, counted, number} from './format.js';
 import {frameworkPages} from './frameworks.js';
@@ -77,7 +77,8 @@ function nextStep(command, text, hosts) {
 function affectedLink(name, text) {
   const [, batchJob] = /^job batch-(\d+)$/.exec(name) ?? [];
   if (batchJob && text.includes(`batch job ${batchJob} `)) return link(to('batch', batchJob), name);
-  const [, kind, id] = /^(app|job) (\S+)$/.exec(name) ?? [];
+  const [, kind, id] = /^(app|job|agent) (\S+)$/.exec(name) ?? [];
+  if (kind === 'agent') return `agent ${hostName(id)}`;
   const href = kind && (kind === 'app' ? serviceLink('marathon', text, `#/apps${id}`) : serviceLink('chronos', text, to('jobs', id)));
   return href ? link(href, name) : name;
 }

@@ -1,5 +1,6 @@
 // Named volumes, and the volumes that are deleted with their apps.
 
+import {hostName} from './cluster.js';
 import {field} from './dialog.js';
 import {h} from './dom.js';
 import {ago, bytes, capital, megabytes, seconds} from './format.js';
@@ -40,12 +41,12 @@ export const volumeSummary = (volume) => h('div', null, volumeLink(volume.name),
 
 /** @param {string} title @param {Volume[]} rows @param {() => void} changed */
 export const volumeTable = (title, rows, changed) => table({
-  title, rows, changed, stacked: true, text: ({id, host, state, apps}) => `${id} ${host} ${state} ${apps.join(' ')}`,
+  title, rows, changed, stacked: true, text: ({id, host, state, apps}) => `${id} ${host} ${hostName(host)} ${state} ${apps.join(' ')}`,
   empty: 'No named volumes. An app gets one with “volumes” in its Compose file, or with “troupe app run --volume”.',
   columns: [
     {title: 'Volume', cell: ({id, name}) => volumeLink(name, id), by: ({id}) => id},
     {title: 'State', cell: stateOfVolume, by: ({state}) => state},
-    {title: 'Host', cell: ({host}) => host || '–', by: ({host}) => host},
+    {title: 'Host', cell: ({host}) => hostName(host) || '–', by: ({host}) => hostName(host)},
     {title: 'Used', number: true, cell: ({used}) => used !== undefined && bytes(used), by: ({used}) => used ?? -1},
     {title: 'Size', number: true, cell: ({size}) => size ? megabytes(size) : 'no limit', by: ({size}) => size},
     {title: 'Apps', cell: ({apps, member}) => apps.length ? [apps.map((id, i) => [i > 0 && ', ', link(`#/apps${id}`, breakable(id))]), member !== undefined && `, member ${member}`] : '–'},
