@@ -30,7 +30,17 @@ func (m *Master) ownTroubles() (all []*trouble.Trouble) {
 	all = slices.Concat(all, m.alerts.FailingReceivers(), m.snapshots.Troubles(), m.lookups.network.Refresh(ctx, m.networkTroubles), m.firewallTroubles(),
 		m.lookups.secrets.Refresh(ctx, m.secrets.Missing), m.lookups.tokens.Refresh(ctx, m.grants.ExpiringTokens))
 	if m.config.Members != nil && m.config.Services != nil {
-		all = append(all, services.WithoutStandby(m.services.Find(nil), m.config.Services.All(), m.config.Members(), time.Now())...)
+		all = append(all, services.WithoutStandby(m.services.Find(nil), m.config.Services.All(), m.config.Members(), time.Now(), m.hostLabel)...)
 	}
 	return all
+}
+
+// hostLabel returns a hostname for messages, with the name in its host's record.
+func (m *Master) hostLabel(hostname string) string {
+	if m.config.JoinedAt != nil {
+		if name := m.config.JoinedAt(hostname); name != "" && name != hostname {
+			return name + " (" + hostname + ")"
+		}
+	}
+	return hostname
 }

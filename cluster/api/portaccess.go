@@ -107,7 +107,7 @@ func (m *Master) firewallTroubles() (found []*trouble.Trouble) {
 		found = append(found, &trouble.Trouble{
 			Kind: "firewall_bypassed", Affected: []string{"agent " + hostname}, AffectedCount: 1,
 			Text: fmt.Sprintf("published ports bypass the firewall of host %s, so anyone can reach them: %s; "+
-				"to admit only the cluster's hosts, set private: true in their portMappings", hostname, ports),
+				"to admit only the cluster's hosts, set private: true in their portMappings", m.hostLabel(hostname), ports),
 		})
 	}
 	return found

@@ -65,6 +65,10 @@ func TestHostsKeepTheirRecords(t *testing.T) {
 		t.Errorf("the agents were\n%s\nand are now\n%s", before, after)
 	}
 	third.MustRun("grep ^reader@debian_2.troupe /etc/troupe/reader")
+	l.awaitOutput("troupe app show writer", `on db \(10.0.0.13\)`) // The running instance follows its host.
+	for _, service := range []string{"10.0.0.13:5050", "10.0.0.13:8443", "10.0.0.13:4443"} {
+		first.Await(`jq -e '.hosts[] | select(.name == "debian_2") | .services.addresses | index("` + service + `")' /etc/troupe/ssl/hosts`)
+	}
 	l.must("troupe app restart writer")
 	third.Await(starts + "2")
 	l.Await(asUser(`troupe trouble --all -o json | jq -e '.troubles // [] | map(select(.text | test("debian|10\\.0\\.0\\.[13]\\b")) | select(.kind != "restless_leaders")) | debug == []'`))

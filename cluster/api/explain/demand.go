@@ -77,7 +77,7 @@ const maxInactive = 100
 func (s *snapshot) withheldAgents(d demand) (reasons []*Reason) {
 	add := func(id, host, state, lead string) {
 		if len(reasons) < maxInactive && d.allows(host) && s.view.IsDeactivated(id) {
-			reason := because("deactivated", "agent %s %s", Value{Text: host, Name: host}, state)
+			reason := because("deactivated", "agent %s %s", Value{Text: s.label(host), Name: host}, state)
 			reason.Agent, reason.Agents, reason.Advice = id, 1, lead+command("reactivate", s.argumentFor(id, host))
 			reasons = append(reasons, reason)
 		}
@@ -93,7 +93,7 @@ func (s *snapshot) withheldAgents(d demand) (reasons []*Reason) {
 		case len(reasons) == maxInactive || !d.allows(hostOf(a)) || !a.Total.ContainsQuantities(d.need):
 		case !a.Fact.Deactivated && a.Fact.Connected && a.Fact.Impediment != "":
 			problem, _ := trouble.OnHost(a.Fact.Impediment)
-			reason := because("agent_impeded", "agent %s can't launch tasks: %s", Value{Text: hostOf(a), Name: hostOf(a)}, problem)
+			reason := because("agent_impeded", "agent %s can't launch tasks: %s", Value{Text: s.label(hostOf(a)), Name: hostOf(a)}, problem)
 			reason.Agent, reason.Agents, reasons = a.ID(), 1, append(reasons, reason)
 		case !a.Fact.Deactivated:
 		case !a.Fact.Connected:

@@ -201,6 +201,7 @@ func reportedByFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 			}
 			reported = reportedBy(nameOfFramework(f), reported)
 			reported.Key, reported.Observer, reported.Group = nameOfFramework(f)+": ", observerOf(f), groupOf(f, reported)
+			s.appendHosts(reported)
 			found = append(found, reported)
 		}
 	}

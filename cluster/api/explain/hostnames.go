@@ -55,6 +55,24 @@ func (s *snapshot) joinedName(host string) string {
 // label returns the name of a host for messages, given its agent's hostname.
 func (s *snapshot) label(hostname string) string { return cmp.Or(s.joinedName(hostname), hostname) }
 
+// appendHosts ends the texts of a reported problem with the names of its hosts, which the reporter doesn't know.
+func (s *snapshot) appendHosts(one *trouble.Trouble) {
+	var named []string
+	for _, host := range one.Hosts {
+		if name := s.joinedName(host); name != "" {
+			named = append(named, name+" at "+host)
+		}
+	}
+	if len(named) == 0 {
+		return
+	}
+	suffix := " [" + listOf(named) + "]"
+	one.Text += suffix
+	if one.Summary != "" {
+		one.Summary += suffix
+	}
+}
+
 func (s *snapshot) indexHosts() {
 	s.hostNames = map[string][]string{}
 	add := func(hostname, ip string) {

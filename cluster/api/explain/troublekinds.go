@@ -104,7 +104,9 @@ func reportedByNode(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 				own.Hosts = []string{s.self.Master.GetHostname()}
 			}
 			own.Key, own.Next = "master: ", trouble.From(own.Next, own.Hosts[0]) // An agent on the same host can have the same problem.
-			withSource("master "+own.Hosts[0], own)
+			withSource("master "+s.label(own.Hosts[0]), own)
+		} else {
+			s.appendHosts(own)
 		}
 		found = append(found, own)
 	}
@@ -291,7 +293,7 @@ func downMachines(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		host := machineName(machine.GetId())
 		down := &trouble.Trouble{
 			Kind: "agent_down", Hosts: []string{host}, Severity: trouble.Severity_NOTICE, Next: command("maintenance", "stop", host),
-			Text: "agent " + host + " is down for maintenance and gets no tasks",
+			Text: "agent " + s.label(host) + " is down for maintenance and gets no tasks",
 		}
 		window := machine.GetUnavailability()
 		if start := time.Unix(0, window.GetStart().GetNanoseconds()); window != nil && start.Before(now) {
@@ -355,7 +357,7 @@ func reportedByAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 	leader := s.self.Master.GetHostname()
 	wrong := &trouble.Trouble{
 		Kind: kindLeaderClock, Hosts: []string{leader}, Next: text.ShellLine("ssh", leader, "timedatectl"),
-		Text: fmt.Sprintf("the clock of the leading master %s is wrong: it differs from the clocks of %d of %d agents", leader, wrongClocks, connected),
+		Text: fmt.Sprintf("the clock of the leading master %s is wrong: it differs from the clocks of %d of %d agents", s.label(leader), wrongClocks, connected),
 	}
 	return append(slices.DeleteFunc(found, func(one *trouble.Trouble) bool {
 		if one.Kind == kindClock && (wrong.Since == 0 || one.Since < wrong.Since) {

@@ -112,9 +112,6 @@ func (t *Troubles) find(ctx context.Context, s *snapshot) []*trouble.Trouble {
 	defer cancel()
 	all := s.everyTrouble(t.View.Now())
 	t.explainWaiting(ctx, s, all)
-	for _, one := range all {
-		s.nameHosts(one)
-	}
 	return all
 }
 
@@ -319,7 +316,7 @@ func (s *snapshot) reservedForOthers(f *view.Framework, lacks string) (reason *R
 		for _, role := range slices.Sorted(maps.Keys(kept)) {
 			if kept[role] > most {
 				most, host = kept[role], hostOf(a)
-				reason = because("reserved", "agent %s has %s free, which is reserved for role %s", host, amounts(fmt.Sprintf("%s:%v", lacks, most.Float())), role)
+				reason = because("reserved", "agent %s has %s free, which is reserved for role %s", s.label(host), amounts(fmt.Sprintf("%s:%v", lacks, most.Float())), role)
 			}
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -53,7 +54,7 @@ func (p planner) printAddresses(ctx context.Context, out io.Writer) {
 				}
 				address := net.JoinHostPort(host, strconv.Itoa(port))
 				if field(published[i], "hostIp") != nil { // The address doesn't name the host.
-					address += " on " + task.Host
+					address += " on " + target.Host(task.Host)
 				}
 				fmt.Fprintf(out, "app %s: %s://%s\n", one.id, schemeOf(published[i]), cli.Printable(address))
 			}

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/BurntSushi/toml"
 	"github.com/rs/zerolog"
@@ -20,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
+	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -215,8 +217,18 @@ func (p MasterFlags) Detect(ctx context.Context, way AccessFlags) (Endpoint, *me
 	leader.origin = origin
 	leader.leading = &leading{find: func(ctx context.Context) (Endpoint, error) { return p.Leader(ctx, way) }}
 	leader.leading.address.Store(&leader.Address)
+	target.SetHosts(func() []*local.JoinedHost {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), namesTimeout)
+		defer cancel()
+		records := &local.SetJoinedHosts{}
+		_ = leader.Get(ctx, local.HostRecordsPath, records) // Without records, messages have the hostnames.
+		return records.Hosts
+	})
 	return leader, info, err
 }
+
+// namesTimeout limits how long a message waits for the names of hosts.
+const namesTimeout = 5 * time.Second
 
 // Source returns the source for the leading master, according to --master. Call Find first.
 func (p MasterFlags) Source(access Access) (election.Source, error) {

@@ -59,6 +59,9 @@ func newTroubleCommand() *cobra.Command {
 				found.Troubles = withSurveyed(found.Troubles, quorumTroubles(survey(ctx, masters), found.Troubles))
 			}
 			if asJSON {
+				for _, one := range found.Troubles {
+					one.Next = target.Advise(one.Next)
+				}
 				var text []byte
 				if text, err = (protojson.MarshalOptions{Multiline: true, UseProtoNames: true}).Marshal(found); err == nil {
 					_, err = fmt.Fprintln(out, string(text))
@@ -203,7 +206,12 @@ func printTrouble(text *strings.Builder, one *trouble.Trouble, bullet string, co
 		fmt.Fprintf(text, " (for %s)", cli.Age(since))
 	}
 	text.WriteByte('\n')
-	if names := one.GetAffected(); len(names) > 0 {
+	if names := slices.Clone(one.GetAffected()); len(names) > 0 {
+		for i, object := range names {
+			if hostname, isAgent := strings.CutPrefix(object, "agent "); isAgent {
+				names[i] = "agent " + target.HostName(hostname)
+			}
+		}
 		fmt.Fprintf(text, "%shits: %s", indent, cli.Printable(strings.Join(names, ", ")))
 		if more := int(one.GetAffectedCount()) - len(names); more > 0 {
 			fmt.Fprintf(text, ", and %d more", more)

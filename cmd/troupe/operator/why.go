@@ -19,7 +19,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
@@ -64,12 +63,11 @@ func newWhyCommand() *cobra.Command {
 			out.SetIndent("", "  ")
 			return out.Encode(explain.Answer{Explanations: found})
 		}
-		named := hostnames.Namer(command.Context(), leader)
 		for i, one := range found {
 			if i > 0 {
 				fmt.Fprintln(command.OutOrStdout())
 			}
-			if err := printExplanation(command.OutOrStdout(), one, named, lastErrorLines(command.Context(), leader)); err != nil {
+			if err := printExplanation(command.OutOrStdout(), one, lastErrorLines(command.Context(), leader)); err != nil {
 				return err
 			}
 		}
@@ -144,17 +142,20 @@ func lastErrorLines(ctx context.Context, leader cli.Endpoint) func(*explain.Reas
 	}
 }
 
-func printExplanation(out io.Writer, e *explain.Explanation, named func(string) string, details func(*explain.Reason) []string) error {
+func printExplanation(out io.Writer, e *explain.Explanation, details func(*explain.Reason) []string) error {
 	title := e.About + " " + e.Name
+	if e.About == "agent" {
+		title = "agent " + target.Host(e.Name)
+	}
 	switch {
 	case e.Name == "":
 		title += e.ID
 	case e.ID != "" && e.ID != e.Name:
 		title += " (" + e.ID + ")"
 	}
-	lines := []string{named(title + ": " + e.Summary)}
+	lines := []string{title + ": " + e.Summary}
 	for _, reason := range e.Reasons {
-		lines = append(lines, "- "+target.Advise(named(reason.Text)))
+		lines = append(lines, "- "+target.Advise(reason.Text))
 		for _, detail := range details(reason) {
 			lines = append(lines, "  > "+detail)
 		}

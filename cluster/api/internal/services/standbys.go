@@ -16,7 +16,7 @@ const standbyDelay = 3 * time.Second
 
 // WithoutStandby finds instances of Marathon and Chronos whose host is a single point of failure, in a cluster whose
 // masters tolerate the loss of a host.
-func WithoutStandby(services []Service, known []trouble.Missing, masters []string, now time.Time) (found []*trouble.Trouble) {
+func WithoutStandby(services []Service, known []trouble.Missing, masters []string, now time.Time, label func(hostname string) string) (found []*trouble.Trouble) {
 	hosts := map[string]bool{}
 	for _, address := range masters {
 		host, _, _ := net.SplitHostPort(address)
@@ -40,10 +40,10 @@ func WithoutStandby(services []Service, known []trouble.Missing, masters []strin
 		alone := &trouble.Trouble{Kind: "no_standby", Since: one.registered}
 		switch instances {
 		case 0:
-			alone.Text = name + " stores its state only on " + host + ", and doesn't survive the loss of that host; move it to the masters"
+			alone.Text = name + " stores its state only on " + label(host) + ", and doesn't survive the loss of that host; move it to the masters"
 			alone.Next = text.ShellLine("ssh", host, "sudo troupe invite --master")
 		case 1:
-			alone.Text = name + " runs only on " + host + ", and stops if that host is lost; start it on the hosts of the other masters"
+			alone.Text = name + " runs only on " + label(host) + ", and stops if that host is lost; start it on the hosts of the other masters"
 			for _, address := range masters {
 				if other, _, _ := net.SplitHostPort(address); other != host {
 					alone.Next = text.ShellLine("ssh", other, "sudo systemctl enable --now troupe-"+strings.TrimPrefix(one.Kind, "troupe-"))

@@ -26,7 +26,7 @@ func TestWithoutStandby(t *testing.T) {
 	} {
 		services := []Service{{Name: "marathon", Kind: "marathon", URL: "https://a:8443", registered: 100}, {Name: "spark", URL: "http://a:4040"}}
 		next := ""
-		for _, found := range WithoutStandby(services, test.known, test.masters, time.Unix(100, 0).Add(test.subscribed)) {
+		for _, found := range WithoutStandby(services, test.known, test.masters, time.Unix(100, 0).Add(test.subscribed), func(host string) string { return host }) {
 			next += found.Next
 		}
 		if next != test.next {

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
@@ -71,7 +72,7 @@ func printRemains(ctx context.Context, client marathonapi.Client, out io.Writer,
 	volumes, volumesErr := client.Volumes(ctx)
 	for _, volume := range volumes {
 		if appid.Inside(volume.Name, group) {
-			fmt.Fprintf(out, "volume %s stays on %s; `troupe volume delete %[1]s` deletes its data\n", cli.Printable(volume.ID), cli.Printable(volume.Host))
+			fmt.Fprintf(out, "volume %s stays on %s; `troupe volume delete %[1]s` deletes its data\n", cli.Printable(volume.ID), cli.Printable(target.Host(volume.Host)))
 		}
 	}
 	jobs, jobsErr := jobsOf(ctx, client.Cluster)

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
@@ -60,7 +61,7 @@ func (a shownApp) printRollout(out io.Writer) {
 	}
 	for _, release := range a.Rollout.Releases {
 		if release.TaskID != "" {
-			fmt.Fprintf(out, "release: %s on %s\n", cli.Printable(release.TaskID), cli.Printable(release.Host))
+			fmt.Fprintf(out, "release: %s on %s\n", cli.Printable(release.TaskID), cli.Printable(target.Host(release.Host)))
 		}
 	}
 	for _, line := range a.oneOffs {
@@ -68,10 +69,10 @@ func (a shownApp) printRollout(out io.Writer) {
 	}
 	for _, task := range a.Tasks {
 		if task.Canary {
-			fmt.Fprintf(out, "canary: %s on %s\n", cli.Printable(task.ID), cli.Printable(task.Host))
+			fmt.Fprintf(out, "canary: %s on %s\n", cli.Printable(task.ID), cli.Printable(target.Host(task.Host)))
 		}
 		if task.Leaving {
-			fmt.Fprintf(out, "leaving: %s on %s\n", cli.Printable(task.ID), cli.Printable(task.Host))
+			fmt.Fprintf(out, "leaving: %s on %s\n", cli.Printable(task.ID), cli.Printable(target.Host(task.Host)))
 		}
 	}
 	for _, line := range a.traffic() {
@@ -101,7 +102,7 @@ func (a shownApp) explainRollout(e *explain.Explanation) {
 	}
 	for _, task := range a.Tasks {
 		if task.Leaving {
-			e.Because("leaving", "an instance is leaving "+task.Host, "It stops when its upgradeStrategy allows that, normally when its replacement is ready.").Task = task.ID
+			e.Because("leaving", "an instance is leaving "+target.Host(task.Host), "It stops when its upgradeStrategy allows that, normally when its replacement is ready.").Task = task.ID
 		}
 	}
 }
@@ -130,7 +131,7 @@ func oneOffs(ctx context.Context, client marathonapi.Client, id string) (lines [
 		case run.TaskID == "":
 			lines = append(lines, "one-off command: "+run.ID+" is waiting: "+run.Message)
 		default:
-			lines = append(lines, "one-off command: "+run.TaskID+" on "+run.Host)
+			lines = append(lines, "one-off command: "+run.TaskID+" on "+target.Host(run.Host))
 		}
 	}
 	return lines

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 )
 
 // By default, an update starts a new instance before it stops an old one. It waits permanently if the new instance fits only
@@ -61,7 +62,7 @@ func blockingInstance(a marathonapi.App, old, next marathonapi.Spec, isOld func(
 			}
 			freed := preflight.Demand{CPUs: free.CPUs + old.CPUs, Mem: free.Mem + old.Mem, Disk: free.Disk + old.Disk}
 			if !fits && task == "" && isOld(instance.Version) && demandOf(next).Within(freed) {
-				task, reason = instance.ID, fmt.Sprintf("the new instance needs %s of the old instance %s on %s", needed, instance.ID, instance.Host)
+				task, reason = instance.ID, fmt.Sprintf("the new instance needs %s of the old instance %s on %s", needed, instance.ID, target.Host(instance.Host))
 			}
 		}
 		fitsElsewhere = fitsElsewhere || fits

@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	storedimages "github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
@@ -248,7 +249,7 @@ func (p purge) listVolumes(ctx context.Context) (found []purgeItem, err error) {
 		if !appid.Inside(volume.Name, p.group) {
 			continue
 		}
-		one := purgeItem{kind: "volume", name: volume.ID, detail: " on " + cmp.Or(volume.Host, "no host") + ", with its data"}
+		one := purgeItem{kind: "volume", name: volume.ID, detail: " on " + cmp.Or(target.Host(volume.Host), "no host") + ", with its data"}
 		one.generation = fmt.Sprint(volume.Name, "@", volume.Generation, " ", volume.AgentID)
 		current := slices.IndexFunc(volumes, func(other marathonapi.Volume) bool { return other.Name == volume.Name && other.IsCurrent() })
 		if current >= 0 {

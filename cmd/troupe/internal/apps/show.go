@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -57,10 +58,11 @@ func (a shownApp) print(out io.Writer, waits map[string]string) error {
 	printScaling(out, a.Scaling)
 	printDomains(out, a.Domains...)
 	if failure := a.LastTaskFailure; failure.State == "TASK_FINISHED" && a.TasksFinished > 0 {
-		fmt.Fprintf(out, "finished at %s on %s\n", failure.Timestamp, cli.Printable(failure.Host))
+		fmt.Fprintf(out, "finished at %s on %s\n", failure.Timestamp, cli.Printable(target.Host(failure.Host)))
 	} else if failure.State != "" {
-		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(failure.Host), failure.State, cli.Printable(text.FirstLine(failure.Message)))
+		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(target.Host(failure.Host)), failure.State, cli.Printable(text.FirstLine(failure.Message)))
 	}
+	a.printHosts(out)
 	a.printRollout(out)
 	for _, volume := range a.volumes {
 		fmt.Fprintln(out, "volume", volume)
@@ -78,4 +80,17 @@ func (a shownApp) print(out io.Writer, waits map[string]string) error {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", cli.Printable(task.ID), task.State, cli.Printable(task.Host), ports, task.Version, a.ports.column(task.ID, task.Ports))
 	}
 	return table.Flush()
+}
+
+// printHosts names the hosts that the tables list by their addresses.
+func (a shownApp) printHosts(out io.Writer) {
+	var hosts []string
+	for _, task := range a.Tasks {
+		if named := target.Host(task.Host); named != task.Host {
+			hosts = append(hosts, named)
+		}
+	}
+	if slices.SortFunc(hosts, cli.Natural); len(hosts) > 0 {
+		fmt.Fprintln(out, "on", cli.Printable(strings.Join(slices.Compact(hosts), ", ")))
+	}
 }

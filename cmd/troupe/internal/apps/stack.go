@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/images"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -261,7 +262,7 @@ func abandonedHost(ctx context.Context, client marathonapi.Client, before marath
 	agents := preflight.ListAgents(ctx, client.Service)
 	for _, task := range before.Tasks {
 		if task.Version != "" && agents.Lacks(task.SlaveID) { // Without a version, only its volumes exist.
-			return "an instance is on the unreachable host " + task.Host
+			return "an instance is on the unreachable host " + target.Host(task.Host)
 		}
 	}
 	return ""

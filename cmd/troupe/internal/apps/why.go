@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/outputfiles"
 	"github.com/troupe-project/troupe/messages/termination"
@@ -219,12 +220,12 @@ func (a shownApp) explainUnreachable(e *explain.Explanation) {
 			continue
 		}
 		if len(a.volumes) > 0 { // Giving up the instance doesn't help, because the next one needs the same host.
-			e.Because("unreachable", "an instance is on the unreachable host "+task.Host+", which has its volumes", "Start the host.").Task = task.ID
+			e.Because("unreachable", "an instance is on the unreachable host "+target.Host(task.Host)+", which has its volumes", "Start the host.").Task = task.ID
 			continue
 		}
-		reason, loss := "an instance is on the unreachable host "+task.Host, ""
+		reason, loss := "an instance is on the unreachable host "+target.Host(task.Host), ""
 		if len(task.LocalVolumes) > 0 {
-			reason, loss = "an instance waits for the unreachable host "+task.Host+", which has its persistent volumes", " and its data"
+			reason, loss = "an instance waits for the unreachable host "+target.Host(task.Host)+", which has its persistent volumes", " and its data"
 		}
 		// The hostname would mean the host's current agent, if it has registered with another ID.
 		advice := "Start the host. If it is permanently lost, give up the instance" + loss + ": " + text.ShellLine("troupe", "drain", "--mark_gone", task.SlaveID)
@@ -272,7 +273,7 @@ func (a shownApp) explainEarlierCheck(e *explain.Explanation) {
 
 func (a shownApp) explainFailure(e *explain.Explanation) {
 	if failure := a.LastTaskFailure; a.wasRefusedPort() {
-		e.Because("port_refused", "on "+failure.Host+": "+text.FirstLine(failure.Message), "It starts as soon as an agent has the port.").Task = failure.TaskID
+		e.Because("port_refused", "on "+target.Host(failure.Host)+": "+text.FirstLine(failure.Message), "It starts as soon as an agent has the port.").Task = failure.TaskID
 	} else if failure.State != "" {
 		logs := "troupe app logs " + a.ID // It includes the last failed instance only while one is missing.
 		if len(a.Tasks) > 0 && len(a.Tasks) >= a.Instances {
@@ -294,7 +295,7 @@ func (a shownApp) explainFailure(e *explain.Explanation) {
 		case a.LastEnd().NeverStarted():
 			advice = "Correct the setting that the message names, or " + back
 		}
-		where := "on " + failure.Host
+		where := "on " + target.Host(failure.Host)
 		if failed, err := time.Parse(time.RFC3339, failure.Timestamp); err == nil {
 			where = cli.Age(float64(failed.Unix())) + " ago " + where
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -37,7 +38,7 @@ func explainMember(ctx context.Context, client marathonapi.Client, id string, mi
 	isHealthy := false
 	for _, task := range app.Tasks {
 		isHealthy = task.State == "TASK_RUNNING" && len(task.HealthCheckResults) > 0 && task.HealthCheckResults[0].Alive && app.FailedCheck() == ""
-		e.Summary = "Its task " + task.ID + " on " + task.Host + " is " + strings.ToLower(strings.TrimPrefix(task.State, "TASK_")) +
+		e.Summary = "Its task " + task.ID + " on " + target.Host(task.Host) + " is " + strings.ToLower(strings.TrimPrefix(task.State, "TASK_")) +
 			map[bool]string{true: " and healthy.", false: "."}[isHealthy]
 		if task.IsPrimary() {
 			e.Summary += " It is the primary."

@@ -11,11 +11,8 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 
-	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/messages/local"
 )
 
 // Table maps each alternative name of a host to the hostname of the host's agent.
@@ -62,23 +59,4 @@ func Listed(ctx context.Context, leader cli.Endpoint, words ...string) []string 
 // Chooser is like cli.Chooser, but accepts all names of the hosts in the list.
 func Chooser(ctx context.Context, leader cli.Endpoint, list string) func(values ...string) bool {
 	return cli.Chooser(strings.Join(Listed(ctx, leader, cli.SplitList(list)...), ","))
-}
-
-// Namer returns a function that adds the names of hosts to a message; see explain.NameHosts. It reads the hosts' records when it first
-// needs them. Without records, messages stay unchanged.
-func Namer(ctx context.Context, leader cli.Endpoint) func(message string) string {
-	names := sync.OnceValue(func() map[string]string {
-		records, byAddress := &local.SetJoinedHosts{}, map[string]string{}
-		if leader.Get(ctx, local.HostRecordsPath, records) != nil {
-			return nil
-		}
-		slices.SortFunc(records.Hosts, func(a, b *local.JoinedHost) int { return cmp.Compare(a.Joined, b.Joined) }) // The latest applies.
-		for _, record := range records.Hosts {
-			byAddress[record.Address] = record.Label()
-		}
-		return byAddress
-	})
-	return func(message string) string {
-		return explain.NameHosts(message, func(ip string) string { return names()[ip] })
-	}
 }

@@ -187,7 +187,7 @@ func explainJob(status *pb.JobStatus) *explain.Explanation {
 		e.Because("awaits", "it waits until "+strings.Join(status.Awaited, ", ")+" succeeds", "")
 	}
 	if run := lastRun(status); run != nil && hasFailed(run) {
-		e.Because("failed", fmt.Sprintf("its last run, on %s, ended as %s: %s", run.Host, run.State, text.FirstLine(run.Message)),
+		e.Because("failed", fmt.Sprintf("its last run, on %s, ended as %s: %s", target.Host(run.Host), run.State, text.FirstLine(run.Message)),
 			"Show its output: troupe job logs "+named).Task = run.TaskId
 	}
 	return e

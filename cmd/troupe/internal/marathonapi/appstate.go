@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appstate"
 	"github.com/troupe-project/troupe/messages/termination"
@@ -62,7 +63,7 @@ func (a App) Gate() string {
 	case len(r.Releases) > 0 && r.Releases[0].State == "waiting":
 		return "the release" + ofOwner + " is waiting: " + r.Releases[0].Message
 	case len(r.Releases) > 0:
-		return "the release" + ofOwner + " is " + r.Releases[0].State + " on " + r.Releases[0].Host
+		return "the release" + ofOwner + " is " + r.Releases[0].State + " on " + target.Host(r.Releases[0].Host)
 	case len(r.Canaries) == 0:
 		return ""
 	case incomplete >= 0:
@@ -90,7 +91,7 @@ func (a App) LostHost() string {
 	hasVolumes := slices.ContainsFunc(a.Container.Volumes, func(v Mount) bool { return v.Persistent != nil })
 	for _, task := range a.Tasks {
 		if task.State == "TASK_UNREACHABLE" && (hasVolumes || len(task.LocalVolumes) > 0) {
-			return "waiting for the unreachable host " + cli.Printable(task.Host) + ", which has its persistent volumes"
+			return "waiting for the unreachable host " + cli.Printable(target.Host(task.Host)) + ", which has its persistent volumes"
 		}
 	}
 	return ""
@@ -100,7 +101,7 @@ func (a App) LostHost() string {
 func (a App) UnreachableHost() string {
 	for _, task := range a.Tasks {
 		if task.State == "TASK_UNREACHABLE" {
-			return "an instance is on the unreachable host " + task.Host
+			return "an instance is on the unreachable host " + target.Host(task.Host)
 		}
 	}
 	return ""

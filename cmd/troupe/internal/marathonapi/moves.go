@@ -8,6 +8,7 @@ import (
 	"net/url"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -22,7 +23,7 @@ type Moves struct {
 type Move struct{ TaskID, AppID, Host, State, Reason string }
 
 func (m Move) String() string {
-	return cli.Printable(fmt.Sprintf("%s on %s: %s", m.AppID, m.Host, text.FirstLine(m.Reason)))
+	return cli.Printable(fmt.Sprintf("%s on %s: %s", m.AppID, target.Host(m.Host), text.FirstLine(m.Reason)))
 }
 
 // IsStuck reports whether waiting for the move is pointless.

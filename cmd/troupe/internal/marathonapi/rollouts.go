@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"maps"
 	"net/url"
 	"slices"
@@ -61,7 +62,7 @@ func (r Rollout) Pulling() string {
 	if len(r.Pulls) == 0 {
 		return ""
 	}
-	first := fmt.Sprintf("waiting for %s to pull image '%s'", cmp.Or(r.Pulls[0].Host, "an agent"), r.Pulls[0].Image)
+	first := fmt.Sprintf("waiting for %s to pull image '%s'", cmp.Or(target.Host(r.Pulls[0].Host), "an agent"), r.Pulls[0].Image)
 	if len(r.Pulls) == 1 {
 		return first
 	}

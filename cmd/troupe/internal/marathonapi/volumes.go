@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -65,7 +66,7 @@ func (v Volume) Limit() string {
 }
 
 func (v Volume) String() string {
-	return cli.Printable(fmt.Sprintf("%s: %s on %s, generation %d, %s", v.ID, v.State, cmp.Or(v.Host, "no host yet"), v.Generation, v.Limit()))
+	return cli.Printable(fmt.Sprintf("%s: %s on %s, generation %d, %s", v.ID, v.State, cmp.Or(target.Host(v.Host), "no host yet"), v.Generation, v.Limit()))
 }
 
 // VolumeSettings describe a new generation. All fields are optional.

@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/restic"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/text"
@@ -98,7 +98,7 @@ func setUp(command *cobra.Command, leader cli.Endpoint, keys DataKeys, settings 
 		return fmt.Errorf("%w; repeat the command", err)
 	}
 	fmt.Fprintf(command.OutOrStdout(), "%s: reached from %s\n%s: copy this kit to a safe place outside the cluster\n",
-		snapshots.Redact(kit.Target.Repository), cli.Printable(hostnames.Namer(command.Context(), leader)(strings.Join(outcome.Hosts, ", "))), path)
+		snapshots.Redact(kit.Target.Repository), cli.Printable(listHosts(outcome.Hosts)), path)
 	if len(before.Snapshots) > 0 {
 		if after, err := Status(command.Context(), leader); err == nil { // Otherwise the next step fails.
 			warnOfUnlisted(command.ErrOrStderr(), before, after)
@@ -163,4 +163,12 @@ func envValue(value string) string {
 		return match[1] + match[2]
 	}
 	return strings.TrimSpace(trailingComment().ReplaceAllString(value, ""))
+}
+
+func listHosts(hostnames []string) string {
+	named := make([]string, len(hostnames))
+	for i, hostname := range hostnames {
+		named[i] = target.Host(hostname)
+	}
+	return strings.Join(named, ", ")
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -141,7 +142,7 @@ func save(warnings io.Writer, name string, content io.Reader) (int64, error) {
 // transfer reads or writes the archive of a volume on its agent. It takes as long as the size requires.
 func (c client) transfer(ctx context.Context, volume marathonapi.Volume, method string, query url.Values, archive io.Reader) (*http.Response, error) {
 	if !volume.Available {
-		return nil, cli.NotRunning(errors.New(cli.Printable(cmp.Or(volume.Problem, "volume "+volume.ID+" is on "+volume.Host+", which is not available"))))
+		return nil, cli.NotRunning(errors.New(cli.Printable(cmp.Or(volume.Problem, "volume "+volume.ID+" is on "+target.Host(volume.Host)+", which is not available"))))
 	}
 	leader, err := c.Leader(ctx)
 	if err != nil {

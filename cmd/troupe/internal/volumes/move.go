@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/text"
@@ -71,7 +72,7 @@ continue on their former host. The former copy is kept as NAME@GENERATION.`,
 			}
 		}
 		for _, volume := range volumes {
-			fmt.Fprintln(out, c.named(ctx, volume.Name+": "+describeMove(volume)))
+			fmt.Fprintln(out, cli.Printable(volume.Name+": "+describeMove(volume)))
 		}
 		if *check || *detach {
 			return nil
@@ -84,13 +85,13 @@ continue on their former host. The former copy is kept as NAME@GENERATION.`,
 func describeMove(volume marathonapi.Volume) string {
 	switch {
 	case volume.Move == nil:
-		return "already on " + volume.Host
+		return "already on " + target.Host(volume.Host)
 	case volume.Move.State == "possible":
-		return "can move from " + volume.Host + " to " + volume.Move.Host
+		return "can move from " + target.Host(volume.Host) + " to " + target.Host(volume.Move.Host)
 	case volume.Move.State == "switching":
-		return "moving to " + volume.Move.Host
+		return "moving to " + target.Host(volume.Move.Host)
 	}
-	return "moving from " + volume.Host + " to " + volume.Move.Host
+	return "moving from " + target.Host(volume.Host) + " to " + target.Host(volume.Move.Host)
 }
 
 // isPlanned reports whether a check has found a move possible that hasn't begun yet.
@@ -137,7 +138,7 @@ func (c client) followMoves(ctx context.Context, timeout time.Duration, out, war
 		if ctx.Err() != nil {
 			return fmt.Errorf("%w\nThe move continues; repeat the command to follow it", err)
 		} else if err == nil {
-			fmt.Fprintln(out, c.named(ctx, now.String()))
+			fmt.Fprintln(out, cli.Printable(now.String()))
 			moved = append(moved, now)
 		}
 		failed = errors.Join(failed, err, c.printKept(ctx, out, volume.Name))
@@ -165,9 +166,9 @@ func (c client) awaitMove(ctx context.Context, volume marathonapi.Volume) (marat
 		case move == nil && now.Host == volume.Move.Host && (now.PersistenceID != volume.PersistenceID || volume.Move.State == "switching"):
 			return now, nil
 		case move == nil:
-			return now, cli.Refused(errors.New(cli.Printable("the move of " + now.Name + " was canceled; the volume is on " + now.Host)))
+			return now, cli.Refused(errors.New(cli.Printable("the move of " + now.Name + " was canceled; the volume is on " + target.Host(now.Host))))
 		case move.State == "failed":
-			return now, errors.New(c.named(ctx, move.Text) + "\n" + c.named(ctx, now.Name+" stays on "+now.Host))
+			return now, errors.New(cli.Printable(move.Text) + "\n" + cli.Printable(now.Name+" stays on "+target.Host(now.Host)))
 		case move.State == "switching":
 			activity.Store(&move.Text)
 			err = cli.NotRunning(errors.New(cli.Printable(cmp.Or(move.Text, now.Problem))))
@@ -186,7 +187,7 @@ func (c client) awaitMove(ctx context.Context, volume marathonapi.Volume) (marat
 
 // moveBackAdvice returns the next step for an app that doesn't run after a move.
 func moveBackAdvice(before []marathonapi.Volume, moved marathonapi.Volume) string {
-	advice := moved.Name + " is on " + moved.Host + " with all its data. Fix the app"
+	advice := moved.Name + " is on " + target.Host(moved.Host) + " with all its data. Fix the app"
 	if at := slices.IndexFunc(before, func(v marathonapi.Volume) bool { return v.ID == moved.Name && v.Host != moved.Host }); at >= 0 {
 		advice += ", or move it back with `" + text.ShellLine("troupe", "volume", "move", moved.Name, "--host="+before[at].Host) + "`"
 	}

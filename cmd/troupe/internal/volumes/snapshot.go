@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -290,7 +291,7 @@ func (c client) fill(ctx context.Context, name string, settings marathonapi.Volu
 		err = errors.New("another restore of the volume has replaced this one")
 	}
 	if err == nil {
-		end := c.showActivity(func() string { return "filling " + cli.Printable(volume.ID+" on "+volume.Host) })
+		end := c.showActivity(func() string { return "filling " + cli.Printable(volume.ID+" on "+target.Host(volume.Host)) })
 		err = snapshot.WithEarlier(ctx, leader, snapshot.Fill(ctx, leader, one, volume.AgentID, volume.PersistenceID), volume.Name, one)
 		end()
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/marathonapi"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 )
@@ -49,7 +50,7 @@ func (c client) awaitVolume(ctx context.Context, volume marathonapi.Volume, done
 	defer c.showActivity(func() string { return cli.Printable(*problem.Load()) })()
 	for began := time.Now(); !done(volume); {
 		if time.Since(began) > volumeTimeout {
-			return volume, cli.NotRunning(errors.New(c.named(ctx, volume.Problem)))
+			return volume, cli.NotRunning(errors.New(cli.Printable(volume.Problem)))
 		}
 		if !sleep.For(ctx, marathonapi.PollInterval) {
 			return volume, context.Cause(ctx)
@@ -117,14 +118,6 @@ func (c client) listedHost(ctx context.Context, host string) string {
 		return host
 	}
 	return hostnames.Listed(ctx, leader, host)[0]
-}
-
-// named returns a printable message, with the names of the hosts that it mentions.
-func (c client) named(ctx context.Context, message string) string {
-	if leader, err := c.Leader(ctx); err == nil {
-		message = hostnames.Namer(ctx, leader)(message)
-	}
-	return cli.Printable(message)
 }
 
 // checkHost returns an error for a host without an agent. If the agents are unknown, Marathon waits for the host instead.
@@ -209,7 +202,7 @@ func (c client) deleteVolume(ctx context.Context, out, errorOutput io.Writer, id
 		fmt.Fprintln(errorOutput, cli.Printable("warning: "+volume.Problem))
 	}
 	if len(volume.Apps) == 0 && !yes { // Otherwise Marathon refuses.
-		if err := terminal.Confirm("Delete " + c.named(ctx, volume.ID+" on "+cmp.Or(volume.Host, "its host")) + " and all its data?"); err != nil {
+		if err := terminal.Confirm("Delete " + cli.Printable(volume.ID+" on "+cmp.Or(target.Host(volume.Host), "its host")) + " and all its data?"); err != nil {
 			return err
 		}
 	}
@@ -233,7 +226,7 @@ func (c client) destroyVolume(ctx context.Context, out io.Writer, volume maratho
 	case cli.IsNotFound(err) || err == nil && deleting.State != "deleting":
 		result := ": deleted"
 		if !volume.Available && volume.State != "creating" && volume.State != "restoring" && volume.Host != "" {
-			result += " from the list; its files were not found, and are deleted if they return to " + volume.Host + " within seven days"
+			result += " from the list; its files were not found, and are deleted if they return to " + target.Host(volume.Host) + " within seven days"
 		}
 		fmt.Fprintln(out, cli.Printable(volume.ID+result))
 	case err != nil:
@@ -253,9 +246,9 @@ func (c client) printKept(ctx context.Context, out io.Writer, name string) error
 		case !v.Available && v.Problem != "":
 			fmt.Fprintln(out, cli.Printable(v.Problem))
 		case v.State == "abandoned":
-			fmt.Fprintln(out, c.named(ctx, fmt.Sprintf("%s on %s is from an unfinished restore, and is kept until `troupe volume delete %[1]s`", v.ID, v.Host)))
+			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("%s on %s is from an unfinished restore, and is kept until `troupe volume delete %[1]s`", v.ID, target.Host(v.Host))))
 		default:
-			fmt.Fprintln(out, c.named(ctx, fmt.Sprintf("%s on %s is kept until `troupe volume delete %[1]s`", v.ID, v.Host)))
+			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("%s on %s is kept until `troupe volume delete %[1]s`", v.ID, target.Host(v.Host))))
 		}
 	}
 	return err
