@@ -250,7 +250,9 @@ type DeploymentRecord struct {
 	// See AppChange.successors.
 	Replacements []*Replacement `protobuf:"bytes,5,rep,name=replacements" json:"replacements,omitempty"`
 	// The IDs of the apps with AppChange.together.
-	Together      []string `protobuf:"bytes,6,rep,name=together" json:"together,omitempty"`
+	Together []string `protobuf:"bytes,6,rep,name=together" json:"together,omitempty"`
+	// The current step has timed out, and its canaries haven't been ready since.
+	CanariesLate  bool `protobuf:"varint,7,opt,name=canaries_late,json=canariesLate" json:"canaries_late,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -325,6 +327,13 @@ func (x *DeploymentRecord) GetTogether() []string {
 		return x.Together
 	}
 	return nil
+}
+
+func (x *DeploymentRecord) GetCanariesLate() bool {
+	if x != nil {
+		return x.CanariesLate
+	}
+	return false
 }
 
 type Replacement struct {
@@ -830,7 +839,7 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x10\n" +
 	"\x03app\x18\x02 \x01(\tR\x03app\x12]\n" +
 	"\x17readiness_check_results\x18\x03 \x03(\v2%.troupe.marathon.ReadinessCheckResultR\x15readinessCheckResults\x12\x10\n" +
-	"\x03pod\x18\x04 \x01(\tR\x03pod\"\xca\x03\n" +
+	"\x03pod\x18\x04 \x01(\tR\x03pod\"\xf6\x03\n" +
 	"\x10DeploymentRecord\x12;\n" +
 	"\n" +
 	"deployment\x18\x01 \x01(\v2\x1b.troupe.marathon.DeploymentR\n" +
@@ -839,7 +848,8 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x11min_running_times\x18\x03 \x03(\v26.troupe.marathon.DeploymentRecord.MinRunningTimesEntryR\x0fminRunningTimes\x12*\n" +
 	"\x11canaries_ready_at\x18\x04 \x01(\tR\x0fcanariesReadyAt\x12@\n" +
 	"\freplacements\x18\x05 \x03(\v2\x1c.troupe.marathon.ReplacementR\freplacements\x12\x1a\n" +
-	"\btogether\x18\x06 \x03(\tR\btogether\x1a]\n" +
+	"\btogether\x18\x06 \x03(\tR\btogether\x12*\n" +
+	"\rcanaries_late\x18\a \x01(\bB\x05\xaa\x01\x02\b\x02R\fcanariesLate\x1a]\n" +
 	"\x14MinRunningTimesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
 	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"E\n" +

@@ -175,7 +175,7 @@ func (m *Marathon) watchCanaries(s *framework.Session, d *deployment) {
 		m.stopPromotion(s, d)
 		return
 	case since == 0:
-		d.record.CanariesReadyAt, d.lateCanaries = new(timestamp(s)), false
+		d.record.CanariesReadyAt, d.record.CanariesLate = new(timestamp(s)), false
 		m.journal.Keep(keyDeployment+d.id(), d.record)
 		m.sendCanaryEvents(s, "canary_ready_event", d)
 	default: // They may have failed while no instance was leading.

@@ -32,8 +32,6 @@ type deployment struct {
 	progress  progress
 	failure   *pb.Abort // aborts it; nil between turns
 	halted    bool      // see halt
-	// lateCanaries means that the current step has timed out, and its canaries haven't been ready since.
-	lateCanaries bool
 
 	size int `image:"-"` // of the earlier definitions in the record; 0 until the limits need it
 }
@@ -267,7 +265,7 @@ func (m *Marathon) begin(s *framework.Session, of *deployment, step int) {
 		m.sendEvent(s, "deployment_success", &pb.Event{Id: d.Id, Plan: m.planOf(d)})
 		return
 	}
-	of.lateCanaries = false
+	of.record.CanariesLate = false
 	d.CurrentStep, d.CurrentActions = new(int32(step+1)), d.GetSteps()[step].GetActions()
 	m.journal.Keep(keyDeployment+d.GetId(), of.record)
 	m.sendStepEvent(s, "deployment_info", d)

@@ -38,7 +38,7 @@ func (m *Marathon) rollout(s *framework.Session, a *app) *pb.Rollout {
 	if d.isInCanaryStep() {
 		statuses, _ := m.canaryStatuses(d)
 		for _, status := range statuses {
-			if d.lateCanaries && status.AppId == a.id() && status.Ready < status.Instances {
+			if d.record.CanariesLate && status.AppId == a.id() && status.Ready < status.Instances {
 				rollout.Phase, rollout.Reason = pb.RolloutRecord_FAILED, pb.RolloutRecord_NOT_READY
 			}
 			if m.sees(status.AppId) {

@@ -85,8 +85,9 @@ func (m *Marathon) triedVersion(a *app) string {
 
 // timeOut tells the rollout of an app that its deployment has made no progress for too long.
 func (m *Marathon) timeOut(a *app) {
-	if d := m.canaryDeployment(a.id()); d != nil {
-		d.lateCanaries = d.record.CanariesReadyAt == nil
+	if d := m.canaryDeployment(a.id()); d != nil && d.record.CanariesReadyAt == nil && !d.record.CanariesLate {
+		d.record.CanariesLate = true
+		m.journal.Keep(keyDeployment+d.id(), d.record)
 	}
 	if !m.isDeploying(a.id()) {
 		return
