@@ -170,6 +170,7 @@ func TestRevisionsRollBack(t *testing.T) {
 	p.fails("has no earlier revision", "app", "rollback", "--group", "shop")
 	p.fails("has no earlier version", "app", "rollback", "shop/web")
 	p.succeeds("~ app /shop/db", "app", "rollback", "--group", "shop", "--revision=1", "--force")
+	p.succeeds(`current +- +rollback to 1.*\n4 .*partial rollback to 1`, "app", "versions", "--group", "shop")
 	p.succeeds("TAG=1", "exec", "shop/db", "--", "env")
 
 	p.succeeds("", "secret", "delete", "--force", "shop/key")

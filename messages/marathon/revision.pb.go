@@ -169,8 +169,10 @@ type Revision struct {
 	OperationId string `protobuf:"bytes,12,opt,name=operation_id,json=operationId" json:"operation_id,omitempty"`
 	// See RevisionRequest.
 	AwaitedRemovals []string `protobuf:"bytes,13,rep,name=awaited_removals,json=awaitedRemovals" json:"awaited_removals,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// For a rollback: the apps that it hasn't restored.
+	Skipped       []string `protobuf:"bytes,14,rep,name=skipped" json:"skipped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Revision) Reset() {
@@ -290,6 +292,13 @@ func (x *Revision) GetOperationId() string {
 func (x *Revision) GetAwaitedRemovals() []string {
 	if x != nil {
 		return x.AwaitedRemovals
+	}
+	return nil
+}
+
+func (x *Revision) GetSkipped() []string {
+	if x != nil {
+		return x.Skipped
 	}
 	return nil
 }
@@ -704,8 +713,9 @@ type RestoredApp struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Absent if the app was deleted.
 	Before *App `protobuf:"bytes,1,opt,name=before" json:"before,omitempty"`
-	After  *App `protobuf:"bytes,2,opt,name=after" json:"after,omitempty"`
-	// Why the app stays as it is; empty if it is restored.
+	// Absent for an app that a later revision has added. It stays unless the request removes it.
+	After *App `protobuf:"bytes,2,opt,name=after" json:"after,omitempty"`
+	// Why only a forced rollback restores or removes the app; empty if there is no obstacle.
 	Skipped       string `protobuf:"bytes,3,opt,name=skipped" json:"skipped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -770,7 +780,7 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\rProjectRecord\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\x05R\x06format\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x127\n" +
-	"\trevisions\x18\x03 \x03(\v2\x19.troupe.marathon.RevisionR\trevisions\"\x84\x04\n" +
+	"\trevisions\x18\x03 \x03(\v2\x19.troupe.marathon.RevisionR\trevisions\"\x9e\x04\n" +
 	"\bRevision\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x125\n" +
@@ -786,7 +796,8 @@ const file_marathon_revision_proto_rawDesc = "" +
 	" \x03(\tR\breleases\x12\x1a\n" +
 	"\brestores\x18\v \x01(\rR\brestores\x12!\n" +
 	"\foperation_id\x18\f \x01(\tR\voperationId\x12)\n" +
-	"\x10awaited_removals\x18\r \x03(\tR\x0fawaitedRemovals\"X\n" +
+	"\x10awaited_removals\x18\r \x03(\tR\x0fawaitedRemovals\x12\x18\n" +
+	"\askipped\x18\x0e \x03(\tR\askipped\"X\n" +
 	"\x05State\x12\r\n" +
 	"\tDEPLOYING\x10\x00\x12\n" +
 	"\n" +

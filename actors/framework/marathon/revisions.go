@@ -71,6 +71,11 @@ func (m *Marathon) findRevisions(s *framework.Session, msg *pb.FindRevisions) {
 			return
 		}
 	}
+	for _, a := range found.Rollback.GetApps() {
+		if a.After != nil { // The plan shows the definition as it would be stored. The rollback itself reports problems.
+			m.confine(&refusal.Problems{}, definition.Change{ID: a.After.GetId(), Before: a.Before, After: a.After})
+		}
+	}
 	s.Reply(found)
 }
 
@@ -81,6 +86,7 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*p
 	}
 	m.followRevision(s, msg.Revision.Group)
 	p, view := m.project(msg.Revision.Group), projectView{m, s}
+	var skipped []string
 	if msg.Revision.Restores != 0 {
 		plan, refused := p.PlanRollback(msg.Revision.Restores, msg.Settings.GetForce(), view)
 		if refused != nil {
@@ -91,7 +97,7 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*p
 				return nil, nil, refusal.Outdated("The plan of the rollback doesn't remove %s; run the command again", id)
 			}
 		}
-		msg = withRestoredApps(msg, plan)
+		msg, skipped = withRestoredApps(msg, plan)
 	}
 	next, refused := p.Next(msg, view)
 	if refused != nil {
@@ -104,7 +110,7 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*p
 	for _, change := range planned {
 		next.Releases = append(next.Releases, change.Releases...)
 	}
-	next.Releases = slices.Compact(slices.Sorted(slices.Values(next.Releases)))
+	next.Skipped, next.Releases = skipped, slices.Compact(slices.Sorted(slices.Values(next.Releases)))
 	op, refused := operation.NewForRevision(msg, planned, next, appsView{m, s})
 	if refused == nil {
 		op.Baselines = p.Baselines(next, view)
@@ -112,17 +118,22 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*p
 	return next, op, refused
 }
 
-func withRestoredApps(msg *pb.StartOperation, plan *pb.RollbackPlan) *pb.StartOperation {
+// withRestoredApps returns a copy of a request with the changes of a rollback, and the IDs of the apps that it doesn't restore.
+func withRestoredApps(msg *pb.StartOperation, plan *pb.RollbackPlan) (_ *pb.StartOperation, skipped []string) {
 	msg = proto.CloneOf(msg)
 	for _, a := range plan.Revision.Apps {
 		msg.Revision.Apps = append(msg.Revision.Apps, a.Id)
 	}
 	for _, a := range plan.Apps {
-		if a.Skipped == "" && a.After != nil {
+		switch {
+		case a.After == nil:
+		case a.Skipped != "":
+			skipped = append(skipped, a.After.GetId())
+		default:
 			msg.Changes = append(msg.Changes, &pb.AppChange{App: a.After, Kind: pb.AppChange_RESTORE, AcceptedWriters: msg.Revision.Apps})
 		}
 	}
-	return msg
+	return msg, skipped
 }
 
 func (m *Marathon) admitRevision(s *framework.Session, msg *pb.StartOperation) *pb.Refused {

@@ -4,6 +4,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -45,6 +46,50 @@ func TestStoredProject(t *testing.T) {
 		w.receive(client, &pb.FindRevisions{Group: "/shop", NewKey: true})
 		if got := lastSent[*pb.RevisionsFound](w); got == nil || got.Key != want {
 			t.Errorf("with Chronos %s: got %v, want the key %q", reported, got, want)
+		}
+	}
+}
+
+// An app that has become confined is skipped by a rollback, and stays confined in a forced one.
+func TestRollbackOfConfinedApp(t *testing.T) {
+	w := &world{t: t, settings: marathon.Config{PublishReferences: true}}
+	w.start(false)
+	w.receive(client, &local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "master", Version: version.Reported()}}})
+	find := func(request *pb.FindRevisions) *pb.RevisionsFound {
+		w.see(w.rt.Advance(time.Minute))
+		request.Group = "/shop"
+		w.receive(client, request)
+		return lastSent[*pb.RevisionsFound](w)
+	}
+	start := func(restores uint32, force bool, changes ...*pb.AppChange) *pb.Revision {
+		key := find(&pb.FindRevisions{NewKey: true}).Key
+		w.receive(client, &pb.StartOperation{
+			Changes: changes, Settings: &pb.ChangeApps{Force: force},
+			Revision: &pb.RevisionRequest{Group: "/shop", Key: key, Apps: []string{"/shop/web"}, Restores: restores},
+		})
+		all := find(&pb.FindRevisions{}).Revisions
+		if len(all) == 0 || all[0].Key != key || all[0].State != pb.Revision_COMMITTED {
+			t.Fatalf("got the revisions %v after:\n%s", all, &w.out)
+		}
+		return all[0]
+	}
+	for n, image := range []string{"web:1", "web:2"} {
+		start(0, false, &pb.AppChange{Whole: true, App: &pb.App{
+			Id: new("/shop/web"), Instances: new(int32(0)), Confined: new(n > 0),
+			Container: &pb.Container{Type: new("DOCKER"), Docker: &pb.Docker{Image: &image}}, Networks: []*pb.Network{{Mode: new("container/bridge")}},
+		}})
+	}
+	if got := start(1, false).Skipped; !slices.Equal(got, []string{"/shop/web"}) {
+		t.Errorf("the rollback has skipped %q, want /shop/web", got)
+	}
+	planned := find(&pb.FindRevisions{Rollback: new(uint32(1)), Force: true}).Rollback.Apps[0].After
+	if got := start(1, true).Skipped; got != nil {
+		t.Errorf("the forced rollback has skipped %q", got)
+	}
+	w.receive(client, &pb.FindApps{Id: "/shop/web"})
+	for name, got := range map[string]*pb.App{"planned": planned, "stored": lastSent[*pb.AppsFound](w).Apps[0].App} {
+		if !got.GetConfined() || got.Container.Docker.GetImage() != "web:1" {
+			t.Errorf("the %s app is %v, want web:1, confined", name, got)
 		}
 	}
 }

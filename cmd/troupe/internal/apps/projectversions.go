@@ -43,7 +43,7 @@ type shownRevision struct {
 	Images map[string][]string `json:"images"`
 	// ChangedSince names the apps, jobs and secrets that differ from the current revision.
 	ChangedSince []string `json:"changedSince,omitempty"`
-	// Skipped names the apps that the current revision hasn't restored, if it is a rollback.
+	// Skipped names the apps that a rollback hasn't restored.
 	Skipped []string `json:"skipped,omitempty"`
 }
 
@@ -71,11 +71,6 @@ func (p marathonAddress) listRevisions(ctx context.Context, log io.Writer, group
 				fmt.Fprintf(log, "warning: failed to compare the jobs and secrets with revision %d: %v\n", r.Number, err)
 			}
 			shown.Result, shown.ChangedSince = "current", append(found.Modified, others...)
-			if shown.Skipped, err = p.skippedBy(ctx, group, r, found); err != nil {
-				fmt.Fprintf(log, "warning: failed to compare the apps with revision %d: %v\n", r.Restores, err)
-			} else if shown.Skipped != nil {
-				shown.Changes[0] = "partial " + shown.Changes[0]
-			}
 		}
 		all, listed.Names = append(all, shown), append(listed.Names, fmt.Sprint(r.Number))
 	}
@@ -83,23 +78,11 @@ func (p marathonAddress) listRevisions(ctx context.Context, log io.Writer, group
 	return listed, nil
 }
 
-// skippedBy returns the apps that are unchanged since the current revision, and differ from the one that it has restored.
-func (p marathonAddress) skippedBy(ctx context.Context, group string, current *pb.Revision, found *pb.RevisionsFound) (ids []string, err error) {
-	if !slices.ContainsFunc(found.Revisions, func(r *pb.Revision) bool { return r.Number == current.Restores }) {
-		return nil, nil
-	}
-	again, err := readRevisions(ctx, p.api, group, fmt.Sprint("?rollback=", current.Restores))
-	for _, app := range again.Rollback.GetApps() {
-		if app.After != nil && !slices.Contains(again.Modified, app.After.GetId()) {
-			ids = append(ids, app.After.GetId())
-		}
-	}
-	return ids, err
-}
-
 func showRevision(r *pb.Revision) shownRevision {
 	shown := shownRevision{Revision: r.Number, Time: r.StartedAt, Result: revisionResults[r.State], Author: r.Author, Changes: []string{}, Images: map[string][]string{}}
-	if r.Restores != 0 {
+	if shown.Skipped = r.Skipped; len(r.Skipped) > 0 {
+		shown.Changes = append(shown.Changes, fmt.Sprint("partial rollback to ", r.Restores))
+	} else if r.Restores != 0 {
 		shown.Changes = append(shown.Changes, fmt.Sprint("rollback to ", r.Restores))
 	}
 	for _, a := range r.Apps {
