@@ -451,7 +451,7 @@ type AppStatus struct {
 	Readiness []*ReadinessCheckResult `protobuf:"bytes,9,rep,name=readiness" json:"readiness,omitempty"`
 	// Only for pods.
 	Instances []*InstanceRecord `protobuf:"bytes,10,rep,name=instances" json:"instances,omitempty"`
-	// Of one app that was asked for by its id.
+	// Of one app that was asked for by its id. In a list, of the apps that have a deployment and a failure.
 	Rollout *Rollout `protobuf:"bytes,11,opt,name=rollout" json:"rollout,omitempty"`
 	// Of one app that was asked for by its id.
 	Domains []*DomainStatus `protobuf:"bytes,58,rep,name=domains" json:"domains,omitempty"`

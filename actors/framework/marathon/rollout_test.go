@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appstate"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )
@@ -28,6 +29,7 @@ import (
 //	rejected N            the master reports that the offer for the Nth task was no longer valid
 //	move N...             marks these tasks as leaving
 //	command N             prints the command of the Nth task
+//	states                prints the states of the apps in a list
 //	steps                 prints the remaining steps of all deployments
 //	slots APP             prints the app's stored rollout, with the commands of its versions
 //	unroll APP            removes the app's stored rollout, which version 0.3.0 didn't write
@@ -53,6 +55,13 @@ func (w *world) rollOut(t *testing.T, d *datadriven.TestData) {
 		w.receive(client, &pb.DeleteRun{Id: run, Force: d.HasArg("force")})
 	case "move":
 		w.receive(client, &pb.MoveInstances{TaskIds: tasks})
+	case "states":
+		for _, effect := range w.rt.Receive(client, &pb.FindApps{}) {
+			found, _ := effect.Msg.(*pb.AppsFound)
+			for _, status := range found.GetApps() {
+				fmt.Fprintln(&w.out, status.App.GetId(), appstate.Of(status))
+			}
+		}
 	case "steps":
 		for _, effect := range w.rt.Receive(client, &pb.FindDeployments{}) {
 			if found, ok := effect.Msg.(*pb.DeploymentsFound); ok {

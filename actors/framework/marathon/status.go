@@ -48,6 +48,9 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 	for a := range m.visibleApps(appid.Absolute(msg.Group)) {
 		if a.definition() != nil && definition.IsPod(a.definition()) == msg.Pods && (msg.Domain == "" || slices.Contains(routed, a.id())) {
 			status := m.status(a, !msg.WithoutTasks)
+			if status.Deployments != nil && status.LastFailure != nil { // The rollout shows whether the app has recovered.
+				status.Rollout = m.rollout(s, a)
+			}
 			if msg.Domain != "" {
 				status.Domains = m.domainsOf(s, a, m.describeOwner)
 			}

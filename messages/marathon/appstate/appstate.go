@@ -24,7 +24,7 @@ func Of(status *pb.AppStatus) string {
 	wanted, deploying := app.GetInstances(), len(status.Deployments) > 0
 	switch {
 	// A failure before the app was scaled doesn't count for that deployment.
-	case deploying && HasFailed(status) && status.LastFailure.GetVersion() == app.GetVersion():
+	case deploying && HasFailed(status) && status.LastFailure.GetVersion() == app.GetVersion() && !hasRecovered(status):
 		return Failing
 	case deploying:
 		return Deploying
@@ -38,6 +38,12 @@ func Of(status *pb.AppStatus) string {
 		return Waiting
 	}
 	return Running
+}
+
+// hasRecovered reports whether all instances of an app's latest definition are ready. Its deployment may still wait for other apps.
+func hasRecovered(status *pb.AppStatus) bool {
+	r := status.Rollout
+	return (r.GetPhase() == pb.RolloutRecord_PROGRESSING || r.GetPhase() == pb.RolloutRecord_COMPLETE) && r.Failures == 0 && r.Ready >= status.App.GetInstances()
 }
 
 // HasFailed reports whether an app should have instances, and one with its current configuration has failed. A kill on request, as

@@ -24,7 +24,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/marathon/appstate"
 )
 
 // Commands returns the commands of this package.
@@ -146,7 +145,7 @@ func newAppListCommand() *cobra.Command {
 	group := command.Flags().String("group", "", "list only the apps of this group")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			apps, err := way.Apps(ctx, marathonapi.EmbedLastFailure)
+			apps, err := way.Apps(ctx, marathonapi.EmbedLastFailure, marathonapi.EmbedRollout)
 			if err != nil {
 				return cli.Listed{}, err
 			}
@@ -167,7 +166,7 @@ func newAppListCommand() *cobra.Command {
 					if len(app.HealthChecks) > 0 {
 						healthy = strconv.Itoa(app.TasksHealthy)
 					}
-					fmt.Fprintf(table, "%s\t%d/%d\t%s\t%s\n", cli.Printable(app.ID), app.TasksRunning, app.Instances, healthy, way.listedStatus(ctx, app, waits))
+					fmt.Fprintf(table, "%s\t%d/%d\t%s\t%s\n", cli.Printable(app.ID), app.TasksRunning, app.Instances, healthy, app.Status(waits))
 				}
 				return table.Flush()
 			}}
@@ -178,16 +177,6 @@ func newAppListCommand() *cobra.Command {
 		})
 	}
 	return command
-}
-
-// listedStatus returns the status of an app from a list. Lists lack the rollouts, which show whether a failure is over.
-func (p marathonAddress) listedStatus(ctx context.Context, app marathonapi.App, waits map[string]string) string {
-	if app.Status(waits) == appstate.Failing {
-		if whole, err := p.App(ctx, app.ID, marathonapi.EmbedRollout); err == nil {
-			app.Rollout = whole.Rollout
-		}
-	}
-	return app.Status(waits)
 }
 
 func newAppScaleCommand() *cobra.Command {

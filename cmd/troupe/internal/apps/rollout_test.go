@@ -84,15 +84,3 @@ func TestNoAdviceToPromoteUnreadyCanaries(t *testing.T) {
 		}
 	}
 }
-
-func TestRecoveredAppIsNotFailing(t *testing.T) {
-	for ready, want := range map[string]string{"0": "failing", "1": "deploying"} {
-		c := changeWith(t, `{"id": "/db", "instances": 1, "tasksRunning": 1, "version": "2", "deployments": [{"id": "1"}],
-			"lastTaskFailure": {"state": "TASK_FAILED", "version": "2"}, "rollout": {"phase": "COMPLETE", "ready": `+ready+`}}`)
-		app, err := c.App(t.Context(), "/db")
-		app.Rollout = marathonapi.Rollout{}
-		if got := c.listedStatus(t.Context(), app, nil); got != want || err != nil {
-			t.Errorf("%s ready: got %q, %v; want %q", ready, got, err, want)
-		}
-	}
-}

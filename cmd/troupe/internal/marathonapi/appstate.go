@@ -24,14 +24,12 @@ func (a App) Status(waits map[string]string) string {
 	case waits[a.ID] != "":
 		return waits[a.ID]
 	}
-	last := a.LastTaskFailure
+	last, r := a.LastTaskFailure, a.Rollout
 	status := &pb.AppStatus{
 		App:     &pb.App{Instances: new(int32(a.Instances)), Version: &a.Version, EveryAgent: new(a.IsComputed())},
 		Running: int32(a.TasksRunning), Finished: int32(a.TasksFinished), Deployments: make([]string, len(a.Deployments)),
 		LastFailure: &pb.TaskFailure{State: &last.State, Version: &last.Version, Termination: a.LastEnd()},
-	}
-	if r := a.Rollout; r.Phase != "" && r.Failures == 0 && r.Ready >= a.Instances { // It has recovered, and only waits for other apps.
-		status.LastFailure = nil
+		Rollout:     &pb.Rollout{Phase: pb.RolloutRecord_Phase(pb.RolloutRecord_Phase_value[r.Phase]), Ready: int32(r.Ready), Failures: int32(r.Failures)},
 	}
 	if state := appstate.Of(status); state != appstate.Waiting {
 		return state
