@@ -111,7 +111,7 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*p
 		next.Releases = append(next.Releases, change.Releases...)
 	}
 	next.Skipped, next.Releases = skipped, slices.Compact(slices.Sorted(slices.Values(next.Releases)))
-	op, refused := operation.NewForRevision(msg, planned, next, appsView{m, s})
+	op, refused := operation.New(msg, planned, revisingView{appsView{m, s}, next})
 	if refused == nil {
 		op.Baselines = p.Baselines(next, view)
 	}
@@ -291,6 +291,14 @@ func (m *Marathon) projectTroubles(s *framework.Session) (found []*trouble.Troub
 	}
 	return found
 }
+
+// revisingView implements operation.Cluster for the request that starts a revision.
+type revisingView struct {
+	appsView
+	next *pb.Revision
+}
+
+func (v revisingView) NextRevision() *pb.Revision { return v.next }
 
 // projectView implements revision.Cluster.
 type projectView struct {

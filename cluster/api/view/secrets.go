@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/cluster/api/internal/revision"
 	"github.com/troupe-project/troupe/messages/local"
-	"github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -90,7 +90,7 @@ func (v *OfMaster) AddSecretUsers(list []*local.SecretInfo, principals []string)
 			}
 			user.Tasks++
 			changed := secret.Changed
-			if !slices.Contains(secret.Revisions.GetHolders(), RevisionOf(task.Labels)) {
+			if !slices.Contains(secret.Revisions.GetHolders(), revision.KeyOf(task.Labels)) {
 				changed = max(changed, secret.Revisions.GetCommitted())
 			}
 			if started, ok := task.FirstTimestamp(); ok && started < changed {
@@ -162,14 +162,4 @@ func (v *OfMaster) SecretDemands(principals []string) (demands []SecretDemand) {
 		}
 	}
 	return demands
-}
-
-// RevisionOf returns the key of the revision whose prepared values a task gets, if there are any.
-func RevisionOf(labels *mesos.Labels) string {
-	for _, label := range labels.GetLabels() {
-		if label.GetKey() == marathon.SecretsLabel {
-			return label.GetValue()
-		}
-	}
-	return ""
 }

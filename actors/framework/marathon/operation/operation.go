@@ -67,7 +67,13 @@ type Step struct {
 // New returns the operation for a request, in which no part has begun. planned contains the effects of the changes of APPLY.
 func New(request *pb.StartOperation, planned []*pb.PlannedChange, c Cluster) (*pb.Operation, *pb.Refused) {
 	o := &operation{&pb.Operation{Format: Format, Request: proto.CloneOf(request)}, c}
-	if refused := o.plan(planned); refused != nil {
+	var refused *pb.Refused
+	if r, ok := c.(reviser); ok {
+		refused = o.planRevision(planned, r.NextRevision())
+	} else {
+		refused = o.plan(planned)
+	}
+	if refused != nil {
 		return nil, refused
 	}
 	return o.Operation, nil

@@ -15,10 +15,11 @@ import (
 // This file contains what differs for the operation of a project's revision. With a rollback, its apps form one part, and a failure
 // restores all of them. The former versions still have their secrets, because only a commit replaces those.
 
-// NewForRevision is like New, for a request that starts a revision. It refuses the request if any of its parts would be refused because of
-// another deployment.
-func NewForRevision(request *pb.StartOperation, planned []*pb.PlannedChange, revision *pb.Revision, c Cluster) (*pb.Operation, *pb.Refused) {
-	o := &operation{&pb.Operation{Format: Format, Request: proto.CloneOf(request)}, c}
+// reviser is the Cluster for a request that starts a revision.
+type reviser interface{ NextRevision() *pb.Revision }
+
+// planRevision is like plan, but refuses the request if any of its parts would be refused because of another deployment.
+func (o *operation) planRevision(planned []*pb.PlannedChange, revision *pb.Revision) *pb.Refused {
 	o.Inherited = slices.DeleteFunc(proto.CloneOf(revision).Apps, func(a *pb.RevisedApp) bool { return !a.Changed })
 	o.Request.Revocable = append(o.Request.Revocable, revision.Secrets...)
 	var changed []string
@@ -27,10 +28,7 @@ func NewForRevision(request *pb.StartOperation, planned []*pb.PlannedChange, rev
 			changed = append(changed, change.After.GetId())
 		}
 	}
-	if refused := cmp.Or(o.plan(planned), o.checkUnlocked(changed)); refused != nil {
-		return nil, refused
-	}
-	return o.Operation, nil
+	return cmp.Or(o.plan(planned), o.checkUnlocked(changed))
 }
 
 func (o *operation) inherited(id string) *pb.RevisedApp {

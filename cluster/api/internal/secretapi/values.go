@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
-	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/cluster/api/internal/revision"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/internal/htpasswd"
 	"github.com/troupe-project/troupe/cluster/secretstore"
@@ -86,7 +86,7 @@ func (s *Server) ServeValue(w http.ResponseWriter, r *http.Request) error {
 	if err := secrets.CheckScope(request.Name, secrets.GroupOf(task.Labels), secrets.IsConfined(task.Labels) || hosttask.IsRestricted(task.Labels)); err != nil {
 		return handler.Forbid(err)
 	}
-	value, changed, err := s.Store.GetForRevision(r.Context(), secrets.Name(request.Name), secrets.GroupOf(task.Labels), view.RevisionOf(task.Labels))
+	value, changed, err := s.Store.GetForRevision(r.Context(), secrets.Name(request.Name), secrets.GroupOf(task.Labels), revision.KeyOf(task.Labels))
 	if err != nil {
 		return err
 	}
