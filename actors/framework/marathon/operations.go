@@ -205,7 +205,7 @@ func (m *Marathon) checkRestrictionsStay(changes []definition.Change) *pb.Refuse
 	for _, restored := range changes {
 		for _, c := range changes {
 			isReplaced := c.ID == restored.ID || restored.Before == nil && c.After == nil
-			if restored.After != nil && c.Before != nil && isReplaced && (liftsRestrictions(c.Before, restored.After) || opensDomains(c.Before, restored.After)) {
+			if restored.After != nil && c.Before != nil && isReplaced && losesProtection(c.Before, restored.After) {
 				return refusal.Conflict("the previous definition of %s is less restricted. Apply a corrected definition. "+
 					"To give up the new restrictions instead, such as a password: troupe app cancel %s", restored.ID, c.ID)
 			}

@@ -19,7 +19,7 @@ import (
 
 // rollout returns the progress of an app and of its deployment.
 func (m *Marathon) rollout(s *framework.Session, a *app) *pb.Rollout {
-	rollout := &pb.Rollout{Ready: a.readyInstances() + a.record.GetFinished(), Failures: a.record.GetFailures(), Abort: a.record.Abort, Pulls: a.unfinishedPulls()}
+	rollout := &pb.Rollout{Ready: a.readyOrFinished(), Failures: a.record.GetFailures(), Abort: a.record.Abort, Pulls: a.unfinishedPulls()}
 	rollout.NeverHealthy = a.record.GetNeverHealthy()
 	rollout.ClosedPort = a.closedPort()
 	state := proto.CloneOf(a.record.Rollout)

@@ -57,6 +57,11 @@ func (m *Marathon) undoWouldOpenDomains(id string) bool {
 	return m.isUntried(latest) && opensDomains(latest, m.running(id))
 }
 
+// losesProtection reports whether the return to an earlier definition lifts a restriction of an app's tasks or domains.
+func losesProtection(latest, earlier *pb.App) bool {
+	return liftsRestrictions(latest, earlier) || opensDomains(latest, earlier)
+}
+
 // opensDomains reports whether the domains of the running definition lack a protection of the latest one.
 func opensDomains(latest, running *pb.App) bool {
 	now, before := latest.GetLabels(), running.GetLabels()

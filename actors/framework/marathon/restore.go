@@ -36,9 +36,7 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 	m.auditApps()
 	m.restored, m.rolesChanged = true, true
 	for _, a := range m.apps {
-		if a.holdsData() && !a.isSealed { // The slots come from the tasks again, as at the upgrade.
-			a.record.Rollout = nil
-		}
+		a.dropUnsealedRollout()
 		a.ready = a.readyInstances()
 		m.keepLevel(a) // An earlier version may have stored a higher one than necessary.
 		m.resumeShortfall(s, a)

@@ -347,7 +347,7 @@ func (v projectView) Condition(id string) revision.Condition {
 }
 
 func (projectView) LiftsRestrictions(latest, earlier *pb.App) bool {
-	return liftsRestrictions(latest, earlier) || opensDomains(latest, earlier)
+	return losesProtection(latest, earlier)
 }
 
 func (projectView) TakesOver(restored *pb.RestoredApp, other *pb.App) bool {

@@ -151,6 +151,9 @@ func (a *app) readyInstances() int32 {
 	return n
 }
 
+// readyOrFinished counts the instances that show that the current configuration works.
+func (a *app) readyOrFinished() int32 { return a.readyInstances() + a.record.GetFinished() }
+
 // noteFailed marks the latest version of an app as failed.
 func (m *Marathon) noteFailed(a *app) {
 	version := a.definition().GetVersion()

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
-	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -112,32 +111,6 @@ func (m *Marathon) beginRollout(a *app, had int) {
 	m.handle(a, rollout.Begun[*instance]{App: m.describe(a), Target: versionOf(a.current()), Had: had, Eager: !a.record.GetByOperation() && a.set == nil})
 }
 
-// adoptRollout derives the rollout of an app whose current version comes from Marathon 0.3.0 or earlier.
-func (m *Marathon) adoptRollout(a *app) {
-	current := a.current()
-	if current == nil {
-		a.record.Rollout = nil
-	}
-	if a.record.Rollout.GetTarget().GetVersion() == current.GetVersion() {
-		return
-	}
-	adopted := rollout.Adopted[*instance]{App: m.describe(a), Target: versionOf(current), Eager: m.locks[a.id()] == nil && a.set == nil}
-	adopted.HasFiles = appdata.Writes(current)
-	isUnproven, h := adopted.App.Deploying || a.fails() || a.hasOldInstances(), m.historyOf(a)
-	for n, def := range h.Versions {
-		if def.GetVersion() <= current.GetVersion() && (def != current || !isUnproven) && h.IsComplete(n) && def.GetInstances() > 0 {
-			adopted.Stable = versionOf(def)
-			break
-		}
-	}
-	a.record.Rollout = &pb.RolloutRecord{}
-	rollout.Handle(a.record.Rollout, adopted)
-	rollout.Handle(a.record.Rollout, a.failure(a.record.LastFailure.GetTaskId()))
-	if a.record.Rollout.Phase != pb.RolloutRecord_COMPLETE { // A complete one can be derived again, so an upgrade needn't write all apps.
-		m.keep(a)
-	}
-}
-
 // observe tells the rollout of an app about its instances.
 func (m *Marathon) observe(a *app, described rolloutApp) {
 	r := a.record.Rollout
@@ -182,7 +155,7 @@ func (m *Marathon) replace(s *framework.Session, i *instance) bool {
 
 // failure returns the event for the counted failures of an app, given the last failed task.
 func (a *app) failure(taskID string) rollout.Failed {
-	failed := rollout.Failed{Reason: pb.RolloutRecord_CRASHED, Failures: a.record.GetFailures(), Ready: a.readyInstances() + a.record.GetFinished()}
+	failed := rollout.Failed{Reason: pb.RolloutRecord_CRASHED, Failures: a.record.GetFailures(), Ready: a.readyOrFinished()}
 	if !strings.Contains(taskID, instanceInfix) { // It is the task of a pull.
 		failed.Reason = pb.RolloutRecord_NO_IMAGE
 	}

@@ -102,5 +102,5 @@ func (m *Marathon) timeOut(a *app) {
 	isStarting := slices.ContainsFunc(a.instances, func(i *instance) bool {
 		return !i.stale(current) && !i.ready() && !i.isInactive() && i.state != mesos.TaskState_TASK_UNREACHABLE
 	})
-	m.handle(a, rollout.TimedOut{AwaitsTarget: isStarting || isMissing && !a.isPulling(), Ready: a.readyInstances() + a.record.GetFinished()})
+	m.handle(a, rollout.TimedOut{AwaitsTarget: isStarting || isMissing && !a.isPulling(), Ready: a.readyOrFinished()})
 }

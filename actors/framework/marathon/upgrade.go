@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/troupe-project/troupe/actors/framework"
-	"github.com/troupe-project/troupe/actors/framework/marathon/internal/appdata"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -84,22 +83,4 @@ func (m *Marathon) restoreLevel(id string, level int) error {
 		a.level = level
 	}
 	return nil
-}
-
-// holdsData reports whether an app has held slots whose files a launch of the target could change.
-func (a *app) holdsData() bool {
-	return len(a.record.Rollout.GetHeld()) > 0 && appdata.Writes(a.current())
-}
-
-// keepSeal stores an additional entry while an app holdsData. Version 0.3.0 keeps the stored slots, but launches the target in them. It also
-// deletes this entry, so the next leader knows that they are outdated.
-func (m *Marathon) keepSeal(a *app) {
-	wasSealed := a.isSealed
-	switch a.isSealed = a.holdsData(); {
-	case a.isSealed == wasSealed:
-	case a.isSealed:
-		m.journal.Keep(keySeal+a.id(), wrapperspb.Bool(true))
-	default:
-		m.journal.Forget(keySeal + a.id())
-	}
 }

@@ -11,9 +11,9 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// This file decides whether a part has succeeded or failed. While an app gets a new configuration, the phase of its rollout is the verdict.
-// Tasks and failures are counted only where there is no phase: for scaling, for the first moments of an app that had no instances, and
-// with an earlier Marathon.
+// This file decides whether a part has succeeded or failed. During an update, the phase of the app's rollout determines the result. The
+// operation counts tasks and failures itself in three cases: for scaling, for the startup of an app that had no instances, and for
+// Marathon up to version 0.3.0, which reports no phase.
 
 const (
 	// Tolerated is the number of consecutive failures of new tasks after which a part has failed.
@@ -189,8 +189,8 @@ func isRollingOut(t *pb.Target, app *pb.AppStatus) bool {
 	return !t.Repeated && definition.ConfigurationOf(app.App) != t.Before.GetConfiguration() && phase > pb.RolloutRecord_PENDING && phase != pb.RolloutRecord_COMPLETE
 }
 
-// hasFailed reports whether the failures since a change end it. A rollout in progress has the verdict. They are counted only for a change
-// without one, such as scaling, and for an earlier Marathon.
+// hasFailed reports whether a change has failed, given its number of consecutive task failures. The phase of an incomplete rollout takes
+// precedence over that number.
 func hasFailed(r *pb.Rollout, failures int32) bool {
 	switch r.GetPhase() {
 	case pb.RolloutRecord_PROGRESSING, pb.RolloutRecord_STALLED:
