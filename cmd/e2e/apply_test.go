@@ -224,7 +224,7 @@ func TestSavedPlans(t *testing.T) {
 	a.run(0, []string{"cmd  exec sleep 1000 → exec sleep 999"}, "plan", plan, "web.yaml")
 	a.marathon.request("PUT", "/v2/apps/web", `{"mem": 33}`, 200, nil)
 	settled(t, a.marathon, "/web", 1)
-	a.run(1, []string{"/web was changed by somebody else since it was compared with the file"}, "apply", "plan")
+	a.run(1, []string{"/web has been modified since it was compared with the file"}, "apply", "plan")
 	if web := a.app("/web"); web.Cmd != "exec sleep 1000" {
 		t.Errorf("an outdated plan has changed the app to %+v", web)
 	}
@@ -246,7 +246,7 @@ func TestSavedPlans(t *testing.T) {
 	a.run(0, nil, "plan", plan, "job.yaml")
 	a.write("other.yaml", report+"retries: 4\n")
 	a.run(0, []string{"job report: changed"}, "apply", "other.yaml")
-	a.run(1, []string{"job report was changed by somebody else since it was compared with the file"}, "apply", "plan")
+	a.run(1, []string{"job report has been modified since it was compared with the file"}, "apply", "plan")
 	a.run(0, nil, "plan", plan, "job.yaml")
 	a.run(0, []string{"job report: changed"}, "apply", "plan")
 
@@ -266,8 +266,8 @@ func TestOutdatedPlanWithRemoval(t *testing.T) {
 	a.write("after.yaml", apps)
 	a.run(0, nil, "apply", "--var=n=1", "before.yaml")
 	for _, change := range []struct{ id, fields, refusal string }{
-		{"/shop/b", `{"mem": 33}`, "/shop/b was changed by somebody else"},
-		{"/shop/old", `{"mem": 33}`, "/shop/old was changed by somebody else"},
+		{"/shop/b", `{"mem": 33}`, "/shop/b has been modified"},
+		{"/shop/old", `{"mem": 33}`, "/shop/old has been modified"},
 		{"/shop/old", `{"instances": 1}`, "/shop/old has volumes that the plan hasn't shown"},
 	} {
 		a.run(0, nil, "plan", "--prune", "--var=n=2", "--save="+filepath.Join(a.folder, "plan"), "after.yaml")

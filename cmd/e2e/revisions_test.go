@@ -229,7 +229,7 @@ func TestRevisionOfSavedPlan(t *testing.T) {
 	p.succeeds("becomes the app /shop/mail", "plan", "--save="+plan, s.file("1", "good"))
 	p.fails("job shop_mail: not removed, because revision 2", "apply", plan)
 	p.succeeds("shop_mail", "job", "list")
-	p.fails("project /shop was changed by somebody else", "apply", plan)
+	p.fails("project /shop has been modified", "apply", plan)
 
 	s.services = fmt.Sprintf(isApp, true)
 	p.succeeds("", "plan", "--save="+plan, s.file("1", "good"))

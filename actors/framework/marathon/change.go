@@ -56,7 +56,7 @@ func (m *Marathon) changesOf(msg *pb.ChangeApps) ([]definition.Change, *pb.Refus
 		case seen[c.ID]:
 			return nil, refusal.Invalid("The app %s is listed more than once in the request", c.ID)
 		case asked.Declared && !msg.DryRun && c.Outdated():
-			return nil, refusal.Outdated("%s was changed by somebody else since it was compared with the file; run `troupe plan` again", c.ID)
+			return nil, refusal.Outdated("%s has been modified since it was compared with the file; run `troupe plan` again", c.ID)
 		}
 		if len(msg.Changes) > 1 {
 			c.At = fmt.Sprintf("(%d)", i)

@@ -157,7 +157,7 @@ func comparedVersion(service apps.Definition) string {
 }
 
 func errOutdated(name string) error {
-	return fmt.Errorf("%s was changed by somebody else since it was compared with the file; run `troupe plan` again", name)
+	return fmt.Errorf("%s has been modified since it was compared with the file; run `troupe plan` again", name)
 }
 
 // checkServices returns an error if an app of a saved plan has changed since, or if a removal would delete more than the plan has
