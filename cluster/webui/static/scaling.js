@@ -17,5 +17,5 @@ export const scalingLabel = ({everyAgent, autoscale, priority}) => {
 };
 
 /** @param {ScalingNote[]} notes */
-export const scalingNotes = (notes) => notes.length > 0 && h('div', {class: notes.some(({advice}) => advice) ? 'notice hint' : 'notice plain'}, h('strong', null, 'Scaling'),
+export const scalingNotes = (notes) => notes.length > 0 && h('div', {class: notes.some(({advice}) => advice) ? 'notice hint' : 'notice plain'}, h('strong', null, 'Notes on instances'),
   h('ul', null, notes.map(({text, advice}) => h('li', null, `${text[0].toUpperCase()}${text.slice(1)}. ${advice ?? ''}`))));
