@@ -62,7 +62,7 @@ func TestWebUIFormWithSecretAndVolume(t *testing.T) {
 	b.must("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/#/apps"}, nil)
 	b.press("New app")
 	b.fill("id", "/shop/web")
-	b.fill("cmd", `echo "length ${#PASSWORD}" >> files/log; cat files/log; exec sleep 1000`)
+	b.fill("cmd", `echo "length ${#PASSWORD}" >> files/log; cat files/log; export `+asWebApp+"=one; "+strings.TrimPrefix(webApp(t, "one")[0], "--command="))
 	b.fill("domain", "shop.localhost")
 	b.fill("secrets", "PASSWORD=shop/db")
 	b.fill("volumes", "data:files:8MB")
