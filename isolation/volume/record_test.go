@@ -44,6 +44,16 @@ func TestRecordOfFormat1CanBeRead(t *testing.T) {
 	}
 }
 
+// A copy that was closed for a move stays closed after an upgrade.
+func TestRecordOfMoveCanBeRead(t *testing.T) {
+	a := newAgent(t)
+	sample, err := os.ReadFile("testdata/record-moving.1")
+	must(t, err, os.WriteFile(a.recordFile(), sample, 0o600))
+	if found := a.sync(); found.Record.GetMovingTo() != "b" {
+		t.Errorf("got %v, want a move to b", found)
+	}
+}
+
 func TestInterruptedWriteLeavesOneRecord(t *testing.T) {
 	a := newAgent(t)
 	former := a.sync().Record
