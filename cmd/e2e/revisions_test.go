@@ -213,6 +213,24 @@ func TestRevisionsRollBackRenames(t *testing.T) {
 	p.fails("/shop/front is less restricted", "apply", "--rollback", s.file("bad", "good"))
 }
 
+// Only a forced rollback changes the data directory or the name of a database.
+func TestRevisionsRollBackDatabase(t *testing.T) {
+	c := startRevisionCluster(t)
+	if c == nil {
+		return
+	}
+	s := newRevisedShop(t, c, "shop")
+	p := s.commands
+	apply := func(build, name, directory string) {
+		s.services = fmt.Sprintf(`%s: {image: %q, stop_signal: SIGKILL, command: sleep 1000, volumes: ["data:/data"], environment: [PGDATA=%s],
+    healthcheck: {test: "true", ONCE}}`, name, s.image, directory)
+		p.succeeds("", "apply", "--prune", s.file(build, "good"))
+	}
+	apply("1", "db", "/data/a")
+	apply("1", "db", "/data/b")
+	p.fails("(?s)/shop/db  is skipped, because it may start without its data in /data.*nothing was changed", "app", "rollback", "--group", "shop")
+}
+
 // A saved plan is a revision, and undoes no later change. A job that becomes an app stays until the app has succeeded.
 func TestRevisionOfSavedPlan(t *testing.T) {
 	c := startRevisionCluster(t)

@@ -350,6 +350,10 @@ func (projectView) LiftsRestrictions(latest, earlier *pb.App) bool {
 	return losesProtection(latest, earlier)
 }
 
+func (v projectView) SeparationWarning(latest, earlier *pb.App) string {
+	return v.m.volumeView().SeparationWarning(definition.Change{ID: latest.GetId(), Before: latest, After: earlier})
+}
+
 func (projectView) TakesOver(restored *pb.RestoredApp, other *pb.App) bool {
 	id := restored.After.GetId()
 	return operation.Successors(other, map[string]*pb.App{id: restored.Before}, map[string]*pb.App{id: restored.After}) != nil

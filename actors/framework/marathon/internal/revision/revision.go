@@ -54,6 +54,8 @@ type Cluster interface {
 	Condition(id string) Condition
 	// LiftsRestrictions reports whether an earlier definition is less restricted than the latest one.
 	LiftsRestrictions(latest, earlier *pb.App) bool
+	// SeparationWarning returns why an earlier definition may not find the data of the latest one, without a subject; empty if it would.
+	SeparationWarning(latest, earlier *pb.App) string
 	// TakesOver reports whether a restored app needs a domain, a port or a volume of another app.
 	TakesOver(restored *pb.RestoredApp, other *pb.App) bool
 }

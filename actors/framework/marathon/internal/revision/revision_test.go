@@ -28,6 +28,7 @@ func (oneApp) Version(_, version string) *pb.App       { return web(version, 1) 
 func (oneApp) Images(*pb.App) []string                 { return nil }
 func (c oneApp) Condition(string) Condition            { return c.condition }
 func (c oneApp) LiftsRestrictions(_, _ *pb.App) bool   { return c.lifts }
+func (oneApp) SeparationWarning(_, _ *pb.App) string   { return "" }
 func (oneApp) TakesOver(*pb.RestoredApp, *pb.App) bool { return false }
 
 func keyAt(offset time.Duration) string { return epoch.Add(offset).Format(values.TimeFormat) }

@@ -134,6 +134,9 @@ func obstacle(latest, earlier *pb.App, c Cluster) string {
 	case c.LiftsRestrictions(latest, earlier):
 		return "it would lose a restriction"
 	}
+	if warning := c.SeparationWarning(latest, earlier); warning != "" {
+		return "it " + warning
+	}
 	return ""
 }
 
