@@ -173,9 +173,10 @@ func TestRevisionsRollBack(t *testing.T) {
 	if c.marathon.request("GET", "/v2/runs", "", http.StatusOK, &runs); len(runs.Runs) != 3 {
 		t.Errorf("got the releases %v, want only those of the three applies", runs.Runs)
 	}
-	p.fails("has no earlier revision", "app", "rollback", "--group", "shop")
+	p.fails("(?s)restoring revision 1 .*nothing was changed", "app", "rollback", "--group", "shop")
 	p.fails("has no earlier version", "app", "rollback", "shop/web")
-	p.succeeds("~ app /shop/db", "app", "rollback", "--group", "shop", "--revision=1", "--force")
+	p.succeeds("(?s)restoring revision 1 .*~ app /shop/db", "app", "rollback", "--group", "shop", "--force")
+	p.fails("has no earlier revision", "app", "rollback", "--group", "shop")
 	p.succeeds(`current +- +rollback to 1.*\n4 .*partial rollback to 1`, "app", "versions", "--group", "shop")
 	p.succeeds("TAG=1", "exec", "shop/db", "--", "env")
 
@@ -207,7 +208,7 @@ func TestRevisionsRollBackRenames(t *testing.T) {
 	apply("front", "mail", "10.0.0.8/30")
 	p.fails("/shop/front  is skipped, because it would lose a restriction", "app", "rollback", "--group", "shop")
 	p.fails("(?s)lose a restriction of /shop/front.*! app /shop/front.*nothing was changed", "app", "rollback", "--group", "shop", "--revision=2", "--prune")
-	p.fails("(?s)job shop_mail was added later.*job shop_post: restored.*is partial", "app", "rollback", "--group", "shop", "--revision=2", "--prune=false")
+	p.fails("(?s)job shop_mail was added later.*would lack app /shop/site.*--force --prune=false", "app", "rollback", "--group", "shop", "--revision=2", "--prune=false")
 
 	s.services = strings.Replace(s.services, "/30", "/32", 1)
 	p.fails("/shop/front is less restricted", "apply", "--rollback", s.file("bad", "good"))
@@ -229,6 +230,24 @@ func TestRevisionsRollBackDatabase(t *testing.T) {
 	apply("1", "db", "/data/a")
 	apply("1", "db", "/data/b")
 	p.fails("(?s)/shop/db  is skipped, because it may start without its data in /data.*nothing was changed", "app", "rollback", "--group", "shop")
+
+	apply("2", "pg", "/data/b")
+	const forced = "app rollback --group /shop --revision=2 --force --prune"
+	for _, flag := range []string{"--yes", "--prune"} {
+		p.fails("nothing was changed, because the project would lack app /shop/db.*"+forced, "app", "rollback", "--group", "shop", flag)
+	}
+	var next struct{ Key string }
+	c.marathon.request("GET", "/v2/revisions/shop?newKey=true", "", http.StatusOK, &next)
+	c.marathon.request("POST", "/v2/operations", `{"kind": "apply", "revision": {"group": "/shop", "restores": 2, "key": "`+next.Key+`"}}`, http.StatusConflict, nil)
+	s.awaitApps("2 good", "web")
+	p.succeeds("/shop/pg: deleted", strings.Fields(forced)...)
+	p.succeeds("PGDATA=/data/b", "exec", "shop/db", "--", "env")
+
+	// A skipped removal also makes a rollback partial, so the next one has the same target.
+	s.services = strings.Replace(s.services, "pg:", "db:", 1) + `, cache: {BASE, command: sleep 1000, volumes: ["/cache"], healthcheck: {test: "true", ONCE}}`
+	p.succeeds("", "apply", s.file("3", "good"))
+	p.fails("skipped app /shop/cache.*--revision=4 --force --prune", "app", "rollback", "--group", "shop", "--prune")
+	p.succeeds("(?s)restoring revision 4 .*/shop/cache: deleted", "app", "rollback", "--group", "shop", "--prune", "--force")
 }
 
 // A saved plan is a revision, and undoes no later change. A job that becomes an app stays until the app has succeeded.

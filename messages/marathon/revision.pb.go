@@ -169,7 +169,7 @@ type Revision struct {
 	OperationId string `protobuf:"bytes,12,opt,name=operation_id,json=operationId" json:"operation_id,omitempty"`
 	// See RevisionRequest.
 	AwaitedRemovals []string `protobuf:"bytes,13,rep,name=awaited_removals,json=awaitedRemovals" json:"awaited_removals,omitempty"`
-	// For a rollback: the apps that it hasn't restored.
+	// For a rollback: the apps and jobs that it hasn't restored or removed. Only the IDs of apps begin with a slash.
 	Skipped       []string `protobuf:"bytes,14,rep,name=skipped" json:"skipped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -405,7 +405,9 @@ type RevisionRequest struct {
 	// The apps that must be removed before the jobs change, because these take over their work or volumes.
 	AwaitedRemovals []string `protobuf:"bytes,7,rep,name=awaited_removals,json=awaitedRemovals" json:"awaited_removals,omitempty"`
 	// The number of a revision to restore. Marathon then determines `apps`, and the changes of the operation.
-	Restores      uint32 `protobuf:"varint,8,opt,name=restores" json:"restores,omitempty"`
+	Restores uint32 `protobuf:"varint,8,opt,name=restores" json:"restores,omitempty"`
+	// The jobs and removals that the rollback skips. Marathon adds the apps that it skips itself.
+	Skipped       []string `protobuf:"bytes,9,rep,name=skipped" json:"skipped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -494,6 +496,13 @@ func (x *RevisionRequest) GetRestores() uint32 {
 		return x.Restores
 	}
 	return 0
+}
+
+func (x *RevisionRequest) GetSkipped() []string {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
 }
 
 // Response: RevisionsFound.
@@ -814,7 +823,7 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\x06images\x18\x03 \x03(\tR\x06images\x12\x18\n" +
 	"\achanged\x18\x04 \x01(\bR\achanged\x12%\n" +
 	"\x0eformer_version\x18\x05 \x01(\tR\rformerVersion\x12\x18\n" +
-	"\aawaited\x18\x06 \x01(\bR\aawaited\"\xe5\x01\n" +
+	"\aawaited\x18\x06 \x01(\bR\aawaited\"\xff\x01\n" +
 	"\x0fRevisionRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
@@ -823,7 +832,8 @@ const file_marathon_revision_proto_rawDesc = "" +
 	"\fchanged_jobs\x18\x05 \x03(\tR\vchangedJobs\x12\x18\n" +
 	"\asecrets\x18\x06 \x03(\tR\asecrets\x12)\n" +
 	"\x10awaited_removals\x18\a \x03(\tR\x0fawaitedRemovals\x12\x1a\n" +
-	"\brestores\x18\b \x01(\rR\brestores\"\xa5\x01\n" +
+	"\brestores\x18\b \x01(\rR\brestores\x12\x18\n" +
+	"\askipped\x18\t \x03(\tR\askipped\"\xa5\x01\n" +
 	"\rFindRevisions\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x17\n" +
 	"\anew_key\x18\x02 \x01(\bR\x06newKey\x12!\n" +

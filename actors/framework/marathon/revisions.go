@@ -86,18 +86,15 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*p
 	}
 	m.followRevision(s, msg.Revision.Group)
 	p, view := m.project(msg.Revision.Group), projectView{m, s}
-	var skipped []string
 	if msg.Revision.Restores != 0 {
 		plan, refused := p.PlanRollback(msg.Revision.Restores, msg.Settings.GetForce(), view)
 		if refused != nil {
 			return nil, nil, refused
 		}
-		for _, id := range msg.Remove {
-			if !slices.ContainsFunc(plan.Apps, func(a *pb.RestoredApp) bool { return a.Before.GetId() == id && a.After == nil && a.Skipped == "" }) {
-				return nil, nil, refusal.Outdated("The plan of the rollback doesn't remove %s; run the command again", id)
-			}
+		if refused := revision.CheckRollback(plan, msg.Remove); refused != nil {
+			return nil, nil, refused
 		}
-		msg, skipped = withRestoredApps(msg, plan)
+		msg = withRestoredApps(msg, plan)
 	}
 	next, refused := p.Next(msg, view)
 	if refused != nil {
@@ -110,7 +107,7 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*p
 	for _, change := range planned {
 		next.Releases = append(next.Releases, change.Releases...)
 	}
-	next.Skipped, next.Releases = skipped, slices.Compact(slices.Sorted(slices.Values(next.Releases)))
+	next.Releases = slices.Compact(slices.Sorted(slices.Values(next.Releases)))
 	op, refused := operation.New(msg, planned, revisingView{appsView{m, s}, next})
 	if refused == nil {
 		op.Baselines = p.Baselines(next, view)
@@ -118,8 +115,8 @@ func (m *Marathon) newRevision(s *framework.Session, msg *pb.StartOperation) (*p
 	return next, op, refused
 }
 
-// withRestoredApps returns a copy of a request with the changes of a rollback, and the IDs of the apps that it doesn't restore.
-func withRestoredApps(msg *pb.StartOperation, plan *pb.RollbackPlan) (_ *pb.StartOperation, skipped []string) {
+// withRestoredApps returns a copy of a request with the changes of a rollback.
+func withRestoredApps(msg *pb.StartOperation, plan *pb.RollbackPlan) *pb.StartOperation {
 	msg = proto.CloneOf(msg)
 	for _, a := range plan.Revision.Apps {
 		msg.Revision.Apps = append(msg.Revision.Apps, a.Id)
@@ -128,12 +125,12 @@ func withRestoredApps(msg *pb.StartOperation, plan *pb.RollbackPlan) (_ *pb.Star
 		switch {
 		case a.After == nil:
 		case a.Skipped != "":
-			skipped = append(skipped, a.After.GetId())
+			msg.Revision.Skipped = append(msg.Revision.Skipped, a.After.GetId())
 		default:
 			msg.Changes = append(msg.Changes, &pb.AppChange{App: a.After, Kind: pb.AppChange_RESTORE, AcceptedWriters: msg.Revision.Apps})
 		}
 	}
-	return msg, skipped
+	return msg
 }
 
 func (m *Marathon) admitRevision(s *framework.Session, msg *pb.StartOperation) *pb.Refused {

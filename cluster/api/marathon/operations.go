@@ -65,9 +65,9 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 		Rollback, Together                         bool
 		TimeoutSeconds                             float64
 		Revision                                   *struct {
-			Group, Key                                        string
-			Apps, Jobs, ChangedJobs, Secrets, AwaitedRemovals []string
-			Restores                                          uint32
+			Group, Key                                                 string
+			Apps, Jobs, ChangedJobs, Secrets, AwaitedRemovals, Skipped []string
+			Restores                                                   uint32
 		}
 	}
 	if !g.readStrictly(w, r, &body) { // A misspelled rollback must not be ignored.
@@ -93,7 +93,7 @@ func (g *Gateway) startOperation(w http.ResponseWriter, r *http.Request) {
 	if v := body.Revision; v != nil {
 		request.Revision = &pb.RevisionRequest{
 			Group: appid.Absolute(v.Group), Key: v.Key, Apps: web.Convert(v.Apps, appid.Absolute), Jobs: v.Jobs, ChangedJobs: v.ChangedJobs,
-			Secrets: v.Secrets, AwaitedRemovals: web.Convert(v.AwaitedRemovals, appid.Absolute), Restores: v.Restores,
+			Secrets: v.Secrets, AwaitedRemovals: web.Convert(v.AwaitedRemovals, appid.Absolute), Restores: v.Restores, Skipped: v.Skipped,
 		}
 	}
 	var ok bool

@@ -28,6 +28,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
 // This file contains `troupe app versions --group` and `troupe app rollback --group`.
@@ -43,7 +44,7 @@ type shownRevision struct {
 	Images map[string][]string `json:"images"`
 	// ChangedSince names the apps, jobs and secrets that differ from the current revision.
 	ChangedSince []string `json:"changedSince,omitempty"`
-	// Skipped names the apps that a rollback hasn't restored.
+	// Skipped names the apps and jobs that a rollback hasn't restored or removed.
 	Skipped []string `json:"skipped,omitempty"`
 }
 
@@ -180,8 +181,9 @@ func (f rollouts) rollBackProject(command *cobra.Command, group string, number i
 	if *f.quiet {
 		out = io.Discard
 	}
-	effects := plan.print(out)
-	if err := effects.check(command.Flags().Changed("prune")); err != nil {
+	effects, hasDecided := plan.print(out), command.Flags().Changed("prune")
+	forced := plan.forcedCommand(effects, hasDecided)
+	if err := effects.check(hasDecided, forced); err != nil {
 		return cli.Refused(fmt.Errorf("nothing was changed, because %w", err))
 	}
 	if !yes {
@@ -190,6 +192,7 @@ func (f rollouts) rollBackProject(command *cobra.Command, group string, number i
 		}
 	}
 	started, verbs := &Revision{Group: group, Key: found.Key, Jobs: target.Jobs, Restores: target.Number}, map[string]string{}
+	started.Skipped = slices.Collect(maps.Keys(plan.jobs.GetSkipped()))
 	for _, job := range plan.jobs.GetChanges() {
 		started.ChangedJobs, verbs[job.After.GetName()] = append(started.ChangedJobs, job.After.GetName()), "restored"
 	}
@@ -200,6 +203,8 @@ func (f rollouts) rollBackProject(command *cobra.Command, group string, number i
 		for _, app := range plan.Apps {
 			if app.After == nil && app.Skipped == "" {
 				started.AwaitedRemovals = append(started.AwaitedRemovals, app.Before.GetId())
+			} else if app.After == nil {
+				started.Skipped = append(started.Skipped, app.Before.GetId())
 			}
 		}
 	}
@@ -209,10 +214,21 @@ func (f rollouts) rollBackProject(command *cobra.Command, group string, number i
 	}
 	_, other := f.Conclude(command.Context(), out, chronos, started, verbs, err != nil)
 	if err = errors.Join(err, other); err == nil && effects.skipped != nil {
-		return fmt.Errorf("the rollback is partial, because it has skipped %s; to complete it, run the command with --revision=%d --force",
-			joinTitles(effects.skipped), target.Number)
+		return fmt.Errorf("the rollback is partial, because it has skipped %s; to complete it: %s", joinTitles(effects.skipped), forced)
 	}
 	return err
+}
+
+// forcedCommand returns the command for the same rollback without skipped services.
+func (plan projectRollback) forcedCommand(e rollbackEffects, hasDecided bool) string {
+	words := []string{"troupe", "app", "rollback", "--group", plan.group, fmt.Sprint("--revision=", plan.Revision.Number), "--force"}
+	switch {
+	case hasDecided && !plan.prune:
+		words = append(words, "--prune=false")
+	case plan.prune, e.absent != nil && e.kept != nil:
+		words = append(words, "--prune")
+	}
+	return text.ShellLine(words...)
 }
 
 // prepareJobs completes the plan, and gives Chronos its part.
@@ -254,15 +270,15 @@ type rollbackEffects struct{ changed, created, removed, kept, skipped, absent []
 
 // check returns why a rollback can't begin. Any later service may be a deleted one under a new name, which only the user knows. Its work
 // must neither run twice nor end unnoticed. hasDecided means that the command line has a value for --prune.
-func (e rollbackEffects) check(hasDecided bool) error {
+func (e rollbackEffects) check(hasDecided bool, forcedCommand string) error {
 	switch {
+	case e.absent != nil:
+		return fmt.Errorf("the project would lack %s; to restore all services: %s", joinTitles(e.absent), forcedCommand)
 	case e.skipped != nil && len(e.changed)+len(e.created)+len(e.removed) == 0:
-		return errors.New("all services that differ were skipped")
+		return errors.New("all services that differ were skipped; to restore them: " + forcedCommand)
 	case e.created != nil && e.kept != nil && !hasDecided:
 		return fmt.Errorf("%s would run again in addition to the later %s; remove the later services with --prune, or keep them with --prune=false",
 			joinTitles(e.created), joinTitles(e.kept))
-	case e.absent != nil && e.removed != nil:
-		return fmt.Errorf("--prune would remove %s without restoring %s; add --force, or omit --prune", joinTitles(e.removed), joinTitles(e.absent))
 	}
 	return nil
 }
@@ -350,8 +366,8 @@ func (plan projectRollback) print(out io.Writer) (e rollbackEffects) {
 
 // settingsOf returns the JSON of a definition, without its version.
 func settingsOf(definition proto.Message) (fields map[string]any) {
-	text, _ := protojson.Marshal(definition) // It was decoded from JSON.
-	_ = json.Unmarshal(text, &fields)
+	encoded, _ := protojson.Marshal(definition) // It was decoded from JSON.
+	_ = json.Unmarshal(encoded, &fields)
 	delete(fields, "version")
 	delete(fields, "versionInfo")
 	labels, _ := fields["labels"].(map[string]any)

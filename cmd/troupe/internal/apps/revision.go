@@ -32,6 +32,7 @@ type Revision struct {
 	Secrets         []string `json:"secrets,omitempty"`
 	AwaitedRemovals []string `json:"awaitedRemovals,omitempty"`
 	Restores        uint32   `json:"restores,omitempty"`
+	Skipped         []string `json:"skipped,omitempty"`
 }
 
 // readRevisions returns an empty result if Marathon is too old for revisions.

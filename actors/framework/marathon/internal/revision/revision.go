@@ -121,6 +121,9 @@ func (p Project) Next(request *pb.StartOperation, c Cluster) (*pb.Revision, *pb.
 		Number: last.GetNumber() + 1, Key: asked.Key, Author: request.Caller.GetPrincipal(), StartedAt: c.Now().UTC().Format(values.TimeFormat),
 		Jobs: asked.Jobs, ChangedJobs: asked.ChangedJobs, Secrets: asked.Secrets, Restores: asked.Restores, AwaitedRemovals: asked.AwaitedRemovals,
 	}
+	if next.Restores != 0 {
+		next.Skipped = slices.Compact(slices.Sorted(slices.Values(asked.Skipped)))
+	}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(asked.Apps))) {
 		a := &pb.RevisedApp{Id: id, Version: c.Definition(id).GetVersion()}
 		if earlier := p.uncommittedChange(id, c); earlier != nil {

@@ -65,6 +65,22 @@ func (p Project) PlanRollback(number uint32, force bool, c Cluster) (*pb.Rollbac
 	return plan, nil
 }
 
+// CheckRollback refuses a request that removes other apps than its plan allows. It also refuses a plan that skips a deleted app, because
+// the restored apps may connect to that one.
+func CheckRollback(plan *pb.RollbackPlan, remove []string) *pb.Refused {
+	for _, a := range plan.Apps {
+		if a.Before == nil && a.Skipped != "" {
+			return refusal.Conflict("Revision %d needs %s, which only a forced rollback restores, because %s", plan.Revision.Number, a.After.GetId(), a.Skipped)
+		}
+	}
+	for _, id := range remove {
+		if !slices.ContainsFunc(plan.Apps, func(a *pb.RestoredApp) bool { return a.Before.GetId() == id && a.After == nil && a.Skipped == "" }) {
+			return refusal.Outdated("The plan of the rollback doesn't remove %s; run the command again", id)
+		}
+	}
+	return nil
+}
+
 // laterApps returns the existing apps that the revisions after the target have added.
 func (p Project) laterApps(target *pb.Revision, c Cluster) (later []*pb.App) {
 	var ids []string
@@ -85,12 +101,15 @@ func (p Project) numbered(number uint32) *pb.Revision {
 	return p.newest(func(r *pb.Revision) bool { return r.Number == number })
 }
 
-// former returns the current revision of a partly applied project, and otherwise the one before it. It skips the revisions that a
-// rollback has left.
+// former returns the current revision of a partly applied project, the target of a partial rollback, and otherwise the revision before the
+// current one. It skips the revisions that a rollback has left.
 func (p Project) former(c Cluster) *pb.Revision {
 	origin := p.newest(isCommitted)
 	if p.uncommitted(c) != nil {
 		return origin
+	}
+	if len(origin.GetSkipped()) > 0 {
+		return p.numbered(origin.Restores)
 	}
 	for origin.GetRestores() != 0 {
 		origin = p.numbered(origin.Restores)
