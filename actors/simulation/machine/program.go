@@ -51,7 +51,7 @@ type program struct {
 func parseCommand(info *mesos.CommandInfo, most limits) (*program, error) {
 	if !info.GetShell() {
 		if info.GetValue() == "" {
-			return nil, errors.New("a command without a shell has no value: there is no program to execute")
+			return nil, errors.New("no program to execute: simulated images have no command, so give the task one, such as 'sleep infinity'")
 		}
 		words := []string{info.GetValue()}
 		if len(info.GetArguments()) > 1 {
