@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/actors/live"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/client"
+	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/driver"
 	"github.com/troupe-project/troupe/cmd/node"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
@@ -265,7 +266,7 @@ func TestLogExplainsMissingOffers(t *testing.T) {
 	}
 	log.Reset()
 	options.TellWaits(&local.FrameworkWaiting{})
-	if !strings.Contains(log.String(), "waiting for a master") || !strings.Contains(log.String(), master) {
+	if !strings.Contains(log.String(), "waiting for a master") || !strings.Contains(log.String(), "credential") || !strings.Contains(log.String(), master) {
 		t.Errorf("output without a master: %s", &log)
 	}
 	reasons, err := client.NewScheduler(client.Config{Masters: []string{master}}).Explain(t.Context(), id)
@@ -325,5 +326,18 @@ func TestMasterHostFailure(t *testing.T) {
 	message, err := run(t, driver.Options{HTTP: &client.Config{Masters: servers}}, subscribing(func(s *framework.Session) { s.Finish("subscribed", nil) }))
 	if message != "subscribed" || err != nil {
 		t.Errorf("the framework ended with %q, %v", message, err)
+	}
+}
+
+func TestSecondSchedulerWithOneStateDir(t *testing.T) {
+	options := driver.Options{Wire: startMaster(t), Info: &mesos.FrameworkInfo{Name: new("second")}, StateDir: t.TempDir()}
+	first, err := registry.OpenFile(options.StateDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer first.Close()
+	_, err = driver.Run(t.Context(), options, subscribing(func(*framework.Session) {}))
+	if !errors.Is(err, registry.ErrInUse) || !strings.Contains(err.Error(), "the scheduler is already running") {
+		t.Errorf("got %v", err)
 	}
 }

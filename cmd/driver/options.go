@@ -87,6 +87,9 @@ func (o Options) store() (registry.Store, func() error, error) {
 		return nil, func() error { return nil }, nil
 	}
 	file, err := registry.OpenFile(o.StateDir)
+	if errors.Is(err, registry.ErrInUse) {
+		err = fmt.Errorf("the scheduler is already running: its state in %s is %w", o.StateDir, registry.ErrInUse)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

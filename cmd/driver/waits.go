@@ -32,7 +32,7 @@ func (w waits) Receive(_ actors.Messenger, _ actors.PID, msg actors.Message) {
 		return
 	}
 	if waiting.FrameworkId == "" {
-		w.log.Warn().Str("masters", w.masters).Msg("waiting for a master to accept the framework; check that one is running")
+		w.log.Warn().Str("masters", w.masters).Msg("waiting for a master to accept the framework; check that one is running, and that the framework's credential is valid")
 		return
 	}
 	master, _ := actors.ParsePID(waiting.MasterPid) // The framework has communicated with this master.
