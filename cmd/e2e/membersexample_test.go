@@ -77,6 +77,7 @@ func TestMembersExample(t *testing.T) {
 	await(ann, "db-1 new\n", starts...)
 	await(ann, "db-1/joined", "trace", "show", filepath.Join(dir, "recording"))
 	await(ann, "/lab/db-2", "volume", "list")
+	await(ann, "task db-0.lab", "why", "lab/db-0")
 	c.must(t, ann, "kill", "lab/db-1")
 	await(ann, "db-1 new\ndb-1 join\n", starts...)
 

@@ -112,6 +112,10 @@ func explainName(ctx context.Context, leader cli.Endpoint, marathons apps.Marath
 		return answer.Explanations, nil
 	}
 	if strings.Contains(name, "/") { // The IDs of apps look like this, and notifications name them.
+		isTask := len(found) > 0 && !strings.Contains(found[0].ID, ".instance-") // not the task of a deleted app
+		if isTask && leader.Get(ctx, "/explain?"+url.Values{"task": {found[0].Name}}.Encode(), &answer) == nil {
+			return answer.Explanations, nil
+		}
 		return nil, cli.NotFound(fmt.Errorf("can't explain the app %s: %w. Show its output, even if it was deleted: %s", cli.Printable(name), without,
 			text.ShellLine("troupe", "app", "logs", name, "--since=1d")))
 	}
