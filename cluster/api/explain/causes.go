@@ -39,7 +39,7 @@ var causes = []cause{
 	{"constraint", "Check the constraints in its subscription and the agent's --attributes."},
 	{"min_allocatable", "Check --min_allocatable_resources of the master and the offer filters of the framework."},
 	{"suppressed", "It revives offers when it has tasks to launch. If it should have some now, check its log."},
-	{"offered", "It must accept or decline them. To rescind unanswered offers, set --offer_timeout for the master."},
+	{"offered", "It may hold them for a task that doesn't fit: compare the task's resources and ports with those of the agents. To rescind unanswered offers, set --offer_timeout for the master."},
 	{"held", "To rescind unanswered offers, set --offer_timeout for the master."},
 	{"filter", "It declined offers that don't fit its tasks: compare their resources with those of the agents. It can revive offers earlier."},
 	{"maintenance", "The maintenance schedule is part of the offer, so frameworks may decline it."},

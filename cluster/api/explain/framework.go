@@ -79,6 +79,10 @@ func (h *Handler) framework(ctx context.Context, s *snapshot, f *view.Framework)
 			continue
 		case "nothing_free":
 			e.Reasons = append(e.Reasons, s.busy(f, group)...)
+		case "reserved":
+			if !hasOffersFor(f, group.example) { // Otherwise, the reservations are only what its own offers have left.
+				e.Reasons = append(e.Reasons, s.refusal(group))
+			}
 		case "agent_inactive":
 			e.Reasons = append(e.Reasons, s.inactiveAgents(group)...)
 		default:
@@ -98,6 +102,15 @@ func (h *Handler) framework(ctx context.Context, s *snapshot, f *view.Framework)
 		e.Reasons = append(e.Reasons, s.missingAgents()...)
 	}
 	return e, nil
+}
+
+// hasOffersFor reports whether the offers of a framework account for the agents of a refusal, which names only the first one.
+func hasOffersFor(f *view.Framework, r *local.Refusal) bool {
+	agents := map[string]bool{}
+	for _, offer := range f.Offers {
+		agents[offer.GetAgentId().GetValue()] = true
+	}
+	return agents[r.GetAgentId().GetValue()] && len(agents) >= int(r.GetAgents())
 }
 
 // refusal describes the agents that aren't offered to a framework for one cause.

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/api/apitest"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -81,6 +83,26 @@ func TestFailingTasksAreQuoted(t *testing.T) {
 		if len(found) != 1 || found[0].Summary != want+", because it exceeded its memory limit" || found[0].Reason != termination.MemoryLimit ||
 			!strings.Contains(found[0].Output, "password") {
 			t.Errorf("%s: got %v", kind, found)
+		}
+	}
+}
+
+// While a framework holds an agent's offer, only the reservations of others are free there. They aren't the reason for its wait.
+func TestHeldOfferIsNotBlamedOnReservations(t *testing.T) {
+	w, reserved := newWorld(t, frameworkFact("F", "db"), agentFact("S1")), refusal("reserved", "reserved for others", 1)
+	node := apitest.NewNode(func(*apitest.Node, actors.Message) (actors.Message, error) {
+		return &local.RefusalsExplained{Refusals: []*local.Refusal{reserved}}, nil
+	})
+	h := &Handler{View: w.view, Messenger: node.Messenger(), Allocator: actors.PID{Name: "allocator", Address: apitest.Address}}
+	for agent, want := range map[string]bool{reserved.AgentId.GetValue(): false, "other": true} {
+		s := h.snapshot(nil)
+		s.registered[0].Offers = []*mesos.Offer{{AgentId: &mesos.AgentID{Value: &agent}}}
+		e, err := h.framework(t.Context(), s, s.registered[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := causesAndTexts(e); strings.Contains(got, "reserved for others") != want || !strings.Contains(e.Reasons[0].Advice, "doesn't fit") {
+			t.Errorf("with an offer of %s: %s%s", agent, got, e.Reasons[0].Advice)
 		}
 	}
 }
