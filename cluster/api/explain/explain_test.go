@@ -54,6 +54,8 @@ func (w *world) tell(facts ...any) {
 			one.Fact = &local.MasterFact_Framework{Framework: fact}
 		case *local.TaskChanged:
 			one.Fact = &local.MasterFact_Task{Task: fact}
+		case *local.ReferencesChanged:
+			one.Fact = &local.MasterFact_References{References: fact}
 		case *local.SetHostMaintenance:
 			one.Fact = &local.MasterFact_HostMaintenance{HostMaintenance: fact}
 		case *local.MaintenanceChanged:

@@ -44,7 +44,8 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		active := slices.DeleteFunc(slices.Clone(f.Tasks), func(task *view.Task) bool { return task.GetState().IsTerminal() })
 		// After a restore, Marathon and Chronos end once with an error, and continue under the restored ID.
 		unattended := s.unattendedApps(f)
-		isIdle := len(active)+len(unattended) == 0 && (cause == "" || s.hasNamesake(f))
+		isDown := len(active) == 0 && s.hasTasksToReplace(f)
+		isIdle := len(active)+len(unattended) == 0 && !isDown && (cause == "" || s.hasNamesake(f))
 		if isIdle && !s.isExpected(f, now) {
 			continue
 		}
@@ -74,6 +75,8 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 			gone = newAffected(active, f).addAffectedTasks(gone)
 		} else if len(unattended) > 0 {
 			gone.Text += ", so its apps aren't restarted"
+		} else if isDown {
+			gone.Text += ", and none of its tasks is known to run (if it will never run again: " + command("teardown", f.ID()) + ")"
 		} else if isIdle {
 			work := map[string]string{
 				service.Marathon: "no apps are started", service.Chronos: "no jobs run", service.Batch: "no batch jobs start",
@@ -89,6 +92,20 @@ const (
 	kindFrameworkGone = "framework_gone"
 	kindUnattended    = "app_unattended"
 )
+
+// hasTasksToReplace reports whether a disconnected framework without active tasks has declared members, or hasn't acknowledged a
+// failure. For services, see isExpected.
+func (s *snapshot) hasTasksToReplace(f *view.Framework) bool {
+	return service.ClaimedKind(f.Fact.Framework) == "" && (len(s.view.Sets(f.ID())) > 0 || slices.ContainsFunc(f.Tasks, hasEndedByFault))
+}
+
+// hasEndedByFault reports whether a terminated task has neither finished nor been killed while it was healthy.
+func hasEndedByFault(task *view.Task) bool {
+	if task.GetState() == mesos.TaskState_TASK_KILLED { // The agent holds back the last status until the earlier ones are acknowledged.
+		return slices.ContainsFunc(task.Statuses, func(status *mesos.TaskStatus) bool { return status.Healthy != nil && !status.GetHealthy() })
+	}
+	return task.GetState() != mesos.TaskState_TASK_FINISHED
+}
 
 // unattendedApps returns the apps of a disconnected Marathon whose tasks have all ended or are unreachable. The master still has the
 // tasks that ended after the disconnection, because Marathon hasn't acknowledged them. Apps that failed earlier are in Marathon's last

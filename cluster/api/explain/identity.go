@@ -62,7 +62,7 @@ func subjectOf(one *trouble.Trouble) string {
 		object = one.Affected[0]
 	}
 	switch {
-	case kind.Grouping == kinds.Cluster:
+	case kind.Grouping == kinds.Cluster, one.Kind == kindSetIncomplete:
 		return one.Kind
 	case one.Kind == kindServiceFailing:
 		return one.Kind + " " + hosts + " " + one.Unit

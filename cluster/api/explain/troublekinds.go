@@ -39,6 +39,7 @@ var finders = []func(s *snapshot, now time.Time) []*trouble.Trouble{
 	waitingFrameworks,
 	tasksOutsideQuota,
 	reportedByFrameworks,
+	incompleteSets,
 	failingTasks,
 	unhealthyTasks,
 	slowTasks,
@@ -113,9 +114,9 @@ func reportedByNode(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 	return found
 }
 
-// reportedForGroups returns the problems of this node and the agents that belong to the groups of the user.
+// reportedForGroups returns the problems of this node, the agents and the waiting frameworks that belong to the groups of the user.
 func reportedForGroups(s *snapshot, now time.Time) []*trouble.Trouble {
-	return slices.DeleteFunc(slices.Concat(reportedByNode(s, now), reportedByAgents(s, now)), func(one *trouble.Trouble) bool {
+	return slices.DeleteFunc(slices.Concat(reportedByNode(s, now), reportedByAgents(s, now), waitingFrameworks(s, now), incompleteSets(s, now)), func(one *trouble.Trouble) bool {
 		return one.Group == "" || s.who.Level(one.Group) < rights.Viewer
 	})
 }

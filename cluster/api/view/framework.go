@@ -49,6 +49,7 @@ type frameworkNode struct {
 	agents         ordered.Set[string, *agentCount, byID]
 	executors      ordered.Map[executorKey, *Executor]
 	references     ordered.Map[string, *references.Group]
+	sets           map[string]setNode
 	offers         offerList
 	pages          taskPages
 	forms          *[forms]taskPages // for the v1 API; nil: not requested yet
@@ -140,7 +141,7 @@ func (v *OfMaster) frameworkChanged(fact *local.FrameworkChanged) {
 	node.fact = fact
 	v.tallyAll(node, +1)
 	if fact.Completed {
-		node.references = ordered.Map[string, *references.Group]{}
+		node.references, node.sets = ordered.Map[string, *references.Group]{}, nil
 		v.frameworks.Delete(node.id)
 		v.completed.Set(node.id, node)
 	} else {

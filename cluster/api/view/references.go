@@ -15,8 +15,12 @@ type Published struct {
 
 func (v *OfMaster) referencesChanged(fact *local.ReferencesChanged) {
 	node := v.frameworkNode(fact.FrameworkId)
+	hadSet := declaresSet(node.references.Get(fact.Group.Name))
 	if node.references.Set(fact.Group.Name, fact.Group); len(fact.Group.Definitions) == 0 {
 		node.references.Delete(fact.Group.Name)
+	}
+	if hadSet || declaresSet(fact.Group) {
+		node.declareSets(v.now())
 	}
 }
 

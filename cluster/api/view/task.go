@@ -160,6 +160,9 @@ func (v *OfMaster) taskChanged(fact *local.TaskChanged) {
 		v.retally(framework, key.agent, old.GetState(), fact.Task.GetState())
 		before = v.holding(old.Task, from)
 	}
+	if usesResources(fact.Task, fact.Shelf) || old != nil && usesResources(old.Task, from) {
+		v.noteMember(framework, fact.Task)
+	}
 	if before != after && !before.Value().Equal(after.Value()) {
 		v.addUsage(framework, key.agent, after)
 		v.release(framework, key.agent, before)

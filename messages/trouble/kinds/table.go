@@ -57,7 +57,7 @@ var table = []Kind{
 	{"firewall_bypassed", notice, notice, Hosts, Separate, usual, "Published ports bypass a host's firewall."},
 	{"leader_outdated", notice, warning, Hosts, Separate, usual, "The leading master has an older version than an agent."},
 
-	{"framework_gone", notice, critical, Services, Absence, 0, "A framework with tasks is disconnected, or Marathon, Chronos or the batch queue has been disconnected for 30 seconds."},
+	{"framework_gone", notice, critical, Services, Absence, 0, "A framework with tasks, unacknowledged failures or a set is disconnected, or Marathon, Chronos or the batch queue has been disconnected for 30 seconds."},
 	{"instance_missing", notice, warning, Services, OptionalService, usual, "A standby of Marathon, Chronos or the batch queue doesn't respond."},
 	{"dns_gone", notice, warning, Services, OptionalService, usual, "A DNS server is disconnected."},
 	{"balancer_gone", notice, critical, Services, OptionalService, usual, "A load balancer is disconnected or stopped."},
@@ -137,6 +137,7 @@ var table = []Kind{
 	{"batch_blocked", notice, warning, Work, Separate, usual, "A batch job can't start."},
 	{"batch_unreachable", warning, warning, Work, Separate, usual, "A batch job waits for an unreachable host, where it may still be running."},
 	{"batch_failed", notice, notice, Work, Separate, usual, "A batch job has failed in the last hour."},
+	{"set_incomplete", notice, critical, Work, Outage, usual, "A member of a framework's [set](../frameworks/sets.md) has had no task for a minute. It is a notice in the first hour of a drain within the set's limit, and while another problem of the framework gives the reason."},
 	{"task_failing", warning, critical, Work, Separate, 10 * time.Minute, "A task of a framework that reports no problems itself has failed twice within ten minutes."},
 	{"tasks_failing", warning, critical, Work, Separate, 10 * time.Minute, "All recent tasks of such a framework have failed."},
 	{"task_unhealthy", warning, warning, Work, Separate, usual, "A task of such a framework fails its health check."},
