@@ -164,7 +164,7 @@ func (s *probes) noteTraffic() {
 			p.contacted, p.usedIn = true, s.round
 		}
 	}
-	for _, address := range s.traffic.GetClients() {
+	for _, address := range s.traffic.GetContacts() {
 		if p := s.peers[address]; p != nil {
 			p.contacted = true
 		}

@@ -139,7 +139,7 @@ func TestDatabasesAreAlwaysProbed(t *testing.T) {
 
 func TestIdleConnectionsOfLostMembersEnd(t *testing.T) {
 	f := newFleet(100)
-	f.traffic = &local.TrafficSeen{Servers: []string{"10.212.70.1"}, Clients: []string{"10.212.71.1"}}
+	f.traffic = &local.TrafficSeen{Servers: []string{"10.212.70.1"}, Contacts: []string{"10.212.71.1"}}
 	f.rounds(1)
 	f.traffic, f.dead = &local.TrafficSeen{}, []string{"10.212.70.1", "10.212.71.1", "10.212.72.1"}
 	f.rounds(60)
@@ -154,7 +154,7 @@ func TestRolloutCostsAtMostOneProbePerRound(t *testing.T) {
 	f := newFleet(100)
 	starting, stopping := &routing.Change{}, &routing.Change{}
 	for n := range 100 {
-		f.traffic.Clients = append(f.traffic.Clients, fmt.Sprintf("10.212.%d.1", n))
+		f.traffic.Contacts = append(f.traffic.Contacts, fmt.Sprintf("10.212.%d.1", n))
 		starting.Members = append(starting.Members, app("/shop/web", 1, member(n, 3, "")).Members...)
 		stopping.RemovedEndpoints = append(stopping.RemovedEndpoints, fmt.Sprintf("10.212.%d.2", n))
 	}

@@ -484,10 +484,10 @@ func (x *VirtualTargets) GetRemoved() bool {
 // The hosts with recent traffic through the tunnel, by the addresses of their routers. Probes don't count.
 type TrafficSeen struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// This host has sent packets on connections that it opened.
+	// A container of this host, or another client of a virtual address, has sent packets to them.
 	Servers []string `protobuf:"bytes,1,rep,name=servers" json:"servers,omitempty"`
-	// They have opened connections to this host.
-	Clients       []string `protobuf:"bytes,2,rep,name=clients" json:"clients,omitempty"`
+	// They have other connections with this host.
+	Contacts      []string `protobuf:"bytes,2,rep,name=contacts" json:"contacts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -529,9 +529,9 @@ func (x *TrafficSeen) GetServers() []string {
 	return nil
 }
 
-func (x *TrafficSeen) GetClients() []string {
+func (x *TrafficSeen) GetContacts() []string {
 	if x != nil {
-		return x.Clients
+		return x.Contacts
 	}
 	return nil
 }
@@ -1202,10 +1202,10 @@ const file_local_kernel_proto_rawDesc = "" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x18\n" +
 	"\atargets\x18\x02 \x03(\tR\atargets\x12\x1c\n" +
 	"\texclusive\x18\x04 \x01(\bR\texclusive\x12\x18\n" +
-	"\aremoved\x18\x03 \x01(\bR\aremoved\"A\n" +
+	"\aremoved\x18\x03 \x01(\bR\aremoved\"C\n" +
 	"\vTrafficSeen\x12\x18\n" +
-	"\aservers\x18\x01 \x03(\tR\aservers\x12\x18\n" +
-	"\aclients\x18\x02 \x03(\tR\aclients\"@\n" +
+	"\aservers\x18\x01 \x03(\tR\aservers\x12\x1a\n" +
+	"\bcontacts\x18\x02 \x03(\tR\bcontacts\"@\n" +
 	"\n" +
 	"ProbeHosts\x12\x1c\n" +
 	"\taddresses\x18\x01 \x03(\tR\taddresses\x12\x14\n" +

@@ -93,7 +93,7 @@ func (k *kernel) reportTraffic() *local.TrafficSeen {
 		if router := routerOf(netip.AddrFrom4([4]byte(element.Key))).String(); [4]byte(element.Key[4:]) == number(asServer) {
 			seen.Servers = append(seen.Servers, router)
 		} else {
-			seen.Clients = append(seen.Clients, router)
+			seen.Contacts = append(seen.Contacts, router)
 		}
 	}
 	return seen
