@@ -110,12 +110,6 @@ func TestRevisionsCommit(t *testing.T) {
 	p := s.commands
 	p.succeeds("job shop_report: created", "apply", s.file("1", "good1"))
 
-	for _, image := range []string{s.image + "-typo", "troupe.internal/shop/typo:1"} {
-		s.services = fmt.Sprintf(`mail: {image: %q, command: "true", x-troupe: {schedule: "0 0 29 2 *"}}`, image)
-		p.fails("job shop_mail: its registry doesn't provide the image "+image, "apply", s.file("2", "good1"))
-	}
-	s.services = ""
-
 	p.fails("(?s)job shop_report: not changed, because revision 2.*troupe secret set shop/key", "apply", s.file("2", "typo"))
 	s.awaitApps("2 typo", "worker")
 	s.checkJob("1 good1")

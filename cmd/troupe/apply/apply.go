@@ -41,9 +41,6 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err != nil {
 		return err
 	}
-	if err := p.checkJobImages(ctx, revised, of(app)); err != nil {
-		return err
-	}
 	if err := p.applyData(ctx, out, of(storedSecret, filledVolume)); err != nil {
 		return err
 	}
