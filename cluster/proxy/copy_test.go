@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -23,7 +24,7 @@ func TestLargeRoutesAreSavedLessOften(t *testing.T) {
 		}
 		expect := func(event string, after time.Duration, want int) {
 			t.Helper()
-			time.Sleep(after) // The clock is virtual.
+			hosttest.Advance(after)
 			synctest.Wait()
 			if got := f.load().countInstances(); got != want {
 				t.Errorf("%s: the copy has %d instances, want %d", event, got, want)
