@@ -123,7 +123,7 @@ func TestSecondHost(t *testing.T) {
 	// A revoked host can't do anything with its credentials, but it can join again, here as a master.
 	const read = "troupe agents"
 	second.MustRun(read)
-	if output, status, _ := first.Run("troupe revoke host3"); status == 0 || !strings.Contains(output, "hosts: host2") {
+	if output, status, _ := first.Run("troupe revoke host3"); status == 0 || !strings.Contains(output, "hosts and clients: host2") {
 		t.Errorf("an unknown host: status %d, %s", status, output)
 	}
 	// An agent that is marked as gone stays stopped, also after a restart, until its host joins. The host keeps its principal.
