@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
@@ -69,7 +70,11 @@ func (h *joinedHosts) joinedServices() (found []serviceAt) {
 func (h *joinedHosts) bindService(ctx context.Context, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, bindTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/ping", nil)
+	path := "/ping"
+	if slices.Contains(h.front.masterAddresses(), address) { // A master would log a warning about an unknown path.
+		path = "/health"
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+path, nil)
 	if err != nil {
 		return err
 	}
