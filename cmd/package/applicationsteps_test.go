@@ -66,7 +66,7 @@ func (a *application) grow() {
 	first := a.hosts[0]
 	for range 2 {
 		h := a.addPreparedHost()
-		if output := h.MustRun(asUser(a.join)); !strings.HasPrefix(output, h.name+" ("+h.address+") joined the cluster") || strings.Contains(output, "warning") {
+		if output := h.MustRun(asUser(a.join)); !strings.HasPrefix(output, h.address+" joined the cluster") || strings.Contains(output, "warning") {
 			a.t.Errorf("%s joins with the output %s", h.name, output)
 		}
 		h.enter(installation, "sudo systemctl enable --now troupe-lb")

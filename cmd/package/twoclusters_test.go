@@ -94,7 +94,7 @@ func TestCommandsNameTheirCluster(t *testing.T) {
 		{"troupe trouble --context=staging -o json", `"troupe reactivate --context=staging `},
 		// As in earlier versions, a removal that leaves nothing behind asks no question.
 		{"echo n | script --quiet --command='troupe host remove host2 --context=staging' /dev/null", `(?s)cluster: staging.*host2 was removed`},
-		{"troupe host add --context=staging root@10.0.0.2", `host2 \(10.0.0.2\) joined the cluster`},
+		{"troupe host add --context=staging root@10.0.0.2", `10.0.0.2 joined the cluster`},
 		{"troupe plan app.yaml --context=staging --save=plan && troupe context rename staging stg && troupe apply plan --context=stg && cat plan", `"authority":"\w+","marathon":"\w`},
 		{"troupe app stop web --context=stg && troupe why web --context=stg", `troupe app \w+ --context=stg /?web`},
 		{"ssh root@10.0.0.2 'systemctl stop troupe-agent; rm /etc/troupe/ssl/host.key'; troupe host add root@10.0.0.2 --context=stg", "`troupe host remove --context=stg --lost host2`"},

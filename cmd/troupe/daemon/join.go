@@ -24,7 +24,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/isolation/checkpoint"
 	"github.com/troupe-project/troupe/messages/durable"
 	"github.com/troupe-project/troupe/messages/local"
@@ -373,7 +372,7 @@ func awaitAgent(ctx context.Context, out io.Writer) (agents []listedAgent, err e
 			return errors.New("the master doesn't list it as active")
 		}
 		agents = all
-		fmt.Fprintf(out, "%s joined the cluster, which has %d agents\n", cli.Printable(target.Host(own.Hostname)), len(all))
+		fmt.Fprintf(out, "%s joined the cluster, which has %d agents\n", cli.Printable(own.Hostname), len(all))
 		return nil
 	})
 	return agents, err
