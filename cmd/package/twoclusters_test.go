@@ -90,7 +90,7 @@ func TestCommandsNameTheirCluster(t *testing.T) {
 		{"troupe host add --name=staging root@10.0.0.1", "`troupe revoke --context=staging laptop-"},
 		{"troupe host add --context=staging root@10.0.0.2", "(?m)^cluster: staging$"},
 		{"troupe host remove host2 --lost --context=staging", "(?s)^cluster: staging\n.*leave out --lost"},
-		{"troupe deactivate host2 --context=staging", `agent host2 \(10.0.0.2\): deactivated`},
+		{"troupe deactivate host2 --context=staging", `agent 10.0.0.2: deactivated`},
 		{"troupe trouble --context=staging -o json", `"troupe reactivate --context=staging `},
 		// As in earlier versions, a removal that leaves nothing behind asks no question.
 		{"echo n | script --quiet --command='troupe host remove host2 --context=staging' /dev/null", `(?s)cluster: staging.*host2 was removed`},

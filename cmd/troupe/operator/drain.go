@@ -17,7 +17,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/hostnames"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/target"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumes"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -319,7 +318,7 @@ func hosts(agents []*agent) string {
 // printAgentStates prints the new state of each agent.
 func printAgentStates(command *cobra.Command, agents []*agent, state string) error {
 	for _, a := range agents {
-		if _, err := fmt.Fprintf(command.OutOrStdout(), "agent %s: %s\n", cli.Printable(target.Host(a.GetAgentInfo().GetHostname())), state); err != nil {
+		if _, err := fmt.Fprintf(command.OutOrStdout(), "agent %s: %s\n", cli.Printable(a.GetAgentInfo().GetHostname()), state); err != nil {
 			return err
 		}
 	}
