@@ -46,13 +46,7 @@ func upgradeFromFirstRelease(a releasedApplication) {
 	a.upgrade(func(_ *host, install func()) { install() })
 	a.first.enter(upgrading, "troupe backup upgraded.backup")
 	a.rebootAll()
-	a.goBack(func() {
-		for _, h := range a.hosts {
-			h.ShutDown()
-			h.PowerOn()
-			h.await(upgrading, "troupe agents", "^"+h.address+" +active ")
-		}
-	})
+	a.goBack()
 }
 
 func upgradeFromSecondRelease(a releasedApplication) {
@@ -74,7 +68,7 @@ func upgradeFromSecondRelease(a releasedApplication) {
 	a.useBothCommands("0.2.0")
 	a.first.enter(upgrading, "troupe snapshot check --all")
 	a.rebootAll()
-	a.goBack(func() {})
+	a.goBack()
 }
 
 func upgradeFromThirdRelease(a releasedApplication) {
@@ -206,7 +200,7 @@ func (a releasedApplication) rebootAll() {
 
 // goBack installs the released package again. Its masters can't lead, because the apps use secrets and named volumes, so it restores
 // the backup from before the upgrade. The released version must then be able to restart the apps with their data.
-func (a releasedApplication) goBack(afterRestore func()) {
+func (a releasedApplication) goBack() {
 	a.step("go back", anyFails, func() {
 		for _, h := range a.hosts {
 			h.Put(a.deb, "/root/released.deb")
@@ -215,7 +209,11 @@ func (a releasedApplication) goBack(afterRestore func()) {
 		a.first.Await(shown(a.t, upgrading, "troupe trouble") + " | grep '" + shown(a.t, upgrading, "no master leads") + ".* unable to lead'")
 		a.first.enter("recovery", "sudo troupe restore cluster.backup --force --masters=10.0.0.1:5050,10.0.0.2:5050,10.0.0.3:5050")
 		a.first.await(upgrading, "troupe masters", " leads ")
-		afterRestore()
+		for _, h := range a.hosts {
+			h.ShutDown()
+			h.PowerOn()
+			h.await(upgrading, "troupe agents", "^"+h.address+" +active ")
+		}
 		a.first.await(upgrading, "troupe app list", "^/prod/web +3/3 ")
 		a.first.Await(`[ $(troupe tasks --state=running | grep --count ^prod_web) = 3 ]`)
 		a.awaitVersions("1")

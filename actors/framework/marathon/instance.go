@@ -228,7 +228,7 @@ func (m *Marathon) follow(s *framework.Session, i *instance, status *mesos.TaskS
 		if m.suspend(a, i, status) {
 			return
 		}
-		a.releaseID(i)
+		a.releaseID(i, status)
 		a.noteHome(i)
 		m.noteFreedPorts(a, i)
 		m.drop(s, a, i)

@@ -63,8 +63,10 @@ func (i *instance) continues() bool {
 
 // releaseID makes the ID of an instance available to the next task after its task has ended by itself. Pods always get
 // new instances: a new executor with the same ID can't start before the old one has ended.
-func (a *app) releaseID(i *instance) {
-	if i.record.GetKilling() && !i.record.GetRestarts() || !i.continues() {
+//
+// An end that only a reconciliation reports can be long ago: after the restore of a backup, the next ID may already be in use.
+func (a *app) releaseID(i *instance, end *mesos.TaskStatus) {
+	if i.record.GetKilling() && !i.record.GetRestarts() || !i.continues() || end.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION {
 		return
 	}
 	a.vacant = append(a.vacant, i.id()+taskOfApp+strconv.Itoa(i.number()+1))

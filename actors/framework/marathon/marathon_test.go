@@ -76,6 +76,7 @@ var (
 //	probed N [FAILURE]    result of a health check of the Nth task
 //	readiness N [FAILURE] result of a readiness check of the Nth task
 //	task N                prints the Nth launched task, one field per line
+//	ids                   prints the IDs of all launched tasks
 //	call NAME             any other call, with its fields in text format
 //	hang-up               disconnects the last client
 //	refuse CALL           reports that a call has not reached the master
@@ -235,6 +236,10 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		var task int
 		fmt.Sscan(d.CmdArgs[0].Key, &task)
 		w.out.WriteString(inLines(w.tasks[task-1]))
+	case "ids":
+		for _, task := range w.tasks {
+			fmt.Fprintln(&w.out, task.GetTaskId().GetValue())
+		}
 	case "probed", "readiness":
 		var task int
 		fmt.Sscan(d.CmdArgs[0].Key, &task)
