@@ -507,6 +507,26 @@ func TestComposeFinishedTool(t *testing.T) {
 	p.succeeds("^2 ", "exec", "shop/db", "--", "wc", "-l", "/data/log")
 }
 
+// A service with `restart: "no"` runs again only on request.
+func TestComposeFailureWithoutRestart(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	const services = `volumes: {data: {}}, services: {db: {BASE, command: sleep 999, volumes: ["data:/data"]}%s}`
+	const tool = `, load: {BASE, restart: "no", command: "sh -c 'echo run >> /data/log; cat /data/input'", volumes: ["data:/data"]}`
+	p.succeeds("", "apply", p.with(services, ""))
+	p.fails("(?s)/shop/load: failed.*can't open", "apply", p.with(services, tool))
+	p.fails("/shop/load: failed", "apply", p.with(services, tool))
+	p.succeeds("/shop/load +0/1 .*failing", "app", "list")
+	p.succeeds("(?s)restart policy.*troupe app start /shop/load", "why", "shop/load")
+	p.succeeds("^1 ", "exec", "shop/db", "--", "wc", "-l", "/data/log")
+	p.fails("/shop/load: failed", "app", "start", "shop/load")
+	p.succeeds("", "exec", "shop/db", "--", "touch", "/data/input")
+	p.succeeds("/shop/load: finished", "app", "start", "shop/load")
+	p.succeeds("^3 ", "exec", "shop/db", "--", "wc", "-l", "/data/log")
+}
+
 // `app start` fails while a service does, although it was not stopped, and succeeds when the cause is gone.
 func TestComposeStartOfFailingService(t *testing.T) {
 	p := startComposeProject(t)

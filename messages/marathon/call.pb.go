@@ -451,7 +451,7 @@ type AppStatus struct {
 	Readiness []*ReadinessCheckResult `protobuf:"bytes,9,rep,name=readiness" json:"readiness,omitempty"`
 	// Only for pods.
 	Instances []*InstanceRecord `protobuf:"bytes,10,rep,name=instances" json:"instances,omitempty"`
-	// Of one app that was asked for by its id. In a list, of the apps that have a deployment and a failure.
+	// Of one app that was asked for by its id. In a list, of the apps that have a deployment and a failure, or abandoned instances.
 	Rollout *Rollout `protobuf:"bytes,11,opt,name=rollout" json:"rollout,omitempty"`
 	// Of one app that was asked for by its id.
 	Domains []*DomainStatus `protobuf:"bytes,58,rep,name=domains" json:"domains,omitempty"`
@@ -768,6 +768,8 @@ type Rollout struct {
 	Reason        RolloutRecord_Reason `protobuf:"varint,5,opt,name=reason,enum=troupe.marathon.RolloutRecord_Reason" json:"reason,omitempty"`
 	StableVersion string               `protobuf:"bytes,6,opt,name=stable_version,json=stableVersion" json:"stable_version,omitempty"`
 	Held          []*Slots             `protobuf:"bytes,7,rep,name=held" json:"held,omitempty"`
+	// Instances of the latest version that have failed, and are not replaced.
+	Abandoned     int32 `protobuf:"varint,8,opt,name=abandoned" json:"abandoned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -891,6 +893,13 @@ func (x *Rollout) GetHeld() []*Slots {
 		return x.Held
 	}
 	return nil
+}
+
+func (x *Rollout) GetAbandoned() int32 {
+	if x != nil {
+		return x.Abandoned
+	}
+	return 0
 }
 
 type Pull struct {
@@ -3544,7 +3553,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\fServiceNames\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x16\n" +
-	"\x06groups\x18\x03 \x03(\tR\x06groups\"\xba\x04\n" +
+	"\x06groups\x18\x03 \x03(\tR\x06groups\"\xd8\x04\n" +
 	"\aRollout\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\x05R\x05ready\x12\x1a\n" +
 	"\bfailures\x18\x02 \x01(\x05R\bfailures\x120\n" +
@@ -3559,7 +3568,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x05phase\x18\x04 \x01(\x0e2$.troupe.marathon.RolloutRecord.PhaseR\x05phase\x12=\n" +
 	"\x06reason\x18\x05 \x01(\x0e2%.troupe.marathon.RolloutRecord.ReasonR\x06reason\x12%\n" +
 	"\x0estable_version\x18\x06 \x01(\tR\rstableVersion\x12*\n" +
-	"\x04held\x18\a \x03(\v2\x16.troupe.marathon.SlotsR\x04held\"I\n" +
+	"\x04held\x18\a \x03(\v2\x16.troupe.marathon.SlotsR\x04held\x12\x1c\n" +
+	"\tabandoned\x18\b \x01(\x05R\tabandoned\"I\n" +
 	"\x04Pull\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x17\n" +

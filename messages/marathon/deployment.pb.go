@@ -561,6 +561,8 @@ type AppRecord struct {
 	Finished *int32 `protobuf:"varint,24,opt,name=finished" json:"finished,omitempty"`
 	// One of these instances has never passed its health check.
 	NeverHealthy *bool `protobuf:"varint,25,opt,name=never_healthy,json=neverHealthy" json:"never_healthy,omitempty"`
+	// Instances of the running version that have failed, and are not replaced.
+	Abandoned *int32 `protobuf:"varint,26,opt,name=abandoned" json:"abandoned,omitempty"`
 	// Absent until the first deployment has reached the app, and in records up to version 0.3.0.
 	Rollout *RolloutRecord `protobuf:"bytes,76,opt,name=rollout" json:"rollout,omitempty"`
 	// An operation has requested the latest configuration, so its rollout holds slots.
@@ -732,6 +734,13 @@ func (x *AppRecord) GetNeverHealthy() bool {
 	return false
 }
 
+func (x *AppRecord) GetAbandoned() int32 {
+	if x != nil && x.Abandoned != nil {
+		return *x.Abandoned
+	}
+	return 0
+}
+
 func (x *AppRecord) GetRollout() *RolloutRecord {
 	if x != nil {
 		return x.Rollout
@@ -866,7 +875,7 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\ttimestamp\x18\x05 \x01(\tR\ttimestamp\"Q\n" +
 	"\vRebalancing\x12\x14\n" +
 	"\x05moves\x18\x01 \x01(\x05R\x05moves\x12,\n" +
-	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\xc8\a\n" +
+	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\xe6\a\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12A\n" +
@@ -886,7 +895,8 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x06images\x18\x17 \x03(\v2\x1c.troupe.marathon.ImageRecordR\x06images\x12%\n" +
 	"\x0ecomplete_since\x18J \x01(\tR\rcompleteSince\x12\x1a\n" +
 	"\bfinished\x18\x18 \x01(\x05R\bfinished\x12#\n" +
-	"\rnever_healthy\x18\x19 \x01(\bR\fneverHealthy\x128\n" +
+	"\rnever_healthy\x18\x19 \x01(\bR\fneverHealthy\x12\x1c\n" +
+	"\tabandoned\x18\x1a \x01(\x05R\tabandoned\x128\n" +
 	"\arollout\x18L \x01(\v2\x1e.troupe.marathon.RolloutRecordR\arollout\x12!\n" +
 	"\fby_operation\x18M \x01(\bR\vbyOperation\x1a:\n" +
 	"\fAuthorsEntry\x12\x10\n" +

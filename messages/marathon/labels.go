@@ -56,7 +56,7 @@ func AppLabels() []AppLabel {
 		{ComposeLabel, byUserOrCompose, "marks a service of a Compose file, and contains the version of the rules for it"},
 		{resources.RulesLabel, byUserOrCompose, "is mesos, docker or docker-padded, and selects the rules for limits of CPUs and memory"},
 		{StartAfterLabel, byCompose, "lists the dependencies that only have to be started, not ready, with commas"},
-		{RetriesLabel, byCompose, "is how often a failed release is launched again"},
+		{RetriesLabel, byCompose, "is how often a failed release is launched again; with 0 and " + RestartLabel + "=on-failure, a failed instance is not replaced"},
 		{OptionalLabel, byCompose, "is true if a deployment continues after the release has failed"},
 		{EntrypointArgsLabel, byCompose, "is the number of arguments that belong to the entrypoint, which one-off commands keep"},
 		{ProfilesLabel, byCompose, "lists the profiles of the service, with commas"},

@@ -48,7 +48,7 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 	if a.set != nil {
 		launch = m.balanceMembers(s, a)
 	} else {
-		launch = m.balanceInstances(s, a)
+		launch = max(0, m.balanceInstances(s, a)-int(a.record.GetAbandoned()))
 	}
 	if launch > 0 && m.portTaker(a, a.current()) != "" { // It continues at its own step, without the port.
 		launch = 0

@@ -236,7 +236,7 @@ func (m *Marathon) versionInfo(c definition.Change) *pb.VersionInfo {
 	a := m.apps.Get(c.ID)
 	for _, earlier := range slices.Backward(a.record.GetVersions()) {
 		runs := func(i *instance) bool { return !i.stale(earlier) }
-		finished := a.record.GetFinished() > 0 && earlier.GetVersion() == a.record.GetRunning()
+		finished := a.record.GetFinished()+a.record.GetAbandoned() > 0 && earlier.GetVersion() == a.record.GetRunning()
 		if (finished || slices.ContainsFunc(a.instances, runs)) && definition.SameConfiguration(earlier, c.After) && !m.undoesPull(earlier, c) {
 			return earlier.GetVersionInfo()
 		}
@@ -301,6 +301,9 @@ func (m *Marathon) makeCurrent(s *framework.Session, a *app) {
 	}
 	if a.record.GetRunning() != next.GetVersion() && !staysFinished(before, next) {
 		a.record.Finished, a.record.NeverHealthy = nil, nil
+	}
+	if !runsOnce(next) || !staysFinished(before, next) {
+		a.record.Abandoned = nil
 	}
 	a.record.Running = next.Version
 	a.record.Untried = slices.DeleteFunc(a.record.Untried, func(version string) bool { return version == next.GetVersion() })

@@ -40,6 +40,31 @@ func canFinish(definition *pb.App) bool {
 	return definition.GetLabels()[pb.RestartLabel] == "on-failure" && !definition.GetEveryAgent() && definition.GetAutoscale() == nil
 }
 
+// runsOnce reports whether the instances of an app are not replaced after a failure either.
+func runsOnce(definition *pb.App) bool {
+	return canFinish(definition) && definition.GetLabels()[pb.RetriesLabel] == "0"
+}
+
+// abandon leaves the slot of a failed instance empty if its app runs once. A task that has never started is still replaced.
+func (a *app) abandon(failed *instance, status *mesos.TaskStatus) {
+	mayHaveRun := failed.started != 0 || isUnexplained(status)
+	if runsOnce(a.current()) && mayHaveRun && failed.continues() && failed.record.GetLeaving() == nil {
+		a.record.Abandoned = new(a.record.GetAbandoned() + 1)
+	}
+}
+
+// retry launches the missing instances of an app without delay, including the abandoned ones.
+func (m *Marathon) retry(a *app) {
+	if a.queue.missing > 0 || a.record.Abandoned != nil {
+		m.resumeQueue(a)
+	}
+	if a.record.Abandoned != nil {
+		a.record.Abandoned = nil
+		m.keep(a)
+		m.markDirty(a.id())
+	}
+}
+
 // staysFinished reports whether the finished instances of one version also count for the next one. It may only restore that
 // version after an aborted deployment, or change a policy.
 func staysFinished(before, next *pb.App) bool {

@@ -172,8 +172,8 @@ func (m *Marathon) takeStep(s *framework.Session, step operation.Step) (begun *p
 		}
 	}
 	for _, id := range step.Retry {
-		if a := m.apps.Get(id); refused == nil && a.queue.missing > 0 {
-			m.resumeQueue(a)
+		if refused == nil {
+			m.retry(m.apps.Get(id))
 		}
 	}
 	return begun, refused

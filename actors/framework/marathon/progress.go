@@ -21,6 +21,9 @@ import (
 func (m *Marathon) rollout(s *framework.Session, a *app) *pb.Rollout {
 	rollout := &pb.Rollout{Ready: a.readyOrFinished(), Failures: a.record.GetFailures(), Abort: a.record.Abort, Pulls: a.unfinishedPulls()}
 	rollout.NeverHealthy = a.record.GetNeverHealthy()
+	if a.record.GetRunning() == a.definition().GetVersion() {
+		rollout.Abandoned = a.record.GetAbandoned()
+	}
 	rollout.ClosedPort = a.closedPort()
 	state := proto.CloneOf(a.record.Rollout)
 	if rollout.Phase, rollout.StableVersion, rollout.Held = a.phase(), state.GetStable().GetVersion(), state.GetHeld(); rollout.Phase == pb.RolloutRecord_FAILED {

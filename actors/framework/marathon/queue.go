@@ -92,6 +92,7 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 		m.waiveMinRunningTime(a)
 	case m.lostItsHost(i, status):
 	default:
+		a.abandon(i, status)
 		m.countFailure(s, i)
 	}
 	switch {
@@ -172,11 +173,11 @@ func (m *Marathon) launchDue(msg *pb.LaunchDue) {
 
 func (m *Marathon) resetDelay(s *framework.Session, msg *pb.ResetDelay) {
 	a := m.apps.Get(msg.AppId)
-	if a == nil || a.queue.missing == 0 {
+	if a == nil || a.queue.missing == 0 && a.record.Abandoned == nil {
 		s.Reply(refusal.NotFound("Application %s not found in tasks queue.", msg.AppId))
 		return
 	}
-	m.resumeQueue(a)
+	m.retry(a)
 	s.Reply(&pb.DelayReset{})
 }
 

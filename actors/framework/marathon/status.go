@@ -48,7 +48,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 	for a := range m.visibleApps(appid.Absolute(msg.Group)) {
 		if a.definition() != nil && definition.IsPod(a.definition()) == msg.Pods && (msg.Domain == "" || slices.Contains(routed, a.id())) {
 			status := m.status(a, !msg.WithoutTasks)
-			if status.Deployments != nil && status.LastFailure != nil { // The rollout shows whether the app has recovered.
+			if status.Deployments != nil && status.LastFailure != nil || a.record.Abandoned != nil { // The rollout shows whether the app has recovered.
 				status.Rollout = m.rollout(s, a)
 			}
 			if msg.Domain != "" {

@@ -281,8 +281,12 @@ func (a *app) readyText() string {
 // failsCheck reports whether a health check or a routed port keeps an instance from being ready.
 func (a *app) failsCheck() bool { return whyNotReady(a) != "" || a.closedPort() != "" }
 
-// explainUnready adds the failed check of an app to a problem, if there is one.
+// explainUnready adds to a problem why instances of an app aren't ready, if that is known.
 func (a *app) explainUnready(one *trouble.Trouble) *trouble.Trouble {
+	if a.record.Abandoned != nil {
+		one.Text += ", because its restart policy doesn't replace failed instances"
+		return one
+	}
 	failure := whyNotReady(a)
 	if address := a.closedPort(); failure == "" && address != "" {
 		one.Text += ", because the port of its domain refuses connections at " + address

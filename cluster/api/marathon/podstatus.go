@@ -36,7 +36,6 @@ func (g *Gateway) podStatus(w http.ResponseWriter, r *http.Request, id string) {
 	sendAs(w, r, http.StatusOK, "podStatus", all)
 }
 
-// olderDefinitions returns previous definitions that instances of a pod may still use, by version.
 func rolloutJSON(rollout *pb.Rollout) object {
 	shown := objectOf(rollout)
 	if rollout.GetPromotionAt() == "" {
@@ -45,12 +44,16 @@ func rolloutJSON(rollout *pb.Rollout) object {
 	if rollout.GetClosedPort() == "" {
 		delete(shown, "closedPort")
 	}
+	if rollout.GetAbandoned() == 0 {
+		delete(shown, "abandoned")
+	}
 	if !rollout.GetNeverHealthy() {
 		delete(shown, "neverHealthy")
 	}
 	return shown
 }
 
+// olderDefinitions returns previous definitions that instances of a pod may still use, by version.
 func (g *Gateway) olderDefinitions(ctx context.Context, status *pb.AppStatus) map[string]*pb.App {
 	older := func(record *pb.InstanceRecord) bool { return record.GetTask().GetVersion() != status.App.GetVersion() }
 	if !slices.ContainsFunc(status.Instances, older) {

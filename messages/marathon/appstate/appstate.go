@@ -9,7 +9,7 @@ import (
 
 // The results of Of.
 const (
-	Failing   = "failing" // A new instance of the deployment has failed.
+	Failing   = "failing" // A new instance of the deployment has failed, or a failed instance isn't replaced.
 	Deploying = "deploying"
 	Idle      = "idle" // Marathon has scaled the app to 0.
 	Suspended = "suspended"
@@ -23,6 +23,8 @@ func Of(status *pb.AppStatus) string {
 	app := status.App
 	wanted, deploying := app.GetInstances(), len(status.Deployments) > 0
 	switch {
+	case status.Rollout.GetAbandoned() > 0:
+		return Failing
 	// A failure before the app was scaled doesn't count for that deployment.
 	case deploying && HasFailed(status) && status.LastFailure.GetVersion() == app.GetVersion() && !hasRecovered(status):
 		return Failing

@@ -49,7 +49,7 @@ func (o *operation) awaitHealth(part *pb.Part, id string) bool {
 		return true
 	case rollout.GetNeverHealthy() && len(app.Tasks) == 0:
 		skip(part, &pb.Failure{Kind: pb.Failure_NEVER_HEALTHY, AppId: id})
-	case rollout.GetFailures() >= Tolerated:
+	case rollout.GetFailures() >= Tolerated, rollout.GetAbandoned() > 0:
 		skip(part, crashOf(app, rollout.GetFailures()))
 	case o.hasTimedOut(part):
 		skip(part, &pb.Failure{Kind: pb.Failure_STALLED, AppId: id})

@@ -218,7 +218,7 @@ func (o *operation) planStart() *pb.Refused {
 			continue
 		case app.Finished > 0:
 			t.Change = &pb.AppChange{App: reference(id, false), Kind: pb.AppChange_RESTART}
-		case app.Running == 0 || mayFail:
+		case app.Running == 0 || mayFail || app.Rollout.GetAbandoned() > 0:
 			t.Retry = true
 		default:
 			t.Goal = pb.Target_NONE

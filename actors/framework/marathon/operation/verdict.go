@@ -166,6 +166,8 @@ func (o *operation) outcomeOfApp(t *pb.Target, app *pb.AppStatus) (done bool, fa
 		return false, &pb.Failure{Kind: pb.Failure_INTERRUPTED}
 	case launchesNothing(t, definition):
 		return !deploying, nil
+	case app.Rollout.GetAbandoned() > 0:
+		return false, crashOf(app, app.Rollout.Abandoned)
 	case isRollingOut(t, app): // The end of its deployment, which a user can force, is no success.
 		if hasFailed(app.Rollout, failures) || hasCrashed && isNew {
 			return false, crashOf(app, failures)

@@ -157,6 +157,10 @@ func explainApp(ctx context.Context, client marathonapi.Client, leader cli.Endpo
 		e.Because("suspended", "it is a release step, which runs before changes of the apps that depend on it", "Show its output: troupe app logs "+app.ID)
 	case app.Instances == 0:
 		e.Because("suspended", "it is scaled to 0 instances", "troupe app scale "+app.ID+" 1")
+	case app.Rollout.Abandoned > 0:
+		e.Because("not_restarted", "its restart policy doesn't replace failed instances", "To run it again: troupe app start "+app.ID)
+		app.explainFailure(e)
+		return e, nil
 	case app.TasksFinished >= app.Instances && len(app.Domains) == 0:
 		e.Because("finished", "it has exited with status 0", "To run it again: troupe app start "+app.ID)
 	case app.TasksFinished > 0 && app.TasksRunning+app.TasksFinished >= app.Instances:

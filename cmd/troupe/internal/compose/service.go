@@ -385,7 +385,7 @@ func (s *composeService) setInstances() {
 		}
 	default:
 		if s.setLabel(marathon.RestartLabel, "on-failure"); restart == "no" || restart == "none" {
-			s.remark("restart", "it is restarted if it fails, but not if it exits with 0; for a one-off task that must not be repeated, set deploy.mode to replicated-job")
+			s.setLabel(marathon.RetriesLabel, "0")
 		}
 	}
 }

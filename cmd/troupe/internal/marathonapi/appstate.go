@@ -29,7 +29,9 @@ func (a App) Status(waits map[string]string) string {
 		App:     &pb.App{Instances: new(int32(a.Instances)), Version: &a.Version, EveryAgent: new(a.IsComputed())},
 		Running: int32(a.TasksRunning), Finished: int32(a.TasksFinished), Deployments: make([]string, len(a.Deployments)),
 		LastFailure: &pb.TaskFailure{State: &last.State, Version: &last.Version, Termination: a.LastEnd()},
-		Rollout:     &pb.Rollout{Phase: pb.RolloutRecord_Phase(pb.RolloutRecord_Phase_value[r.Phase]), Ready: int32(r.Ready), Failures: int32(r.Failures)},
+		Rollout: &pb.Rollout{
+			Phase: pb.RolloutRecord_Phase(pb.RolloutRecord_Phase_value[r.Phase]), Ready: int32(r.Ready), Failures: int32(r.Failures), Abandoned: int32(r.Abandoned),
+		},
 	}
 	if state := appstate.Of(status); state != appstate.Waiting {
 		return state

@@ -15,6 +15,7 @@ import (
 // other apps.
 type Rollout struct {
 	Ready, Failures int
+	Abandoned       int // failed instances that aren't replaced
 	NeverHealthy    bool
 	Releases        []struct{ AppID, State, Message, TaskID, Host string }
 	Canaries        []Canaries

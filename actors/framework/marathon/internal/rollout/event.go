@@ -154,11 +154,13 @@ type Failed struct {
 	Reason pb.RolloutRecord_Reason
 	// Failures is the number of consecutive failures. Ready counts the ready and the finished instances of the target.
 	Failures, Ready int32
+	// Final means that the instance isn't replaced, so that no further failure follows.
+	Final bool
 }
 
 func (e Failed) apply(r *pb.RolloutRecord) {
 	switch {
-	case r.Phase == pb.RolloutRecord_COMPLETE, e.Failures < Tolerated:
+	case r.Phase == pb.RolloutRecord_COMPLETE, e.Failures < Tolerated && !e.Final:
 	case r.Phase != pb.RolloutRecord_FAILED:
 		r.Phase, r.Reason, r.Ready = pb.RolloutRecord_FAILED, e.Reason, e.Ready
 	case e.Reason == pb.RolloutRecord_CRASHED:
