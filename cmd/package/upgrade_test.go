@@ -191,6 +191,9 @@ func (u *upgrade) createCluster() {
 		troupe apply clock.json`)
 	first.MustRun("troupe app run counter --command='exec sleep 1000' --cpus=0.1 --mem=32")
 	first.Await("troupe job add backup --schedule='30 2 * * *' --command=true")
+	for _, h := range u.hosts { // Earlier versions don't sync the files of a join. A real host would have written them before its upgrade.
+		h.MustRun("sync --file-system /")
+	}
 }
 
 func (u *upgrade) awaitCluster() {

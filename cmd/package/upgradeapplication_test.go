@@ -29,6 +29,7 @@ type releasedApplication struct {
 
 func newReleasedApplication(t *testing.T, released, current string, images map[string]v1.Image) releasedApplication {
 	a := &application{site: &site{Network: machine.NewNetwork(t, "10.0.0.254"), t: t, deb: released}, image: "shop:1"}
+	a.prepare = func(*host) { a.acme.RenewAfter(0) } // A renewal would fail while the first host reboots.
 	a.serveImages(images)
 	a.deploy()
 	a.step("invite hosts", anyFails, a.invite)
