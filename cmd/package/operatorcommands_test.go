@@ -112,7 +112,7 @@ func (o *operator) apply(flags string) bool {
 
 // applyNotes creates an app with a volume without a name. Such a volume has no record, so only checkFiles applies to it.
 func (o *operator) applyNotes(name string) {
-	o.troupe(`apply --detach - <<< '{"id": "/notes/%s", "cpus": 0.1, "mem": 32, "cmd": "mkdir -p files/data; echo 0 >> files/data/rows; exec sleep 100000",`+
+	o.troupe(`apply --detach - <<< '{"id": "/notes/%s", "cpus": 0.1, "mem": 32, "cmd": "mkdir -p files/data; echo 0 >> files/data/rows; sync files/data/rows; exec sleep 100000",`+
 		` "container": {"volumes": [{"containerPath": "files", "persistent": {"size": 16}}]}}'`, name)
 }
 

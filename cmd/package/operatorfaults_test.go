@@ -151,7 +151,7 @@ func (o *operator) bootWith(h *host, script string) {
 		}
 	}
 	o.checkFiles()
-	h.MustRun("systemctl enable --now troupe-agent")
+	h.MustRun("systemctl enable --now troupe-agent && sync /etc/systemd/system/multi-user.target.wants")
 }
 
 func (o *operator) bootFrom(h *host, s *snapshot, script string) {
