@@ -32,9 +32,11 @@ func (h *Handler) agents(ctx context.Context, s *snapshot, key string) ([]*Expla
 	return explanations, nil
 }
 
-// explainDeactivation adds to the explanation of an absent agent that its return alone doesn't make it usable.
+// explainDeactivation adds to the explanation of an absent agent that its return alone doesn't make it usable. An agent that was replaced
+// won't return.
 func (s *snapshot) explainDeactivation(e *Explanation) {
-	if s.view.IsDeactivated(e.ID) {
+	isReplaced := slices.ContainsFunc(s.lost, func(lost *local.AgentForgotten) bool { return lost.AgentId.GetValue() == e.ID && s.hasSuccessor(lost) })
+	if s.view.IsDeactivated(e.ID) && !isReplaced {
 		e.Because("deactivated", "it was drained or deactivated, so it gets no tasks after its return", "When it has returned, run: "+command("reactivate", s.argumentFor(e.ID, e.Name)))
 	}
 }

@@ -232,6 +232,10 @@ func TestAdviceForAbsentAgent(t *testing.T) {
 			}
 		}
 	}
+	successor := agentFact("S2", func(a *local.AgentChanged) { a.RegisteredTime = 1 })
+	if got := newWorld(t, drained, successor).get("agent=S1").Body.String(); strings.Contains(got, "reactivate") || !strings.Contains(got, "--mark_gone S1") {
+		t.Errorf("got %s, want only the advice to give up the replaced agent", got)
+	}
 }
 
 func TestReasonsForFailedTasks(t *testing.T) {
