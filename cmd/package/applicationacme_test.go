@@ -27,7 +27,7 @@ const authorityAddress = "10.0.0.254:14000"
 
 // newAuthority starts an authority whose first certificate is due for renewal after two minutes.
 func newAuthority(s *site) *authority {
-	a := &authority{certificate: pebbletest.SelfSigned(s.t, time.Now().Add(time.Hour), "10.0.0.254")}
+	a := &authority{certificate: pebbletest.SelfSigned(s.t, time.Now().AddDate(0, 1, 0), "10.0.0.254")}
 	a.entry.Store("10.0.0.1")
 	started := make(chan struct{})
 	go func() {

@@ -290,6 +290,7 @@ var (
 	joinCommand  = regexp.MustCompile(`join \S+ --token=\S+`)
 	namedHost    = regexp.MustCompile(`\w+ \((10\.[\d.:]+)\)`)
 	agentAdvice  = regexp.MustCompile(`troupe ((?:reactivate|drain --mark_gone) [\w.-]+)`)
+	laterAdvice  = regexp.MustCompile(`When it has returned, run: .*`)
 	wipeAdvice   = regexp.MustCompile(`troupe (app wipe /notes/(\w+) [\w.-]+)`)
 	cloneAdvice  = regexp.MustCompile(`has a copy on (\S+) .* deleting WORK_DIR/meta/slaves/latest`)
 	volumeAdvice = regexp.MustCompile("`troupe volume restore (\\S+) FILE --host=HOST`")
@@ -304,7 +305,7 @@ func (o *operator) followAdvice() {
 		lines = append(lines, one.Text+" → "+one.Next)
 		if strings.HasPrefix(one.Next, "troupe why ") {
 			why, _, _ := o.terminal().Run("timeout 15 " + one.Next)
-			lines = append(lines, strings.Join(strings.Fields(why), " "))
+			lines = append(lines, strings.Join(strings.Fields(laterAdvice.ReplaceAllString(why, "")), " "))
 		}
 	}
 	logf("advice: %s", strings.Join(lines, "\n"))
