@@ -517,7 +517,7 @@ func TestComposeFailureWithoutRestart(t *testing.T) {
 	const tool = `, load: {BASE, restart: "no", command: "sh -c 'echo run >> /data/log; cat /data/input'", volumes: ["data:/data"]}`
 	p.succeeds("", "apply", p.with(services, ""))
 	p.fails("(?s)/shop/load: failed.*can't open", "apply", p.with(services, tool))
-	p.fails("/shop/load: failed", "apply", p.with(services, tool))
+	p.fails("(?s)/shop/load: failed.*troupe app start /shop/load", "apply", p.with(services, tool))
 	p.succeeds("/shop/load +0/1 .*failing", "app", "list")
 	p.succeeds("(?s)restart policy.*troupe app start /shop/load", "why", "shop/load")
 	p.succeeds("^1 ", "exec", "shop/db", "--", "wc", "-l", "/data/log")
@@ -525,6 +525,23 @@ func TestComposeFailureWithoutRestart(t *testing.T) {
 	p.succeeds("", "exec", "shop/db", "--", "touch", "/data/input")
 	p.succeeds("/shop/load: finished", "app", "start", "shop/load")
 	p.succeeds("^3 ", "exec", "shop/db", "--", "wc", "-l", "/data/log")
+}
+
+// A rollback doesn't give an earlier version to a failed service that its revision hasn't changed.
+func TestComposeRollbackKeepsUnchangedService(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	const services = `volumes: {data: {}}, services: {db: {BASE, command: sleep %d, volumes: ["data:/data"], %[3]s},
+  api: {BASE, restart: "no", command: "sh -c 'until rm /data/crash; do sleep 1; done; exit %[2]d'", volumes: ["data:/data"], %[3]s}}`
+	const check = `healthcheck: {test: [CMD, "true"], interval: 1s}`
+	p.succeeds("", "apply", p.with(services, 998, 1, check))
+	p.succeeds("", "apply", p.with(services, 998, 2, check))
+	p.succeeds("", "exec", "shop/db", "--", "touch", "/data/crash")
+	p.await("/shop/api +0/1 .*failing", "app", "list")
+	p.fails("(?s)/shop/api: failed.*keeps its version", "apply", "--rollback", p.with(services, 999, 2, check))
+	p.succeeds("exit 2", "app", "show", "shop/api", "-o", "json")
 }
 
 // `app start` fails while a service does, although it was not stopped, and succeeds when the cause is gone.

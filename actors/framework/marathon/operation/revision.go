@@ -40,6 +40,11 @@ func (o *operation) isRevised(t *pb.Target) bool {
 	return o.inherited(t.Id) != nil || !t.Same && slices.Contains(o.Request.Revision.GetApps(), t.Id)
 }
 
+// revisesApps reports whether isRevised applies to any target, so that the request doesn't only repeat a committed one.
+func (o *operation) revisesApps() bool {
+	return slices.ContainsFunc(o.Parts, func(part *pb.Part) bool { return slices.ContainsFunc(part.Targets, o.isRevised) })
+}
+
 // inheritedTargets returns the apps that the rollback of a part restores, although the request didn't have to change them again.
 func (o *operation) inheritedTargets(part *pb.Part) (targets []*pb.Target) {
 	if !slices.ContainsFunc(part.Targets, o.isRevised) {

@@ -189,6 +189,7 @@ func (o *operation) toRestore(part *pb.Part, targets []*pb.Target) map[string]pb
 			reasons[t.Id], restored = pb.Target_REVISED, append(restored, t)
 		case isUndone:
 			restored = append(restored, t)
+		case !t.Complete && t.Same && !t.Before.GetDeploying() && !o.isRevised(t) && o.revisesApps(): // It fails with a committed version.
 		case !t.Complete:
 			reasons[t.Id], restored = pb.Target_INCOMPLETE, append(restored, t)
 		case isReversibleSuccessor(part, app.App):

@@ -121,6 +121,8 @@ func (c *Change) explainFailure(ctx context.Context, n int) error {
 		all = append(all, errors.New(failed.Id+": "+describeRestored(restored)))
 	case slices.Contains(c.notes(pb.Note_NEW_IMAGE_ON_VOLUME), failed.Id):
 		all = append(all, errors.New(failed.Id+": "+keepsNewImage))
+	case isVerdict && hasRolledBack && failed.Same:
+		all = append(all, errors.New(failed.Id+": It keeps its version, which this command hasn't changed. To find the cause: troupe why "+failed.Id))
 	case isVerdict && c.request.Rollback && !failed.Pod:
 		all = append(all, rollbackFailure("no earlier version worked"))
 	}
@@ -351,6 +353,8 @@ func (c *Change) advise(ctx context.Context, part *pb.Part, t *pb.Target) string
 		return "The deployment continues when the host returns. To see what else you can do: troupe why " + id
 	case slices.ContainsFunc(part.Targets, func(other *pb.Target) bool { return isPredecessor(part, other) }): // explainRemoved adds how to restore it.
 		return "Fix it and run the command again."
+	case app.Rollout.Abandoned > 0 && before <= 0:
+		return "Its restart policy doesn't replace failed instances. Change it, or run it again: troupe app start " + id
 	case before == 0 && (t.Before == nil || version == ""):
 		return "Fix it and run the command again, or delete the app: troupe app delete --force " + id
 	case before == 0 || serving == 0:
