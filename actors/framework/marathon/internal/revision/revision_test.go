@@ -1,6 +1,7 @@
 package revision
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -103,6 +104,20 @@ func TestFormerRevision(t *testing.T) {
 		}
 		if got := p.former(oneApp{}).GetNumber(); got != want || len(p.Revisions) != min(len(history), kept+2) {
 			t.Errorf("%s: got %d of %d revisions, want %d", history, got, len(p.Revisions), want)
+		}
+	}
+}
+
+// Revision N deploys the version N. Before the fourth one, the app may have got another version without a revision.
+func TestFormerRevisionAfterRollbackOfApp(t *testing.T) {
+	for found, want := range map[string]uint32{"3": 3, "2": 2, "1": 1, "updated by hand": 3} {
+		p := Project{&pb.ProjectRecord{}}
+		for i, former := range []string{"", "1", "2", found} {
+			app := &pb.RevisedApp{Id: "/shop/web", Version: strconv.Itoa(i + 1), Changed: true, FormerVersion: former}
+			p.Start(&pb.Revision{Number: uint32(i + 1), State: pb.Revision_COMMITTED, Apps: []*pb.RevisedApp{app}})
+		}
+		if got := p.former(oneApp{latest: web("4", 1)}).GetNumber(); got != want {
+			t.Errorf("after the version %s: got revision %d, want %d", found, got, want)
 		}
 	}
 }

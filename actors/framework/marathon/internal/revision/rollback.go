@@ -118,7 +118,19 @@ func (p Project) former(c Cluster) *pb.Revision {
 		hasLeft := func(later *pb.Revision) bool {
 			return isCommitted(later) && later.Restores != 0 && later.Restores < r.Number && r.Number < later.Number
 		}
-		return isCommitted(r) && r.Number < origin.GetNumber() && p.newest(hasLeft) == nil
+		return isCommitted(r) && r.Number < origin.GetNumber() && p.newest(hasLeft) == nil && !p.wasRejected(r, origin, c)
+	})
+}
+
+// wasRejected reports whether an app that a revision has changed was back at an earlier version when a later revision began.
+// The rollback of a single app creates no revision.
+func (p Project) wasRejected(r, later *pb.Revision, c Cluster) bool {
+	return slices.ContainsFunc(r.Apps, func(a *pb.RevisedApp) bool {
+		entry := appOf(later, a.Id)
+		found := c.Version(a.Id, cmp.Or(entry.GetFormerVersion(), entry.GetVersion()))
+		is := func(version string) bool { return areAlike(found, c.Version(a.Id, version), c) }
+		isEarlier := func(version string) bool { return version < a.Version && is(version) } // Versions are times.
+		return a.Changed && !is(a.Version) && slices.ContainsFunc(p.Versions(a.Id), isEarlier)
 	})
 }
 
