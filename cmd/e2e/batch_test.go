@@ -192,7 +192,8 @@ func TestStepsAndRestartsOfAgents(t *testing.T) {
 		sh(id+`sbatch -Q -N2 --wrap='srun task $SLURM_JOB_ID-$SLURM_RESTART_COUNT; true'
 			until test -e began-$id-0-0 -a -e began-$id-0-1; do sleep 0.1; done`, "")
 		restartAgents(signal, "")
-		sh(id+`touch go-$id-0 go-$id-1; troupe batch wait $id; sort rows-$id-1 | xargs`, "0 1")
+		// The agents restart one after the other, so the job can be requeued more than once.
+		sh(id+`touch $(seq -f go-$id-%g 0 9); troupe batch wait $id; sort $(ls rows-$id-[1-9] | tail -n 1) < /dev/null | xargs`, "0 1")
 	}
 
 	// A step that begins during the restart waits for the agent.
