@@ -527,6 +527,34 @@ func TestComposeFailureWithoutRestart(t *testing.T) {
 	p.succeeds("^3 ", "exec", "shop/db", "--", "wc", "-l", "/data/log")
 }
 
+// No kind of rollback repeats a finished service with `restart: "no"`. A restart does, and so does its file.
+func TestComposeRollbackKeepsServiceFinished(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	const services = `volumes: {data: {}}, services: {db: {BASE, command: sleep 999, volumes: ["data:/data"], healthcheck: {test: [CMD, "true"], interval: 1s}},
+  load: {BASE, restart: "no", command: "sh -c 'printf %d >> /data/log; %s'", volumes: ["data:/data"]}}`
+	hasRun := func(versions string) {
+		t.Helper()
+		p.await("/shop/load .*finished", "app", "list")
+		p.succeeds(`^`+versions+`\b`, "exec", "shop/db", "--", "cat", "/data/log")
+	}
+	p.succeeds("", "apply", p.with(services, 1, "true"))
+	p.fails("/shop/load: Restored version", "apply", "--rollback", p.with(services, 2, "false"))
+	hasRun("12")
+	p.fails("/shop/load: failed", "apply", p.with(services, 3, "false"))
+	p.succeeds("", "app", "rollback", "shop/load")
+	hasRun("123")
+	p.succeeds("", "app", "restart", "shop/load")
+	hasRun("1231")
+	p.succeeds("", "apply", p.with(services, 4, "true"))
+	p.succeeds("", "app", "rollback", "--group", "shop")
+	hasRun("12314")
+	p.succeeds("", "apply", p.with(services, 4, "true"))
+	hasRun("123144")
+}
+
 // A rollback doesn't give an earlier version to a failed service that its revision hasn't changed.
 func TestComposeRollbackKeepsUnchangedService(t *testing.T) {
 	p := startComposeProject(t)

@@ -299,12 +299,7 @@ func (m *Marathon) makeCurrent(s *framework.Session, a *app) {
 	if before == nil || !definition.SameConfiguration(before, next) {
 		m.sendHealthCheckEvents(s, before, next)
 	}
-	if a.record.GetRunning() != next.GetVersion() && !staysFinished(before, next) {
-		a.record.Finished, a.record.NeverHealthy = nil, nil
-	}
-	if !runsOnce(next) || !staysFinished(before, next) {
-		a.record.Abandoned = nil
-	}
+	a.carryResults(before, next)
 	a.record.Running = next.Version
 	a.record.Untried = slices.DeleteFunc(a.record.Untried, func(version string) bool { return version == next.GetVersion() })
 	if a.hasCanaries {

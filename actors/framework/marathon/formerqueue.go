@@ -116,7 +116,7 @@ func (m *Marathon) formerFailed(s *framework.Session, i *instance, status *mesos
 	if i.viable(s) {
 		q.delay, q.failures = 0, 0
 	}
-	hasFailed := i.started != 0 && !m.lostItsHost(i, status)
+	hasFailed := i.mayHaveRun(status) && !m.lostItsHost(i, status)
 	if status.GetState() == mesos.TaskState_TASK_FINISHED && canFinish(q.version) || hasFailed && runsOnce(q.version) { // It must not run again.
 		m.handle(i.app, rollout.Advanced{Slot: i.slot(), Configuration: i.made.configuration, Finished: true})
 	} else if m.config.NoBackoffAfter == 0 || !i.ranFor(s, m.config.NoBackoffAfter) {

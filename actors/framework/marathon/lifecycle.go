@@ -47,10 +47,14 @@ func runsOnce(definition *pb.App) bool {
 
 // abandon leaves the slot of a failed instance empty if its app runs once. A task that has never started is still replaced.
 func (a *app) abandon(failed *instance, status *mesos.TaskStatus) {
-	mayHaveRun := failed.started != 0 || isUnexplained(status)
-	if runsOnce(a.current()) && mayHaveRun && failed.continues() && failed.record.GetLeaving() == nil {
+	if runsOnce(a.current()) && failed.mayHaveRun(status) && failed.continues() && failed.record.GetLeaving() == nil {
 		a.record.Abandoned = new(a.record.GetAbandoned() + 1)
 	}
+}
+
+// mayHaveRun reports whether the command of a failed task may have started.
+func (i *instance) mayHaveRun(status *mesos.TaskStatus) bool {
+	return i.started != 0 || isUnexplained(status)
 }
 
 // retry launches the missing instances of an app without delay, including the abandoned ones.
@@ -63,6 +67,48 @@ func (m *Marathon) retry(a *app) {
 		m.keep(a)
 		m.markDirty(a.id())
 	}
+}
+
+// carryResults decides which finished and abandoned instances count for the next version of an app. before can be nil.
+func (a *app) carryResults(before, next *pb.App) {
+	if !runsOnce(next) || !staysFinished(before, next) {
+		a.record.Abandoned = nil
+	}
+	if a.record.GetRunning() == next.GetVersion() || staysFinished(before, next) {
+		return
+	}
+	a.noteCompleted(before)
+	a.record.Finished, a.record.NeverHealthy = nil, nil
+	if done := a.completedAs(next); done != nil && definition.ConfigurationOf(before) != definition.ConfigurationOf(next) {
+		a.record.Finished = new(min(done.GetInstances(), next.GetInstances()))
+	}
+}
+
+// noteCompleted stores whether the version that an app leaves has done its work. Only the last run of a definition counts.
+func (a *app) noteCompleted(left *pb.App) {
+	switch {
+	case left == nil: // The app was deleted.
+		a.record.Completed = nil
+	case left.GetInstances() > 0:
+		a.record.Completed = slices.DeleteFunc(a.record.Completed, func(version string) bool {
+			return a.at(version) == nil || definition.SameConfiguration(a.at(version), left)
+		})
+		if runsOnce(left) && a.record.GetFinished() >= left.GetInstances() {
+			a.record.Completed = append(a.record.Completed, left.GetVersion())
+		}
+	}
+}
+
+// completedAs returns the completed version that a definition restores; nil if there is none. A restart, or a file with an earlier
+// definition, has a newer configuration, and therefore runs.
+func (a *app) completedAs(restored *pb.App) *pb.App {
+	for _, version := range a.record.Completed {
+		done := a.at(version)
+		if done != nil && runsOnce(restored) && definition.ConfigurationOf(restored) <= version && definition.SameConfiguration(done, restored) {
+			return done
+		}
+	}
+	return nil
 }
 
 // staysFinished reports whether the finished instances of one version also count for the next one. It may only restore that

@@ -176,6 +176,7 @@ func hasStartingTask(t *pb.Target, app *pb.AppStatus) bool {
 func (o *operation) toRestore(part *pb.Part, targets []*pb.Target) map[string]pb.Target_Reason {
 	reasons := map[string]pb.Target_Reason{}
 	definitions := map[string]*pb.App{}
+	revisesApps := o.revisesApps()
 	var restored, kept, steps []*pb.Target
 	for _, t := range targets {
 		app := o.cluster.App(t.Id)
@@ -189,7 +190,7 @@ func (o *operation) toRestore(part *pb.Part, targets []*pb.Target) map[string]pb
 			reasons[t.Id], restored = pb.Target_REVISED, append(restored, t)
 		case isUndone:
 			restored = append(restored, t)
-		case !t.Complete && t.Same && !t.Before.GetDeploying() && !o.isRevised(t) && o.revisesApps(): // It fails with a committed version.
+		case !t.Complete && t.Same && !t.Before.GetDeploying() && !o.isRevised(t) && revisesApps: // It fails with a committed version.
 		case !t.Complete:
 			reasons[t.Id], restored = pb.Target_INCOMPLETE, append(restored, t)
 		case isReversibleSuccessor(part, app.App):
