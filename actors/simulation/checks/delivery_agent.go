@@ -65,10 +65,15 @@ func (t *agentDelivery) Received(msg actors.Message) {
 func (t *agentDelivery) relaunched(framework *mesos.FrameworkID, task *mesos.TaskID, at int64) {
 	key := taskKey{framework.GetValue(), task.GetValue()}
 	if s := t.stream(t.agent, key); s != nil && s.launched != at {
-		delete(t.streams[t.agent], key)
-		for _, u := range s.log {
-			t.retired.add(u.uuid)
-		}
+		t.retire(s)
+	}
+}
+
+// retire removes a stream whose updates may still be in transit.
+func (t *agentDelivery) retire(s *stream) {
+	delete(t.streams[t.agent], s.key)
+	for _, u := range s.log {
+		t.retired.add(u.uuid)
 	}
 }
 
@@ -352,5 +357,9 @@ func (t *agentDelivery) compare(s *stream, records []*wire.StatusUpdateRecord, d
 
 // Ended removes everything that was only in the agent's memory.
 func (t *agentDelivery) Ended() {
-	maps.DeleteFunc(t.streams[t.agent], func(_ taskKey, s *stream) bool { return !s.durable })
+	for _, key := range slices.SortedFunc(maps.Keys(t.streams[t.agent]), compareTasks) {
+		if s := t.stream(t.agent, key); !s.durable {
+			t.retire(s)
+		}
+	}
 }
