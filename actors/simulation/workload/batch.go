@@ -225,9 +225,10 @@ func (b *batch) look(s *framework.Session) {
 	}
 }
 
-// lookAfter checks an active attempt.
+// lookAfter checks an active attempt, by the first of its tasks that has not ended.
 func (b *batch) lookAfter(s *framework.Session, t *try) {
-	now, first := b.ledger.now(s), b.ledger.Entry(t.tasks[0])
+	active := slices.IndexFunc(t.tasks, func(id string) bool { return !b.ledger.Entry(id).Ended() })
+	now, first := b.ledger.now(s), b.ledger.Entry(t.tasks[max(active, 0)])
 	state := first.State()
 	switch {
 	case state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN:
