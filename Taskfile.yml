@@ -132,7 +132,8 @@ tasks:
       - ./.ci/once race {{.TASK_EXE}} race
       - for: {var: AREAS}
         cmd: ./.ci/once slow-{{.ITEM}} ./.ci/slow {{.ITEM}}
-      - ./.ci/once new-restic {{.NEW_RESTIC}} {{.LONG_TEST}} -p 1 ./cmd/e2e ./cmd/package -run 'Snapshot|Kit|Restore|Rollback|TestBackupsOfRunning'
+      # As in .ci/slow, at most two tests run at once, or their databases would starve restic.
+      - ./.ci/once new-restic {{.NEW_RESTIC}} {{.LONG_TEST}} -p 1 -parallel 2 ./cmd/e2e ./cmd/package -run 'Snapshot|Kit|Restore|Rollback|TestBackupsOfRunning'
 
   release-stress:
     desc: Run the part of release-check with random faults and floods of requests (root)
