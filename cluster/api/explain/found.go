@@ -12,6 +12,7 @@ import (
 // or apps.
 func (t *Troubles) Found(ctx context.Context, request *alerts.FindProblems) *alerts.ProblemsFound {
 	s := t.visibleSnapshot(nil)
+	s.forAlerter = true
 	found := &alerts.ProblemsFound{Troubles: t.find(ctx, s)}
 	s.addHostNames(found.Troubles)
 	for _, one := range found.Troubles {

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api/apitest"
 	"github.com/troupe-project/troupe/messages/alerts"
@@ -176,6 +178,18 @@ func TestSessionsOfObservers(t *testing.T) {
 	}
 	if before, after := sessions(registered(2e9)), sessions(registered(3e9)); before == after {
 		t.Errorf("the session is still %s after a restart", after)
+	}
+}
+
+// If the agent disappeared from the list, the alerter would resolve its problem.
+func TestAlerterFindsMissingAgentAfterClockWasSetBack(t *testing.T) {
+	self := proto.CloneOf(led)
+	self.ElectedTime = inSeconds(time.Now().Add(time.Hour))
+	w := newWorld(t, &local.AgentRecovering{Agent: agentFact("S1").Agent})
+	w.troubles(self)
+	found := (&Troubles{Handler: &Handler{View: w.view}}).Found(t.Context(), &alerts.FindProblems{})
+	if len(found.Troubles) != 1 || found.Troubles[0].Kind != "agent_missing" {
+		t.Errorf("got %v", found)
 	}
 }
 
