@@ -50,7 +50,7 @@ func covers(current, other *Entry) bool {
 func (l *Ledger) succeeds(other, current *Entry) bool {
 	c := l.copies[other.Uuid]
 	switch {
-	case c == nil:
+	case c == nil, current == nil && l.isDiscarded(other):
 		return false
 	case current.GetId() == "": // Even if its files are missing, it prevents the creation of an empty volume.
 		return isDecided(other) || other.Used
@@ -60,6 +60,15 @@ func (l *Ledger) succeeds(other, current *Entry) bool {
 		return !isDecided(current) && other.Used && other.Generation > current.Generation
 	}
 	return volumes.Supersedes(other.Seen, intended(current)) && !(covers(current, other) && l.isIntact(current))
+}
+
+// isDiscarded reports whether an unfinished restore replaces a copy: a request has deleted the current entry, and the copy's disk knows no
+// later decision. Tasks then wait for the restore instead of starting on older data.
+func (l *Ledger) isDiscarded(other *Entry) bool {
+	return l.Restoring(other.Name) != nil && slices.ContainsFunc(l.Of(other.Name), func(g *Entry) bool {
+		wasCurrent := g.Seen.GetState() == wire.DiskRecord_CURRENT
+		return (g.State == Deleting || g.State == Deleted) && wasCurrent && other.Seen.GetDecision() <= g.Seen.Decision
+	})
 }
 
 // isIntact reports whether the agent of the current entry is connected, and has all the data that was seen.

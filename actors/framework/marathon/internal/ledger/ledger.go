@@ -162,7 +162,7 @@ func (l *Ledger) New(s Scheduler, g *Entry) {
 
 // Place gives a new entry its agent and its persistence ID.
 func (l *Ledger) Place(g *Entry, agentID, host string) {
-	g.Generation = max(g.Generation, l.Highest(g.Name)+1) // Others may have been reported meanwhile.
+	g.Generation = l.freeGeneration(g)
 	g.Id = strings.ReplaceAll(g.Name[1:], "/", "_") + "#" + strconv.Itoa(int(g.Generation)) + "#" + g.Uuid
 	g.AgentId, g.Host = agentID, host
 	if g.State == Current {
@@ -181,11 +181,14 @@ func SplitID(id string) (app, inSandbox, uuid string) {
 	return "/" + strings.ReplaceAll(flat, "_", "/"), inSandbox, uuid
 }
 
-// Highest returns the highest generation of a name that was sent to an agent; 0 if there is none.
-func (l *Ledger) Highest(name string) (generation int32) {
-	for _, g := range l.Of(name) {
-		if g.Id != "" {
-			generation = max(generation, g.Generation)
+// freeGeneration returns the generation of a new entry, above those that were reported since it was added. A current entry stays below
+// a restore that has begun meanwhile, which is meant to replace it.
+func (l *Ledger) freeGeneration(g *Entry) int32 {
+	generation := g.Generation
+	for _, other := range l.Of(g.Name) {
+		isLaterRestore := g.State == Current && other.State == Restoring && other.Generation > generation
+		if other.Id != "" && !isLaterRestore {
+			generation = max(generation, other.Generation+1)
 		}
 	}
 	return generation

@@ -345,6 +345,34 @@ func TestDeletedVolumeReturnsAfterItsSuccessor(t *testing.T) {
 	}
 }
 
+func TestOlderCopiesWaitForRestoreAfterDiscard(t *testing.T) {
+	w := newWorld(t)
+	replaced := w.disconnect("h1") // Its disk still calls it current.
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.sync()
+	clone := w.snapshot("h2")
+	w.write("h2")
+	restore := w.create(Restoring, "h3")
+	w.Delete(w, w.Current(name))
+	w.disks["h1"], w.disks["h4"] = replaced, clone
+	if w.sync(); w.Current(name) != nil {
+		t.Fatalf("the copy on %s is current during the restore", w.Current(name).Host)
+	}
+	w.Choose(w, restore)
+	w.expect("h3")
+}
+
+func TestNewVolumeStaysBelowItsRestore(t *testing.T) {
+	w := newWorld(t)
+	empty := &Entry{Name: name, State: Restoring}
+	w.New(w, empty)
+	w.Choose(w, empty)
+	restore := w.create(Restoring, "h2")
+	if w.Place(empty, "h3", "h3"); empty.Generation != 2 || restore.Generation != 3 {
+		t.Errorf("the empty volume has generation %d, and its restore %d", empty.Generation, restore.Generation)
+	}
+}
+
 func TestDeletionOfReplacedCopyWithUnknownWrites(t *testing.T) {
 	w := newWorld(t)
 	lost := w.disconnect("h1")

@@ -33,13 +33,17 @@ func (v View) hostOfRestore(name string) string {
 	return ""
 }
 
-// mayCommit returns an error unless a generation can become the current one after the volume's tasks have ended.
-func (v View) mayCommit(g *pb.VolumeRecord) *pb.Refused {
-	switch {
-	case g.State != pb.VolumeRecord_RESTORING || v.ledger.Current(g.Name).GetId() != "" && g.Generation < v.ledger.Current(g.Name).Generation:
-		return refusal.Conflict("Volume %s was replaced by a later generation", v.ledger.ID(g))
-	case !v.ledger.Available(g):
-		return refusal.Conflict("Volume %s is not available on an agent", v.ledger.ID(g))
+// refuseCommit returns an error unless a generation can become the current one after the volume's tasks have ended. It abandons a restore
+// that a later generation has overtaken.
+func (t Turn) refuseCommit(g *pb.VolumeRecord) *pb.Refused {
+	switch current := t.ledger.Current(g.Name); {
+	case g.State != pb.VolumeRecord_RESTORING:
+		return refusal.Conflict("Volume %s was replaced by a later generation", t.ledger.ID(g))
+	case current.GetId() != "" && g.Generation < current.Generation:
+		defer t.ledger.Abandon(ledgerEffects{t}, g)
+		return refusal.Conflict("Volume %s was replaced by a later generation", t.ledger.ID(g))
+	case !t.ledger.Available(g):
+		return refusal.Conflict("Volume %s is not available on an agent", t.ledger.ID(g))
 	}
 	return nil
 }
@@ -58,7 +62,7 @@ func (t Turn) commitVolumes(msg *pb.ChangeVolume) actors.Message {
 			return refused
 		} else if g.State == pb.VolumeRecord_CURRENT || slices.Contains(pending, g) { // The request was repeated.
 			continue
-		} else if refused := t.mayCommit(g); refused != nil {
+		} else if refused := t.refuseCommit(g); refused != nil {
 			return refused
 		}
 		pending, names = append(pending, g), append(names, g.Name)

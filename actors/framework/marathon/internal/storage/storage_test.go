@@ -44,6 +44,16 @@ func TestOnlineRestoreStopsInstancesOnlyForItsCommit(t *testing.T) {
 	w.expect("h2", "evict /shop/data")
 }
 
+func TestOvertakenRestoreIsAbandoned(t *testing.T) {
+	w := runningWorld(t)
+	w.accept(&pb.ChangeVolume{Kind: pb.ChangeVolume_RESTORE, Id: data, Host: "h2", Empty: true, Online: true})
+	w.turn.ledger.Current(data).Generation = 3 // as after the adoption of a later generation
+	got := w.change(&pb.ChangeVolume{Kind: pb.ChangeVolume_COMMIT, Id: data + "@2", Online: true})
+	if unfinished := w.turn.ledger.Restoring(data); !strings.Contains(got, "replaced by a later generation") || unfinished != nil {
+		t.Errorf("got the refusal %q and the unfinished restore %v", got, unfinished)
+	}
+}
+
 func TestMoveSwitchesAfterInstancesHaveEnded(t *testing.T) {
 	w := runningWorld(t)
 	w.accept(&pb.ChangeVolume{Kind: pb.ChangeVolume_MOVE, Id: data})
