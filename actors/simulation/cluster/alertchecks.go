@@ -23,6 +23,8 @@ const (
 	announceTime = 5 * time.Minute
 	// recurrenceTime is the longest time for which the alerter waits whether a problem returns.
 	recurrenceTime = time.Hour
+	// rewriteTime is how long an agent may need to repeat a failed write.
+	rewriteTime = time.Minute
 )
 
 type alertChecks struct {
@@ -89,10 +91,11 @@ func (w *alertWorkload) receive(message *alerts.SendMessage) (failure string) {
 	return failure
 }
 
-// checkResolved fails if a subject has been broken ever since its alert was received.
+// checkResolved fails if a subject has been broken ever since its alert was received, unless its agent can't report that.
 func (w *alertWorkload) checkResolved(r *receiver, key string) {
 	for _, s := range w.subjects {
-		if s.key == key && !s.brokenSince.IsZero() && s.brokenSince.Before(r.firing[key]) && s.isBroken() {
+		isConcealed := w.cluster.World.Now().Sub(s.diskFailed) < rewriteTime
+		if s.key == key && !isConcealed && !s.brokenSince.IsZero() && s.brokenSince.Before(r.firing[key]) && s.isBroken() {
 			w.fail("resolved", "%s is told that %q is resolved, but the problem has lasted since %s", r.name, key, s.brokenSince.Format(time.TimeOnly))
 		}
 	}

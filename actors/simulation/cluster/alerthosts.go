@@ -111,6 +111,11 @@ func (w *alertWorkload) affectHosts() {
 	for _, m := range w.monitors {
 		h := m.host
 		h.machine.Faults.DiskFull = w.hasIncident(m.diskFull)
+		for _, p := range w.programs {
+			if p.host == h.hostname && p.defect == exits && h.machine.Faults.StoresFail > 0 {
+				p.diskFailed = w.cluster.World.Now()
+			}
+		}
 		responds := h.Running() && !h.Frozen()
 		if responds {
 			m.report(w.hasIncident(m.filling))

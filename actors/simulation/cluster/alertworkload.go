@@ -41,6 +41,8 @@ type subject struct {
 	// announceTime.
 	brokenSince time.Time
 	observable  time.Duration
+	// diskFailed is the last time at which the disk of its program's agent had I/O errors. An agent reports an exit only after storing it.
+	diskFailed time.Time
 }
 
 // alertWorkload is the state that survives the nodes.

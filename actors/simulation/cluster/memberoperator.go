@@ -104,6 +104,11 @@ func (w *memberWorkload) draw() actors.Message {
 			return w.disrupt(&pb.ChangeVolume{Kind: pb.ChangeVolume_COMMIT, Id: v.Id, Online: true})
 		}
 	}
+	if app == nil && n < 20 {
+		if request := w.separateVolumes(); request != nil {
+			return request
+		}
+	}
 	switch {
 	case app.GetInstances() == 0 && n < 40, isBroken && n < 8:
 		return w.define("true")
@@ -162,6 +167,25 @@ func (w *memberWorkload) replaceVolume() *pb.ChangeVolume {
 	}
 	w.replaced[number] = true
 	return &pb.ChangeVolume{Kind: pb.ChangeVolume_RESTORE, Id: appid.Member(memberApp, number), Empty: true, Online: true, Confirmed: w.dice.Intn(2) == 0}
+}
+
+// separateVolumes begins to replace a volume that is on the host of another one; nil if there is none. A restore that is placed while the
+// app is deleted can choose such a host, and Marathon then refuses the app.
+func (w *memberWorkload) separateVolumes() *pb.ChangeVolume {
+	hosts := map[string]bool{}
+	for n := range int32(maxSimulatedMembers) {
+		name := appid.Member(memberApp, n)
+		i := slices.IndexFunc(w.volumes, func(v *pb.VolumeStatus) bool { return v.Id == name && v.Host != "" })
+		switch {
+		case i < 0:
+		case hosts[w.volumes[i].Host] && n < w.size:
+			w.replaced[n] = true
+			return &pb.ChangeVolume{Kind: pb.ChangeVolume_RESTORE, Id: name, Host: w.cluster.storm.anyAgent().hostname, Empty: true, Online: true, Confirmed: true}
+		default:
+			hosts[w.volumes[i].Host] = true
+		}
+	}
+	return nil
 }
 
 // define returns a request that creates, starts or updates the app, with the command of its health check.

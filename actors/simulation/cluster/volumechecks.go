@@ -204,7 +204,7 @@ func (w *volumeWorkload) watch() {
 }
 
 // checkRows checks the rows with which a writer starts. After a backup was restored, only the disks know the later rows, so
-// they count only if such a disk is connected.
+// they count only if such a disk is connected. A restore that was never committed has the rows of a snapshot, which its record can't show.
 func (w *volumeWorkload) checkRows(h *agentHost, user volumedisk.User, rows []int) {
 	d := w.data[nameOf(user.Volume)]
 	if d != nil && d.awaited && len(rows) == 0 {
@@ -215,7 +215,7 @@ func (w *volumeWorkload) checkRows(h *agentHost, user volumedisk.User, rows []in
 	}
 	if d.forgotten && !slices.ContainsFunc(w.cluster.agents, func(other *agentHost) bool {
 		for id, v := range other.machine.Disk().Volumes() { // any order: only whether there is one
-			if hasPrefix(v.Rows, d.acknowledged) && w.isConnected(other, id) {
+			if hasPrefix(v.Rows, d.acknowledged) && !w.unchosen[id] && w.isConnected(other, id) {
 				return true
 			}
 		}
