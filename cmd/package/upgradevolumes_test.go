@@ -91,6 +91,7 @@ func upgradeVolumes(t *testing.T, u *upgrade) {
 	first.MustRun(save)
 	first.MustRun("troupe app restart shop/linked")
 	first.MustRun("troupe exec -i shop/linked -- tar -xf - -C /var/run/state < saved.tar")
+	first.MustRun("troupe exec -i=false shop/linked -- busybox sync /var/run/state/starts /var/run/state") // Its host may lose power next.
 
 	u.hosts[0].ShutDown()
 	u.hosts[1].PowerOff()
