@@ -9,6 +9,7 @@
 //   - A problem is durable before it is sent, and stays due until the receiver has accepted it, for up to a week after its
 //     end. A failover repeats at most the last message to each receiver.
 //   - A problem is resolved only if its observer has been connected for long enough to find it, or was removed.
+//   - A master sends problems only shortly after a successful write, so a former leader doesn't contradict its successor.
 //   - A receiver gets nothing from outside its group.
 //   - Delays are measured with timers, so a change of the clock neither announces nor resolves a problem.
 package alerter

@@ -465,6 +465,23 @@ func TestChangesOfReceivers(t *testing.T) {
 	w.expect("team")
 }
 
+// A leader is suspended while a problem is due, and its successor announces and resolves that problem. If the former leader then sent
+// its message, the alert would never end.
+func TestSuspendedLeaderSendsNothing(t *testing.T) {
+	w := newWorld(t, webhook("team", "/"))
+	w.during(announceAfter+checkInterval, problemOf("a", "", critical))
+	w.expect("team")
+	former := w.runtime
+	w.failOver()
+	w.during(5 * time.Minute)
+	w.expect("team", "+a", "-a")
+
+	former.SetClock(5 * time.Minute)
+	w.runtime, w.crashes = former, func() bool { return w.runtime == former }
+	w.wait(time.Minute)
+	w.expect("team")
+}
+
 // Masters fail at any write, and the receiver is often down. It must learn of each problem that outlasts this, and
 // of the end of each problem that it knows. A failover repeats at most one message.
 func TestNothingIsLost(t *testing.T) {

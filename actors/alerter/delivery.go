@@ -18,6 +18,10 @@ const (
 	burst           = 5
 	messageInterval = time.Minute
 
+	// leaseTime is how long after the start of a write the alerter may send problems. A master that was suspended may have a successor,
+	// which needs at least this time to resolve a problem or to announce it again.
+	leaseTime = 30 * time.Second
+
 	heartbeatInterval = time.Minute
 	// maxRetryDelay limits the exponential backoff.
 	maxRetryDelay = time.Minute
@@ -56,7 +60,7 @@ func (a *Alerter) deliver(ctx actors.Context) {
 	if a.checked == 0 || a.uptime-a.checked > maxStep {
 		return
 	}
-	for _, r := range a.receivers.All() {
+	for key, r := range a.receivers.All() {
 		if r.sending != nil && a.uptime < r.sending.deadline || a.uptime < r.notBefore {
 			continue
 		}
@@ -72,6 +76,8 @@ func (a *Alerter) deliver(ctx actors.Context) {
 			r.gathering, r.failures = false, 0
 		case !r.gathering:
 			r.gathering, r.notBefore = true, max(a.uptime+gatherTime, r.budgetUsed-(burst-1)*messageInterval)
+		case ctx.Now().Sub(a.storage.writeStarted).Abs() >= leaseTime: // Timers don't measure a suspension.
+			a.changed(key) // The write renews the lease, or fails if this master was replaced.
 		default:
 			a.send(ctx, r, due)
 		}

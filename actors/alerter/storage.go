@@ -27,6 +27,8 @@ type storage struct {
 	serial  uint64
 	dirty   ordered.Map[string, bool]
 	writing bool
+	// writeStarted is the start of the last write. Its success proves that this master was the leader at that time.
+	writeStarted time.Time
 	// responses wait until nothing is dirty.
 	responses []response
 }
@@ -125,8 +127,14 @@ func (a *Alerter) store(ctx actors.Context) {
 		}
 		s.responses = nil
 		a.deliver(ctx)
-		return
 	}
+	if s.dirty.Len() > 0 { // deliver can request a write, too.
+		a.write(ctx)
+	}
+}
+
+func (a *Alerter) write(ctx actors.Context) {
+	s := &a.storage
 	change, size := &local.SetAlertEntries{}, 0
 	for key := range s.dirty.All() {
 		if size > maxWriteBytes || len(change.Put)+len(change.Delete) == maxWriteEntries {
@@ -145,7 +153,7 @@ func (a *Alerter) store(ctx actors.Context) {
 		}
 		change.Put, size = append(change.Put, &local.Entry{Key: key, Value: value}), size+len(value)
 	}
-	s.writing = true
+	s.writing, s.writeStarted = true, ctx.Now()
 	ctx.Send(a.registrar, &local.ApplyRegistryOperation{Operation: &local.ApplyRegistryOperation_SetAlertEntries{SetAlertEntries: change}})
 }
 
