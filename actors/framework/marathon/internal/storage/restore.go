@@ -36,12 +36,13 @@ func (v View) hostOfRestore(name string) string {
 // refuseCommit returns an error unless a generation can become the current one after the volume's tasks have ended. It abandons a restore
 // that a later generation has overtaken.
 func (t Turn) refuseCommit(g *pb.VolumeRecord) *pb.Refused {
+	replaced := refusal.Conflict("Volume %s was replaced by a later generation", t.ledger.ID(g))
 	switch current := t.ledger.Current(g.Name); {
 	case g.State != pb.VolumeRecord_RESTORING:
-		return refusal.Conflict("Volume %s was replaced by a later generation", t.ledger.ID(g))
+		return replaced
 	case current.GetId() != "" && g.Generation < current.Generation:
-		defer t.ledger.Abandon(ledgerEffects{t}, g)
-		return refusal.Conflict("Volume %s was replaced by a later generation", t.ledger.ID(g))
+		t.ledger.Abandon(ledgerEffects{t}, g)
+		return replaced
 	case !t.ledger.Available(g):
 		return refusal.Conflict("Volume %s is not available on an agent", t.ledger.ID(g))
 	}
