@@ -168,6 +168,7 @@ const (
 	AwaitFinalUpdate       Behaviour = 60
 	RestoreWithoutStored   Behaviour = 61
 	CountExecutorOnce      Behaviour = 62
+	KeepEarlyTroubles      Behaviour = 63
 )
 
 // Behaviors contains all changes that this build knows, with descriptions.
@@ -187,6 +188,7 @@ var Behaviours = map[Behaviour]string{
 	AwaitFinalUpdate:       "a framework waits for the final update of an executor if reconciliation reports the end of the task first",
 	RestoreWithoutStored:   "a scheduler receives its stored state even if it has no method Stored",
 	CountExecutorOnce:      "HeldOffers counts the resources of an executor once for all its tasks",
+	KeepEarlyTroubles:      "TroubleWatch.Begin keeps the problems that were reported before it",
 }
 
 // shortestPause is the time in which the fastest services start.

@@ -10,6 +10,8 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // former runs a framework as in the replay of a recording that lacks a behavior.
@@ -26,8 +28,8 @@ func (f former) Receive(ctx actors.Context, msg actors.Message) {
 	f.framework.Receive(f, msg)
 }
 
-// subscribedWithout returns a subscribed framework, and a function that delivers an event in text format.
-func subscribedWithout(t *testing.T, lacks actors.Behaviour, scheduler Scheduler) (*actortest.Runtime, func(string) actortest.Effects) {
+// startedWithout returns a framework that waits for its subscription, and a function that delivers an event in text format.
+func startedWithout(t *testing.T, lacks actors.Behaviour, scheduler Scheduler) (*actortest.Runtime, func(string) actortest.Effects) {
 	config := &local.FrameworkConfig{Info: &mesos.FrameworkInfo{}, MasterPid: master.Text()}
 	rt := actortest.New(self, former{framework: New(config, scheduler), lacks: lacks})
 	deliver := func(text string) actortest.Effects {
@@ -38,7 +40,15 @@ func subscribedWithout(t *testing.T, lacks actors.Behaviour, scheduler Scheduler
 		return rt.Receive(master, event)
 	}
 	rt.Start()
-	deliver(`type: SUBSCRIBED subscribed { framework_id { value: "F" } heartbeat_interval_seconds: 1e6 }`)
+	return rt, deliver
+}
+
+const subscribedEvent = `type: SUBSCRIBED subscribed { framework_id { value: "F" } heartbeat_interval_seconds: 1e6 }`
+
+// subscribedWithout is like startedWithout, but also subscribes the framework.
+func subscribedWithout(t *testing.T, lacks actors.Behaviour, scheduler Scheduler) (*actortest.Runtime, func(string) actortest.Effects) {
+	rt, deliver := startedWithout(t, lacks, scheduler)
+	deliver(subscribedEvent)
 	return rt, deliver
 }
 
@@ -126,6 +136,28 @@ func TestSharedExecutorCountsOnce(t *testing.T) {
 			if p.placed != want {
 				t.Errorf("%s without behavior %d: %d tasks fit, want %d", test.executors, lacks, p.placed, want)
 			}
+		}
+	}
+}
+
+// earlyReporter finds a problem before it is subscribed, as Marathon does if it restarts while no master leads.
+type earlyReporter struct {
+	collector
+	troubles TroubleWatch
+}
+
+func (r *earlyReporter) Started(s *Session) {
+	r.troubles.Report(s, []*trouble.Trouble{{Kind: "app_unready"}})
+}
+
+func (r *earlyReporter) Subscribed(s *Session, _ *schedulerv1.Event_Subscribed) { r.troubles.Begin(s) }
+
+func TestProblemBeforeSubscriptionStaysReported(t *testing.T) {
+	for lacks, want := range map[actors.Behaviour]int{0: 1, actors.KeepEarlyTroubles: 0} {
+		_, deliver := startedWithout(t, lacks, &earlyReporter{})
+		reports := actortest.SentOf[*wire.ReportTroubles](deliver(subscribedEvent))
+		if len(reports) == 0 || len(reports[len(reports)-1].Troubles) != want {
+			t.Errorf("without behavior %d: got the reports %v, want %d problems in the last one", lacks, reports, want)
 		}
 	}
 }

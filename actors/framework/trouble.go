@@ -46,12 +46,12 @@ type TroubleWatch struct {
 const troublesInterval = 3 * time.Second
 
 // Begin tells the master that the framework will send reports. The master then stops reporting failed tasks of this
-// framework itself.
+// framework itself. Problems that were already reported remain.
 func (w *TroubleWatch) Begin(s *Session) {
-	if !w.announced {
-		w.announced = true
+	if !w.announced && !(w.Reported() && s.Behaves(actors.KeepEarlyTroubles)) {
 		s.ReportTroubles()
 	}
+	w.announced = true
 }
 
 // Reported reports whether the master currently shows any problems.
