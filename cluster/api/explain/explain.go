@@ -219,7 +219,7 @@ type snapshot struct {
 	expectedAbsences      []*trouble.Trouble  // of deactivated agents; filled by explainAbsence
 	hostNames             map[string][]string // filled by the first call of namesOf
 	quorum                bool                // the masters have a built-in one
-	forAlerter            bool                // it waits with its own timers, which a change of the clock doesn't affect
+	forAlerter            bool                // see isTooRecent
 	agentsOnHost          map[string][]string // IDs; filled by the first call of argumentFor
 	newestOnHost          map[string]float64  // time of the last registration; filled by the first call of hasSuccessor
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/troupe-project/troupe/messages/alerts"
 )
@@ -29,6 +30,12 @@ func (t *Troubles) Found(ctx context.Context, request *alerts.FindProblems) *ale
 		}
 	}
 	return found
+}
+
+// isTooRecent reports whether a problem is omitted because a failover or a restart began less than a short delay ago. The alerter gets
+// such problems at once. It waits with its own timers, so a clock that was set back neither delays nor resolves an alert.
+func (s *snapshot) isTooRecent(now, since time.Time, delay time.Duration) bool {
+	return !s.forAlerter && now.Sub(since) < delay
 }
 
 // sessions returns Observer.session for all agents and frameworks, by name. The session of a disconnected one is empty. If several

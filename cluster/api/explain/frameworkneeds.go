@@ -87,7 +87,7 @@ const publicationTime = 10 * time.Second
 func missingReferences(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 	for _, f := range s.registered {
 		since, rejection := max(s.self.ElectedTime, f.Fact.RegisteredTime, f.Fact.ReregisteredTime), f.Fact.ReferencesRejection
-		if f.Fact.References != references.State_MISSING || rejection == "" && now.Sub(atSeconds(since)) < publicationTime {
+		if f.Fact.References != references.State_MISSING || rejection == "" && s.isTooRecent(now, atSeconds(since), publicationTime) {
 			continue
 		}
 		name, group := nameOfFramework(f), secrets.FrameworkGroup(f.Fact.Framework)

@@ -149,7 +149,7 @@ func appOf(task *view.Task) string {
 func (s *snapshot) isExpected(f *view.Framework, now time.Time) bool {
 	info := f.Fact.Framework
 	return service.ClaimedKind(info) != "" && !s.hasNamesake(f) &&
-		now.Sub(s.view.Away(f.ID())) >= returnTime && now.Sub(atSeconds(s.self.ElectedTime)) >= returnTime
+		!s.isTooRecent(now, s.view.Away(f.ID()), returnTime) && !s.isTooRecent(now, atSeconds(s.self.ElectedTime), returnTime)
 }
 
 // hasNamesake reports whether a framework is Marathon or Chronos, and a connected one has the same name.

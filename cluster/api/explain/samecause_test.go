@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/trouble/kinds"
@@ -181,15 +182,22 @@ func TestSessionsOfObservers(t *testing.T) {
 	}
 }
 
-// If the agent disappeared from the list, the alerter would resolve its problem.
-func TestAlerterFindsMissingAgentAfterClockWasSetBack(t *testing.T) {
+// If a problem disappeared from the list, the alerter would resolve it, or never announce it.
+func TestAlerterFindsProblemsAfterClockWasSetBack(t *testing.T) {
 	self := proto.CloneOf(led)
 	self.ElectedTime = inSeconds(time.Now().Add(time.Hour))
-	w := newWorld(t, &local.AgentRecovering{Agent: agentFact("S1").Agent})
-	w.troubles(self)
-	found := (&Troubles{Handler: &Handler{View: w.view}}).Found(t.Context(), &alerts.FindProblems{})
-	if len(found.Troubles) != 1 || found.Troubles[0].Kind != "agent_missing" {
-		t.Errorf("got %v", found)
+	unpublished := frameworkFact("F", "store")
+	unpublished.References = references.State_MISSING
+	for kind, w := range map[string]*world{
+		"agent_missing":      newWorld(t, &local.AgentRecovering{Agent: agentFact("S1").Agent}),
+		"framework_gone":     newWorld(t, gone("chronos")),
+		"references_missing": newWorld(t, unpublished),
+	} {
+		w.troubles(self)
+		found := (&Troubles{Handler: &Handler{View: w.view}}).Found(t.Context(), &alerts.FindProblems{})
+		if len(found.Troubles) != 1 || found.Troubles[0].Kind != kind {
+			t.Errorf("got %v, want %s", found, kind)
+		}
 	}
 }
 

@@ -169,7 +169,7 @@ func expectedAgents(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 			found = append(found, s.cutOffAgent(info.GetHostname(), s.self.ElectedTime))
 			continue
 		}
-		if !s.forAlerter && now.Sub(atSeconds(s.self.ElectedTime)) < returnTime {
+		if s.isTooRecent(now, atSeconds(s.self.ElectedTime), returnTime) {
 			continue
 		}
 		found = append(found, s.explainAbsence(&trouble.Trouble{
