@@ -58,9 +58,12 @@ func (m *Master) start(ctx actors.Context) {
 	m.changedMaster()
 }
 
-// recover reads the registry and starts to accept calls.
+// recover reads the registry and starts to accept calls. A later message with an error means that a write has failed.
 func (m *Master) recover(ctx actors.Context, msg *local.RegistryRecovered) {
 	if m.recovered {
+		if msg.GetError() != "" {
+			m.stop(ctx, storeFailure+msg.GetError())
+		}
 		return
 	}
 	if msg.GetError() != "" {

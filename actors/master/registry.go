@@ -59,6 +59,8 @@ func (m *Master) respond(ctx actors.Context, asker actors.PID, a answer) {
 	}
 }
 
+const storeFailure = "the registrar failed to store a change: "
+
 func (m *Master) registryOperationApplied(ctx actors.Context, msg *local.RegistryOperationApplied) {
 	then, ok := m.registry.then[msg.GetCorrelation()]
 	if !ok {
@@ -66,7 +68,7 @@ func (m *Master) registryOperationApplied(ctx actors.Context, msg *local.Registr
 	}
 	delete(m.registry.then, msg.GetCorrelation())
 	if msg.GetError() != "" {
-		m.stop(ctx, "the registrar failed to store a change: "+msg.GetError())
+		m.stop(ctx, storeFailure+msg.GetError())
 		return
 	}
 	then.stored(ctx, m, msg.GetChanged())

@@ -62,7 +62,7 @@ func (r *Registrar) entriesFetched(ctx actors.Context, msg *local.EntriesFetched
 	}
 	ctx.Cancel(r.recovering.timer)
 	asker, request := r.recovering.asker, r.recovering.request
-	r.recovering, r.failure, r.entries, r.waiting = nil, "", entries, nil
+	r.master, r.recovering, r.failure, r.entries, r.waiting = asker, nil, "", entries, nil
 	ctx.Log().Info().Int("agents", len(registry.Agents)).Int("unreachable", len(registry.Unreachable)).
 		Int("frameworks", len(registry.Frameworks)).Msg("recovered the registry")
 

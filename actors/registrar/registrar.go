@@ -11,7 +11,8 @@
 // change of one agent is a small write, regardless of the size of the cluster.
 //
 // After a failed or timed-out write, the content of the store is unknown. The registrar then rejects all operations
-// with the same error until it is recovered again. The master exits, and a standby takes over.
+// with the same error until it is recovered again. It also sends the error to the master in another RegistryRecovered.
+// The master exits, and a standby takes over.
 package registrar
 
 import (
@@ -33,6 +34,8 @@ type Registrar struct {
 	store                      actors.PID
 	fetchTimeout, storeTimeout time.Duration
 
+	// master has requested the last successful recovery.
+	master actors.PID
 	// entries is a copy of the durable state in the store.
 	entries map[string][]byte
 	// failure is the error returned for all operations; empty if there is none.
@@ -133,7 +136,7 @@ func (r *Registrar) registryTimeoutDue(ctx actors.Context, msg *local.RegistryTi
 	case r.recovering != nil && r.recovering.correlation == msg.Correlation:
 		r.failRecovery(ctx, "fetching the registry took longer than "+r.fetchTimeout.String())
 	case r.writing != nil && r.writing.correlation == msg.Correlation:
-		r.failWrite(ctx, "storing the registry took longer than "+r.storeTimeout.String())
+		r.storeFailed(ctx, "storing the registry took longer than "+r.storeTimeout.String())
 	}
 }
 

@@ -114,7 +114,7 @@ func (r *Registrar) entriesStored(ctx actors.Context, msg *local.EntriesStored) 
 		return
 	}
 	if msg.Error != "" {
-		r.failWrite(ctx, msg.Error)
+		r.storeFailed(ctx, msg.Error)
 		return
 	}
 	finished := r.writing
@@ -123,6 +123,16 @@ func (r *Registrar) entriesStored(ctx actors.Context, msg *local.EntriesStored) 
 	r.writing = nil
 	finished.waiting.answer(ctx, "")
 	r.writeWaiting(ctx)
+}
+
+// storeFailed fails the write, and notifies the master. The write may contain only changes of other actors, so the master would otherwise
+// keep leading without a registry.
+func (r *Registrar) storeFailed(ctx actors.Context, reason string) {
+	_, isRecovery := r.writing.waiting.(*recovered)
+	r.failWrite(ctx, reason)
+	if !isRecovery {
+		ctx.Send(r.master, &local.RegistryRecovered{Error: reason})
+	}
 }
 
 // failWrite fails all pending requests. The registry must be recovered before it can be used again.
