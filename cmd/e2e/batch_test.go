@@ -189,7 +189,7 @@ func TestStepsAndRestartsOfAgents(t *testing.T) {
 	sh(`printf '%s\n' '#!/bin/sh' 'touch began-$1-$SLURM_PROCID' 'until test -e go-$1; do sleep 0.1; done' 'echo $SLURM_PROCID >> rows-$1' > task; chmod +x task`, "")
 	for job, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		id := fmt.Sprintf("id=%d; ", job+1)
-		sh(id+`sbatch -Q -N2 --wrap='srun task $SLURM_JOB_ID-$SLURM_RESTART_COUNT; true'
+		sh(id+`sbatch -Q -N2 --wrap='srun ./task $SLURM_JOB_ID-$SLURM_RESTART_COUNT; true'
 			until test -e began-$id-0-0 -a -e began-$id-0-1; do sleep 0.1; done`, "")
 		restartAgents(signal, "")
 		// The agents restart one after the other, so the job can be requeued more than once.
@@ -197,14 +197,14 @@ func TestStepsAndRestartsOfAgents(t *testing.T) {
 	}
 
 	// A step that begins during the restart waits for the agent.
-	sh(`touch go-late; sbatch -Q -N2 --wrap='srun true; touch ready; until test -e next; do sleep 0.1; done; srun task late'
+	sh(`touch go-late; sbatch -Q -N2 --wrap='srun true; touch ready; until test -e next; do sleep 0.1; done; srun ./task late'
 		until test -e ready; do sleep 0.1; done`, "")
 	restartAgents(syscall.SIGTERM, `touch next; until test -e rows-late; do sleep 0.1; done`)
 	sh(`troupe batch wait 3; sort rows-late | xargs`, "0 1")
 
 	// A step that begins without a master waits for the next one.
 	sh(`rm ready next; touch go-leaderless
-		sbatch -Q -N2 --wrap='srun true; touch ready; until test -e next; do sleep 0.1; done; srun task leaderless'
+		sbatch -Q -N2 --wrap='srun true; touch ready; until test -e next; do sleep 0.1; done; srun ./task leaderless'
 		until test -e ready; do sleep 0.1; done`, "")
 	master.kill(syscall.SIGKILL)
 	sh(`touch next; until test -e rows-leaderless -o -s slurm-4.out; do sleep 0.1; done`, "")
