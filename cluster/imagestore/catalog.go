@@ -1,6 +1,7 @@
 package imagestore
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"iter"
@@ -89,7 +90,7 @@ func (c *catalog) merge(records []*record) (changed bool, err error) {
 	}
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	newer := slices.DeleteFunc(slices.Clone(records), func(r *record) bool { return !r.replaces(c.stored(r.key)) })
+	newer := slices.DeleteFunc(c.keepTagged(records), func(r *record) bool { return !r.replaces(c.stored(r.key)) })
 	if len(newer) == 0 {
 		return false, nil
 	}
@@ -104,6 +105,48 @@ func (c *catalog) merge(records []*record) (changed bool, err error) {
 		c.set(r)
 	}
 	return true, nil
+}
+
+// keepTagged returns a copy of records in which each image that a tag will name, with its parts, has a later version than its
+// deletion. A removal deletes all tags that it has seen, so such a tag is from a concurrent push, which must win.
+func (c *catalog) keepTagged(records []*record) []*record {
+	records = slices.Clone(records)
+	if !slices.ContainsFunc(records, c.involvesDeletedImage) {
+		return records
+	}
+	stored, _ := c.since(0)
+	latest, undeleted := map[key]*record{}, map[key]*record{}
+	for _, r := range slices.Concat(stored, records) {
+		if r.replaces(latest[r.key]) {
+			latest[r.key] = r
+		}
+		if !r.Deleted && r.replaces(undeleted[r.key]) {
+			undeleted[r.key] = r
+		}
+	}
+	kept := map[key]*record{}
+	for _, tag := range latest {
+		image := undeleted[key{imageKind, tag.Repository, tag.Target}]
+		if image == nil {
+			continue
+		}
+		for _, digest := range append(slices.Clip(image.Parts), image.Name) {
+			if k := (key{imageKind, image.Repository, digest}); undeleted[k] != nil && latest[k].Deleted {
+				kept[k] = new(*undeleted[k])
+				kept[k].Version = latest[k].Version + 1
+			}
+		}
+	}
+	for i, r := range records {
+		records[i] = cmp.Or(kept[r.key], r)
+	}
+	return records
+}
+
+// involvesDeletedImage reports whether a record deletes an image, or is that of an image that was deleted.
+func (c *catalog) involvesDeletedImage(r *record) bool {
+	stored := c.stored(r.key)
+	return r.Kind == imageKind && (r.Deleted || stored != nil && stored.Deleted)
 }
 
 func (c *catalog) set(r *record) {

@@ -97,6 +97,73 @@ func TestPruneAfterFailedPush(t *testing.T) {
 	})
 }
 
+// While the tag of a push is delayed, the same image gets another tag and is deleted by that tag. The leader doesn't know the first tag
+// then, but the other masters may.
+func TestDeletionDuringPush(t *testing.T) {
+	for _, image := range []*modelImage{modelImages[0], modelImages[4]} {
+		for _, earlyAtOne := range []bool{false, true} {
+			runScript(t, func(m *model) {
+				leader := m.masters[1]
+				m.onTag = func(master *modelMaster, accept func()) bool {
+					if earlyAtOne && master != leader {
+						time.Sleep(4 * time.Second)
+						accept()
+					}
+					time.Sleep(8 * time.Second)
+					accept()
+					return true
+				}
+				m.push(m.masters[0], "latest", image)
+				m.Sleep(2 * time.Second)
+				m.onTag = nil
+				m.push(m.masters[0], "v1", image)
+				m.Sleep(time.Second)
+				m.deleteTag(leader, "v1", 2*time.Second)
+				if m.Settle(); m.imagesOf("latest") == nil {
+					t.Error("the push has failed")
+				}
+			})
+		}
+	}
+}
+
+func TestPruneAfterMissedDeletionOfTag(t *testing.T) {
+	runScript(t, func(m *model) {
+		leader, absent := m.masters[1], m.masters[2]
+		m.push(leader, "latest", modelImages[0])
+		m.push(leader, "v1", modelImages[0])
+		m.Settle()
+		absent.Crash()
+		m.deleteTag(leader, "v1", 0)
+		m.Settle()
+		m.start(absent)
+		m.deleteTag(leader, "latest", 0)
+		if m.Settle(); absent.store.catalog.image(modelRepository, modelImages[0].digest) != nil {
+			t.Error("the master has kept the image for a deleted tag")
+		}
+	})
+}
+
+// slowUsers reports after a delay that no image is used.
+type slowUsers struct {
+	Users
+	delay time.Duration
+}
+
+func (u slowUsers) Uses(context.Context) ([]Use, error) {
+	time.Sleep(u.delay)
+	return nil, nil
+}
+
+// deleteTag lets time pass between reading the records and deleting the tag.
+func (m *model) deleteTag(leader *modelMaster, tag string, delay time.Duration) {
+	m.pushes = slices.DeleteFunc(m.pushes, func(p *modelPush) bool { return p.tag == tag })
+	m.Go("delete "+tag, func() error {
+		_, err := leader.store.Delete(leader.ctx, modelRepository, tag, nil, slowUsers{delay: delay})
+		return err
+	}, m.Must)
+}
+
 type model struct {
 	*modeltest.World
 	bug     modelBug

@@ -34,7 +34,8 @@ func (s *Store) survey(ctx context.Context, users Users) (inventory, error) {
 
 // plan returns the result of removing the chosen images with their tags, and the records to commit. A part is removed with the last
 // index that contains it. The records also repeat the remaining tags of the affected repositories. A failed push may have moved such a
-// tag on only a minority of the masters. If those masters were lost, the tag would name the removed image again.
+// tag on only a minority of the masters. If those masters were lost, the tag would name the removed image again. Deletions of tags
+// are repeated too, because a master that has missed one would keep the image.
 func (s *Store) plan(all, chosen inventory) (removal images.Removal, records []*record) {
 	removed, affected := map[*item]bool{}, map[string]bool{}
 	for _, image := range chosen {
@@ -57,6 +58,12 @@ func (s *Store) plan(all, chosen inventory) (removal images.Removal, records []*
 		}
 		if removed[image] {
 			removal.Images = append(removal.Images, s.show(image))
+		}
+	}
+	known, _ := s.catalog.since(0)
+	for _, r := range known {
+		if r.Kind == tagKind && r.Deleted && affected[r.Repository] {
+			records = append(records, r)
 		}
 	}
 	maps.DeleteFunc(freed, func(digest string, _ int64) bool { _, isKept := kept[digest]; return isKept })
