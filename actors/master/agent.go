@@ -209,6 +209,7 @@ func (m *Master) addAgent(ctx actors.Context, a *agent) {
 	m.numbered = append(m.numbered, a)
 	m.agentPages.enter(a.number, a.offered)
 	m.agentsByAddress.Put(a)
+	delete(m.absent, endpointOf(a.info))
 	ctx.Watch(a.pid)
 	m.startPinging(ctx, a)
 	m.changedAgent(a)

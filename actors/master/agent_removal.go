@@ -93,7 +93,13 @@ func (m *Master) awaitsOutageEnd(ctx actors.Context) bool {
 	if q.timer != 0 && ctx.Now().Before(q.outageEnd) {
 		return true // The agents are counted once per interval, not for each missing one.
 	}
-	missing, total := m.recovering.Len(), m.recovering.Len()+m.agents.Len()
+	missing := 0
+	for _, r := range m.recovering.All() {
+		if m.absent[endpointOf(r.info)] {
+			missing++
+		}
+	}
+	total := missing + m.agents.Len()
 	for a := range m.agents.All() {
 		if !a.connected || a.health.missed > 0 {
 			missing++

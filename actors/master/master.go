@@ -56,6 +56,9 @@ type Master struct {
 	// Invariant: it contains only registered agents.
 	agentsByAddress ordered.Set[actors.PID, *agent, byAddress]
 	registering     map[actors.PID]bool // by address
+	// absent contains the endpoints from the registry at which no agent has registered with this master. After a restore,
+	// a host can return with another ID.
+	absent map[endpoint]bool
 	// Invariant: numbered[a.number] == a for each registered agent, and all other elements are nil. Numbers are never
 	// reused, so a late allocation for a removed agent can't refer to another one.
 	numbered      []*agent

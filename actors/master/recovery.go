@@ -26,6 +26,14 @@ type recoveringAgent struct {
 	libprocess bool
 }
 
+// endpoint is the host name and the port of an agent.
+type endpoint struct {
+	host string
+	port int32
+}
+
+func endpointOf(info *mesos.AgentInfo) endpoint { return endpoint{info.GetHostname(), info.GetPort()} }
+
 // usesLibprocess reports whether a PID has the name that Mesos gives to its agents, or libmesos to schedulers. They
 // find a new leader only through ZooKeeper, so the registry stores this to explain why they don't return.
 func usesLibprocess(pid actors.PID) bool {
@@ -102,10 +110,11 @@ func (m *Master) recover(ctx actors.Context, msg *local.RegistryRecovered) {
 }
 
 func (m *Master) recoverAgents(registry *local.Registry) {
-	m.agentsAtStart = len(registry.GetAgents())
+	m.agentsAtStart, m.absent = len(registry.GetAgents()), map[endpoint]bool{}
 	for _, known := range registry.GetAgents() {
 		r := &recoveringAgent{known.GetInfo(), recoveredPolicy(known.GetDeactivated(), known.GetDrainInfo(), known.GetHeldDrain()), known.GetLibprocess()}
 		m.recovering.Set(r.info.GetId().GetValue(), r)
+		m.absent[endpointOf(r.info)] = true
 		m.recoveringAgent(r)
 	}
 	// The registry lists them by ID. They are sorted by time, so that the oldest are removed first.
