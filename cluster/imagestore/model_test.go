@@ -106,10 +106,10 @@ func TestDeletionDuringPush(t *testing.T) {
 				leader := m.masters[1]
 				m.onTag = func(master *modelMaster, accept func()) bool {
 					if earlyAtOne && master != leader {
-						time.Sleep(4 * time.Second)
+						hosttest.Advance(4 * time.Second)
 						accept()
 					}
-					time.Sleep(8 * time.Second)
+					hosttest.Advance(8 * time.Second)
 					accept()
 					return true
 				}
@@ -151,7 +151,7 @@ type slowUsers struct {
 }
 
 func (u slowUsers) Uses(context.Context) ([]Use, error) {
-	time.Sleep(u.delay)
+	hosttest.Advance(u.delay)
 	return nil, nil
 }
 
