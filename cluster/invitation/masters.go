@@ -172,11 +172,19 @@ type exchange struct {
 	Hosts  []*local.JoinedHost `json:"hosts,omitempty"`
 	// Stored requests, or confirms, that the leader stores the list in the registry.
 	Stored bool `json:"stored,omitempty"`
+	// Revokes means that the request is part of a revocation. It ends the receiver's invitations even if its copy doesn't change,
+	// because a concurrent revocation of the same host can have the same time.
+	Revokes bool `json:"revokes,omitempty"`
 	// Leads means that the responding master leads, and has closed the tunnels of revoked hosts.
 	Leads bool `json:"leads,omitempty"`
 }
 
 func (s *Server) mergeCopy(ctx context.Context, request exchange) (response exchange, err error) {
+	if request.Revokes {
+		if err := s.endInvitations(); err != nil {
+			return response, err
+		}
+	}
 	all, err := s.current()
 	if len(request.Hosts) > 0 {
 		all, err = s.merge(request.Hosts...)

@@ -65,6 +65,31 @@ func TestRenewalsDuringRevocation(t *testing.T) {
 	}
 }
 
+// Two revocations of a host within one second can have the same time. The second one changes no list, but must end the invitations.
+func TestEqualRevocations(t *testing.T) {
+	failure, history := modeltest.Run(t, 1, func(w *modeltest.World) {
+		m := newModel(w, modelBug{}, 3)
+		leader, standby, host := m.masters[0], m.masters[1], modelHosts[0]
+		m.join(m.invite(standby), host, 0)
+		m.Sleep(2 * time.Second)
+		all, err := standby.server.current()
+		m.Must(err)
+		_, err = standby.server.merge(revoked(all[host], time.Now()))
+		m.Must(err)
+		token := m.invite(standby)
+		m.revoke(leader, host)
+		m.Settle()
+		m.join(token, host, 0)
+		m.Settle()
+		if m.check(); len(m.revocations) == 0 {
+			t.Error("the revocation has failed")
+		}
+	})
+	if failure != "" {
+		t.Errorf("%s\n%s", history, failure)
+	}
+}
+
 type model struct {
 	*modeltest.World
 	bug     modelBug

@@ -180,7 +180,7 @@ func (s *Server) spread(ctx context.Context, masters []string, hosts []*local.Jo
 // deliverToAll sends revocations to all masters, and merges the lists that they return. An unreachable master is an error unless the
 // registry has the revocations. In that case, the master receives them from the leader, or reads them before it leads.
 func (s *Server) deliverToAll(ctx context.Context, masters []string, hosts []*local.JoinedHost) (warnings []string, err error) {
-	own, err := s.mergeCopy(ctx, exchange{Hosts: hosts, Stored: true})
+	own, err := s.mergeCopy(ctx, exchange{Hosts: hosts, Stored: true, Revokes: true})
 	if err != nil {
 		return nil, fmt.Errorf("the revocation is incomplete; run this command again: %w", err)
 	}
@@ -216,7 +216,8 @@ func (s *Server) deliverToAll(ctx context.Context, masters []string, hosts []*lo
 
 func (s *Server) deliver(ctx context.Context, address string, leads bool, digest string, hosts []*local.JoinedHost) (result delivery) {
 	master := s.master(address)
-	if result.err = master.post(ctx, mergePath, exchange{Digest: digest, Hosts: hosts, Stored: true}, &result.exchange); isOutdated(result.err) {
+	request := exchange{Digest: digest, Hosts: hosts, Stored: true, Revokes: true}
+	if result.err = master.post(ctx, mergePath, request, &result.exchange); isOutdated(result.err) {
 		result.outdated, result.Leads, result.err = true, leads, s.deliverToOutdated(ctx, master, leads, hosts)
 	} else if result.err == nil && len(result.Hosts) > 0 {
 		_, result.err = s.merge(result.Hosts...)

@@ -203,6 +203,12 @@ func (s *Server) invited(secret []byte) (invitation, error) {
 	return found, nil
 }
 
+func (s *Server) endInvitations() error {
+	s.files.Lock()
+	defer s.files.Unlock()
+	return write(s.file(), []invitation{})
+}
+
 // join adds a host with a valid invitation to the list, and returns its files.
 func (s *Server) join(ctx context.Context, asked request, address string) (*Membership, error) {
 	invited, err := s.invited(asked.Secret)
