@@ -65,6 +65,14 @@ func (q *Quorum) move(m *member, address string) {
 	slices.SortFunc(q.all, func(a, b *member) int { return cmp.Compare(a.address, b.address) })
 }
 
+// makeUnique gives a new member a vacated address if another member has moved to its own. As in move, it keeps that
+// address until it reports one.
+func (q *Quorum) makeUnique(m *member) {
+	if slices.ContainsFunc(q.all, func(other *member) bool { return other != m && other.address == m.address }) {
+		m.moveTo(ordered.First(q.all, func(other *member) bool { return q.at(other.recorded) == nil }).recorded)
+	}
+}
+
 // role is the role of a master according to the log.
 type role int
 
@@ -84,7 +92,7 @@ const longAgo = 1 << 30
 func (q *Quorum) arrange(voters, joins []string) {
 	former := q.all
 	q.all = nil
-	var moved []*member
+	var added, moved []*member
 	for _, address := range slices.Concat(voters, joins, q.listed) {
 		node, role := q.state.nodeOf(address), outside
 		switch {
@@ -102,12 +110,16 @@ func (q *Quorum) arrange(voters, joins []string) {
 		if m == nil {
 			m = &member{id: node, quiet: longAgo, recorded: address}
 			m.moveTo(address)
+			added = append(added, m)
 		}
 		if m.recorded != address {
 			m.recorded, moved = address, append(moved, m)
 		}
 		m.role = role
 		q.all = append(q.all, m)
+	}
+	for _, m := range added {
+		q.makeUnique(m)
 	}
 	for _, m := range moved {
 		q.move(m, m.recorded)
