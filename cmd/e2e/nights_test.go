@@ -41,6 +41,12 @@ func (n night) troupe(args ...string) result {
 // output must contain the last word.
 func (n night) tells(words ...string) {
 	n.t.Helper()
+	n.tellsAfter("", words...)
+}
+
+// tellsAfter is like tells, but a problem that begins with earlier may come before the expected one.
+func (n night) tellsAfter(earlier string, words ...string) {
+	n.t.Helper()
 	last := words[len(words)-1]
 	words = words[:len(words)-1]
 	begun, before := time.Now(), "" // the last report without all words
@@ -55,6 +61,9 @@ func (n night) tells(words ...string) {
 		var found struct{ Troubles []struct{ Text, Next string } }
 		if err := json.Unmarshal([]byte(answer.stdout), &found); err != nil {
 			return fmt.Errorf("%w: %v", err, answer)
+		}
+		if earlier != "" && len(found.Troubles) > 1 && strings.HasPrefix(found.Troubles[0].Text, earlier) {
+			found.Troubles = found.Troubles[1:]
 		}
 		if len(found.Troubles) == 0 {
 			return fmt.Errorf("there are no problems")
@@ -420,7 +429,8 @@ func TestTroubleMasters(t *testing.T) {
 	n.tells("2 of 3 masters", "is missing")
 	servers.Kill((leader + 1) % 3)
 	servers.Kill((leader + 2) % 3)
-	n.tells("3 of 3 ZooKeeper servers", "no master can lead", "zookeeper") // The current leader continues until its session expires.
+	// The current leader continues until its session expires, which can happen before the servers are checked again.
+	n.tellsAfter("no master leads", "3 of 3 ZooKeeper servers", "no master can lead", "zookeeper")
 	n.tells("no master leads", "ZooKeeper", "")
 }
 
