@@ -30,26 +30,25 @@ func TestOperationsAreShown(t *testing.T) {
 	if status.GetState() != mesos.OperationState_OPERATION_FINISHED {
 		t.Fatalf("the operation ended as %v: %s", status.GetState(), status.GetMessage())
 	}
-	const shown = "mine OPERATION_FINISHED"
-	for _, d := range []*daemon{master, agents[0]} {
-		if got := operationsAt(t, d); got != shown {
-			t.Errorf("the %s shows %q, want %q", d.name, got, shown)
+	shows := func(what, want string) { // The update can reach the framework before it reaches the view of a daemon.
+		t.Helper()
+		for _, d := range []*daemon{master, agents[0]} {
+			eventually(t, what, func() error {
+				if got := operationsAt(t, d); got != want {
+					return fmt.Errorf("the %s shows %q, want %q", d.name, got, want)
+				}
+				return nil
+			})
 		}
 	}
+	shows("a finished operation is shown", "mine OPERATION_FINISHED")
 	s.must(&schedulerv1.Call{
 		Type: schedulerv1.Call_ACKNOWLEDGE_OPERATION_STATUS.Enum(),
 		AcknowledgeOperationStatus: &schedulerv1.Call_AcknowledgeOperationStatus{
 			AgentId: offer.GetAgentId(), OperationId: status.GetOperationId(), Uuid: status.GetUuid().GetValue(),
 		},
 	})
-	for _, d := range []*daemon{master, agents[0]} {
-		eventually(t, "an acknowledged operation is removed", func() error {
-			if got := operationsAt(t, d); got != "" {
-				return fmt.Errorf("the %s shows %q", d.name, got)
-			}
-			return nil
-		})
-	}
+	shows("an acknowledged operation is removed", "")
 }
 
 // operationsAt lists the IDs and states in GET_OPERATIONS.
