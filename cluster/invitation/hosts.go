@@ -192,5 +192,5 @@ func (d Directory) AddRevoked(hosts map[string]int64) error {
 	if err := write(d.revokedFile(), known); err != nil {
 		return err
 	}
-	return write(d.file(), []invitation{})
+	return d.removeInvitations()
 }

@@ -47,6 +47,8 @@ type invitation struct {
 
 func (d Directory) file() string { return filepath.Join(string(d), "invitations") }
 
+func (d Directory) removeInvitations() error { return write(d.file(), []invitation{}) }
+
 func (d Directory) read() (list []invitation, err error) {
 	err = read(d.file(), &list)
 	return list, err
@@ -206,7 +208,7 @@ func (s *Server) invited(secret []byte) (invitation, error) {
 func (s *Server) endInvitations() error {
 	s.files.Lock()
 	defer s.files.Unlock()
-	return write(s.file(), []invitation{})
+	return s.removeInvitations()
 }
 
 // join adds a host with a valid invitation to the list, and returns its files.
