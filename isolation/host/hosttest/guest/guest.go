@@ -18,6 +18,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -54,6 +55,9 @@ func Test(t *testing.T, options Options) {
 	if Inside() {
 		t.Skip("this is the guest")
 	}
+	if hasRaceDetector() {
+		t.Skip("the race detector needs the C library, which the guest doesn't have")
+	}
 	if !static() {
 		hosttest.Need(t, "a static test binary; build it with CGO_ENABLED=0")
 	}
@@ -89,6 +93,11 @@ func Test(t *testing.T, options Options) {
 	if err != nil {
 		t.Error(err)
 	}
+}
+
+func hasRaceDetector() bool {
+	build, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 // static reports whether this binary is statically linked.
