@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -19,10 +20,25 @@ const (
 	manyOutages = 3
 )
 
+// stopwatch measures time without the jumps of the clock. It must be read more often than every longestStep.
+type stopwatch struct {
+	elapsed time.Duration
+	read    time.Time
+}
+
+const longestStep = 10 * time.Second
+
+func (w *stopwatch) at(now time.Time) time.Duration {
+	w.elapsed += min(max(now.Sub(w.read), 0), longestStep)
+	w.read = now
+	return w.elapsed
+}
+
 // outage is a shortfall that is caused by a failure.
 type outage struct {
-	began, ended moment // ended is 0 while it lasts
-	isTotal      bool   // At some time, no instance was usable.
+	since        time.Time     // only for display
+	began, ended time.Duration // on the stopwatch; ended is 0 while it lasts
+	isTotal      bool          // At some time, no instance was usable.
 }
 
 // outages contains the recent outages of one configuration of an app, oldest first.
@@ -33,7 +49,7 @@ type outages struct {
 
 // noteOutage begins, continues or ends the outage of a changed app.
 func (t *troubles) noteOutage(s *framework.Session, a *app, isShort bool) {
-	id, now, configuration := a.id(), momentOf(s.Now()), definition.ConfigurationOf(a.definition())
+	id, now, configuration := a.id(), t.stopwatch.at(s.Now()), definition.ConfigurationOf(a.definition())
 	o := t.outages.Get(id)
 	if f := t.failing.Get(id); f != nil && f.count > 1 || o != nil && o.configuration != configuration {
 		t.outages.Delete(id) // Crashes have their own report, and an update may be the remedy.
@@ -53,7 +69,7 @@ func (t *troubles) noteOutage(s *framework.Session, a *app, isShort bool) {
 			o = &outages{configuration: configuration}
 			t.outages.Set(id, o)
 		}
-		o.recent = append(o.recent, outage{began: now, isTotal: !a.isUsable()})
+		o.recent = append(o.recent, outage{since: s.Now(), began: now, isTotal: !a.isUsable()})
 	}
 }
 
@@ -61,38 +77,32 @@ func (o *outages) lasts() bool {
 	return o != nil && len(o.recent) > 0 && o.recent[len(o.recent)-1].ended == 0
 }
 
-// prune removes old outages, and those that lie in the future because the clock was set back.
-func (o *outages) prune(now moment) {
-	o.recent = slices.DeleteFunc(o.recent, func(one outage) bool {
-		return max(one.began, one.ended) > now || one.ended != 0 && now.time().Sub(one.ended.time()) > flapWindow
-	})
+// prune removes old outages.
+func (o *outages) prune(now time.Duration) {
+	o.recent = slices.DeleteFunc(o.recent, func(one outage) bool { return one.ended != 0 && now-one.ended > flapWindow })
 }
 
 // sum returns the number and the duration of all outages, or only of the total ones.
-func (o *outages) sum(now time.Time, onlyTotal bool) (count int, duration time.Duration) {
+func (o *outages) sum(now time.Duration, onlyTotal bool) (count int, duration time.Duration) {
 	for _, one := range o.recent {
 		if onlyTotal && !one.isTotal {
 			continue
 		}
-		ended := now
-		if one.ended != 0 {
-			ended = one.ended.time()
-		}
-		count, duration = count+1, duration+ended.Sub(one.began.time())
+		count, duration = count+1, duration+cmp.Or(one.ended, now)-one.began
 	}
 	return count, duration
 }
 
 // trouble returns nil unless the app flaps. It has recovered after twice its usual time between two outages.
-func (o *outages) trouble(now time.Time, a *app) *trouble.Trouble {
+func (o *outages) trouble(now time.Duration, a *app) *trouble.Trouble {
 	count, duration := o.sum(now, false)
 	if count < manyOutages || duration < symptomDelay {
 		return nil
 	}
-	first := o.recent[0].began.time()
+	first := o.recent[0]
 	if !o.lasts() {
-		ended := o.recent[count-1].ended.time()
-		if usual := (ended.Sub(first) - duration) / time.Duration(count-1); now.Sub(ended) > max(readyWellAgain, 2*usual) {
+		ended := o.recent[count-1].ended
+		if usual := (ended - first.began - duration) / time.Duration(count-1); now-ended > max(readyWellAgain, 2*usual) {
 			return nil
 		}
 	}
@@ -101,7 +111,7 @@ func (o *outages) trouble(now time.Time, a *app) *trouble.Trouble {
 		severity, state, count = trouble.Severity_CRITICAL, "has been unavailable", n
 	}
 	text := fmt.Sprintf("app %s %s %d times in the last %v minutes", a.id(), state, count, flapWindow.Minutes())
-	flapping := &trouble.Trouble{Kind: "app_flapping", Severity: severity, Since: inSeconds(first), Text: text, Reason: reasonUnready, Next: "troupe why " + a.id()}
+	flapping := &trouble.Trouble{Kind: "app_flapping", Severity: severity, Since: inSeconds(first.since), Text: text, Reason: reasonUnready, Next: "troupe why " + a.id()}
 	return quoteCheck(flapping, lastCheckFailure(a))
 }
 

@@ -83,7 +83,7 @@ var (
 //	removed               the master reports that it has removed the framework
 //	as [LEVEL GROUP]      sets the grant of the client; without arguments, it may do everything
 //	wait D                advances the clock
-//	back D                sets the clock back, without an effect on timers
+//	back D                sets the clock back, or forward if D is negative, without an effect on timers
 //	apps                  prints the apps as clients see them
 //
 // The output contains the messages to the master and to clients. The store answers immediately, unless `store slow`

@@ -31,6 +31,8 @@ type troubles struct {
 	outages  ordered.Map[string, *outages]  // by app ID; see flapping.go
 	unserved map[string]moment              // since when a domain hasn't been served, by app ID
 	starts   map[string]moment              // see addStarts
+	// stopwatch measures the outages. The checks read it, so they continue while there are any.
+	stopwatch stopwatch
 	// primaries contains the apps that don't have exactly one primary, and since when.
 	primaries ordered.Map[string, moment]
 	// recovering contains the apps that have recently had a problem, with the remaining checks; see followRecoveries.
@@ -100,7 +102,7 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 
 // watchTroubles schedules the next check if there may be problems.
 func (m *Marathon) watchTroubles(s *framework.Session) {
-	m.troubles.Await(s, m.projects.changed || len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.primaries.Len() > 0 || m.troubles.recovering.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.NeedsChecks() || m.troubles.published.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.volumes.Catalog().Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, m.projects.changed || len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.outages.Len() > 0 || m.troubles.primaries.Len() > 0 || m.troubles.recovering.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.NeedsChecks() || m.troubles.published.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.volumes.Catalog().Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
@@ -201,12 +203,13 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 	for id := range m.troubles.primaries.All() {
 		add(m.apps.Get(id), m.primaryTrouble(s, id))
 	}
+	elapsed := m.troubles.stopwatch.at(s.Now())
 	for id, o := range m.troubles.outages.All() {
-		if o.prune(momentOf(s.Now())); len(o.recent) == 0 {
+		if o.prune(elapsed); len(o.recent) == 0 {
 			m.troubles.outages.Delete(id)
 		} else {
 			a := m.apps.Get(id)
-			add(a, o.trouble(s.Now(), a))
+			add(a, o.trouble(elapsed, a))
 		}
 	}
 	for id := range m.troubles.recovering.All() {
