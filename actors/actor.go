@@ -169,6 +169,7 @@ const (
 	RestoreWithoutStored   Behaviour = 61
 	CountExecutorOnce      Behaviour = 62
 	KeepEarlyTroubles      Behaviour = 63
+	NumberReports          Behaviour = 64
 )
 
 // Behaviors contains all changes that this build knows, with descriptions.
@@ -189,6 +190,7 @@ var Behaviours = map[Behaviour]string{
 	RestoreWithoutStored:   "a scheduler receives its stored state even if it has no method Stored",
 	CountExecutorOnce:      "HeldOffers counts the resources of an executor once for all its tasks",
 	KeepEarlyTroubles:      "TroubleWatch.Begin keeps the problems that were reported before it",
+	NumberReports:          "reports of problems have revisions, so that a delayed one doesn't replace a newer one",
 }
 
 // shortestPause is the time in which the fastest services start.

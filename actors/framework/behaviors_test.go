@@ -2,6 +2,7 @@ package framework
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -159,5 +160,17 @@ func TestProblemBeforeSubscriptionStaysReported(t *testing.T) {
 		if len(reports) == 0 || len(reports[len(reports)-1].Troubles) != want {
 			t.Errorf("without behavior %d: got the reports %v, want %d problems in the last one", lacks, reports, want)
 		}
+	}
+}
+
+// Without KeepEarlyTroubles, the framework sends its early report and then replaces it.
+func TestRevisionCountsReplacedReports(t *testing.T) {
+	_, deliver := startedWithout(t, actors.KeepEarlyTroubles, &earlyReporter{})
+	var revisions []uint64
+	for _, report := range actortest.SentOf[*wire.ReportTroubles](deliver(subscribedEvent)) {
+		revisions = append(revisions, report.GetRevision())
+	}
+	if !slices.Equal(revisions, []uint64{0, 1}) {
+		t.Errorf("got the revisions %v, want 0 and 1", revisions)
 	}
 }

@@ -14,13 +14,21 @@ import (
 // Each report replaces the previous one; an empty report means that there are no problems. Mesos masters don't support
 // this.
 func (s *Session) ReportTroubles(troubles ...*trouble.Trouble) {
-	s.framework.troubles = &wire.ReportTroubles{Troubles: troubles}
-	s.framework.report(s)
+	s.framework.replaceTroubles(s, troubles)
+}
+
+func (f *Framework) replaceTroubles(ctx actors.Context, troubles []*trouble.Trouble) {
+	next := &wire.ReportTroubles{Troubles: troubles}
+	if f.troubles != nil {
+		next.Revision = new(f.troubles.GetRevision() + 1)
+	}
+	f.troubles = next
+	f.report(ctx)
 }
 
 func (f *Framework) report(ctx actors.Context) {
 	if f.link.subscribed {
-		f.send(ctx, f.link.master, &wire.ReportTroubles{FrameworkId: f.info.Id, Troubles: f.troubles.GetTroubles()})
+		f.send(ctx, f.link.master, &wire.ReportTroubles{FrameworkId: f.info.Id, Troubles: f.troubles.Troubles, Revision: f.troubles.Revision})
 	}
 }
 
@@ -28,8 +36,7 @@ func (f *Framework) report(ctx actors.Context) {
 // operators would otherwise only see that the framework has disconnected.
 func (f *Framework) stopWithStoreError(ctx actors.Context, reason string) {
 	if ctx.Behaves(actors.ReportStopReason) && !f.ended {
-		f.troubles = &wire.ReportTroubles{Troubles: []*trouble.Trouble{{Kind: trouble.FrameworkEnded, Severity: trouble.Severity_CRITICAL, Text: reason}}}
-		f.report(ctx)
+		f.replaceTroubles(ctx, []*trouble.Trouble{{Kind: trouble.FrameworkEnded, Severity: trouble.Severity_CRITICAL, Text: reason}})
 	}
 	f.end(ctx, reason)
 }

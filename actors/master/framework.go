@@ -63,6 +63,8 @@ type framework struct {
 	// Problems that the framework reported; replaced, never modified.
 	troubles []*trouble.Trouble
 	reports  bool
+	// The revision of the last report in this subscription.
+	reportRevision uint64
 
 	tasks       ordered.Set[string, *task, byTaskID]
 	unreachable ordered.Set[string, *task, byTaskID] // at most max_unreachable_tasks_per_framework

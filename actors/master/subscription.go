@@ -226,6 +226,7 @@ func (m *Master) closeStream(f *framework, reason string) {
 
 // sendSubscribed sends the first events of a subscription.
 func (m *Master) sendSubscribed(f *framework) {
+	f.reportRevision = 0 // A restarted actor has the same PID, and counts again.
 	f.activity.count(calling, int32(schedulerv1.Call_SUBSCRIBE))
 	m.send(f, &schedulerv1.Event{
 		Type: schedulerv1.Event_SUBSCRIBED.Enum(),

@@ -94,6 +94,10 @@ func (m *Master) reportTroubles(from caller, report *wire.ReportTroubles) answer
 	if a := authenticate(f, from); a != accepted {
 		return a
 	}
+	if report.GetRevision() < f.reportRevision {
+		return accepted
+	}
+	f.reportRevision = report.GetRevision()
 	next := boundedTo(mostOfServices, report.GetTroubles())
 	if f.isConfined() {
 		next = bounded(next)

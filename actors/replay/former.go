@@ -37,6 +37,7 @@ func (c *cast) asRecorded(payload *tracepb.Payload) (actors.Message, error) {
 // behavior since which frameworks set them. Replays of earlier recordings ignore them.
 var addedFields = map[protoreflect.FullName]actors.Behaviour{
 	"troupe.local.FrameworkFinished.interrupted": actors.PersistBeforeSend,
+	"troupe.wire.ReportTroubles.revision":        actors.NumberReports,
 }
 
 // leaveOutAdded removes fields from a message and its submessages that did not exist when the recording was created.

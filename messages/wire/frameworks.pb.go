@@ -152,9 +152,11 @@ func (x *Resubscribe) GetCall() *scheduler.Call {
 // Problems of a framework, for display to operators. Replaces the previous report and is valid until the next
 // subscription. Over HTTP: POST /framework-troubles.
 type ReportTroubles struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	FrameworkId   *v1.FrameworkID        `protobuf:"bytes,1,req,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
-	Troubles      []*trouble.Trouble     `protobuf:"bytes,2,rep,name=troubles" json:"troubles,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId *v1.FrameworkID        `protobuf:"bytes,1,req,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
+	Troubles    []*trouble.Trouble     `protobuf:"bytes,2,rep,name=troubles" json:"troubles,omitempty"`
+	// It doesn't decrease during a subscription, so that the master can ignore a delayed report.
+	Revision      *uint64 `protobuf:"varint,3,opt,name=revision" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -201,6 +203,13 @@ func (x *ReportTroubles) GetTroubles() []*trouble.Trouble {
 		return x.Troubles
 	}
 	return nil
+}
+
+func (x *ReportTroubles) GetRevision() uint64 {
+	if x != nil && x.Revision != nil {
+		return *x.Revision
+	}
+	return 0
 }
 
 // Replaces the references of a framework in some groups. Response: ReferencesPublished, after they are durable. Over HTTP:
@@ -489,10 +498,11 @@ const file_wire_frameworks_proto_rawDesc = "" +
 	"\x06status\x18\x02 \x01(\rR\x06status\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\";\n" +
 	"\vResubscribe\x12,\n" +
-	"\x04call\x18\x01 \x02(\v2\x18.mesos.v1.scheduler.CallR\x04call\"\x7f\n" +
+	"\x04call\x18\x01 \x02(\v2\x18.mesos.v1.scheduler.CallR\x04call\"\x9b\x01\n" +
 	"\x0eReportTroubles\x128\n" +
 	"\fframework_id\x18\x01 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x123\n" +
-	"\btroubles\x18\x02 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\xa0\x01\n" +
+	"\btroubles\x18\x02 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\"\xa0\x01\n" +
 	"\x11PublishReferences\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x120\n" +

@@ -855,9 +855,10 @@ func TestRecordings(t *testing.T) {
 	replaytest.Check(t, "testdata/update.trace", framework.Spec(func() framework.Scheduler { return marathon.New(marathon.Config{}) }))
 }
 
-// withoutRepetitions omits the fields of problems that only repeat parts of their texts.
+// withoutRepetitions omits the revision, and the fields of problems that only repeat parts of their texts.
 func withoutRepetitions(report *wire.ReportTroubles) *wire.ReportTroubles {
 	report = proto.CloneOf(report)
+	report.Revision = nil
 	for _, one := range report.Troubles {
 		if one.Output == "" {
 			one.Summary = ""
