@@ -121,7 +121,8 @@ func TestAlertListOfMasters(t *testing.T) {
 		standings := election.Alert(source, broken).Watch(t.Context(), zerolog.Nop())
 		<-standings
 		broken <- struct{}{}
-		hosttest.Advance(150 * time.Millisecond)
+		const electionTime = 150 * time.Millisecond
+		hosttest.Advance(electionTime)
 		masters.leader.Store("10.0.0.2:5050")
 		changed := time.Now()
 		for now := range standings {
@@ -129,7 +130,8 @@ func TestAlertListOfMasters(t *testing.T) {
 				break
 			}
 		}
-		if took := time.Since(changed); took > 200*time.Millisecond {
+		// The pause is random: up to 200 ms and a quarter of the time since the connection broke. It is usually a second.
+		if took := time.Since(changed); took > 200*time.Millisecond+electionTime/4 {
 			t.Errorf("the new leader was detected after %v", took)
 		}
 	})
