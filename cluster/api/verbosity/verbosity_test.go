@@ -42,5 +42,7 @@ func TestLastChangeCounts(t *testing.T) {
 		expect(zerolog.WarnLevel, 0)
 		Raise(0, time.Minute)
 		expect(zerolog.WarnLevel, 0) // a permanent change sets the usual level
+		pass(2 * time.Minute)
+		expect(zerolog.WarnLevel, 0)
 	})
 }
