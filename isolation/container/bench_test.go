@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"github.com/troupe-project/troupe/isolation/internal/race"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -37,7 +38,7 @@ func pss(t testing.TB, pid int) int {
 }
 
 func TestShimMemory(t *testing.T) {
-	if raceEnabled {
+	if race.Enabled() {
 		t.Skip("the race detector's own memory is no subject of this test")
 	}
 	h := newTestHost(t)

@@ -18,13 +18,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/internal/race"
 )
 
 // kernels is the directory where .ci/setup installs Debian's kernel for virtual machines.
@@ -55,7 +55,7 @@ func Test(t *testing.T, options Options) {
 	if Inside() {
 		t.Skip("this is the guest")
 	}
-	if hasRaceDetector() {
+	if race.Enabled() {
 		t.Skip("the race detector needs the C library, which the guest doesn't have")
 	}
 	if !static() {
@@ -93,11 +93,6 @@ func Test(t *testing.T, options Options) {
 	if err != nil {
 		t.Error(err)
 	}
-}
-
-func hasRaceDetector() bool {
-	build, ok := debug.ReadBuildInfo()
-	return ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 // static reports whether this binary is statically linked.
