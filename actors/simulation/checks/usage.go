@@ -2,6 +2,7 @@ package checks
 
 import (
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -15,10 +16,15 @@ import (
 type Usage struct {
 	verdict
 	measure *measure
+	// exited contains the tasks whose executor has reported their end. If the agent fails before it has stored that
+	// update, its next life lists the task as running until the executor repeats the update.
+	exited *ordered.Map[containedTask, bool]
 }
 
 // NewUsage creates the checker.
-func NewUsage() *Usage { return &Usage{verdict: verdict{name: "usage"}, measure: newMeasure(true)} }
+func NewUsage() *Usage {
+	return &Usage{verdict: verdict{name: "usage"}, measure: newMeasure(true), exited: &ordered.Map[containedTask, bool]{}}
+}
 
 func (u *Usage) newListener(life actors.Life, at *turn) listener {
 	if _, ok := life.Config.(*local.AgentConfig); !ok {
@@ -31,6 +37,9 @@ func (u *Usage) newListener(life actors.Life, at *turn) listener {
 }
 
 type taskKey struct{ framework, task string }
+
+// containedTask identifies a task by its executor's container, because frameworks reuse task IDs.
+type containedTask struct{ container, task string }
 
 // running is a task or an executor.
 type running struct {
@@ -154,7 +163,12 @@ func (t *usageTape) executor(e *local.LocalExecutorChanged) {
 func (t *usageTape) task(changed *local.LocalTaskChanged) {
 	task := changed.GetTask()
 	key := taskKey{task.GetFrameworkId().GetValue(), task.GetTaskId().GetValue()}
-	r := t.tasks[key]
+	r, contained := t.tasks[key], containedTask{changed.GetContainerId().GetValue(), key.task}
+	if changed.GetShelf() == local.LocalTaskChanged_PENDING {
+		t.exited.Delete(contained)
+	} else if hasExited(task) {
+		t.exited.Set(contained, true)
+	}
 	if changed.GetShelf() == local.LocalTaskChanged_COMPLETED {
 		if r != nil {
 			t.count(r, false)
@@ -166,9 +180,17 @@ func (t *usageTape) task(changed *local.LocalTaskChanged) {
 		r = &running{framework: key.framework, amount: t.measure.of(task.GetResources())}
 		t.tasks[key] = r
 	}
-	if t.count(r, !task.GetState().IsTerminal()); r.counted && changed.GetShelf() == local.LocalTaskChanged_PENDING {
+	ended := task.GetState().IsTerminal() || t.exited.Has(contained)
+	if t.count(r, !ended); r.counted && changed.GetShelf() == local.LocalTaskChanged_PENDING {
 		t.grown = "task " + key.task + " of framework " + key.framework
 	}
+}
+
+// hasExited reports whether the executor has reported the end of a task. An end that the agent reports doesn't show
+// that the processes have ended.
+func hasExited(task *mesos.Task) bool {
+	statuses := task.GetStatuses()
+	return task.GetState().IsTerminal() && len(statuses) > 0 && statuses[len(statuses)-1].GetSource() == mesos.TaskStatus_SOURCE_EXECUTOR
 }
 
 // count updates the total when a task starts or ends.
