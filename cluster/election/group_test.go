@@ -308,7 +308,8 @@ func TestZooKeeperOutage(t *testing.T) {
 	servers := zktest.Start(t, 1)
 	a := newMaster(t, "a").join(servers.URL("/mesos"), short)
 	await(t, a.Group, "a to lead", leading)
-	b := newMaster(t, "b").join(servers.URL("/mesos"), short)
+	// b keeps its place only if the restarted server accepts it within the timeout, and a starting server can be slow.
+	b := newMaster(t, "b").join(servers.URL("/mesos"), 4*short)
 	await(t, b.Group, "a to be seen", leads(a))
 	watcher, _ := join(t, servers.URL("/mesos"), short, nil)
 	await(t, watcher, "a to be seen", leads(a))
@@ -317,6 +318,7 @@ func TestZooKeeperOutage(t *testing.T) {
 		await(t, group, "nobody to lead", nobody)
 	}
 	servers.Restart(0)
+	servers.Await(0)
 	await(t, b.Group, "b to lead", leading)
 	await(t, watcher, "b to be seen", leads(b))
 	await(t, a.Group, "a to stand behind b", leads(b))
