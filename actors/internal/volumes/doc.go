@@ -18,7 +18,8 @@
 //     never supersede each other, so tasks wait for a person.
 //  4. Each request that chooses a copy is a decision with a higher number than all known ones. It is recorded on the
 //     chosen disk before tasks start there, and afterwards on the disks of the copies that it replaces. Tasks wait
-//     while any disk knows a later decision than the current copy (ShowsLaterDecision).
+//     while any disk knows a later decision than the current copy (ShowsLaterDecision). The number is at least the time
+//     in seconds, so it also exceeds those that a restored Marathon has forgotten, unless the clock was set back.
 //  5. A record changes only if it is still the one that the sender of the change has seen.
 //  6. Only a request destroys a volume, and the master refuses that while a task uses it. Marathon waits until the
 //     record shows all writes, and cancels the deletion if the request didn't know some of them. If another generation

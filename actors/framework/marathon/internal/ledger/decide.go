@@ -167,7 +167,8 @@ func (l *Ledger) nextDecision(name string) (next uint64) {
 // Choose makes an entry the current one on a request, with the data that its disk has now. It replaces all other copies, whatever
 // they contain. Only a lost one is forgotten instead: nobody has given up its data, so it is compared if its disk returns.
 func (l *Ledger) Choose(s Scheduler, g *Entry) {
-	decision := l.nextDecision(g.Name)
+	// After the restore of a backup, disks that are missing now may have decisions that the ledger doesn't know.
+	decision := max(l.nextDecision(g.Name), uint64(max(s.Now().Unix(), 0)))
 	predecessors := l.givenUp(g)
 	for _, other := range l.Of(g.Name) {
 		if other.Id == "" || other.Lost || other.State == Foreign || other.State == Deleted || other == g && (g.State != Current || l.isIntact(g)) {

@@ -656,6 +656,29 @@ func TestReplacedCopyShowsLaterDecision(t *testing.T) {
 	w.expect("h1")
 }
 
+// Marathon has forgotten the decisions on h1 when it makes others. Expect: these count as later, although there are not more of them.
+func TestDecisionIsLaterThanForgottenOnes(t *testing.T) {
+	w := newWorld(t)
+	restore := w.backUp()
+	for range 2 {
+		w.Choose(w, w.on("h1"))
+		w.sync()
+	}
+	old := w.disconnect("h1")
+	w.now = w.now.Add(time.Hour)
+	restore()
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.sync()
+	w.write("h2")
+	w.sync()
+	w.Choose(w, w.create(Restoring, "h3"))
+	w.expect("h3")
+	delete(w.disks, "h3")
+	w.disks["h1"] = old
+	restore()
+	w.expect("the disk of h2 shows that another copy was chosen later")
+}
+
 // A decision gives up only the writes before it, even if later ones on a rolled-back disk have lower counters.
 func TestPredecessorWrittenAfterRollback(t *testing.T) {
 	w := newWorld(t)
