@@ -75,7 +75,7 @@ func (k Knowledge) refusal(c *wire.VolumeCopy) string {
 	}
 	for _, other := range slices.Concat(k.Copies, k.Lost) {
 		switch o := other.GetFound().GetRecord(); {
-		case ShowsLaterDecision(o, r.Decision, k.ClusterID):
+		case ShowsLaterDecision(o, r.Id, r.Decision, k.ClusterID):
 			return "a later copy was chosen, as the disk of " + other.Host + " shows"
 		case o.GetState() != wire.DiskRecord_CURRENT, IsForeign(o, k.ClusterID), Supersedes(r, o):
 		case o.Decision < k.Wanted.Decision: // Marathon has replaced it.

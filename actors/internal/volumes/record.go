@@ -94,10 +94,12 @@ func Supersedes(a, b *wire.DiskRecord) bool {
 	return !Written(b) && predecessor(b, a.GetId()) == nil && a.GetId() != b.GetId() && (Written(a) || isLater)
 }
 
-// ShowsLaterDecision reports whether a copy was replaced by a later decision than the given one. The copy that this decision has
-// chosen may be missing. An unused copy shows nothing, because it can also be replaced by one with an earlier decision.
-func ShowsLaterDecision(r *wire.DiskRecord, decision uint64, clusterID string) bool {
-	return r.GetState() == wire.DiskRecord_REPLACED && r.Decision > decision && Written(r) && !IsForeign(r, clusterID)
+// ShowsLaterDecision reports whether a copy was replaced by a later decision than the one that has chosen the generation id. The
+// copy of the later decision may be missing. An unused copy shows this only if it had replaced that generation. Otherwise that
+// generation Supersedes it in spite of its earlier decision.
+func ShowsLaterDecision(r *wire.DiskRecord, id string, decision uint64, clusterID string) bool {
+	isLater := r.GetState() == wire.DiskRecord_REPLACED && r.Decision > decision
+	return isLater && (Written(r) || predecessor(r, id) != nil) && !IsForeign(r, clusterID)
 }
 
 func predecessor(r *wire.DiskRecord, id string) *wire.Predecessor {

@@ -126,7 +126,7 @@ func (l *Ledger) rivals(current *Entry) []*Entry {
 // witness returns an entry whose disk knows a later decision than the current one; nil if there is none.
 func (l *Ledger) witness(current *Entry) *Entry {
 	return ordered.First(l.Of(current.Name), func(other *Entry) bool {
-		return other != current && current.Id != "" && volumes.ShowsLaterDecision(other.Seen, current.Decision, l.report.GetClusterId())
+		return other != current && current.Id != "" && volumes.ShowsLaterDecision(other.Seen, current.Id, current.Decision, l.report.GetClusterId())
 	})
 }
 

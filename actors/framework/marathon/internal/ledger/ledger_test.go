@@ -656,6 +656,22 @@ func TestReplacedCopyShowsLaterDecision(t *testing.T) {
 	w.expect("h1")
 }
 
+// The copy on h2 was never used, but its record shows that it had replaced the one on h1.
+func TestUnusedCopyShowsLaterDecision(t *testing.T) {
+	w := newWorld(t)
+	restore, old := w.backUp(), w.snapshot("h1")
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.expect("h2")
+	w.Choose(w, w.create(Restoring, "h3"))
+	w.expect("h3")
+	delete(w.disks, "h3")
+	w.disks["h1"] = old
+	restore()
+	w.expect("the disk of h2 shows that another copy was chosen later")
+	w.Choose(w, w.on("h1"))
+	w.expect("h1")
+}
+
 // Marathon has forgotten the decisions on h1 when it makes others. Expect: these count as later, although there are not more of them.
 func TestDecisionIsLaterThanForgottenOnes(t *testing.T) {
 	w := newWorld(t)
