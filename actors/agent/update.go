@@ -125,7 +125,8 @@ func (s *updateStream) commit(ctx actors.Context, a *Agent) {
 	if u.from != nil {
 		acknowledge(ctx, u.from, u.update.GetStatus())
 	}
-	if len(s.pending) == 1 {
+	// Each repetition carries the task's latest state. After a backoff, the master would learn of the end minutes late.
+	if len(s.pending) == 1 || u.update.GetStatus().GetState().IsTerminal() && s.interval > updateRetryMin {
 		s.forward(ctx, a, updateRetryMin)
 	}
 	s.store(ctx, a, storeRetryMin)
