@@ -638,61 +638,45 @@ func TestUpgrade(t *testing.T) {
 
 // The state and the disk of h1 are from before a decision that only a replaced copy on h2 still shows.
 func TestReplacedCopyShowsLaterDecision(t *testing.T) {
-	w := newWorld(t)
-	restore, old := w.backUp(), w.snapshot("h1")
-	w.Choose(w, w.create(Restoring, "h2"))
-	w.sync()
-	w.write("h2")
-	w.sync()
-	w.Choose(w, w.create(Restoring, "h3"))
-	w.expect("h3")
-	delete(w.disks, "h3")
-	w.disks["h1"] = old
-	restore()
-	if w.expect("the disk of h2 shows that another copy was chosen later"); !w.IsDisputed(w.Current(name)) {
-		t.Error("the volume is not reported as critical")
+	for title, test := range map[string]struct {
+		written bool
+		// forgotten is the number of decisions for h1 that Marathon has forgotten when it chooses h2.
+		forgotten int
+	}{
+		"written":             {written: true},
+		"unused":              {},
+		"forgotten decisions": {written: true, forgotten: 2},
+	} {
+		t.Run(title, func(t *testing.T) {
+			w := newWorld(t)
+			restore := w.backUp()
+			for range test.forgotten {
+				w.Choose(w, w.on("h1"))
+				w.sync()
+			}
+			old := w.snapshot("h1")
+			if test.forgotten > 0 {
+				w.disconnect("h1")
+				w.now = w.now.Add(time.Hour)
+				restore()
+			}
+			w.Choose(w, w.create(Restoring, "h2"))
+			if w.expect("h2"); test.written {
+				w.write("h2")
+				w.sync()
+			}
+			w.Choose(w, w.create(Restoring, "h3"))
+			w.expect("h3")
+			delete(w.disks, "h3")
+			w.disks["h1"] = old
+			restore()
+			if w.expect("the disk of h2 shows that another copy was chosen later"); !w.IsDisputed(w.Current(name)) {
+				t.Error("the volume is not reported as critical")
+			}
+			w.Choose(w, w.on("h1"))
+			w.expect("h1")
+		})
 	}
-	w.Choose(w, w.on("h1"))
-	w.expect("h1")
-}
-
-// The copy on h2 was never used, but its record shows that it had replaced the one on h1.
-func TestUnusedCopyShowsLaterDecision(t *testing.T) {
-	w := newWorld(t)
-	restore, old := w.backUp(), w.snapshot("h1")
-	w.Choose(w, w.create(Restoring, "h2"))
-	w.expect("h2")
-	w.Choose(w, w.create(Restoring, "h3"))
-	w.expect("h3")
-	delete(w.disks, "h3")
-	w.disks["h1"] = old
-	restore()
-	w.expect("the disk of h2 shows that another copy was chosen later")
-	w.Choose(w, w.on("h1"))
-	w.expect("h1")
-}
-
-// Marathon has forgotten the decisions on h1 when it makes others. Expect: these count as later, although there are not more of them.
-func TestDecisionIsLaterThanForgottenOnes(t *testing.T) {
-	w := newWorld(t)
-	restore := w.backUp()
-	for range 2 {
-		w.Choose(w, w.on("h1"))
-		w.sync()
-	}
-	old := w.disconnect("h1")
-	w.now = w.now.Add(time.Hour)
-	restore()
-	w.Choose(w, w.create(Restoring, "h2"))
-	w.sync()
-	w.write("h2")
-	w.sync()
-	w.Choose(w, w.create(Restoring, "h3"))
-	w.expect("h3")
-	delete(w.disks, "h3")
-	w.disks["h1"] = old
-	restore()
-	w.expect("the disk of h2 shows that another copy was chosen later")
 }
 
 // A decision gives up only the writes before it, even if later ones on a rolled-back disk have lower counters.
