@@ -130,7 +130,7 @@ func TestAlertListOfMasters(t *testing.T) {
 				break
 			}
 		}
-		// The pause is random: up to 200 ms and a quarter of the time since the connection broke. It is usually a second.
+		// The pause is random: up to 200 ms and a quarter of the time since the connection broke. Without the alert, it is a second.
 		if took := time.Since(changed); took > 200*time.Millisecond+electionTime/4 {
 			t.Errorf("the new leader was detected after %v", took)
 		}
