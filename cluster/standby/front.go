@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -142,6 +143,10 @@ func (f *Front) rewrite(r *httputil.ProxyRequest) {
 	r.SetXForwarded()
 	r.Out.Host = r.In.Host
 	r.Out.Header.Add(f.via, f.self)
+	// The transport checks the end of a body with one more read. It would fail if the response has begun, and abort the response.
+	if r.Out.ContentLength > 0 {
+		r.Out.Body = io.NopCloser(io.LimitReader(r.Out.Body, r.Out.ContentLength))
+	}
 }
 
 // dialLeader connects to the current leader. If the connection fails, nothing was sent yet, so the next leader can get

@@ -71,6 +71,34 @@ func TestStandbyForwardsRequests(t *testing.T) {
 	}
 }
 
+// closedAtEnd is a request body that its server closes as soon as it has been read, as the start of a response does.
+type closedAtEnd struct{ io.ReadCloser }
+
+func (b closedAtEnd) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err == io.EOF {
+		b.Close()
+	}
+	return n, err
+}
+
+// The leader can respond before the standby has noticed the end of the request's body.
+func TestResponseOvertakesEndOfBody(t *testing.T) {
+	leader, _ := instance(t)
+	leader.Lead(http.HandlerFunc(telling))
+	standby := New("standby:8080", via)
+	standby.Follow(leader.self)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r = r.Clone(r.Context())
+		r.Body = closedAtEnd{r.Body}
+		standby.ServeHTTP(w, r)
+	}))
+	defer server.Close()
+	if status, text := ask(t, server, nil); status != http.StatusCreated || !strings.Contains(text, "an app") {
+		t.Errorf("the standby responds with %d %q", status, text)
+	}
+}
+
 // A request that a failed leader didn't accept waits for the next one, because nothing of it was sent.
 func TestRequestWaitsForNextLeader(t *testing.T) {
 	dead, err := net.Listen("tcp", "127.0.0.1:0")

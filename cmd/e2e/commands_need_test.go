@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cmd/internal/reverseproxy"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
@@ -27,7 +27,7 @@ func TestRequiredArguments(t *testing.T) {
 	s.expect("web", mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING)
 
 	asked := &questions{}
-	behind := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: master.address})
+	behind := reverseproxy.To(&url.URL{Scheme: "http", Host: master.address})
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked.add(r)
 		behind.ServeHTTP(w, r)

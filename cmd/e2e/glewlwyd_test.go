@@ -12,7 +12,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"os"
 	"os/exec"
@@ -24,6 +23,7 @@ import (
 
 	"golang.org/x/oauth2"
 
+	"github.com/troupe-project/troupe/cmd/internal/reverseproxy"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
@@ -55,7 +55,7 @@ func startProvider(t *testing.T) *identityProvider {
 	p := &identityProvider{issuer: external + "/api/oidc", api: "http://" + address + "/api", admin: newHTTPClient()}
 	p.configure(t)
 
-	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	forward := reverseproxy.To(&url.URL{Scheme: "http", Host: address})
 	forward.Transport = &http.Transport{DisableKeepAlives: true}
 	proxy.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if p.away.Load() {

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"os"
 	"os/exec"
@@ -28,6 +27,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 
+	"github.com/troupe-project/troupe/cmd/internal/reverseproxy"
 	"github.com/troupe-project/troupe/isolation/docker/dockertest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
@@ -118,7 +118,7 @@ func TestInterruptedPushContinues(t *testing.T) {
 	const part = 1 << 20
 	c.saveRandomImage("web.tar", 3*part)
 	var forwarded, cuts atomic.Int64
-	toMaster := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.master.address})
+	toMaster := reverseproxy.To(&url.URL{Scheme: "http", Host: c.master.address})
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength < part || cuts.Load() == 2 {
 			forwarded.Add(r.ContentLength)

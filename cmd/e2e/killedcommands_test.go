@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"os"
 	"os/exec"
@@ -18,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-project/troupe/cmd/internal/reverseproxy"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/network/networktest"
 )
@@ -279,7 +279,7 @@ func (k *killer) run(t *testing.T, c *sharedCluster, folder, line string) result
 
 func (k *killer) serve(server *daemon) *httptest.Server {
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: server.address})
+		proxy := reverseproxy.To(&url.URL{Scheme: "http", Host: server.address})
 		proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
 		proxy.ModifyResponse = func(response *http.Response) error {
 			k.count(r.Method+" "+r.URL.RequestURI(), isChange(r) && response.StatusCode < http.StatusMultipleChoices)

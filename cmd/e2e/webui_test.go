@@ -3,13 +3,13 @@ package e2e
 import (
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
 
+	"github.com/troupe-project/troupe/cmd/internal/reverseproxy"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -203,7 +203,7 @@ func TestWebUIBehindProxy(t *testing.T) {
 	marathon.request("POST", "/v2/apps", `{"id":"/web","cmd":"exec sleep 1000","cpus":0.1,"mem":32}`, http.StatusCreated, nil)
 	mux := http.NewServeMux()
 	for path, address := range map[string]string{"/tools/mesos/": master.address, "/tools/marathon/": marathon.address} {
-		proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+		proxy := reverseproxy.To(&url.URL{Scheme: "http", Host: address})
 		proxy.FlushInterval = -1
 		mux.Handle(path, http.StripPrefix(path[:len(path)-1], proxy))
 	}
@@ -224,7 +224,7 @@ func TestWebUIReleasesConnections(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t)
 	master := start(t, "master", "--work_dir="+processtest.TempDir(t))
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: master.address})
+	proxy := reverseproxy.To(&url.URL{Scheme: "http", Host: master.address})
 	streams := make(chan struct{}, 5)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Troupe-Next-Event") != "" {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"strconv"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/api/apitest"
 	"github.com/troupe-project/troupe/cluster/webui"
+	"github.com/troupe-project/troupe/cmd/internal/reverseproxy"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -151,7 +151,7 @@ func TestWebUIWithLargeCluster(t *testing.T) {
 func holdBack(t *testing.T, address, path string) (held string, release func()) {
 	released := make(chan struct{})
 	release = sync.OnceFunc(func() { close(released) })
-	to := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	to := reverseproxy.To(&url.URL{Scheme: "http", Host: address})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == path {
 			<-released

@@ -7,12 +7,12 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"sync/atomic"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/certificates/pebbletest"
+	"github.com/troupe-project/troupe/cmd/internal/reverseproxy"
 )
 
 // authority stands for Let's Encrypt. Pebble's goroutines run outside the site's network, so two proxies connect them: one
@@ -41,7 +41,7 @@ func newAuthority(s *site) *authority {
 	a.RenewAfter(2 * time.Minute)
 
 	directory, _ := url.Parse(a.Directory)
-	orders := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: directory.Host})
+	orders := reverseproxy.To(&url.URL{Scheme: "https", Host: directory.Host})
 	orders.Transport = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	pair, err := tls.X509KeyPair(a.certificate, a.certificate)
 	if err != nil {

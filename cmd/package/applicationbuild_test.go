@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"net/http/httputil"
 	"net/url"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
+	"github.com/troupe-project/troupe/cmd/internal/reverseproxy"
 	"github.com/troupe-project/troupe/isolation/docker/dockertest"
 )
 
@@ -45,7 +45,7 @@ func (a *application) startBuilder() {
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: "docker"})
+	proxy := reverseproxy.To(&url.URL{Scheme: "http", Host: "docker"})
 	proxy.Transport = &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", engine.Socket) }}
 	server := &http.Server{Handler: proxy}
 	a.t.Cleanup(func() { server.Close() })

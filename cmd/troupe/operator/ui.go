@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cluster/election"
+	"github.com/troupe-project/troupe/cmd/internal/reverseproxy"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/desktop"
@@ -103,6 +104,7 @@ func leaderProxy(ctx context.Context, leader cli.Endpoint, source election.Sourc
 			// the browser accepts without TLS.
 			r.Out.URL.Scheme, r.Out.URL.Host = leader.Scheme, *address.Load()
 			r.Out.Header.Set("X-Forwarded-Proto", "http")
+			reverseproxy.LimitBody(r.Out)
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			http.Error(w, "The leading master is unreachable: "+err.Error(), http.StatusBadGateway)
