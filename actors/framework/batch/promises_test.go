@@ -150,6 +150,9 @@ func (q *queueTape) Sent(_ actors.PID, msg actors.Message) {
 }
 
 func (q *queueTape) storeItem(id uint32, item *pb.Item) {
+	if item.State == pb.State_SUCCEEDED { // A job runs even if the response to its submission was lost.
+		q.finished[fmt.Sprint(id, "_", item.Index)] = true
+	}
 	spec := q.submitted[q.acknowledged[id]]
 	if spec == nil {
 		return
@@ -165,7 +168,6 @@ func (q *queueTape) storeItem(id uint32, item *pb.Item) {
 			task := pb.TaskID(pb.AttemptID(id, item), rank)
 			q.require(q.finished[task], "an item of %d tasks has succeeded without %s", len(item.Tasks), task)
 		}
-		q.finished[fmt.Sprint(id, "_", item.Index)] = true
 	case pb.State_RUNNING:
 		q.running[id][int(item.Index)] = true
 		for _, d := range spec.After {

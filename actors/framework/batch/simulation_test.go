@@ -114,7 +114,7 @@ func (s *scene) reclaimFullCluster(apps *cluster.Guest) error {
 
 func TestPromises(t *testing.T) {
 	hosttest.Long(t)
-	all := []uint64{35, 1001, 1080, 800553, 75200669, 940068, 851929, 860662, 1798791281} // These have failed before.
+	all := []uint64{35, 1001, 1080, 800553, 75200669, 940068, 851929, 860662, 1798791281, 1799097003} // These have failed before.
 	for n := range *seeds {
 		all = append(all, *firstSeed+n)
 	}
