@@ -94,17 +94,23 @@ func TestServersOfOtherProxy(t *testing.T) {
 	if err := os.WriteFile(string(r.file), []byte("defaults\n  mode http\n  timeout connect 1s\n  timeout client 1s\n  timeout server 1s\nlisten old\n  bind "+r.address+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	other := exec.Command(r.program, "-W", "-f", string(r.file))
+	socket := filepath.Join(t.TempDir(), "master")
+	other := exec.Command(r.program, "-W", "-S", socket, "-f", string(r.file))
 	if err := other.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { other.Process.Signal(syscall.SIGTERM); other.Wait() })
-	hosttest.Eventually(t, "HAProxy listens", func() error {
-		connection, err := net.Dial("tcp", r.address)
+	// HAProxy already listens while it starts, but it ignores the signal to reload until its master process responds.
+	hosttest.Eventually(t, "HAProxy has started", func() error {
+		connection, err := net.Dial("unix", socket)
 		if err != nil {
 			return err
 		}
-		return connection.Close()
+		defer connection.Close()
+		connection.SetDeadline(time.Now().Add(time.Second))
+		fmt.Fprintln(connection, "show proc")
+		_, err = connection.Read(make([]byte, 1))
+		return err
 	})
 	told := filepath.Join(t.TempDir(), "told")
 	r.Proxy = NewProxy(r.program, r.file, fmt.Sprintf("echo >> %s; kill -USR2 %d", told, other.Process.Pid), zerolog.Nop())
