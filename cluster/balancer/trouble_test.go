@@ -102,14 +102,10 @@ func TestServersOfOtherProxy(t *testing.T) {
 	t.Cleanup(func() { other.Process.Signal(syscall.SIGTERM); other.Wait() })
 	// HAProxy already listens while it starts, but it ignores the signal to reload until its master process responds.
 	hosttest.Eventually(t, "HAProxy has started", func() error {
-		connection, err := net.Dial("unix", socket)
-		if err != nil {
-			return err
+		answer, err := ask(socket, "show proc")
+		if err == nil && answer == "" {
+			return errors.New("the master process has not responded")
 		}
-		defer connection.Close()
-		connection.SetDeadline(time.Now().Add(time.Second))
-		fmt.Fprintln(connection, "show proc")
-		_, err = connection.Read(make([]byte, 1))
 		return err
 	})
 	told := filepath.Join(t.TempDir(), "told")
