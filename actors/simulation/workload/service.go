@@ -12,6 +12,9 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
+// replacementLooks is the number of checks within which a service must have all its instances running again.
+const replacementLooks = 4
+
 // service is a scheduler that keeps instances running.
 type service struct {
 	ledger *Ledger
@@ -25,6 +28,8 @@ type service struct {
 
 	instances []*instance // active instances in launch order
 	started   int
+	// looksLeft counts down from replacementLooks after all instances last ran at the same time.
+	looksLeft int
 }
 
 type instance struct {
@@ -48,7 +53,7 @@ func (v *service) subscribed(s *framework.Session) {
 }
 
 // removed implements behavior.
-func (v *service) removed() { v.instances = nil }
+func (v *service) removed() { v.instances, v.looksLeft = nil, 0 }
 
 // lacking returns the number of instances that must be launched.
 func (v *service) lacking() int {
@@ -123,6 +128,14 @@ func (v *service) Update(s *framework.Session, status *mesos.TaskStatus) {
 	case i.surplus && state == mesos.TaskState_TASK_RUNNING:
 		v.kill(s, i)
 	}
+	v.renew()
+}
+
+// renew restarts the countdown if all instances are running.
+func (v *service) renew() {
+	if v.running() >= v.wanted {
+		v.looksLeft = replacementLooks
+	}
 }
 
 func (v *service) kill(s *framework.Session, i *instance) {
@@ -132,6 +145,8 @@ func (v *service) kill(s *framework.Session, i *instance) {
 
 // look implements behavior.
 func (v *service) look(s *framework.Session) {
+	v.looksLeft = max(v.looksLeft-1, 0)
+	v.renew()
 	for _, i := range v.instances {
 		v.lookAfter(s, i)
 	}
@@ -159,7 +174,7 @@ func (v *service) lookAfter(s *framework.Session, i *instance) {
 
 // missing implements behavior.
 func (v *service) missing() []string {
-	if running := v.running(); running < v.wanted-1-v.wanted*v.churn/100 {
+	if running := v.running(); running < v.wanted && v.looksLeft == 0 {
 		return []string{fmt.Sprintf("service %s has %d instances running of %d", v.name, running, v.wanted)}
 	}
 	return nil

@@ -64,7 +64,7 @@ const lookInterval = 30 * time.Second
 func (w *Workload) GoBy(clock func() time.Time) { w.Ledger.clock = clock }
 
 // Missing returns the unreached goals, one per line. A job must have finished once. For a service, all instances must
-// be running except for a few that are being replaced.
+// have been running at the same time within the last two minutes.
 func (w *Workload) Missing() []string { return w.behavior.missing() }
 
 // Removed must be called when the master has removed the framework. Its next life subscribes as a new framework, so its
