@@ -1,12 +1,14 @@
 package master
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -16,10 +18,13 @@ import (
 // restore of the masters. Only this master remembers it for an outdated agent.
 
 type refusedMachine struct {
+	agentID string
 	// since and at are the times of its first and last attempts.
 	since, at time.Time
 	isClone   bool
 	copies    []*wire.VolumeCopy
+	// isReported means that the machine is among the troubles of the agent whose ID it has.
+	isReported bool
 }
 
 // refusedTimeout is how long a refused machine is reported. Its agent tries again at least once a minute.
@@ -28,7 +33,7 @@ const refusedTimeout = 2 * time.Minute
 // refusesCopy reports whether a machine must not have its agent ID at present. Its agent will retry.
 func (m *Master) refusesCopy(ctx actors.Context, msg *wire.ReregisterAgent, pid actors.PID) bool {
 	id, machine := msg.GetAgent().GetId().GetValue(), m.volumes.refused.Get(pid)
-	machine.isClone = machine.isClone || msg.GetIsClone()
+	machine.agentID, machine.isClone = id, machine.isClone || msg.GetIsClone()
 	why := m.copyRefusal(msg, pid, machine.isClone)
 	if why == "" {
 		m.volumes.refused.Delete(pid)
@@ -45,8 +50,8 @@ func (m *Master) refusesCopy(ctx actors.Context, msg *wire.ReregisterAgent, pid 
 	if machine.isClone && !msg.GetIsClone() {
 		refuseClone(ctx, pid, msg.GetTroupeVersion())
 	}
-	m.forgetRefusals(ctx)
 	m.volumes.refused.Set(pid, machine)
+	m.forgetRefusals(ctx)
 	if len(machine.copies) > 0 {
 		m.volumes.changes++
 	}
@@ -95,11 +100,43 @@ func refuseClone(ctx actors.Context, pid actors.PID, troupeVersion string) {
 
 // forgetRefusals removes the machines that have stopped trying.
 func (m *Master) forgetRefusals(ctx actors.Context) {
+	m.reportClones(ctx)
 	for pid, machine := range m.volumes.refused.All() {
-		if ctx.Now().Sub(machine.at).Abs() > refusedTimeout {
+		if !machine.isTrying(ctx.Now()) {
 			m.volumes.refused.Delete(pid)
 		}
 	}
+}
+
+func (r refusedMachine) isTrying(now time.Time) bool { return now.Sub(r.at).Abs() <= refusedTimeout }
+
+// reportClones reports each clone until it stops trying, or a new agent registers at its address.
+func (m *Master) reportClones(ctx actors.Context) {
+	for pid, machine := range m.volumes.refused.All() {
+		successor := m.agentsByAddress.Get(withoutIncarnation(pid))
+		isReplaced := successor != nil && successor.registeredTime.After(machine.at)
+		if isDue := machine.isClone && machine.isTrying(ctx.Now()) && !isReplaced; isDue != machine.isReported {
+			machine.isReported = isDue
+			m.volumes.refused.Set(pid, machine)
+			if a := m.agents.Get(machine.agentID); a != nil {
+				m.changedAgent(a)
+			}
+		}
+	}
+}
+
+// troublesOf returns the problems that an agent has reported, and one for each of its clones.
+func (m *Master) troublesOf(a *agent) []*trouble.Trouble {
+	all := slices.Clip(a.troubles)
+	for pid, machine := range m.volumes.refused.All() {
+		if machine.agentID == a.id && machine.isReported {
+			all = append(all, &trouble.Trouble{
+				Kind: "agent_cloned", Since: seconds(machine.since), Next: "troupe agents",
+				Text: fmt.Sprintf("the machine at %s gets no tasks: it has the ID of this agent at %s, %s", hostOf(pid), hostOf(a.pid), volumes.CloneAdvice),
+			})
+		}
+	}
+	return all
 }
 
 // isBehind reports whether a volume has a lower counter in one report than in another.

@@ -189,6 +189,7 @@ func (m *Master) pingsDue(ctx actors.Context) {
 		p.parts[p.next] = present
 		p.next = (p.next + 1) % pingParts
 	}
+	m.reportClones(ctx)
 	m.armPings(ctx)
 }
 

@@ -46,7 +46,7 @@ func (m *Master) changedAgent(a *agent) {
 		RegisteredTime: seconds(a.registeredTime), ReregisteredTime: seconds(a.reregisteredTime),
 		Capabilities: a.capabilities, Total: a.publishedTotal(), SecretAccess: a.secretAccess, Host: m.ports.reports[a.id].report,
 		DrainInfo: a.drain, HeldDrain: a.held, EstimatedDrainStartTime: a.estimatedDrain,
-		Number: a.number, Offered: a.offered, InverseOffers: a.inverseOfferResponses, Impediment: a.impediment, Troubles: a.troubles,
+		Number: a.number, Offered: a.offered, InverseOffers: a.inverseOfferResponses, Impediment: a.impediment, Troubles: m.troublesOf(a),
 	}})
 }
 

@@ -434,6 +434,34 @@ func TestTroubleMasters(t *testing.T) {
 	n.tells("no master leads", "ZooKeeper", "")
 }
 
+// A machine with the ID of another agent is reported even if it has no volumes, until it has its own ID.
+func TestTroubleClonedHost(t *testing.T) {
+	t.Parallel()
+	master := start(t, "master", "--work_dir="+processtest.TempDir(t), "--agent_ping_timeout=1secs", "--max_agent_ping_timeouts=30")
+	original := start(t, "agent", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--hostname=attic", "--registration_backoff_factor=10ms")
+	awaitStoredIDs(t, original)
+	n := night{t, []string{"MESOS_MASTER=" + master.address}}
+	n.quiet()
+
+	disk := processtest.TempDir(t)
+	if err := os.CopyFS(filepath.Join(disk, "meta"), os.DirFS(filepath.Join(workDirOf(t, original), "meta"))); err != nil {
+		t.Fatal(err)
+	}
+	clone := asDaemon(t, "agent", original.args)
+	clone.replaceArg("--ip", "127.0.0.2")
+	clone.replaceArg("--work_dir", disk)
+	clone.address = strings.Replace(original.address, "127.0.0.1", "127.0.0.2", 1)
+	clone.restart()
+	n.tells("the machine at 127.0.0.2 gets no tasks: it has the ID of this agent at 127.0.0.1", "attic")
+
+	clone.kill(syscall.SIGKILL)
+	if err := os.Remove(filepath.Join(disk, "meta/slaves/latest")); err != nil {
+		t.Fatal(err)
+	}
+	clone.restart()
+	n.quiet()
+}
+
 // A failed host is reported by name, and a drained agent that was forgotten is reported as well.
 func TestTroubleLostHosts(t *testing.T) {
 	t.Parallel()

@@ -292,7 +292,7 @@ var (
 	agentAdvice  = regexp.MustCompile(`troupe ((?:reactivate|drain --mark_gone) [\w.-]+)`)
 	laterAdvice  = regexp.MustCompile(`When it has returned, run: .*`)
 	wipeAdvice   = regexp.MustCompile(`troupe (app wipe /notes/(\w+) [\w.-]+)`)
-	cloneAdvice  = regexp.MustCompile(`has a copy on (\S+) .* deleting WORK_DIR/meta/slaves/latest`)
+	cloneAdvice  = regexp.MustCompile(`(?:has a copy on|the machine at) (\S+) .* deleting WORK_DIR/meta/slaves/latest`)
 	volumeAdvice = regexp.MustCompile("`troupe volume restore (\\S+) FILE --host=HOST`")
 	listedCopy   = regexp.MustCompile(`(?:=N.:|;) (\S+) \(generation (\d+), [^)]*\)(, which is not available)?`)
 )

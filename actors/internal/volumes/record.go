@@ -161,6 +161,10 @@ func Refusal(found *wire.FoundVolume, clusterID string) string {
 	return ""
 }
 
+// CloneAdvice continues a text that names two machines with the same agent ID.
+const CloneAdvice = "so one of their disks is probably a clone. Shut down the clone, or give it its own address in agent.yaml and its own ID, " +
+	"by deleting WORK_DIR/meta/slaves/latest there"
+
 // Describe names a copy by its host, its generation and the time of its last use.
 func Describe(host string, generation int32, r *wire.DiskRecord) string {
 	if r.GetLastUse() == 0 {

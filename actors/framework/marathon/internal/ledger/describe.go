@@ -314,8 +314,7 @@ func (l *Ledger) Troubles(isReplicated func(name string) bool) (found []*trouble
 		if other := ordered.First(l.report.Copies, func(other *wire.VolumeCopy) bool { return other.AgentId == c.AgentId && other.Host != c.Host }); other != nil {
 			first = other.Host
 		}
-		cause := fmt.Sprintf("which isn't used: %s also has the ID of the agent %s, so one of their disks is probably a clone. Shut down the clone, or give it "+
-			"its own address in agent.yaml and its own ID, by deleting WORK_DIR/meta/slaves/latest there", first, c.AgentId)
+		cause := fmt.Sprintf("which isn't used: %s also has the ID of the agent %s, %s", first, c.AgentId, volumes.CloneAdvice)
 		if label := volumes.Label(c); label.Name != "" {
 			add(label.Name, fmt.Sprintf("volume %s has a copy on %s, %s", label.Name, volumes.Describe(c.Host, label.Generation, c.GetFound().GetRecord()), cause))
 			continue
