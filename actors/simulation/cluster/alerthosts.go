@@ -39,8 +39,8 @@ type program struct {
 	defect defect
 	// runs means that the program has a process that no incident makes exit.
 	runs bool
-	// ranUnattended means that the program has had such a process since Marathon stopped.
-	ranUnattended bool
+	// outlived is the number of the last life of Marathon after whose end the program had such a process.
+	outlived int
 	// host is the agent of its last launch, and lastFails means that this launch exits because of an incident.
 	host      string
 	lastFails bool
@@ -103,7 +103,6 @@ func (w *alertWorkload) addHost(h *agentHost) {
 // affectHosts applies the current incidents, and finds out which programs run.
 func (w *alertWorkload) affectHosts() {
 	for _, p := range w.programs {
-		p.ranUnattended = p.ranUnattended && !w.marathon.Running()
 		if p.runs = false; !w.hasIncident(p.subject) {
 			p.flapped = 0
 		}
@@ -123,7 +122,9 @@ func (w *alertWorkload) affectHosts() {
 		for _, task := range slices.Sorted(h.machine.Tasks) {
 			if one := w.processes[task]; one != nil && !one.fails {
 				p := one.program
-				p.runs, p.ranUnattended = true, !w.marathon.Running()
+				if p.runs = true; !w.marathon.Running() {
+					p.outlived = w.marathon.Lives()
+				}
 				if responds && p.defect == exits && w.hasIncident(p.subject) {
 					w.cluster.World.Send(h.PID("containers"), &local.KillContainer{ContainerId: one.container, Signal: 9})
 				}

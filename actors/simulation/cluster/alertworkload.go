@@ -197,7 +197,7 @@ func (w *alertWorkload) addApp(name string, defect defect, change func(*pb.App))
 	}
 	s.observers = func() []string {
 		// Without Marathon, a master only knows that an app should run from its tasks, and from Marathon's last report.
-		if !p.runs && !w.marathon.Running() && (p.ranUnattended || w.term().hasCriticalReport(s)) {
+		if !p.runs && !w.marathon.Running() && (p.outlived == w.marathon.Lives() || w.term().hasCriticalReport(s)) {
 			return []string{p.host}
 		}
 		return []string{string(marathon.Kind), p.host}

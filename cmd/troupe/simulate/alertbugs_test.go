@@ -128,6 +128,15 @@ func TestInjectedAlertBugsAreDetected(t *testing.T) {
 	}
 }
 
+// In this seed, Marathon runs only between two comparisons of the check. It acknowledges the failure of a task in that time, so
+// the master no longer knows of the app.
+func TestAlertsAfterShortLifeOfMarathon(t *testing.T) {
+	hosttest.Slow(t, "simulation")
+	if err := runAlerts(t, 590636255990, alertBug{}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // The list of problems must depend on neither the real clock nor the order of maps.
 func TestAlertsAreDeterministic(t *testing.T) {
 	hosttest.Long(t)
