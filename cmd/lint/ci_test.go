@@ -52,6 +52,14 @@ func TestReleaseCheckContinues(t *testing.T) {
 	}
 }
 
+// Without CI, hosttest.Need would skip the tests that lack a program, and their part would count as passed.
+func TestReleaseCheckRunsAsCI(t *testing.T) {
+	got := runScript(t, `git init --quiet --initial-branch=main; touch file; env -u CI "$ROOT/.ci/once" part sh -c 'echo "CI=$CI"'`)
+	if !strings.HasPrefix(got, "CI=true\n") {
+		t.Errorf("the part has printed %q", got)
+	}
+}
+
 func TestReportOfTests(t *testing.T) {
 	got := runScript(t, `awk -v skipped=skipped -f "$ROOT/.ci/report.awk" <<'END'; cat skipped
 === RUN   TestPasses
