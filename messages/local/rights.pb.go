@@ -166,7 +166,10 @@ type Grantee struct {
 	// Sorted by group.
 	Grants []*Grant `protobuf:"bytes,2,rep,name=grants" json:"grants,omitempty"`
 	// Only for tokens.
-	Token         *AccessToken `protobuf:"bytes,3,opt,name=token" json:"token,omitempty"`
+	Token *AccessToken `protobuf:"bytes,3,opt,name=token" json:"token,omitempty"`
+	// Time of the last change in nanoseconds since 1970, which shows whether the entry is older than a revocation. Versions up to 0.4.0 keep
+	// the field, but don't set it.
+	ChangedNanos  int64 `protobuf:"varint,4,opt,name=changed_nanos,json=changedNanos" json:"changed_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -220,6 +223,13 @@ func (x *Grantee) GetToken() *AccessToken {
 		return x.Token
 	}
 	return nil
+}
+
+func (x *Grantee) GetChangedNanos() int64 {
+	if x != nil {
+		return x.ChangedNanos
+	}
+	return 0
 }
 
 type Grant struct {
@@ -586,11 +596,12 @@ const file_local_rights_proto_rawDesc = "" +
 	"\aallowed\x18\x02 \x01(\bR\aallowed\"T\n" +
 	"\x06Caller\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12,\n" +
-	"\x06rights\x18\x02 \x03(\v2\x14.troupe.local.RightsR\x06rights\"\x85\x01\n" +
+	"\x06rights\x18\x02 \x03(\v2\x14.troupe.local.RightsR\x06rights\"\xaa\x01\n" +
 	"\aGrantee\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12+\n" +
 	"\x06grants\x18\x02 \x03(\v2\x13.troupe.local.GrantR\x06grants\x12/\n" +
-	"\x05token\x18\x03 \x01(\v2\x19.troupe.local.AccessTokenR\x05token\"G\n" +
+	"\x05token\x18\x03 \x01(\v2\x19.troupe.local.AccessTokenR\x05token\x12#\n" +
+	"\rchanged_nanos\x18\x04 \x01(\x03R\fchangedNanos\"G\n" +
 	"\x05Grant\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\tR\x05level\x12\x12\n" +
