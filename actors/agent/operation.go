@@ -97,6 +97,13 @@ func withoutRepeatedVolumes(stored []*mesos.Resource) []*mesos.Resource {
 	})
 }
 
+// repairResources rewrites a checkpoint in which a release up to 0.4.0 has stored all resources. The operations must have been restored.
+func (a *Agent) repairResources(ctx actors.Context, stored []*mesos.Resource) {
+	if all := resources.New(stored...); !all.Filter(resources.Checkpointed).Contains(all) {
+		a.storeResources(ctx, logOnly{})
+	}
+}
+
 // storeOperation reports the operation's result after it is on disk, until it is acknowledged. Every write contains all
 // results, so a later one replaces a failed one.
 func (a *Agent) storeOperation(ctx actors.Context, o *operation, backoff time.Duration) {
@@ -164,7 +171,8 @@ func (a *Agent) storeResources(ctx actors.Context, w write) {
 	}
 }
 
-// writeResources starts the requested write, if there is one.
+// writeResources starts the requested write, if there is one. mesos-agent doesn't start if it finds other resources than reservations
+// and volumes.
 func (a *Agent) writeResources(ctx actors.Context) {
 	if len(a.resourceWrites.waiting) == 0 {
 		return
@@ -172,7 +180,7 @@ func (a *Agent) writeResources(ctx actors.Context) {
 	joint := &jointWrite{a.resourceWrites.waiting}
 	a.resourceWrites.waiting = nil
 	a.resourceWrites.underway++
-	msg := &local.StoreResources{Resources: a.total.Protos(), Correlation: a.whenStored(joint)}
+	msg := &local.StoreResources{Resources: a.checkpointedResources().Protos(), Correlation: a.whenStored(joint)}
 	for _, o := range a.operations.All() {
 		if o.outcome != nil {
 			msg.Operations = append(msg.Operations, o.outcome)

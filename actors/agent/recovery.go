@@ -86,6 +86,7 @@ func (a *Agent) checkpointLoaded(ctx actors.Context, msg *local.CheckpointLoaded
 	}
 	a.sortGarbage(ctx)
 	a.adoptVolumes(ctx, msg.GetUnknownVolumes())
+	a.repairResources(ctx, msg.GetResources())
 	a.indexVolumes(ctx, false)
 	a.volumes.unread = a.volumes.syncing
 	ctx.Send(a.containers, &local.RecoverContainers{Known: a.knownContainers()})
