@@ -26,7 +26,7 @@ func newCheckCommand() *cobra.Command {
 		Use:   "check URL",
 		Short: "Check which parts of a Mesos cluster are compatible, and list the migration steps",
 		Long: `Check the masters, agents and frameworks of a running Mesos cluster, without changing anything. URL is the address of a master, or
-zk://host:port,…/path.
+zk://host:port,…/path. The output ends with the command that replaces each agent.
 
 The exit status is 1 if something can't be migrated.`,
 		Example: "  troupe migrate check http://mesos1:5050",
@@ -101,6 +101,7 @@ func report(out io.Writer, f *found, findings []finding, steps []step) error {
 	for i, one := range steps {
 		fmt.Fprintf(out, "  %d. %s.\n     Rollback: %s.\n", i+1, cli.Printable(one.do), one.back)
 	}
+	reportAgentCommands(out, f.Agents)
 	return nil
 }
 
@@ -225,7 +226,7 @@ func (f *found) judgeAgents() (findings []finding) {
 			add(change, "drain it before you replace it, because troupe agent can't take over %s: %s", kind, strings.Join(blockers[a.ID][kind], ", "))
 		}
 		if a.trouble != nil {
-			add(change, "flags are unknown: run `troupe config check agent` on the host to check them")
+			add(change, "flags are unknown, so its command is missing: give troupe agent all its flags, and run `troupe config check agent` on the host")
 		}
 		if missing := daemon.Unsupported("agent", a.flags); len(missing) > 0 {
 			add(change, "when replacing it with troupe agent, remove unsupported flags: %s", flagList(missing))
@@ -351,7 +352,7 @@ func (f *found) stepsOfMasters() []step {
 	}
 }
 
-var replaceAgents = step{"Replace the agents one by one: stop mesos-agent, and start troupe agent with the same --work_dir and --port. It reports tasks that it can't take over",
+var replaceAgents = step{"Replace the agents one by one: stop mesos-agent, and run the agent's command from a new check. It reports tasks that it can't take over",
 	"start mesos-agent again"}
 
 // older compares the first two numbers of versions. Unknown versions don't count as old.
