@@ -170,6 +170,7 @@ const (
 	CountExecutorOnce      Behaviour = 62
 	KeepEarlyTroubles      Behaviour = 63
 	NumberReports          Behaviour = 64
+	ReportStalledStore     Behaviour = 65
 )
 
 // Behaviors contains all changes that this build knows, with descriptions.
@@ -191,6 +192,7 @@ var Behaviours = map[Behaviour]string{
 	CountExecutorOnce:      "HeldOffers counts the resources of an executor once for all its tasks",
 	KeepEarlyTroubles:      "TroubleWatch.Begin keeps the problems that were reported before it",
 	NumberReports:          "reports of problems have revisions, so that a delayed one doesn't replace a newer one",
+	ReportStalledStore:     "a framework reports a problem if its store has accepted no change for 30 seconds",
 }
 
 // shortestPause is the time in which the fastest services start.

@@ -23,8 +23,9 @@ type Framework struct {
 	dice  *actors.Dice
 	// changes is the number of changes that the scheduler has stored.
 	changes uint64
-	// troubles are the problems that the scheduler reported last; nil if it has never reported any.
+	// troubles is the last report, without the problem of storeWatch; nil if there was none.
 	troubles   *wire.ReportTroubles
+	storeWatch storeWatch
 	outbox     outbox
 	references publisher
 	stops      stopTable
@@ -63,6 +64,7 @@ func (f *Framework) Receive(ctx actors.Context, msg actors.Message) {
 	if f.outcome != nil && !f.ended && !f.storing(ctx) && !f.awaitsTeardown(ctx) {
 		f.tearDown(ctx)
 	}
+	f.watchStore(ctx)
 	f.outbox.endTurn(ctx, f.changes, &f.references)
 }
 
@@ -90,6 +92,8 @@ func (f *Framework) receive(ctx actors.Context, msg actors.Message) {
 		f.findTasks(ctx)
 	case *local.WaitingCheckDue:
 		f.waitsDue(ctx)
+	case *local.StoreCheckDue:
+		f.storeCheckDue(ctx)
 	case *wire.ReferencesPublished:
 		f.referencesPublished(ctx, msg)
 	case *local.ReferencesDue:

@@ -18,7 +18,19 @@ func (s *Session) ReportTroubles(troubles ...*trouble.Trouble) {
 }
 
 func (f *Framework) replaceTroubles(ctx actors.Context, troubles []*trouble.Trouble) {
-	next := &wire.ReportTroubles{Troubles: troubles}
+	f.revise(ctx, &wire.ReportTroubles{Troubles: troubles})
+}
+
+// renewReport repeats the scheduler's problems after the store has stalled or recovered.
+func (f *Framework) renewReport(ctx actors.Context) {
+	next := &wire.ReportTroubles{Troubles: f.troubles.GetTroubles()}
+	if f.troubles == nil || f.troubles.GetOnlyStore() {
+		next.OnlyStore = new(true)
+	}
+	f.revise(ctx, next)
+}
+
+func (f *Framework) revise(ctx actors.Context, next *wire.ReportTroubles) {
 	if f.troubles != nil {
 		next.Revision = new(f.troubles.GetRevision() + 1)
 	}
@@ -27,9 +39,17 @@ func (f *Framework) replaceTroubles(ctx actors.Context, troubles []*trouble.Trou
 }
 
 func (f *Framework) report(ctx actors.Context) {
-	if f.link.subscribed {
-		f.send(ctx, f.link.master, &wire.ReportTroubles{FrameworkId: f.info.Id, Troubles: f.troubles.Troubles, Revision: f.troubles.Revision})
+	if !f.link.subscribed {
+		return
 	}
+	last := f.troubles
+	report := &wire.ReportTroubles{FrameworkId: f.info.Id, Troubles: last.Troubles, Revision: last.Revision, OnlyStore: last.OnlyStore}
+	if !f.storeWatch.isStalled() {
+		f.send(ctx, f.link.master, report)
+		return
+	}
+	report.Troubles = append([]*trouble.Trouble{stalledStore()}, last.Troubles...)
+	ctx.Send(f.link.master, report) // The outbox waits for the store.
 }
 
 // stopWithStoreError ends the framework because its state can't be stored. It reports the reason to the master, since

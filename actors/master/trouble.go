@@ -103,8 +103,8 @@ func (m *Master) reportTroubles(from caller, report *wire.ReportTroubles) answer
 		next = bounded(next)
 		attribute(next, f)
 	}
-	if !f.reports || !trouble.Same(f.troubles, next) {
-		f.troubles, f.reports = next, true
+	if reports := !report.GetOnlyStore(); f.reports != reports || !trouble.Same(f.troubles, next) {
+		f.troubles, f.reports = next, reports
 		m.changedFramework(f)
 	}
 	return accepted

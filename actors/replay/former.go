@@ -38,6 +38,7 @@ func (c *cast) asRecorded(payload *tracepb.Payload) (actors.Message, error) {
 var addedFields = map[protoreflect.FullName]actors.Behaviour{
 	"troupe.local.FrameworkFinished.interrupted": actors.PersistBeforeSend,
 	"troupe.wire.ReportTroubles.revision":        actors.NumberReports,
+	"troupe.wire.ReportTroubles.only_store":      actors.ReportStalledStore,
 }
 
 // leaveOutAdded removes fields from a message and its submessages that did not exist when the recording was created.

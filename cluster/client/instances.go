@@ -324,13 +324,18 @@ func (r *remembered) Store(put []*local.Entry, remove []string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.number++
-	_, err := r.ask(&local.InstanceCall{Call: &local.InstanceCall_Change{Change: &local.ChangeEntries{
-		Framework: r.instances.framework, Epoch: r.epoch, Number: r.number, Put: put, Delete: remove}}})
+	call := &local.InstanceCall{Call: &local.InstanceCall_Change{Change: &local.ChangeEntries{
+		Framework: r.instances.framework, Epoch: r.epoch, Number: r.number, Put: put, Delete: remove}}}
+	// A master closes the connection while such a request is being sent, so its refusal can look like a failover.
+	if size := proto.Size(call); size > calls.MaxBody {
+		return fmt.Errorf("the change has %d MB, over the masters' limit of %d MB", size>>20+1, calls.MaxBody>>20)
+	}
+	_, err := r.ask(call)
 	return err
 }
 
-// ask repeats the call until it succeeds or this instance stops leading. Calls that fail because the masters are
-// electing a leader can be repeated safely.
+// ask repeats the call until it succeeds, the masters refuse it, or this instance stops leading. Calls that fail because
+// the masters are electing a leader can be repeated safely.
 func (r *remembered) ask(call *local.InstanceCall) (*local.InstanceResponse, error) {
 	for began := time.Now(); ; {
 		var extra time.Duration
@@ -349,11 +354,22 @@ func (r *remembered) ask(call *local.InstanceCall) (*local.InstanceResponse, err
 				return nil, err
 			}
 		}
-		if errors.Is(err, ErrNothingKept) {
+		if errors.Is(err, ErrNothingKept) || isFinalRefusal(err) {
 			return nil, err
 		}
 		if !sleep.For(r.ctx, hurry) {
 			return nil, errors.Join(err, context.Cause(r.ctx))
 		}
+	}
+}
+
+// isFinalRefusal reports whether the masters would refuse a call again. A refused credential is an exception, because it may be in the
+// middle of a rotation. If it stays invalid, the instance loses its leadership.
+func isFinalRefusal(err error) bool {
+	switch status := statusOf(err); status {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusRequestTimeout, http.StatusTooManyRequests:
+		return false
+	default:
+		return status >= http.StatusBadRequest && status < http.StatusInternalServerError
 	}
 }

@@ -175,6 +175,10 @@ const (
 	Batches       = "batches"
 )
 
+// MaxBody is the maximum size of a call, before and after decompression. The largest realistic call, a RECONCILE of a hundred thousand
+// tasks, has a third of it.
+const MaxBody = 32 << 20
+
 // DigestHeader in a response to ListVersions identifies the versions and the framework's named volumes. If a request has
 // the current digest, the master responds after the next change, or after DigestWait. Earlier masters ignore the header.
 const (

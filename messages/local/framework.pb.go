@@ -297,6 +297,43 @@ func (*WaitingCheckDue) Descriptor() ([]byte, []int) {
 	return file_local_framework_proto_rawDescGZIP(), []int{3}
 }
 
+// Check whether the store has made progress.
+type StoreCheckDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoreCheckDue) Reset() {
+	*x = StoreCheckDue{}
+	mi := &file_local_framework_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoreCheckDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoreCheckDue) ProtoMessage() {}
+
+func (x *StoreCheckDue) ProtoReflect() protoreflect.Message {
+	mi := &file_local_framework_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoreCheckDue.ProtoReflect.Descriptor instead.
+func (*StoreCheckDue) Descriptor() ([]byte, []int) {
+	return file_local_framework_proto_rawDescGZIP(), []int{4}
+}
+
 // Retry the subscription.
 type SubscriptionDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -306,7 +343,7 @@ type SubscriptionDue struct {
 
 func (x *SubscriptionDue) Reset() {
 	*x = SubscriptionDue{}
-	mi := &file_local_framework_proto_msgTypes[4]
+	mi := &file_local_framework_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -318,7 +355,7 @@ func (x *SubscriptionDue) String() string {
 func (*SubscriptionDue) ProtoMessage() {}
 
 func (x *SubscriptionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_framework_proto_msgTypes[4]
+	mi := &file_local_framework_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -331,7 +368,7 @@ func (x *SubscriptionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriptionDue.ProtoReflect.Descriptor instead.
 func (*SubscriptionDue) Descriptor() ([]byte, []int) {
-	return file_local_framework_proto_rawDescGZIP(), []int{4}
+	return file_local_framework_proto_rawDescGZIP(), []int{5}
 }
 
 // Check whether the master has sent anything since the last check.
@@ -343,7 +380,7 @@ type HeartbeatCheckDue struct {
 
 func (x *HeartbeatCheckDue) Reset() {
 	*x = HeartbeatCheckDue{}
-	mi := &file_local_framework_proto_msgTypes[5]
+	mi := &file_local_framework_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -355,7 +392,7 @@ func (x *HeartbeatCheckDue) String() string {
 func (*HeartbeatCheckDue) ProtoMessage() {}
 
 func (x *HeartbeatCheckDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_framework_proto_msgTypes[5]
+	mi := &file_local_framework_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -368,7 +405,7 @@ func (x *HeartbeatCheckDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatCheckDue.ProtoReflect.Descriptor instead.
 func (*HeartbeatCheckDue) Descriptor() ([]byte, []int) {
-	return file_local_framework_proto_rawDescGZIP(), []int{5}
+	return file_local_framework_proto_rawDescGZIP(), []int{6}
 }
 
 // Ask again about tasks that the master has not reported on.
@@ -380,7 +417,7 @@ type ReconciliationDue struct {
 
 func (x *ReconciliationDue) Reset() {
 	*x = ReconciliationDue{}
-	mi := &file_local_framework_proto_msgTypes[6]
+	mi := &file_local_framework_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -392,7 +429,7 @@ func (x *ReconciliationDue) String() string {
 func (*ReconciliationDue) ProtoMessage() {}
 
 func (x *ReconciliationDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_framework_proto_msgTypes[6]
+	mi := &file_local_framework_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -405,7 +442,7 @@ func (x *ReconciliationDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconciliationDue.ProtoReflect.Descriptor instead.
 func (*ReconciliationDue) Descriptor() ([]byte, []int) {
-	return file_local_framework_proto_rawDescGZIP(), []int{6}
+	return file_local_framework_proto_rawDescGZIP(), []int{7}
 }
 
 // Ask for all tasks again.
@@ -417,7 +454,7 @@ type FinalReconciliationDue struct {
 
 func (x *FinalReconciliationDue) Reset() {
 	*x = FinalReconciliationDue{}
-	mi := &file_local_framework_proto_msgTypes[7]
+	mi := &file_local_framework_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -429,7 +466,7 @@ func (x *FinalReconciliationDue) String() string {
 func (*FinalReconciliationDue) ProtoMessage() {}
 
 func (x *FinalReconciliationDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_framework_proto_msgTypes[7]
+	mi := &file_local_framework_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -442,7 +479,7 @@ func (x *FinalReconciliationDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalReconciliationDue.ProtoReflect.Descriptor instead.
 func (*FinalReconciliationDue) Descriptor() ([]byte, []int) {
-	return file_local_framework_proto_rawDescGZIP(), []int{7}
+	return file_local_framework_proto_rawDescGZIP(), []int{8}
 }
 
 // Publish the references again, because the last request has failed or got no response.
@@ -454,7 +491,7 @@ type ReferencesDue struct {
 
 func (x *ReferencesDue) Reset() {
 	*x = ReferencesDue{}
-	mi := &file_local_framework_proto_msgTypes[8]
+	mi := &file_local_framework_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -466,7 +503,7 @@ func (x *ReferencesDue) String() string {
 func (*ReferencesDue) ProtoMessage() {}
 
 func (x *ReferencesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_framework_proto_msgTypes[8]
+	mi := &file_local_framework_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -479,7 +516,7 @@ func (x *ReferencesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReferencesDue.ProtoReflect.Descriptor instead.
 func (*ReferencesDue) Descriptor() ([]byte, []int) {
-	return file_local_framework_proto_rawDescGZIP(), []int{8}
+	return file_local_framework_proto_rawDescGZIP(), []int{9}
 }
 
 // Ask again for the stops that wait.
@@ -491,7 +528,7 @@ type StopsDue struct {
 
 func (x *StopsDue) Reset() {
 	*x = StopsDue{}
-	mi := &file_local_framework_proto_msgTypes[9]
+	mi := &file_local_framework_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -503,7 +540,7 @@ func (x *StopsDue) String() string {
 func (*StopsDue) ProtoMessage() {}
 
 func (x *StopsDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_framework_proto_msgTypes[9]
+	mi := &file_local_framework_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -516,7 +553,7 @@ func (x *StopsDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopsDue.ProtoReflect.Descriptor instead.
 func (*StopsDue) Descriptor() ([]byte, []int) {
-	return file_local_framework_proto_rawDescGZIP(), []int{9}
+	return file_local_framework_proto_rawDescGZIP(), []int{10}
 }
 
 // A wire.StopMembers that has arrived at the master over HTTP. Response: wire.StopsDecided.
@@ -531,7 +568,7 @@ type HandleStopMembers struct {
 
 func (x *HandleStopMembers) Reset() {
 	*x = HandleStopMembers{}
-	mi := &file_local_framework_proto_msgTypes[10]
+	mi := &file_local_framework_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -543,7 +580,7 @@ func (x *HandleStopMembers) String() string {
 func (*HandleStopMembers) ProtoMessage() {}
 
 func (x *HandleStopMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_local_framework_proto_msgTypes[10]
+	mi := &file_local_framework_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -556,7 +593,7 @@ func (x *HandleStopMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandleStopMembers.ProtoReflect.Descriptor instead.
 func (*HandleStopMembers) Descriptor() ([]byte, []int) {
-	return file_local_framework_proto_rawDescGZIP(), []int{10}
+	return file_local_framework_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *HandleStopMembers) GetRequest() *wire.StopMembers {
@@ -592,7 +629,7 @@ type HandlePublishReferences struct {
 
 func (x *HandlePublishReferences) Reset() {
 	*x = HandlePublishReferences{}
-	mi := &file_local_framework_proto_msgTypes[11]
+	mi := &file_local_framework_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -604,7 +641,7 @@ func (x *HandlePublishReferences) String() string {
 func (*HandlePublishReferences) ProtoMessage() {}
 
 func (x *HandlePublishReferences) ProtoReflect() protoreflect.Message {
-	mi := &file_local_framework_proto_msgTypes[11]
+	mi := &file_local_framework_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -617,7 +654,7 @@ func (x *HandlePublishReferences) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandlePublishReferences.ProtoReflect.Descriptor instead.
 func (*HandlePublishReferences) Descriptor() ([]byte, []int) {
-	return file_local_framework_proto_rawDescGZIP(), []int{11}
+	return file_local_framework_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *HandlePublishReferences) GetRequest() *wire.PublishReferences {
@@ -650,7 +687,7 @@ type RevisionsDue struct {
 
 func (x *RevisionsDue) Reset() {
 	*x = RevisionsDue{}
-	mi := &file_local_framework_proto_msgTypes[12]
+	mi := &file_local_framework_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -662,7 +699,7 @@ func (x *RevisionsDue) String() string {
 func (*RevisionsDue) ProtoMessage() {}
 
 func (x *RevisionsDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_framework_proto_msgTypes[12]
+	mi := &file_local_framework_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -675,7 +712,7 @@ func (x *RevisionsDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevisionsDue.ProtoReflect.Descriptor instead.
 func (*RevisionsDue) Descriptor() ([]byte, []int) {
-	return file_local_framework_proto_rawDescGZIP(), []int{12}
+	return file_local_framework_proto_rawDescGZIP(), []int{13}
 }
 
 // A wire.WatchRevisions that has arrived at the master over HTTP. Response: wire.RevisionsChanged.
@@ -690,7 +727,7 @@ type HandleWatchRevisions struct {
 
 func (x *HandleWatchRevisions) Reset() {
 	*x = HandleWatchRevisions{}
-	mi := &file_local_framework_proto_msgTypes[13]
+	mi := &file_local_framework_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -702,7 +739,7 @@ func (x *HandleWatchRevisions) String() string {
 func (*HandleWatchRevisions) ProtoMessage() {}
 
 func (x *HandleWatchRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_local_framework_proto_msgTypes[13]
+	mi := &file_local_framework_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -715,7 +752,7 @@ func (x *HandleWatchRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandleWatchRevisions.ProtoReflect.Descriptor instead.
 func (*HandleWatchRevisions) Descriptor() ([]byte, []int) {
-	return file_local_framework_proto_rawDescGZIP(), []int{13}
+	return file_local_framework_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *HandleWatchRevisions) GetRequest() *wire.WatchRevisions {
@@ -764,7 +801,8 @@ const file_local_framework_proto_rawDesc = "" +
 	"\x06failed\x18\x01 \x01(\bR\x06failed\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12 \n" +
 	"\vinterrupted\x18\x03 \x01(\bR\vinterrupted\"\x11\n" +
-	"\x0fWaitingCheckDue\"\x11\n" +
+	"\x0fWaitingCheckDue\"\x0f\n" +
+	"\rStoreCheckDue\"\x11\n" +
 	"\x0fSubscriptionDue\"\x13\n" +
 	"\x11HeartbeatCheckDue\"\x13\n" +
 	"\x11ReconciliationDue\"\x18\n" +
@@ -798,34 +836,35 @@ func file_local_framework_proto_rawDescGZIP() []byte {
 	return file_local_framework_proto_rawDescData
 }
 
-var file_local_framework_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_local_framework_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_local_framework_proto_goTypes = []any{
 	(*FrameworkConfig)(nil),            // 0: troupe.local.FrameworkConfig
 	(*FrameworkWaiting)(nil),           // 1: troupe.local.FrameworkWaiting
 	(*FrameworkFinished)(nil),          // 2: troupe.local.FrameworkFinished
 	(*WaitingCheckDue)(nil),            // 3: troupe.local.WaitingCheckDue
-	(*SubscriptionDue)(nil),            // 4: troupe.local.SubscriptionDue
-	(*HeartbeatCheckDue)(nil),          // 5: troupe.local.HeartbeatCheckDue
-	(*ReconciliationDue)(nil),          // 6: troupe.local.ReconciliationDue
-	(*FinalReconciliationDue)(nil),     // 7: troupe.local.FinalReconciliationDue
-	(*ReferencesDue)(nil),              // 8: troupe.local.ReferencesDue
-	(*StopsDue)(nil),                   // 9: troupe.local.StopsDue
-	(*HandleStopMembers)(nil),          // 10: troupe.local.HandleStopMembers
-	(*HandlePublishReferences)(nil),    // 11: troupe.local.HandlePublishReferences
-	(*RevisionsDue)(nil),               // 12: troupe.local.RevisionsDue
-	(*HandleWatchRevisions)(nil),       // 13: troupe.local.HandleWatchRevisions
-	(*v1.FrameworkInfo)(nil),           // 14: mesos.v1.FrameworkInfo
-	(*scheduler.OfferConstraints)(nil), // 15: mesos.v1.scheduler.OfferConstraints
-	(*wire.StopMembers)(nil),           // 16: troupe.wire.StopMembers
-	(*wire.PublishReferences)(nil),     // 17: troupe.wire.PublishReferences
-	(*wire.WatchRevisions)(nil),        // 18: troupe.wire.WatchRevisions
+	(*StoreCheckDue)(nil),              // 4: troupe.local.StoreCheckDue
+	(*SubscriptionDue)(nil),            // 5: troupe.local.SubscriptionDue
+	(*HeartbeatCheckDue)(nil),          // 6: troupe.local.HeartbeatCheckDue
+	(*ReconciliationDue)(nil),          // 7: troupe.local.ReconciliationDue
+	(*FinalReconciliationDue)(nil),     // 8: troupe.local.FinalReconciliationDue
+	(*ReferencesDue)(nil),              // 9: troupe.local.ReferencesDue
+	(*StopsDue)(nil),                   // 10: troupe.local.StopsDue
+	(*HandleStopMembers)(nil),          // 11: troupe.local.HandleStopMembers
+	(*HandlePublishReferences)(nil),    // 12: troupe.local.HandlePublishReferences
+	(*RevisionsDue)(nil),               // 13: troupe.local.RevisionsDue
+	(*HandleWatchRevisions)(nil),       // 14: troupe.local.HandleWatchRevisions
+	(*v1.FrameworkInfo)(nil),           // 15: mesos.v1.FrameworkInfo
+	(*scheduler.OfferConstraints)(nil), // 16: mesos.v1.scheduler.OfferConstraints
+	(*wire.StopMembers)(nil),           // 17: troupe.wire.StopMembers
+	(*wire.PublishReferences)(nil),     // 18: troupe.wire.PublishReferences
+	(*wire.WatchRevisions)(nil),        // 19: troupe.wire.WatchRevisions
 }
 var file_local_framework_proto_depIdxs = []int32{
-	14, // 0: troupe.local.FrameworkConfig.info:type_name -> mesos.v1.FrameworkInfo
-	15, // 1: troupe.local.FrameworkConfig.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	16, // 2: troupe.local.HandleStopMembers.request:type_name -> troupe.wire.StopMembers
-	17, // 3: troupe.local.HandlePublishReferences.request:type_name -> troupe.wire.PublishReferences
-	18, // 4: troupe.local.HandleWatchRevisions.request:type_name -> troupe.wire.WatchRevisions
+	15, // 0: troupe.local.FrameworkConfig.info:type_name -> mesos.v1.FrameworkInfo
+	16, // 1: troupe.local.FrameworkConfig.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	17, // 2: troupe.local.HandleStopMembers.request:type_name -> troupe.wire.StopMembers
+	18, // 3: troupe.local.HandlePublishReferences.request:type_name -> troupe.wire.PublishReferences
+	19, // 4: troupe.local.HandleWatchRevisions.request:type_name -> troupe.wire.WatchRevisions
 	5,  // [5:5] is the sub-list for method output_type
 	5,  // [5:5] is the sub-list for method input_type
 	5,  // [5:5] is the sub-list for extension type_name
@@ -844,7 +883,7 @@ func file_local_framework_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_framework_proto_rawDesc), len(file_local_framework_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

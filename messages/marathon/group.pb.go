@@ -411,6 +411,157 @@ func (x *GroupsFound) GetVersions() []string {
 	return nil
 }
 
+// Response: HistoryFound.
+type FindHistory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group" json:"group,omitempty"`
+	Caller        *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindHistory) Reset() {
+	*x = FindHistory{}
+	mi := &file_marathon_group_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindHistory) ProtoMessage() {}
+
+func (x *FindHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_group_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindHistory.ProtoReflect.Descriptor instead.
+func (*FindHistory) Descriptor() ([]byte, []int) {
+	return file_marathon_group_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *FindHistory) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *FindHistory) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+// Removes the stored definitions of the deleted apps in a group. Those of an app whose tasks haven't ended stay. Response: HistoryFound.
+type DeleteHistory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group" json:"group,omitempty"`
+	Caller        *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteHistory) Reset() {
+	*x = DeleteHistory{}
+	mi := &file_marathon_group_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteHistory) ProtoMessage() {}
+
+func (x *DeleteHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_group_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteHistory.ProtoReflect.Descriptor instead.
+func (*DeleteHistory) Descriptor() ([]byte, []int) {
+	return file_marathon_group_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *DeleteHistory) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *DeleteHistory) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+type HistoryFound struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The IDs of the deleted apps and pods whose definitions are stored.
+	Apps          []string `protobuf:"bytes,1,rep,name=apps" json:"apps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HistoryFound) Reset() {
+	*x = HistoryFound{}
+	mi := &file_marathon_group_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistoryFound) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistoryFound) ProtoMessage() {}
+
+func (x *HistoryFound) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_group_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistoryFound.ProtoReflect.Descriptor instead.
+func (*HistoryFound) Descriptor() ([]byte, []int) {
+	return file_marathon_group_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *HistoryFound) GetApps() []string {
+	if x != nil {
+		return x.Apps
+	}
+	return nil
+}
+
 var File_marathon_group_proto protoreflect.FileDescriptor
 
 const file_marathon_group_proto_rawDesc = "" +
@@ -446,7 +597,15 @@ const file_marathon_group_proto_rawDesc = "" +
 	"\vGroupsFound\x124\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1c.troupe.marathon.GroupRecordR\x06groups\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1a\n" +
-	"\bversions\x18\x03 \x03(\tR\bversionsBBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\bversions\x18\x03 \x03(\tR\bversions\"Q\n" +
+	"\vFindHistory\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"S\n" +
+	"\rDeleteHistory\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\"\n" +
+	"\fHistoryFound\x12\x12\n" +
+	"\x04apps\x18\x01 \x03(\tR\x04appsBBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_marathon_group_proto_rawDescOnce sync.Once
@@ -460,32 +619,37 @@ func file_marathon_group_proto_rawDescGZIP() []byte {
 	return file_marathon_group_proto_rawDescData
 }
 
-var file_marathon_group_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_marathon_group_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_marathon_group_proto_goTypes = []any{
 	(*ChangeGroup)(nil),         // 0: troupe.marathon.ChangeGroup
 	(*GroupChange)(nil),         // 1: troupe.marathon.GroupChange
 	(*GroupRecord)(nil),         // 2: troupe.marathon.GroupRecord
 	(*FindGroups)(nil),          // 3: troupe.marathon.FindGroups
 	(*GroupsFound)(nil),         // 4: troupe.marathon.GroupsFound
-	(AppChange_Kind)(0),         // 5: troupe.marathon.AppChange.Kind
-	(*durationpb.Duration)(nil), // 6: google.protobuf.Duration
-	(*local.Caller)(nil),        // 7: troupe.local.Caller
-	(*AppChange)(nil),           // 8: troupe.marathon.AppChange
+	(*FindHistory)(nil),         // 5: troupe.marathon.FindHistory
+	(*DeleteHistory)(nil),       // 6: troupe.marathon.DeleteHistory
+	(*HistoryFound)(nil),        // 7: troupe.marathon.HistoryFound
+	(AppChange_Kind)(0),         // 8: troupe.marathon.AppChange.Kind
+	(*durationpb.Duration)(nil), // 9: google.protobuf.Duration
+	(*local.Caller)(nil),        // 10: troupe.local.Caller
+	(*AppChange)(nil),           // 11: troupe.marathon.AppChange
 }
 var file_marathon_group_proto_depIdxs = []int32{
-	1, // 0: troupe.marathon.ChangeGroup.group:type_name -> troupe.marathon.GroupChange
-	5, // 1: troupe.marathon.ChangeGroup.kind:type_name -> troupe.marathon.AppChange.Kind
-	6, // 2: troupe.marathon.ChangeGroup.min_running_time:type_name -> google.protobuf.Duration
-	7, // 3: troupe.marathon.ChangeGroup.caller:type_name -> troupe.local.Caller
-	8, // 4: troupe.marathon.GroupChange.apps:type_name -> troupe.marathon.AppChange
-	1, // 5: troupe.marathon.GroupChange.groups:type_name -> troupe.marathon.GroupChange
-	7, // 6: troupe.marathon.FindGroups.caller:type_name -> troupe.local.Caller
-	2, // 7: troupe.marathon.GroupsFound.groups:type_name -> troupe.marathon.GroupRecord
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	1,  // 0: troupe.marathon.ChangeGroup.group:type_name -> troupe.marathon.GroupChange
+	8,  // 1: troupe.marathon.ChangeGroup.kind:type_name -> troupe.marathon.AppChange.Kind
+	9,  // 2: troupe.marathon.ChangeGroup.min_running_time:type_name -> google.protobuf.Duration
+	10, // 3: troupe.marathon.ChangeGroup.caller:type_name -> troupe.local.Caller
+	11, // 4: troupe.marathon.GroupChange.apps:type_name -> troupe.marathon.AppChange
+	1,  // 5: troupe.marathon.GroupChange.groups:type_name -> troupe.marathon.GroupChange
+	10, // 6: troupe.marathon.FindGroups.caller:type_name -> troupe.local.Caller
+	2,  // 7: troupe.marathon.GroupsFound.groups:type_name -> troupe.marathon.GroupRecord
+	10, // 8: troupe.marathon.FindHistory.caller:type_name -> troupe.local.Caller
+	10, // 9: troupe.marathon.DeleteHistory.caller:type_name -> troupe.local.Caller
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_marathon_group_proto_init() }
@@ -500,7 +664,7 @@ func file_marathon_group_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_group_proto_rawDesc), len(file_marathon_group_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

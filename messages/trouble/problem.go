@@ -90,6 +90,9 @@ func MasterOutside(address, problem string, severity Severity) *Trouble {
 	}
 }
 
+// StoreStalled is the kind of a framework's report that its changes don't become durable.
+const StoreStalled = "store_stalled"
+
 // FrameworkEnded is the kind of a framework's last report: the reason why it has ended although it should continue when
 // it is restarted.
 const FrameworkEnded = "framework_ended"

@@ -60,7 +60,11 @@ var Features = []Feature{
 	{6, "checks for the primary", "primary", Servers | Agents},
 	MemberRuns,
 	Revisions,
+	SplitRecords,
 }
+
+// SplitRecords is format 2 of Marathon's state, in which versions and files have their own entries.
+var SplitRecords = Feature{7, "separate entries for versions and files", "", Servers}
 
 // Revisions are the versions of whole projects, with their entries in the masters, Marathon and Chronos.
 var Revisions = Feature{6, "revisions of projects", "", Servers}

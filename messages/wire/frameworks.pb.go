@@ -156,7 +156,9 @@ type ReportTroubles struct {
 	FrameworkId *v1.FrameworkID        `protobuf:"bytes,1,req,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
 	Troubles    []*trouble.Trouble     `protobuf:"bytes,2,rep,name=troubles" json:"troubles,omitempty"`
 	// It doesn't decrease during a subscription, so that the master can ignore a delayed report.
-	Revision      *uint64 `protobuf:"varint,3,opt,name=revision" json:"revision,omitempty"`
+	Revision *uint64 `protobuf:"varint,3,opt,name=revision" json:"revision,omitempty"`
+	// The scheduler reports no problems itself, so the master keeps reporting its failed tasks.
+	OnlyStore     *bool `protobuf:"varint,4,opt,name=only_store,json=onlyStore" json:"only_store,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -210,6 +212,13 @@ func (x *ReportTroubles) GetRevision() uint64 {
 		return *x.Revision
 	}
 	return 0
+}
+
+func (x *ReportTroubles) GetOnlyStore() bool {
+	if x != nil && x.OnlyStore != nil {
+		return *x.OnlyStore
+	}
+	return false
 }
 
 // Replaces the references of a framework in some groups. Response: ReferencesPublished, after they are durable. Over HTTP:
@@ -498,11 +507,13 @@ const file_wire_frameworks_proto_rawDesc = "" +
 	"\x06status\x18\x02 \x01(\rR\x06status\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\";\n" +
 	"\vResubscribe\x12,\n" +
-	"\x04call\x18\x01 \x02(\v2\x18.mesos.v1.scheduler.CallR\x04call\"\x9b\x01\n" +
+	"\x04call\x18\x01 \x02(\v2\x18.mesos.v1.scheduler.CallR\x04call\"\xba\x01\n" +
 	"\x0eReportTroubles\x128\n" +
 	"\fframework_id\x18\x01 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x123\n" +
 	"\btroubles\x18\x02 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"\xa0\x01\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x1d\n" +
+	"\n" +
+	"only_store\x18\x04 \x01(\bR\tonlyStore\"\xa0\x01\n" +
 	"\x11PublishReferences\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x120\n" +

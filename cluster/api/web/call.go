@@ -11,14 +11,14 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
-// DefaultBodyLimit is the maximum size of a call, before and after decompression. The largest realistic call, a
-// RECONCILE of a hundred thousand tasks, has a third of it.
-const DefaultBodyLimit = 32 << 20
+// DefaultBodyLimit is the maximum size of a call, unless a server is configured with another one.
+const DefaultBodyLimit = calls.MaxBody
 
 // ReadCall reads the body of a POST into call, according to its Content-Type. limit is in bytes; 0 means
 // DefaultBodyLimit.

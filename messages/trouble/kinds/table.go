@@ -68,6 +68,7 @@ var table = []Kind{
 	{"service_failing", notice, warning, Services, Separate, usual, "systemd keeps restarting a service of Troupe on the host of an agent."},
 	{"framework_cut_off", critical, critical, Services, Separate, usual, "A scheduler with libmesos can't follow a failover of the built-in quorum."},
 	{"framework_restarts", warning, warning, Services, Separate, 10 * time.Minute, "Marathon, Chronos or the batch queue has lost its connection five times within ten minutes."},
+	{"store_stalled", critical, critical, Services, Separate, usual, "A scheduler hasn't been able to store its state for 30 seconds. It starts no tasks and answers no requests."},
 	{"framework_waits", warning, warning, Services, Separate, usual, "A framework gets no host for the named volumes of its tasks."},
 	{"references_missing", warning, warning, Services, Separate, usual, "The master doesn't know which images, secrets and volumes a framework needs. It removes no images that the framework may need, and refuses some changes of deployers."},
 	{"group_framework", notice, warning, Services, Separate, usual, "A deployer's framework reports a problem."},
