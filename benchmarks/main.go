@@ -53,6 +53,7 @@ var benchmarks = []benchmark{
 	{"teams", "the list of apps for users who are limited to some of 1,000 groups", measureTeams},
 	{"https", "the built-in proxy beside HAProxy, and a changed route among 1,000 domains", measureHTTPS},
 	{"apply", "troupe apply with 1,000 and with 10,000 apps", measureApply},
+	{"history", "bytes and memory after 500 deployments of a Compose project", measureHistory},
 	{"webui", "the first page of the web UI in Chromium, with 10,000 tasks", measureWebUI},
 }
 

@@ -294,6 +294,7 @@ func (q *Quorum) finishWrites(ctx actors.Context) {
 		}
 		for _, entry := range m.GetEntries() {
 			q.logged += int64(len(entry.GetData()))
+			ctx.Count("quorum/bytes_logged", int64(len(entry.GetData())))
 		}
 		q.answer(ctx, m)
 	}
