@@ -54,7 +54,7 @@ func TestComposePreview(t *testing.T) {
 	p.succeeds("", "job", "run", "shop_report")
 	p.await("1 running", "job", "list")
 
-	p.fails(`(?s)app /shop/web\n  job shop_report\n  volume /shop/pages on .*secret shop/key\n  repository shop/tool.*keeps the volume /shop/out.*--purge needs --yes`,
+	p.fails(`(?s)app /shop/web\n  history of /shop, with all earlier definitions\n  job shop_report\n  volume /shop/pages on .*secret shop/key\n  repository shop/tool.*keeps the volume /shop/out.*--purge needs --yes`,
 		"app", "delete", "--group", "shop", "--purge")
 	p.fails("(?s)volume /shop/pages: deleted.*volume /shop/out stays: other groups need it for /other/reader", "app", "delete", "--group", "shop", "--purge", "--yes")
 	p.succeeds("", "app", "delete", "other/reader")

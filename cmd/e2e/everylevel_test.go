@@ -62,7 +62,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{rootViewers, rootViewers}:   "GET_METRICS",
 	},
 	access.MarathonEndpoints: {
-		{groupViewers, groupDeployers}: "/v2/apps /v2/apply /v2/deployments /v2/events /v2/groups /v2/info /v2/moves /v2/operations /v2/overview /v2/plan /v2/plugins /v2/pods /v2/queue /v2/revisions /v2/runs /v2/tasks /v2/volumes",
+		{groupViewers, groupDeployers}: "/v2/apps /v2/apply /v2/deployments /v2/events /v2/groups /v2/history /v2/info /v2/moves /v2/operations /v2/overview /v2/plan /v2/plugins /v2/pods /v2/queue /v2/revisions /v2/runs /v2/tasks /v2/volumes",
 		{rootViewers, rootAdmins}:      "/config /logging /metrics /v2/artifacts /v2/balancers /v2/images /v2/leader",
 		{nobody, nobody}:               "/v2/routes",
 	},
@@ -233,6 +233,7 @@ func (c *shared) testObjects(t *testing.T) {
 			{"POST", "/v2/operations", `{"kind": "apply", "definitions": [` + app("/shop/new") + `], "remove": ["/blog/web"]}`, forbidden},
 			{"POST", "/v2/operations", `{"kind": "stop", "group": "shop/../blog"}`, forbidden}, {"POST", "/v2/operations", `{"kind": "stop", "group": "/"}`, forbidden},
 			{"POST", "/v2/operations", `{"kind": "apply", "revision": {"group": "shop/../blog"}}`, forbidden}, {"GET", "/v2/revisions/blog", "", forbidden},
+			{"GET", "/v2/history/blog", "", forbidden}, {"DELETE", "/v2/history/blog", "", forbidden}, {"DELETE", "/v2/history", "", forbidden},
 			{"POST", "/v2/operations", `{"kind": "restart", "apps": ["/blog/none"]}`, forbidden}, {"DELETE", "/v2/operations/none", "", notFound},
 			{"PUT", "/v2/groups/shop", `{"apps": [` + app("/blog/new") + `]}`, forbidden}, {"PUT", "/v2/groups/shop", `{"groups": [{"id": "/blog", "apps": []}]}`, forbidden},
 			{"POST", "/v2/groups/shop", `{"id": "../new"}`, forbidden}, {"PUT", "/v2/groups", `{"groups": [{"id": "/shop"}]}`, forbidden},

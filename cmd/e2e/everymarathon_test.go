@@ -62,6 +62,8 @@ var marathonRequests = []marathonRequest{
 	{"POST", "/v2/operations", `{"kind": "pause"}`, http.StatusUnprocessableEntity},
 	{"POST", "/v2/operations", `{"kind": "stop", "apps": ["/applied"], "rolback": true}`, http.StatusBadRequest},
 	{"GET", "/v2/operations/none", "", http.StatusNotFound},
+	{"GET", "/v2/history/shop", "", ok},
+	{"DELETE", "/v2/history/shop", "", ok},
 	{"GET", "/v2/revisions/shop", "", ok},
 	{"GET", "/v2/revisions/shop?rollback=last", "", http.StatusUnprocessableEntity},
 	{"GET", "/v2/overview", "", ok},

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
@@ -42,4 +43,42 @@ func TestInterruptedPurge(t *testing.T) {
 	write(t, mayExit, "")
 	c.await("(?m)^/shop: nothing to delete", purge...)
 	c.succeeds("^$", "volume", "list", "-o", "name")
+}
+
+// No backup after a purge contains a definition of the group, and a new app doesn't inherit the versions. A later purge also removes the
+// history that a plain deletion has kept.
+func TestPurgeDeletesHistory(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	deploy := func(password string) {
+		c.succeeds("", "apply", writeTemporary(t, fmt.Appendf(nil, `{"id": "/shop/web", "cmd": "serve", "instances": 0, "env": {"PASSWORD": %q}}`, password)))
+	}
+	isInBackup := func() bool {
+		file := filepath.Join(t.TempDir(), "backup")
+		c.succeeds("", "backup", file)
+		backup, err := os.Open(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer backup.Close()
+		state, err := registry.ReadWholeBackup(backup)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Contains(fmt.Sprint(state.Frameworks), "hunter")
+	}
+	deploy("hunter1")
+	deploy("hunter2")
+	c.succeeds("/shop/web: deleted", "app", "delete", "--group", "shop")
+	if !isInBackup() {
+		t.Fatal("the backup lacks the history of the deleted app")
+	}
+	c.fails("history of /shop, with all earlier definitions", "app", "delete", "--group", "shop", "--purge")
+	c.succeeds("history of /shop: deleted", "app", "delete", "--group", "shop", "--purge", "--yes")
+	if isInBackup() {
+		t.Error("the backup contains a password of the purged app")
+	}
+	deploy("other")
+	c.succeeds(`^\S+\n$`, "app", "versions", "shop/web", "-o", "name")
 }

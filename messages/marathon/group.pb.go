@@ -519,7 +519,7 @@ func (x *DeleteHistory) GetCaller() *local.Caller {
 
 type HistoryFound struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The IDs of the deleted apps and pods whose definitions are stored.
+	// The IDs of the apps and pods, also deleted ones, whose definitions are stored.
 	Apps          []string `protobuf:"bytes,1,rep,name=apps" json:"apps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -41,6 +41,10 @@ func (m *Marathon) authorize(msg actors.Message) *pb.Refused {
 		return m.requireFor(viewer, msg.Id)
 	case *pb.FindGroups:
 		return m.require(viewer, optional(msg.VersionsOf)...)
+	case *pb.FindHistory:
+		return m.require(viewer, msg.Group)
+	case *pb.DeleteHistory:
+		return m.require(deployer, msg.Group)
 	case *pb.FindVolumes:
 		if msg.Id == "" {
 			return nil

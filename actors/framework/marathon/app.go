@@ -91,13 +91,18 @@ func (a *app) uses(version string) bool {
 
 // keep stores the app.
 func (m *Marathon) keep(a *app) {
-	m.journal.Keep(keyApp+a.id(), a.record)
-	delete(m.sizes, a.id())
-	m.reviewReferences(a.id())
+	m.keepRecord(a.record)
 	m.keepLevel(a)
 	m.keepSeal(a)
 	m.indexServicePorts(a)
 	m.watchPublishedPorts(a)
+}
+
+// keepRecord stores the record of an existing or retired app.
+func (m *Marathon) keepRecord(record *pb.AppRecord) {
+	m.records.Keep(keyApp+record.GetId(), record)
+	delete(m.sizes, record.GetId())
+	m.reviewReferences(record.GetId())
 }
 
 // app returns an app and creates it if necessary. A deleted app keeps its stored history.

@@ -16,15 +16,12 @@ import (
 
 // changeStored runs the command `stored ID`. HUGE in its input stands for 2 MB of text.
 func (w *world) changeStored(t *testing.T, d *datadriven.TestData) {
-	key, record, added := "marathon/app"+d.CmdArgs[0].Key, &pb.AppRecord{}, &pb.App{}
-	if err := proto.Unmarshal(w.kept[key], record); err != nil || len(record.Versions) == 0 {
-		d.Fatalf(t, "no entry %s: %v", key, err)
-	}
+	record, added := w.storedApp(t, d.CmdArgs[0].Key), &pb.App{}
 	if err := protojson.Unmarshal([]byte(strings.ReplaceAll(d.Input, "HUGE", strings.Repeat("x", 2<<20))), added); err != nil {
 		d.Fatalf(t, "%v", err)
 	}
 	proto.Merge(record.Versions[len(record.Versions)-1], added)
-	w.kept[key], _ = proto.Marshal(record)
+	w.replaceApp(record)
 }
 
 // printLabels runs the command `labels N`.

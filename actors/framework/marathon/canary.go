@@ -176,7 +176,7 @@ func (m *Marathon) watchCanaries(s *framework.Session, d *deployment) {
 		return
 	case since == 0:
 		d.record.CanariesReadyAt, d.record.CanariesLate = new(timestamp(s)), false
-		m.journal.Keep(keyDeployment+d.id(), d.record)
+		m.records.Keep(keyDeployment+d.id(), d.record)
 		m.sendCanaryEvents(s, "canary_ready_event", d)
 	default: // They may have failed while no instance was leading.
 		delay = max(remaining(s, delay, since), reconciliationTime)
@@ -193,7 +193,7 @@ func (m *Marathon) stopPromotion(s *framework.Session, d *deployment) {
 	}
 	if d.record.CanariesReadyAt != nil {
 		d.record.CanariesReadyAt = nil
-		m.journal.Keep(keyDeployment+d.id(), d.record)
+		m.records.Keep(keyDeployment+d.id(), d.record)
 	}
 }
 

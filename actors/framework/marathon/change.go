@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -201,7 +202,7 @@ func (m *Marathon) check(p *refusal.Problems, changes []definition.Change, group
 		definition.AdjustMembers(c)
 		definition.AdjustAnonymousVolumes(c.After)
 	}
-	if refused := m.checkLimits(changes, groups); refused != nil {
+	if refused := cmp.Or(m.checkLimits(changes, groups), m.checkWrite(changes)); refused != nil {
 		return refused
 	}
 	ports, created := m.servicePorts(changes), map[string]bool{}

@@ -213,6 +213,7 @@ func (m *Marathon) apply(s *framework.Session, c definition.Change, version stri
 		a.record.Running = nil
 	}
 	a.record.Deleted = nil
+	m.records.Share(c.After)
 	a.define(c.After, m.revisedVersions(c.ID)...)
 	m.recordImages(a, c)
 }
@@ -267,7 +268,7 @@ func (m *Marathon) begin(s *framework.Session, of *deployment, step int) {
 	}
 	of.record.CanariesLate = false
 	d.CurrentStep, d.CurrentActions = new(int32(step+1)), d.GetSteps()[step].GetActions()
-	m.journal.Keep(keyDeployment+d.GetId(), of.record)
+	m.records.Keep(keyDeployment+d.GetId(), of.record)
 	m.sendStepEvent(s, "deployment_info", d)
 	for _, action := range d.GetCurrentActions() {
 		switch {
@@ -412,7 +413,7 @@ func (m *Marathon) end(s *framework.Session, ended *deployment) {
 		}
 	}
 	m.stopGates(s, ended)
-	m.journal.Forget(keyDeployment + ended.id())
+	m.records.Forget(keyDeployment + ended.id())
 }
 
 // stopGates stops the releases and canaries of a deployment that has ended or is halted.

@@ -16,6 +16,7 @@
 //	internal/storage      named volumes, with their restores and moves        storage.go, volumeeffects.go
 //	internal/placement    constraints, spreading, offers, ports and victims   offers.go, preempt.go
 //	internal/task         the task for a definition and a place               launch.go
+//	stored                the entries of records with definitions             write.go, restore.go
 //	internal/definition   defaults, validation and comparison of definitions  change.go
 //
 // A part imports only parts below it in this list, and the small packages ledger (the current copy of a volume), appdata
@@ -41,7 +42,7 @@
 //
 // The files of the actor have these topics:
 //
-//	messages and state     marathon.go, app.go, instance.go, restore.go
+//	messages and state     marathon.go, app.go, instance.go, restore.go, write.go
 //	requests               change.go, group.go, declare.go, access.go, limits.go
 //	deployments            plan.go, deployment.go, rollout.go, canary.go, release.go, abort.go, stall.go, watch.go
 //	numbers of instances   balance.go, memberset.go, everyagent.go, autoscale.go

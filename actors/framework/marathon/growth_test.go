@@ -57,10 +57,11 @@ func TestStoredStateStaysSmall(t *testing.T) {
 	script(`{"id": "/pod", "containers": [{"name": "a", "exec": {"command": {"shell": "serve"}}, "resources": {"cpus": 0.1, "mem": 1}}]}`, "pod")
 	records := func() map[string]int {
 		counts := map[string]int{}
-		for key := range w.kept {
+		for _, key := range w.state().Keys("") {
 			kind, _, _ := strings.Cut(strings.TrimPrefix(key, "marathon/"), "/")
 			counts[kind]++
 		}
+		counts["entries"] = len(w.kept)
 		return counts
 	}
 	var before map[string]int

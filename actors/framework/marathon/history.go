@@ -12,11 +12,10 @@ import (
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
-// Each change of an app writes all its versions. After the change of a limited user, the oldest versions are therefore removed
-// until the rest is within these sizes. Small definitions reach rememberedVersions first.
+// After the change of a limited user, the oldest versions are removed until the rest is within these sizes. Small definitions reach
+// rememberedVersions first.
 const (
 	maxAppHistory   = 4 << 20
-	maxWrite        = 8 << 20  // of the apps that one request changes
 	maxGroupHistory = 32 << 20 // of a top-level group, with its deleted apps
 )
 
@@ -25,14 +24,12 @@ func (m *Marathon) trimHistories(changes []definition.Change) {
 	if !m.isLimited() {
 		return
 	}
-	var changed []*pb.AppRecord
 	var shares []rights.Share
 	for _, c := range changes {
 		a := m.apps.Get(c.ID)
 		if a == nil || c.Unchanged() {
 			continue
 		}
-		changed = append(changed, a.record)
 		m.trim(maxAppHistory, a.record)
 		for _, share := range m.rights().Shares(rights.Deployer, appid.Parent(c.ID)) {
 			if !slices.Contains(shares, share) {
@@ -40,7 +37,6 @@ func (m *Marathon) trimHistories(changes []definition.Change) {
 			}
 		}
 	}
-	m.trim(maxWrite, changed...)
 	for _, share := range shares {
 		m.trim(share.Limit(maxGroupHistory), m.histories(share.Group)...)
 	}
@@ -124,9 +120,7 @@ func (m *Marathon) removeVersion(record *pb.AppRecord, version string) {
 		}
 	}
 	dropVersion(record, version)
-	delete(m.sizes, record.GetId())
-	m.reviewReferences(record.GetId())
-	m.journal.Keep(keyApp+record.GetId(), record)
+	m.keepRecord(record)
 }
 
 // dropVersion removes a version from a record, and notes the gap, so that no group is rolled back into it.

@@ -70,7 +70,7 @@ func (m *Marathon) checkLimits(changes []definition.Change, groups map[string]*p
 		return nil
 	}
 	var grown growth
-	written, newVolumes := 0, map[string]bool{}
+	newVolumes := map[string]bool{}
 	for _, c := range changes {
 		if c.Unchanged() {
 			continue
@@ -86,7 +86,6 @@ func (m *Marathon) checkLimits(changes []definition.Change, groups map[string]*p
 					c.ID, maxAppHistory>>20)
 			}
 		}
-		written += kept + size
 		usage := usageOfApp(c.After, size)
 		usage.Add(usageOfApp(c.Before, confine.Size(c.Before)), -1)
 		for _, name := range definition.VolumeNames(c.After) {
@@ -96,10 +95,6 @@ func (m *Marathon) checkLimits(changes []definition.Change, groups map[string]*p
 			}
 		}
 		grown.add(m.rights(), appid.Parent(c.ID), usage)
-	}
-	if written > maxWrite && len(changes) > 1 {
-		return refusal.Invalid("The old and new definitions of the changed apps have %d MB, over the limit of %d MB for one request; change fewer apps at once",
-			written>>20+1, maxWrite>>20)
 	}
 	for _, id := range values.SortedKeys(groups) {
 		if before := m.groups[id]; before != groups[id] {

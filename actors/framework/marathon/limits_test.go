@@ -6,10 +6,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
-	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // limitedWorld runs the commands of scripts whose input is too large for a file.
@@ -90,12 +88,9 @@ func TestSizeOfConfinedApps(t *testing.T) {
 func TestStoredLargeAppKeepsWorking(t *testing.T) {
 	w := newLimitedWorld(t)
 	w.accepts("app", appWith("/shop/web", 0, anImage))
-	record := &pb.AppRecord{}
-	if err := proto.Unmarshal(w.kept["marathon/app/shop/web"], record); err != nil {
-		t.Fatal(err)
-	}
+	record := w.storedApp(t, "/shop/web")
 	record.Versions[0].Labels["note"] = strings.Repeat("x", 3<<20)
-	w.kept["marathon/app/shop/web"], _ = proto.Marshal(record)
+	w.replaceApp(record)
 	w.start(true)
 	w.accepts("app", appWith("/shop/web", 3<<20, anImage)) // unchanged
 	// Each instance has another version, which would otherwise have to be kept.
@@ -151,7 +146,6 @@ func TestLimitsOfGroups(t *testing.T) {
 	for name, test := range map[string]func(w *limitedWorld){
 		"definitions": func(w *limitedWorld) {
 			w.fill(16, "17 MB of definitions, over its limit of 16", "app", numbered(1000<<10, anImage))
-			w.refuses("for one request", "app restart", list(5, func(n int) string { return fmt.Sprintf(`{"id": "/shop/app%d"}`, n) }, "\n"))
 			w.accepts("app force", appWith("/shop/app0", 999<<10, anImage))
 		},
 		"apps": func(w *limitedWorld) {

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/storage"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/task"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/actors/framework/marathon/stored"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/images"
@@ -84,6 +85,8 @@ type Marathon struct {
 	rolesChanged bool
 	partaking    []string
 	journal      journal.Journal
+	records      stored.Writer
+	migration    uint64 // the number of the change with the last step of the migration; 0 if it is durable
 	// Invariant: no app has a version later than latest, so new versions sort last even if the clock was set back.
 	latest time.Time
 	// drill is the latest version that a drill has restored; empty in other clusters.
@@ -162,6 +165,8 @@ type Config struct {
 	PublishReferences bool `json:",omitempty"`
 	// ACMEDirectory is the URL at which the Certifier orders certificates for domains; empty means that it doesn't.
 	ACMEDirectory string `json:",omitempty"`
+	// MaxWrite limits the bytes of definitions that one change stores; 0 means that the store has no limit.
+	MaxWrite int `json:",omitempty"`
 }
 
 // New returns a scheduler without apps.
@@ -225,7 +230,7 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 // Receive handles API requests and the scheduler's own timers.
 func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 	if versions, ok := msg.(*local.ClusterVersions); ok {
-		m.versions = versions
+		m.followVersions(s, versions)
 		return
 	}
 	if listen, ok := msg.(*pb.Listen); ok {
@@ -250,6 +255,10 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.changeGroup(s, msg)
 	case *pb.FindGroups:
 		m.findGroups(s, msg)
+	case *pb.FindHistory:
+		s.Reply(m.storedHistory(msg.Group))
+	case *pb.DeleteHistory:
+		m.deleteHistory(s, msg.Group)
 	case *pb.KillTasks:
 		m.killTasks(s, msg)
 	case *pb.StartOperation:
@@ -392,7 +401,7 @@ func (m *Marathon) settle(s *framework.Session) {
 	m.watches.schedule(s)
 	m.ingress.Settle(s, &m.journal, routedApps{m})
 	m.updateReferences()
-	m.journal.Write(s)
+	m.write(s)
 	m.numberCommits()
 	m.sendServices(s)
 	m.volumeView().Sync(s)

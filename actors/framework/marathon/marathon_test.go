@@ -110,6 +110,7 @@ func runScripts(t *testing.T, images bool) {
 			}
 			return w.out.String()
 		})
+		w.checkStoredVersions(t)
 		for _, message := range w.sent {
 			if !proto.Equal(message.now, message.then) {
 				t.Errorf("a message has changed since it was sent: got %v, want %v", message.now, message.then)
@@ -154,6 +155,10 @@ type world struct {
 	// reports counts its changes.
 	reports   uint64
 	requested requestedVolumes
+	scheduler *marathon.Marathon
+	written   int // bytes of all changes
+	// isUpgrading means that the format of the store depends on the reported versions.
+	isUpgrading bool
 }
 
 func (w *world) run(t *testing.T, d *datadriven.TestData) {
@@ -267,12 +272,10 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		}
 		w.receive(client, versions)
 	case "entries": // lists the stored keys with a prefix; with level=N, it first sets their values
-		for _, entry := range w.everything().Entries {
-			if strings.HasPrefix(entry.Key, d.CmdArgs[0].Key) {
-				fmt.Fprintln(&w.out, entry.Key)
-				if level, err := strconv.Atoi(argument(t, d, "level")); err == nil {
-					w.kept[entry.Key], _ = proto.Marshal(wrapperspb.Int32(int32(level)))
-				}
+		for _, key := range w.state().Keys(d.CmdArgs[0].Key) {
+			fmt.Fprintln(&w.out, key)
+			if level, err := strconv.Atoi(argument(t, d, "level")); err == nil {
+				w.kept[key], _ = proto.Marshal(wrapperspb.Int32(int32(level)))
 			}
 		}
 	case "image": // of the Nth task
@@ -312,7 +315,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 			w.rt.SetClock(-duration)
 			break
 		}
-		w.see(w.rt.Advance(duration))
+		w.advance(duration)
 	case "refuse":
 		w.receive(master, &wire.SchedulerCallRefused{
 			Type: schedulerv1.Call_Type(schedulerv1.Call_Type_value[d.CmdArgs[0].Key]).Enum(), Status: new(uint32(503)), Message: new("connection refused"),
@@ -337,6 +340,21 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 			d.Fatalf(t, "unknown command %s", d.Cmd)
 		}
 	}
+}
+
+// advance moves the clock. The effects are handled afterwards, unless the framework would report that its store doesn't respond.
+func (w *world) advance(d time.Duration) {
+	var effects actortest.Effects
+	end, isWrite := w.rt.Now().Add(d), func(effect actortest.Effect) bool { return effect.PID == store }
+	for timers := w.rt.Timers(); len(timers) > 0 && !timers[0].Due.After(end); timers = w.rt.Timers() {
+		if _, checksStore := timers[0].Msg.(*local.StoreCheckDue); checksStore && slices.ContainsFunc(effects, isWrite) {
+			w.see(effects)
+			effects = nil
+		} else {
+			effects = append(effects, w.rt.FireNext()...)
+		}
+	}
+	w.see(append(effects, w.rt.Advance(end.Sub(w.rt.Now()))...))
 }
 
 // loadState reads a JSON object with the stored entries. Its tasks are numbered in the order of their IDs.
@@ -458,6 +476,9 @@ func (w *world) start(again bool) {
 		Info: &mesos.FrameworkInfo{User: new("root"), Name: new("marathon")}, StorePid: store.Text(), MasterPid: master.Text(),
 	}
 	scheduler := marathon.New(w.config())
+	if w.scheduler = scheduler; !w.isUpgrading {
+		scheduler.SplitRecords()
+	}
 	if w.images {
 		w.rt = actortest.New(self, framework.New(config, scheduler))
 		w.rt.ThroughImages(func() actors.Actor {
@@ -832,6 +853,7 @@ func parse(t *testing.T, d *datadriven.TestData) actors.Message {
 
 // keep simulates the store: it applies a change and confirms it.
 func (w *world) keep(change *local.StoreEntries) *local.EntriesStored {
+	w.written += proto.Size(change)
 	for _, entry := range change.Put {
 		w.kept[entry.Key] = entry.Value
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
@@ -68,13 +67,10 @@ func (w *world) runMembers(d *datadriven.TestData) bool {
 			fmt.Fprintf(&w.out, "%d %s: names %v, host name %q, task %d\n", service.Number, service.Id, service.Names, service.Hostname, task+1)
 		}
 	case "renumber":
-		key, record := "marathon/app"+d.CmdArgs[0].Key, &pb.AppRecord{}
+		record := w.storedApp(w.t, d.CmdArgs[0].Key)
 		number, _ := strconv.Atoi(d.CmdArgs[1].Key)
-		if err := proto.Unmarshal(w.kept[key], record); err != nil {
-			w.t.Fatal(err)
-		}
 		record.ServiceNumber = new(uint32(number))
-		w.kept[key], _ = proto.Marshal(record)
+		w.replaceApp(record)
 	case "grant":
 		for _, arg := range d.CmdArgs {
 			if n, _ := strconv.Atoi(arg.Key); n <= len(w.tasks) {

@@ -216,7 +216,7 @@ func (m *Marathon) checkRestrictionsStay(changes []definition.Change) *pb.Refuse
 
 func (m *Marathon) keepOperation(op *pb.Operation) {
 	m.indexOperation(op)
-	m.journal.Keep(keyOperation+op.Id, op)
+	m.records.Keep(keyOperation+op.Id, op)
 	m.watches.wake(keyOperation+op.Id, 0)
 }
 
@@ -232,7 +232,7 @@ func (m *Marathon) indexOperation(op *pb.Operation) {
 
 func (m *Marathon) forgetOperation(op *pb.Operation) {
 	m.operations.ended.Delete(op.Id)
-	m.journal.Forget(keyOperation + op.Id)
+	m.records.Forget(keyOperation + op.Id)
 	m.watches.wake(keyOperation+op.Id, 0) // This releases its timer.
 }
 

@@ -5,8 +5,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/actors/framework/marathon/operation"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -27,7 +29,7 @@ func (m *Marathon) retire(a *app) {
 		m.past.Delete(oldest)
 		delete(m.sizes, oldest)
 		m.reviewReferences(oldest)
-		m.journal.Forget(keyApp + oldest)
+		m.records.Forget(keyApp + oldest)
 	}
 }
 
@@ -95,4 +97,41 @@ func (m *Marathon) knowsGroupAt(group, version string) bool {
 	return slices.ContainsFunc(m.histories(group), func(record *pb.AppRecord) bool {
 		return len(record.GetVersions()) > 0 && record.Versions[0].GetVersion() <= version
 	})
+}
+
+// storedHistory lists the apps of a group whose definitions are stored.
+func (m *Marathon) storedHistory(group string) *pb.HistoryFound {
+	found := &pb.HistoryFound{}
+	for _, record := range m.histories(appid.Absolute(group)) {
+		if len(record.Versions) > 0 {
+			found.Apps = append(found.Apps, record.GetId())
+		}
+	}
+	return found
+}
+
+// deleteHistory removes the definitions of the retired apps in a group, and the ended operations and runs that can contain copies. An
+// app keeps its addresses, so that other apps get them late.
+func (m *Marathon) deleteHistory(s *framework.Session, group string) {
+	group = appid.Absolute(group)
+	for _, id := range m.storedHistory(group).Apps {
+		if former := m.past.Get(id); former != nil {
+			record := &pb.AppRecord{
+				Id: former.Id, Deleted: former.Deleted, ServiceNumber: former.ServiceNumber, MemberServiceNumbers: former.MemberServiceNumbers,
+			}
+			m.past.Set(id, record)
+			m.keepRecord(record)
+		}
+	}
+	for op := range m.operations.ended.Values() {
+		if !slices.ContainsFunc(operation.Apps(op), func(id string) bool { return !appid.Inside(id, group) }) {
+			m.forgetOperation(op)
+		}
+	}
+	for r := range m.runs.Values() {
+		if appid.Inside(r.record.Run.AppId, group) && m.past.Has(r.record.Run.AppId) && m.canForget(r) {
+			m.forgetRun(r)
+		}
+	}
+	m.journal.Answer(s, m.storedHistory(group))
 }

@@ -158,7 +158,7 @@ func (m *Marathon) handOverReleases(replaced []*deployment, next *pb.Deployment,
 			if ran := a.at(r.record.Run.Version); ran != nil && definition.SameExceptInstances(ran, after) && !repeats {
 				delete(d.releases, id)
 				taken[id], r.record.Run.DeploymentId = r, next.GetId()
-				m.journal.Keep(keyRun+r.id(), r.record)
+				m.records.Keep(keyRun+r.id(), r.record)
 			}
 		}
 	}

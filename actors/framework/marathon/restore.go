@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/rollout"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/storage"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/values"
+	"github.com/troupe-project/troupe/actors/framework/marathon/stored"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -22,14 +24,17 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// Restored loads the stored state. The entries are sorted by key, so apps precede their instances.
+// Restored loads the stored state. The keys are sorted, so apps precede their instances.
 func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error {
 	m.placer.Seed(s.NewID())
-	for _, entry := range entries {
-		if err := m.restore(s, entry); err != nil {
-			return fmt.Errorf("%s: %w", entry.Key, err)
+	state := stored.NewState(entries)
+	records := m.records.Load(state)
+	for _, key := range state.Keys("") {
+		if err := m.restore(s, records, cmp.Or(state.Entry(key), &local.Entry{Key: key})); err != nil {
+			return fmt.Errorf("%s: %w", key, err)
 		}
 	}
+	records.Finish(&m.journal)
 	m.restorePast()
 	m.restoreServices()
 	m.restoreReferences(s)
@@ -70,7 +75,12 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 // answerTimeout is how long the master may take after a restart to report the state of unreachable tasks.
 const answerTimeout = 2 * time.Minute
 
-func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error) {
+// restore loads one record. The entry has no value if the record has format 2.
+func (m *Marathon) restore(s *framework.Session, records stored.Loader, entry *local.Entry) (err error) {
+	reads := func(into proto.Message) bool {
+		err = records.Read(entry.Key, into)
+		return err == nil
+	}
 	decodes := func(into proto.Message) bool {
 		err = codec.UnmarshalWire(entry.Value, into)
 		return err == nil
@@ -78,7 +88,7 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 	switch {
 	case strings.HasPrefix(entry.Key, keyApp):
 		a := newApp(&pb.AppRecord{})
-		if !decodes(a.record) {
+		if !reads(a.record) {
 			return err
 		}
 		if format := a.record.Rollout.GetFormat(); format > rollout.Format {
@@ -110,11 +120,11 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 			m.groups[group.Id] = group
 		}
 	case strings.HasPrefix(entry.Key, keyDeployment):
-		if d := (&pb.DeploymentRecord{}); decodes(d) {
+		if d := (&pb.DeploymentRecord{}); reads(d) {
 			m.addDeployment(d)
 		}
 	case strings.HasPrefix(entry.Key, keyRun):
-		if r := (&run{record: &pb.RunRecord{}}); decodes(r.record) {
+		if r := (&run{record: &pb.RunRecord{}}); reads(r.record) {
 			m.runs.Set(r.id(), r)
 		}
 	case strings.HasPrefix(entry.Key, keyLevel):
@@ -130,11 +140,11 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 	case strings.HasPrefix(entry.Key, snapshots.DrillKey+"/"):
 		m.startedInDrill.Set(strings.TrimPrefix(entry.Key, snapshots.DrillKey), true)
 	case strings.HasPrefix(entry.Key, keyProject):
-		if project := (&pb.ProjectRecord{}); decodes(project) {
+		if project := (&pb.ProjectRecord{}); reads(project) {
 			return m.restoreProject(project)
 		}
 	case strings.HasPrefix(entry.Key, keyOperation):
-		if op := (&pb.Operation{}); decodes(op) {
+		if op := (&pb.Operation{}); reads(op) {
 			return m.restoreOperation(s, op)
 		}
 	case strings.HasPrefix(entry.Key, keySeal+"/") && m.apps.Get(entry.Key[len(keySeal):]) != nil:
@@ -169,12 +179,6 @@ const (
 	keyOperation = ingress.KeyPrefix + "operation/"
 	keySeal      = ingress.KeyPrefix + "seal"
 )
-
-// Stored carries out actions that waited for this change.
-func (m *Marathon) Stored(s *framework.Session, change uint64) {
-	m.journal.Stored(s, change)
-	m.publishCommits(s, change)
-}
 
 // Whole implements journal.Source.
 func (i *instance) Whole() proto.Message { return i.whole() }

@@ -180,7 +180,7 @@ func (m *Marathon) keepProject(p revision.Project) {
 	if p.Last().State == pb.Revision_COMMITTED {
 		m.projects.storing = append(m.projects.storing, pendingCommit{group: p.Group, key: p.Last().Key})
 	}
-	m.journal.Keep(keyProject+p.Group, p.ProjectRecord)
+	m.records.Keep(keyProject+p.Group, p.ProjectRecord)
 	m.indexProject(p)
 }
 
@@ -219,7 +219,7 @@ func (m *Marathon) forgetProjects(group string) {
 	for _, id := range m.projectsIn(group) {
 		m.projects.byGroup.Delete(id)
 		m.watches.wake(keyProject+id, 0)
-		m.journal.Forget(keyProject + id)
+		m.records.Forget(keyProject + id)
 		m.journal.Refer(keyProject+id, "")
 	}
 }

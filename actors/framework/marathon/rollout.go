@@ -88,7 +88,7 @@ func (m *Marathon) endMinRunningTime(i *instance) {
 func (m *Marathon) waiveMinRunningTime(a *app) {
 	if d := m.locks[a.id()]; d != nil && d.record.GetMinRunningTimes()[a.id()] != nil {
 		delete(d.record.MinRunningTimes, a.id())
-		m.journal.Keep(keyDeployment+d.id(), d.record)
+		m.records.Keep(keyDeployment+d.id(), d.record)
 	}
 	for _, i := range a.instances {
 		if i.record.GetMinRunningTime() != nil {

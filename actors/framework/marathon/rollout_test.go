@@ -149,19 +149,20 @@ func TestStoredRollouts(t *testing.T) {
 }
 
 func (w *world) storedRollout(t *testing.T, command, argument string) {
-	record, stored := &pb.AppRecord{}, w.kept["marathon/app"+argument]
 	if command == "sample" {
-		stored, _ = os.ReadFile("testdata/former/" + argument)
+		sample := &pb.AppRecord{}
+		stored, err := os.ReadFile("testdata/former/" + argument)
+		if err := cmp.Or(err, proto.Unmarshal(stored, sample)); err != nil {
+			t.Fatal(err)
+		}
+		w.kept = map[string][]byte{"marathon/app" + sample.GetId(): stored}
+		return
 	}
-	if err := proto.Unmarshal(stored, record); err != nil || record.Id == nil {
-		t.Fatalf("no record for %s: %v", argument, err)
-	}
+	record := w.storedApp(t, argument)
 	switch r := record.Rollout; command {
-	case "sample":
-		w.kept = map[string][]byte{"marathon/app" + record.GetId(): stored}
 	case "unroll":
 		record.Rollout, record.ByOperation = nil, nil
-		w.kept["marathon/app"+argument], _ = proto.Marshal(record)
+		w.replaceApp(record)
 	default:
 		name := func(version string) string { return cmp.Or(definition.At(record, version).GetCmd(), "none") }
 		fmt.Fprintf(&w.out, "%s, stable %s, target %s", strings.TrimSuffix(fmt.Sprint(r.Phase, r.Reason), " NONE"), name(r.Stable.GetVersion()), name(r.Target.Version))

@@ -157,7 +157,7 @@ func (m *Marathon) setRunState(s *framework.Session, r *run, state, message stri
 	of := r.record.Run
 	of.State, of.Message = state, message
 	m.watches.changed(of.DeploymentId, batchTime)
-	m.journal.Keep(keyRun+of.Id, r.record)
+	m.records.Keep(keyRun+of.Id, r.record)
 	m.sendEvent(s, "run_changed_event", &pb.Event{
 		Id: new(of.Id), AppId: new(of.AppId), Version: new(of.Version), Condition: &state, TaskId: values.TextOf(of.TaskId), Host: values.TextOf(of.Host), Message: values.TextOf(message),
 	})
@@ -266,7 +266,7 @@ func (m *Marathon) closeRun(s *framework.Session, r *run) {
 	m.endMemberRun(r)
 	r.record.Run.Active, r.record.Definition = false, nil
 	m.watches.changed(r.record.Run.DeploymentId, batchTime)
-	m.journal.Keep(keyRun+r.id(), r.record)
+	m.records.Keep(keyRun+r.id(), r.record)
 	m.runs.Delete(r.id()) // Finished runs are in the order of their ends.
 	m.runs.Set(r.id(), r)
 	m.reviewVersions(r.record.Run.AppId)
@@ -292,7 +292,7 @@ func (m *Marathon) canForget(r *run) bool {
 func (m *Marathon) forgetRun(r *run) {
 	m.runs.Delete(r.id())
 	m.reviewVersions(r.record.Run.AppId)
-	m.journal.Forget(keyRun + r.id())
+	m.records.Forget(keyRun + r.id())
 }
 
 func (m *Marathon) runDue(s *framework.Session, msg *pb.RunDue) {

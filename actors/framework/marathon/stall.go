@@ -87,7 +87,7 @@ func (m *Marathon) triedVersion(a *app) string {
 func (m *Marathon) timeOut(a *app) {
 	if d := m.canaryDeployment(a.id()); d != nil && d.record.CanariesReadyAt == nil && !d.record.CanariesLate {
 		d.record.CanariesLate = true
-		m.journal.Keep(keyDeployment+d.id(), d.record)
+		m.records.Keep(keyDeployment+d.id(), d.record)
 	}
 	if !m.isDeploying(a.id()) {
 		return

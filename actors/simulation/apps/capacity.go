@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
+	"github.com/troupe-project/troupe/actors/framework/marathon/stored"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -22,6 +23,7 @@ type promises struct {
 	killed    map[string]bool               // by instance ID
 	// former contains the records that the current turn has replaced. Its kills may precede the change.
 	former []*pb.AppRecord
+	state  *stored.State
 }
 
 // Record implements actors.Recorder.
@@ -37,7 +39,7 @@ func (c *Client) Record(life actors.Life) actors.Tape {
 
 // restore loads the state stored by the previous life, whose last changes may be missing.
 func (p *promises) restore(entries []*local.Entry) {
-	*p = promises{map[string]*pb.AppRecord{}, map[string]*pb.InstanceRecord{}, map[string]bool{}, nil}
+	*p = promises{map[string]*pb.AppRecord{}, map[string]*pb.InstanceRecord{}, map[string]bool{}, nil, stored.NewState(nil)}
 	for _, id := range p.learn(&local.StoreEntries{Put: entries}) {
 		p.killed[id] = true
 	}
@@ -124,15 +126,14 @@ func (p *promises) has(instance, task string) bool {
 }
 
 // learn returns the instances that are being killed.
-func (p *promises) learn(stored *local.StoreEntries) (ending []string) {
-	for _, entry := range stored.Put {
-		switch {
-		case strings.HasPrefix(entry.Key, "marathon/app"):
-			record := &pb.AppRecord{}
-			if codec.UnmarshalWire(entry.Value, record) == nil {
-				p.former, p.apps[record.GetId()] = append(p.former, p.apps[record.GetId()]), record
-			}
-		case strings.HasPrefix(entry.Key, "marathon/instance/"):
+func (p *promises) learn(change *local.StoreEntries) (ending []string) {
+	for _, key := range p.state.Apply(change) {
+		if record := (&pb.AppRecord{}); strings.HasPrefix(key, "marathon/app") && p.state.Read(key, record) == nil && record.Id != nil {
+			p.former, p.apps[record.GetId()] = append(p.former, p.apps[record.GetId()]), record
+		}
+	}
+	for _, entry := range change.Put {
+		if strings.HasPrefix(entry.Key, "marathon/instance/") {
 			record := &pb.InstanceRecord{}
 			if codec.UnmarshalWire(entry.Value, record) == nil {
 				id := instanceOf(record.GetTask().GetId() + ".")
@@ -145,7 +146,7 @@ func (p *promises) learn(stored *local.StoreEntries) (ending []string) {
 			}
 		}
 	}
-	for _, key := range stored.Delete {
+	for _, key := range change.Delete {
 		if id, ours := strings.CutPrefix(key, "marathon/instance/"); ours {
 			delete(p.instances, instanceOf(id+"."))
 			delete(p.killed, instanceOf(id+"."))

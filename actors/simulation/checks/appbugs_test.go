@@ -118,8 +118,9 @@ var appBugs = []*bug{
 		plant: func() mistake {
 			seldom := everyNth(5)
 			return mistake{sent: change(func(stored *local.StoreEntries) []actors.Message {
-				if len(stored.Put) > 0 && strings.HasPrefix(stored.Put[0].Key, "marathon/app") && seldom() {
-					stored.Put = stored.Put[1:]
+				isApp := func(entry *local.Entry) bool { return strings.HasPrefix(entry.Key, "marathon/2/app") }
+				if slices.ContainsFunc(stored.Put, isApp) && seldom() {
+					stored.Put = slices.DeleteFunc(stored.Put, isApp)
 				}
 				return as(stored)
 			})}
@@ -231,7 +232,7 @@ func reversePriorities(msg actors.Message) []actors.Message {
 		msg, entries = fetched, fetched.Entries
 	}
 	for _, entry := range entries {
-		if record := (&pb.AppRecord{}); strings.HasPrefix(entry.Key, "marathon/app") && proto.Unmarshal(entry.Value, record) == nil {
+		if record := (&pb.AppRecord{}); strings.HasPrefix(entry.Key, "marathon/2/app") && proto.Unmarshal(entry.Value, record) == nil {
 			for _, version := range record.Versions {
 				reverse(version)
 			}

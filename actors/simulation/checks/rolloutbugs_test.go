@@ -19,11 +19,11 @@ import (
 var rolloutBugs = []*bug{
 	{
 		name: "infers the slots from the tasks after each failover", checker: "failover", says: "have become",
-		plant: misload("marathon/app/", func(app *pb.AppRecord) { app.Rollout = nil }),
+		plant: misload("marathon/2/app/", func(app *pb.AppRecord) { app.Rollout = nil }),
 	},
 	{
 		name: "does not store the stable version", checker: "frozen", says: "has got a slot",
-		plant: misload("marathon/app/", func(app *pb.AppRecord) {
+		plant: misload("marathon/2/app/", func(app *pb.AppRecord) {
 			if app.Rollout.GetPhase() == pb.RolloutRecord_FAILED {
 				app.Rollout.Stable = nil
 			}
@@ -45,7 +45,7 @@ var rolloutBugs = []*bug{
 	},
 	{
 		name: "takes a failover for a failure", checker: "progress", says: "the good build",
-		plant: misload("marathon/app/", func(app *pb.AppRecord) {
+		plant: misload("marathon/2/app/", func(app *pb.AppRecord) {
 			if app.Rollout.GetPhase() == pb.RolloutRecord_PROGRESSING {
 				app.Rollout.Phase, app.Rollout.Ready = pb.RolloutRecord_FAILED, 3
 			}

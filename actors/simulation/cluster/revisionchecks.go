@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework/marathon/stored"
 	"github.com/troupe-project/troupe/actors/framework/chronos"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	chronospb "github.com/troupe-project/troupe/messages/chronos"
@@ -37,6 +38,14 @@ func decoded[M proto.Message](value []byte, into M) M {
 	return into
 }
 
+// recordOf is like decoded for a record of Marathon.
+func recordOf[M proto.Message](host *frameworkHost, key string, into M) M {
+	if err := stored.NewState(local.SortedEntries(host.entries)).Read(key, into); err != nil {
+		panic(fmt.Errorf("cluster: Marathon has stored an invalid record: %w", err))
+	}
+	return into
+}
+
 func buildOfJob(value []byte) int {
 	build, _ := strconv.Atoi(decoded(value, &chronospb.JobRecord{}).Job.GetDescription())
 	return build
@@ -44,7 +53,7 @@ func buildOfJob(value []byte) int {
 
 // stored returns the durable revisions, and notes their commits.
 func (w *revisionWorkload) stored() []*pb.Revision {
-	all := decoded(w.marathon.entries[projectKey], &pb.ProjectRecord{}).Revisions
+	all := recordOf(w.marathon, projectKey, &pb.ProjectRecord{}).Revisions
 	for _, r := range all {
 		if r.State == pb.Revision_COMMITTED {
 			w.committed[w.byKey[r.Key].build] = true
@@ -84,7 +93,7 @@ func (t revisionTape) Sent(_ actors.PID, msg actors.Message) {
 		for _, entry := range msg.Put {
 			if entry.Key == projectJobKey {
 				t.checkJob(buildOfJob(t.chronos.entries[projectJobKey]), buildOfJob(entry.Value))
-			} else if entry.Key == projectKey || strings.HasPrefix(entry.Key, "chronos/revision") {
+			} else if stored.RecordKey(entry.Key) == projectKey || strings.HasPrefix(entry.Key, "chronos/revision") {
 				t.stepTaken()
 			}
 		}
@@ -120,7 +129,7 @@ func (w *revisionWorkload) finish() error {
 		return nil
 	}
 	for _, id := range []string{projectWeb, projectWorker} {
-		versions := decoded(w.marathon.entries["marathon/app"+id], &pb.AppRecord{}).Versions
+		versions := recordOf(w.marathon, "marathon/app"+id, &pb.AppRecord{}).Versions
 		if build := buildNumber(versions[len(versions)-1]); build != strconv.Itoa(current) {
 			return w.cluster.violation("outcome", "%s has build %q instead of %d, after these revisions: %v", id, build, current, all)
 		}

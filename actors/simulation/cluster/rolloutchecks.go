@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
+	"github.com/troupe-project/troupe/actors/framework/marathon/stored"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -32,6 +33,7 @@ import (
 type rolloutChecks struct {
 	// stored is the app as Marathon has last written or loaded it.
 	stored *pb.AppRecord
+	state  *stored.State
 	// received is the message of Marathon's current turn.
 	received actors.Message
 	// tasks contains the indexes of the builds by task ID. volumes contains the latest one for each volume.
@@ -65,7 +67,8 @@ func (t rolloutTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg act
 		t.hosts = len(report.Hosts)
 	}
 	if fetched, ok := msg.(*local.EntriesFetched); ok {
-		t.stored = t.recordIn(fetched.Entries)
+		t.state = stored.NewState(fetched.Entries)
+		t.stored = t.storedApp()
 	}
 }
 
@@ -73,10 +76,10 @@ func (t rolloutTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg act
 func (t rolloutTape) Sent(_ actors.PID, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *local.StoreEntries:
-		if record := t.recordIn(msg.Put); record != nil {
+		if slices.Contains(t.state.Apply(msg), rolledAppKey) {
 			before := t.stored.GetRollout()
-			if t.stored = record; !proto.Equal(before, record.Rollout) {
-				t.checkStep(before, record.Rollout)
+			if t.stored = t.storedApp(); !proto.Equal(before, t.stored.GetRollout()) {
+				t.checkStep(before, t.stored.GetRollout())
 				t.stepTaken()
 			}
 		}
@@ -99,15 +102,14 @@ func (w *rolloutWorkload) lacksHostsFor(request *pb.StartOperation) bool {
 	return w.stored == nil && w.hosts < int(request.Changes[0].App.GetMembers())
 }
 
-// recordIn returns the app in a list of entries; nil if it isn't there.
-func (w *rolloutWorkload) recordIn(entries []*local.Entry) *pb.AppRecord {
-	at := slices.IndexFunc(entries, func(entry *local.Entry) bool { return entry.Key == rolledAppKey })
-	if at < 0 {
-		return nil
-	}
+// storedApp returns the app in Marathon's state; nil if it doesn't exist.
+func (w *rolloutWorkload) storedApp() *pb.AppRecord {
 	record := &pb.AppRecord{}
-	if err := proto.Unmarshal(entries[at].Value, record); err != nil {
+	if err := w.state.Read(rolledAppKey, record); err != nil {
 		w.cluster.fail("failover", "the stored app can't be read: %v", err)
+	}
+	if record.Id == nil {
+		return nil
 	}
 	return record
 }

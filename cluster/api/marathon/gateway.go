@@ -118,6 +118,7 @@ var resources = map[string]handler{
 	"queue":       (*Gateway).queue,
 	"info":        gateway.ReadOnly((*Gateway).info),
 	"groups":      (*Gateway).groups,
+	"history":     (*Gateway).history,
 	"leader":      (*Gateway).leader,
 	"events":      gateway.ReadOnly((*Gateway).events),
 	"routes":      gateway.ReadOnly((*Gateway).routes),
@@ -139,7 +140,7 @@ var resources = map[string]handler{
 
 // byGroup are the resources whose handlers or requests to the scheduler check the caller's levels in groups. The others
 // require a level in /.
-var byGroup = []string{"apps", "apply", "deployments", "events", "groups", "info", "moves", "operations", "overview", "plan", "plugins", "pods", "queue", "revisions", "runs", "tasks", "volumes"}
+var byGroup = []string{"apps", "apply", "deployments", "events", "groups", "history", "info", "moves", "operations", "overview", "plan", "plugins", "pods", "queue", "revisions", "runs", "tasks", "volumes"}
 
 // All resources require authentication, except for those that show whether Marathon responds. Guard.Admit authorizes
 // the requests.

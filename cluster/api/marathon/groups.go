@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
@@ -259,5 +260,19 @@ func (g *Gateway) patchGroup(w http.ResponseWriter, r *http.Request, id string) 
 		if _, ok := gateway.Ask[*pb.AppsChanged](g.API, w, r, call); ok {
 			w.WriteHeader(http.StatusOK)
 		}
+	}
+}
+
+// history handles /v2/history/GROUP, which Marathon doesn't have.
+func (g *Gateway) history(w http.ResponseWriter, r *http.Request, path []string) {
+	if !g.Allowed(w, r, http.MethodGet, http.MethodDelete) {
+		return
+	}
+	var call actors.Message = &pb.FindHistory{Group: *join(path)}
+	if r.Method == http.MethodDelete {
+		call = &pb.DeleteHistory{Group: *join(path)}
+	}
+	if found, ok := gateway.Ask[*pb.HistoryFound](g.API, w, r, call); ok {
+		web.Value(w, http.StatusOK, map[string][]string{"apps": append([]string{}, found.Apps...)})
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -193,6 +194,9 @@ func (f *marathonFlags) start(ctx context.Context, log zerolog.Logger, tell func
 	api := marathonapi.Config{Config: s.api, Secure: s.secure, Version: marathonVersion, Flags: f.shown(), Origins: origins, ExactInfo: f.exactInfo}
 	if s.instance != nil {
 		api.Abdicate = s.instance.Abdicate
+	}
+	if s.instance != nil && s.instance.ByMasters {
+		f.scheduler.MaxWrite = calls.MaxBody * 3 / 4 // The rest is for instances and other records.
 	}
 	if s.instance != nil && !s.instance.ByMasters { // Only ZooKeeper can contain data of the original program.
 		s.instance.Succeed = predecessor.NewMarathon(ctx, s.before(log), func(left predecessor.Apps) []*local.Entry {

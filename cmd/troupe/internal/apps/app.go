@@ -254,7 +254,7 @@ func newAppDeleteCommand() *cobra.Command {
 	})
 	yes = volumeflag.DefineYes(command)
 	command.Flag("group").Usage = "delete the group with this ID, and all its apps and pods"
-	purge = command.Flags().Bool("purge", false, "with --group, also delete its jobs, secrets, volumes and images; scripts need --yes")
+	purge = command.Flags().Bool("purge", false, "with --group, also delete its history, jobs, secrets, volumes and images; scripts need --yes")
 	command.Example = "  troupe app delete shop/web\n  troupe app delete --group shop-pr-7 --purge"
 	return command
 }

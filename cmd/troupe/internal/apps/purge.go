@@ -31,9 +31,9 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// This file deletes a group with its jobs, volumes, secrets and images. The command keeps no state: it deletes what the cluster lists, so a
-// repetition continues after an interruption. The servers refuse to delete an item that is in use, so jobs come before the items that they
-// use. An item counts as deleted only when the cluster no longer lists it.
+// This file deletes a group with its history, jobs, volumes, secrets and images. The command keeps no state: it deletes what the cluster
+// lists, so a repetition continues after an interruption. The servers refuse to delete an item that is in use, so jobs come before the items
+// that they use. An item counts as deleted only when the cluster no longer lists it.
 
 const (
 	// purgeTimeout limits the wait for the tasks of deleted jobs to end, and for agents to delete volumes.
@@ -41,7 +41,7 @@ const (
 	purgeInterval = 250 * time.Millisecond
 )
 
-// purgeItem is a job, a volume, a secret or a repository of a group.
+// purgeItem is the history of a group, or one of its jobs, volumes, secrets or repositories.
 type purgeItem struct {
 	kind, name string
 	// generation identifies a volume. Its name can't do that, because the name changes when the deletion begins.
@@ -210,7 +210,7 @@ func (p purge) list(ctx context.Context) (all []purgeItem, err error) {
 	for _, kind := range []struct {
 		name string
 		list func(context.Context) ([]purgeItem, error)
-	}{{"jobs", p.listJobs}, {"volumes", p.listVolumes}, {"secrets", p.listSecrets}, {"images", p.listImages}} {
+	}{{"history", p.listHistory}, {"jobs", p.listJobs}, {"volumes", p.listVolumes}, {"secrets", p.listSecrets}, {"images", p.listImages}} {
 		some, err := kind.list(ctx)
 		if err != nil && !cli.IsNotFound(err) { // Earlier versions lack some kinds.
 			return nil, fmt.Errorf("list the %s: %w", kind.name, err)
@@ -218,6 +218,19 @@ func (p purge) list(ctx context.Context) (all []purgeItem, err error) {
 		all = append(all, some...)
 	}
 	return all, nil
+}
+
+// listHistory returns one item for the stored definitions of all apps in the group.
+func (p purge) listHistory(ctx context.Context) ([]purgeItem, error) {
+	var history struct{ Apps []string }
+	at := "/v2/history" + (&url.URL{Path: p.group}).EscapedPath()
+	if err := p.marathon.Get(ctx, at, &history); err != nil || len(history.Apps) == 0 {
+		return nil, err
+	}
+	return []purgeItem{{kind: "history of", name: p.group, detail: ", with all earlier definitions", remove: func(ctx context.Context) error {
+		_, err := p.marathon.Send(ctx, http.MethodDelete, at, nil)
+		return err
+	}}}, nil
 }
 
 // listJobs lists the group's jobs. A job stays if it is the parent of a job in another group, because Chronos would give the schedule of a

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	frameworksdk "github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/stored"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/local"
@@ -52,7 +53,8 @@ func frameworkID(data *local.FrameworkData) []byte {
 
 // keepInstances returns the app of each later instance that it hasn't kept. It does nothing if an instance is damaged.
 func keepInstances(saved *[]*local.Entry, present []*local.Entry) (stopped []string) {
-	savedApps, presentApps := appsIn(*saved), appsIn(present)
+	savedApps, _ := appsIn(*saved) // No instance can stand in for a damaged app.
+	presentApps, _ := appsIn(present)
 	isSaved, isPresent, hasLater := instancesIn(*saved), instancesIn(present), map[string]bool{}
 	if isSaved == nil || isPresent == nil {
 		return nil
@@ -86,13 +88,17 @@ func keepInstances(saved *[]*local.Entry, present []*local.Entry) (stopped []str
 	return stopped
 }
 
-// appsIn returns the apps by ID; none if an entry is damaged.
-func appsIn(entries []*local.Entry) map[string]*marathon.AppRecord {
-	apps := map[string]*marathon.AppRecord{}
-	if each(&entries, keyApp, func(app *marathon.AppRecord) bool { apps[app.GetId()] = app; return false }) != nil {
-		return nil
+// appsIn returns the apps by ID.
+func appsIn(entries []*local.Entry) (map[string]*marathon.AppRecord, error) {
+	state, apps := stored.NewState(entries), map[string]*marathon.AppRecord{}
+	for _, key := range state.Keys(keyApp) {
+		app := &marathon.AppRecord{}
+		if err := state.Read(key, app); err != nil {
+			return nil, fmt.Errorf("entry %q: %w", key, err)
+		}
+		apps[app.GetId()] = app
 	}
-	return apps
+	return apps, nil
 }
 
 // instancesIn returns the task IDs of the instances; nil if an entry is damaged.

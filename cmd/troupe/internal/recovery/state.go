@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	frameworksdk "github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/stored"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/restoreplan"
 	"github.com/troupe-project/troupe/messages/chronos"
@@ -104,9 +105,10 @@ func each[T any, M interface {
 	return nil
 }
 
+// hasPrefix matches the entries of Marathon's records in all formats.
 func hasPrefix(prefixes ...string) func(*local.Entry) bool {
 	return func(entry *local.Entry) bool {
-		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(entry.Key, prefix) })
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(stored.RecordKey(entry.Key), prefix) })
 	}
 }
 
@@ -121,7 +123,14 @@ func read(state registry.Backup) (*contents, error) {
 	for _, framework := range state.Frameworks {
 		ofFrameworks = append(ofFrameworks, framework.Entries...)
 	}
-	err := cmp.Or(
+	apps, err := appsIn(ofFrameworks)
+	for id, app := range apps {
+		if n := len(app.Versions); n > 0 && !app.GetDeleted() {
+			c.apps[id], c.versions[id] = app.Versions[n-1], app.Versions
+		}
+	}
+	err = cmp.Or(
+		err,
 		each(&own, snapshots.RegistryKey, func(record *snapshots.Record) bool { c.record = record; return false }),
 		each(&own, keyAgent, func(agent *local.RegisteredAgent) bool {
 			c.agents[agent.Info.GetId().GetValue()] = agent.Info.GetHostname()
@@ -130,12 +139,6 @@ func read(state registry.Backup) (*contents, error) {
 		each(&own, keySecret, func(secret *local.StoredSecret) bool {
 			if !secrets.IsInternal(secret.Name) {
 				c.secrets[secret.Name] = secret
-			}
-			return false
-		}),
-		each(&ofFrameworks, keyApp, func(app *marathon.AppRecord) bool {
-			if n := len(app.Versions); n > 0 && !app.GetDeleted() {
-				c.apps[app.GetId()], c.versions[app.GetId()] = app.Versions[n-1], app.Versions
 			}
 			return false
 		}),
@@ -281,11 +284,17 @@ func removeReplaced(state *registry.Backup, present registry.Backup) (names []st
 // are remembered too: Marathon would adopt the files if their disk returned, and start apps on them unless it knows a later generation.
 func adaptMarathon(entries *[]*local.Entry, agents map[string]string, drill bool) error {
 	latest := "0" // precedes all versions
-	isMarathon := slices.ContainsFunc(*entries, hasPrefix(keyApp))
+	apps, err := appsIn(*entries)
+	for _, app := range apps {
+		for _, version := range app.Versions {
+			latest = max(latest, version.GetVersion())
+		}
+	}
 	*entries = slices.DeleteFunc(*entries, func(entry *local.Entry) bool {
 		return hasPrefix(snapshots.DrillKey, keyIngress)(entry) && !hasPrefix(keySeal)(entry)
 	})
-	err := cmp.Or(
+	err = cmp.Or(
+		err,
 		keepInterrupted(entries, agents),
 		each(entries, keyInstance, func(instance *marathon.InstanceRecord) bool {
 			return agents[instance.GetTask().GetSlaveId()] != "" || len(instance.GetTask().GetLocalVolumes()) > 0
@@ -304,14 +313,8 @@ func adaptMarathon(entries *[]*local.Entry, agents map[string]string, drill bool
 			}
 			return true
 		}),
-		each(entries, keyApp, func(app *marathon.AppRecord) bool {
-			for _, version := range app.Versions {
-				latest = max(latest, version.GetVersion())
-			}
-			return true
-		}),
 	)
-	if drill && isMarathon {
+	if drill && len(apps) > 0 {
 		*entries = append(*entries, &local.Entry{Key: snapshots.DrillKey, Value: []byte(latest)})
 		sortEntries(*entries)
 	}
