@@ -40,7 +40,8 @@ type Agent struct {
 	recovery     recovery
 
 	// total contains all resources of the agent, including dynamic reservations and volumes.
-	total resources.Resources
+	total    resources.Resources
+	capacity capacity
 	// Invariant: resourceVersion changes with each re-registration, and launches with another one are rejected. The master
 	// therefore knows of every task that the agent starts.
 	resourceVersion *wire.UUID
@@ -267,6 +268,7 @@ func (a *Agent) Receive(ctx actors.Context, msg actors.Message) {
 		ctx.Log().Warn().Stringer("from", ctx.Sender()).Str("message", string(msg.ProtoReflect().Descriptor().FullName())).
 			Msg("ignoring an unknown message")
 	}
+	a.reviewCapacity(ctx)
 	a.reviewPortSource(ctx)
 	a.publish(ctx)
 }
@@ -320,5 +322,6 @@ const (
 	recoverCleanup          = "cleanup"
 	reconfigurationEqual    = "equal"
 	reconfigurationAdditive = "additive"
+	reconfigurationResize   = "resize"
 	reconfigurationRenew    = "renew"
 )

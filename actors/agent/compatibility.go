@@ -17,8 +17,8 @@ func compatible(policy string, before, now *mesos.AgentInfo) error {
 	if mesos.IsAddress(before.GetHostname()) {
 		before.Hostname = now.Hostname
 	}
-	if policy == reconfigurationAdditive {
-		return additive(before, now)
+	if policy == reconfigurationAdditive || policy == reconfigurationResize {
+		return additive(policy, before, now)
 	}
 	if sameInfo(before, now) {
 		return nil
@@ -50,10 +50,11 @@ func infoText(info *mesos.AgentInfo) string {
 	return text
 }
 
-// additive allows additional resources and attributes, and a new domain (Mesos: src/slave/compatibility.cpp).
-func additive(before, now *mesos.AgentInfo) error {
+// additive allows additional resources and attributes, and a new domain (Mesos: src/slave/compatibility.cpp). The policy resize also
+// allows smaller amounts.
+func additive(policy string, before, now *mesos.AgentInfo) error {
 	refuse := func(what string, from, to any) error {
-		return fmt.Errorf("configuration change not permitted under 'additive' policy: %s changed from %v to %v", what, from, to)
+		return fmt.Errorf("configuration change not permitted under '%s' policy: %s changed from %v to %v", policy, what, from, to)
 	}
 	if before.GetHostname() != now.GetHostname() {
 		return refuse("hostname", before.GetHostname(), now.GetHostname())
@@ -65,7 +66,11 @@ func additive(before, now *mesos.AgentInfo) error {
 		return refuse("domain", infoText(before), infoText(now))
 	}
 	had, has := resources.New(before.GetResources()...), resources.New(now.GetResources()...)
-	if !has.Contains(had) {
+	required := had
+	if policy == reconfigurationResize {
+		required = had.Subtract(shrinkage(had, has))
+	}
+	if !has.Contains(required) {
 		return refuse("resources", had, has)
 	}
 	for _, attribute := range before.GetAttributes() {

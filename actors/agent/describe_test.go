@@ -85,6 +85,11 @@ func describeMessage(msg actors.Message) string {
 		if m.GetUpdateOversubscribedResources() {
 			text += " oversubscribed=" + resources.New(m.GetOversubscribedResources()...).String()
 		}
+		for _, problem := range m.GetTroubles() {
+			if problem.Kind == "agent_overcommitted" {
+				text += " problem: " + problem.Text
+			}
+		}
 		return text + impeded(m.Impediment != nil, m.GetImpediment())
 	case *wire.ForwardStatusUpdate:
 		text := name + " " + describeStatus(m.GetUpdate().GetStatus())

@@ -52,12 +52,10 @@ func (a *Agent) checkpointLoaded(ctx actors.Context, msg *local.CheckpointLoaded
 		}
 		ctx.Log().Warn().Strs("errors", msg.GetErrors()).Msg("ignoring unreadable parts of the checkpoint")
 	}
-	total, err := a.total.ApplyCheckpointed(resources.New(withoutRepeatedVolumes(msg.GetResources())...).Filter(resources.Checkpointed))
-	if err != nil {
+	if err := a.fitResources(resources.New(withoutRepeatedVolumes(msg.GetResources())...).Filter(resources.Checkpointed)); err != nil {
 		a.failRecovery(ctx, err)
 		return
 	}
-	a.total = total
 	a.retired = msg.GetRetired() && a.config.GetStayGone()
 	if former := msg.GetAgent(); former != nil {
 		if a.config.GetAnyPort() {
@@ -401,6 +399,7 @@ func (a *Agent) recoveryStep(ctx actors.Context) {
 	ctx.Log().Info().Str("agent", a.id()).Msg("finished recovery")
 	ctx.Cancel(a.recovery.deadline)
 	a.setPhase(disconnected)
+	a.capacity.problem = a.overcommitment()
 	a.restoreRouter(ctx)
 	a.watchDisk(ctx)
 	a.startOversubscription(ctx)

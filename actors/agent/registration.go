@@ -3,7 +3,6 @@ package agent
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -209,7 +208,7 @@ func (a *Agent) reregisterAgent() *wire.ReregisterAgent {
 		AgentCapabilities:     a.config.GetCapabilities(),
 		ResourceVersionUuid:   a.resourceVersion,
 		Impediment:            a.disk.reported(),
-		Troubles:              slices.Concat(a.troubles, a.volumes.copies),
+		Troubles:              a.problems(),
 		Volumes:               a.volumeReport(),
 		IsClone:               ifTrue(a.registration.isClone),
 		HearsSchedulers:       ifTrue(a.config.GetHearsSchedulers()),
@@ -373,7 +372,7 @@ func (a *Agent) updateMaster(ctx actors.Context) {
 		ResourceVersionUuid: a.resourceVersion,
 		Operations:          &wire.UpdateAgent_Operations{},
 		Impediment:          a.disk.reported(),
-		Troubles:            slices.Concat(a.troubles, a.volumes.copies),
+		Troubles:            a.problems(),
 	}
 	if a.revocable.reported {
 		msg.OversubscribedResources, msg.UpdateOversubscribedResources = a.revocable.total.Protos(), proto.Bool(true)

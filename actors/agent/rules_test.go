@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
 )
 
 // The names of command executors are those of Mesos, because its web UI shows them.
@@ -111,6 +112,27 @@ func TestExecutorLimits(t *testing.T) {
 			if got[name] != want {
 				t.Errorf("%s: %s: got %v, want %v", c.name, name, got[name], want)
 			}
+		}
+	}
+}
+
+// Under the policy resize, an agent keeps its ID if only amounts shrink.
+func TestResizePolicy(t *testing.T) {
+	info := func(text string) *mesos.AgentInfo {
+		parsed, err := resources.Parse(text, "*")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &mesos.AgentInfo{Hostname: new("h"), Resources: parsed.Protos()}
+	}
+	const before = "cpus:4;cpus(db):2;mem:4096;disk:1000;gpus:1;ports:[31000-32000]"
+	for change, allowed := range map[[2]string]bool{
+		{"disk:1000", "disk:2000"}: true, {"disk:1000", "disk:10"}: true, {"cpus:4", "cpus:1"}: true, {"mem:4096", "mem:512"}: true,
+		{"gpus:1;", ""}: true, {"cpus(db):2", "cpus(db):1"}: true, {"32000", "33000"}: true,
+		{"cpus(db):2;", ""}: false, {"32000", "31500"}: false,
+	} {
+		if err := compatible(reconfigurationResize, info(before), info(strings.Replace(before, change[0], change[1], 1))); (err == nil) != allowed {
+			t.Errorf("%q: got %v, want allowed %t", change, err, allowed)
 		}
 	}
 }

@@ -124,6 +124,7 @@ func (m *Master) resumeAgent(ctx actors.Context, a *agent, info *mesos.AgentInfo
 		m.agentsByAddress.Put(a)
 	}
 	ctx.Watch(pid)
+	a.operatorChanged = a.operatorChanged || !slices.EqualFunc(a.info.GetResources(), info.GetResources(), equalResources)
 	m.storeDescription(a, info, pid, msg)
 	m.agentPages.enter(a.number, a.offered)
 	m.setUnavailability(ctx, a, m.machineAt(machineOf(info, pid)).GetUnavailability())

@@ -1,15 +1,18 @@
 package e2e
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )
@@ -191,5 +194,66 @@ func TestSandboxOfFinishedTaskInPod(t *testing.T) {
 	})
 	if _, err := os.Stat(filepath.Join(tasks[0], "stdout")); err != nil {
 		t.Errorf("the sandbox of the running task: %v", err)
+	}
+}
+
+// Under the policy resize, an agent keeps its ID, its task and its volume while its host grows and shrinks. The master offers only what
+// the host has, and a problem lasts while that is less than they hold.
+func TestResizedHost(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	master, agents := cluster(t, 1, "--reconfiguration_policy=resize")
+	c, agent := &volumeCluster{t: t, master: master, marathon: startMarathon(t, master, "--decline_offer_duration=100")}, agents[0]
+	before := agentIDs(t, master)
+	checked := writeTemporary(t, []byte(`{"cpus": 2, "mem": 512, "portDefinitions": [], `+startedOnce+`}`))
+	c.succeeds("", "app", "run", "shop/db", "--file="+checked, "--volume=data:files:500MB", "--command=printf x >> files/rows; exec sleep 1000")
+	has := func(cpus, disk float64) {
+		t.Helper()
+		eventually(t, "the master has the new resources", func() error {
+			var state struct {
+				Slaves []struct {
+					Active    bool
+					Resources struct{ CPUs, Disk float64 }
+				}
+			}
+			err := master.get("/slaves", &state)
+			if err == nil && (len(state.Slaves) != 1 || !state.Slaves[0].Active || state.Slaves[0].Resources.CPUs != cpus || state.Slaves[0].Resources.Disk != disk) {
+				err = fmt.Errorf("got %+v", state)
+			}
+			return err
+		})
+	}
+	resize := func(resources string) {
+		agent.kill(syscall.SIGKILL)
+		agent.replaceArg("--resources", resources+";ports:[31000-31100]")
+		agent.restart()
+	}
+	isOvercommitted := func(want string) {
+		t.Helper()
+		eventually(t, "the problem is up to date", func() error {
+			var problems json.RawMessage
+			err := master.get("/trouble", &problems)
+			if got := regexp.MustCompile(`lacks (.*?) of what`).FindSubmatch(problems); err == nil && (got == nil) != (want == "") || got != nil && string(got[1]) != want {
+				err = fmt.Errorf("got %s, want a lack of %q", problems, want)
+			}
+			return err
+		})
+	}
+	resize("cpus:8;mem:2048;disk:4000")
+	has(8, 4000)
+	isOvercommitted("")
+
+	resize("cpus:1;mem:256;disk:200")
+	has(1, 500)
+	isOvercommitted("cpus:1; disk:300; mem:256")
+	c.await("^x(using .*\n)?$", "exec", "shop/db", "--", "cat", "files/rows")
+
+	c.succeeds("", "app", "delete", "shop/db")
+	isOvercommitted("disk:300")
+	c.await("", "volume", "delete", "shop/data", "--yes")
+	has(1, 200)
+	isOvercommitted("")
+	if after := agentIDs(t, master); !slices.Equal(before, after) {
+		t.Errorf("agents: %v, before: %v", after, before)
 	}
 }

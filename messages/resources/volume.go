@@ -73,6 +73,15 @@ func (a Resources) ApplyCheckpointed(checkpointed Resources) (Resources, error) 
 	return total, nil
 }
 
+// AsConfigured returns the resources in an agent's flags from which operations have created those of a.
+func (a Resources) AsConfigured() Resources {
+	origins := make([]Resource, len(a.list))
+	for i := range a.list {
+		origins[i] = a.list[i].asConfigured()
+	}
+	return normalize(origins)
+}
+
 // asConfigured reverts all changes by operations: only a static reservation and the disk's source remain.
 func (r *Resource) asConfigured() Resource {
 	origin := *r

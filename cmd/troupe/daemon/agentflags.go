@@ -65,7 +65,7 @@ func newAgentFlags(set *flags.Set) *agentFlags {
 	set.TextVar(&options.DefaultRole, "default_role", "role of resources without one")
 	set.TextVar(&options.Attributes, "attributes", "attributes of this agent that frameworks see: name:value;…")
 	set.JSONFunc("domain", "fault domain of the agent, in JSON: {\"fault_domain\":{\"region\":{\"name\":…},\"zone\":{\"name\":…}}}", flags.Into(&agent.Info.Domain, parseDomain))
-	set.TextVar(agent.ReconfigurationPolicy, "reconfiguration_policy", "allowed changes of resources and attributes across restarts: equal (none) or additive")
+	set.TextVar(agent.ReconfigurationPolicy, "reconfiguration_policy", "allowed changes of resources and attributes across restarts: equal (none), additive, or resize (also smaller amounts)")
 	set.TextVar(agent.Recover, "recover", "reconnect to running executors, stop them and exit, or cleanup: also give up the agent ID")
 	set.BoolVar(&agent.Strict, "strict", "exit if any checkpointed state can't be read")
 	agent.DisplayName = joinedName()
@@ -138,7 +138,7 @@ func (f *agentFlags) check() error {
 		f.set.OneOf("launcher", "posix", "linux"),
 		f.set.Required("master"),
 		f.set.OneOf("recover", "reconnect", "cleanup", recoverStop),
-		f.set.OneOf("reconfiguration_policy", "equal", "additive"),
+		f.set.OneOf("reconfiguration_policy", "equal", "additive", "resize"),
 		checkSessionTimeout(f.sessionTimeout),
 		when(agent.WorkDir != "" && !filepath.IsAbs(agent.WorkDir), "flag --work_dir=%s: expected an absolute path", agent.WorkDir),
 		when(options.TaskLogLinks != "" && !filepath.IsAbs(options.TaskLogLinks), "flag --task_log_links=%s: expected an absolute path", options.TaskLogLinks),

@@ -35,6 +35,7 @@ var table = []Kind{
 	{"agent_down", notice, warning, Hosts, Planned, usual, "A host is down for maintenance."},
 	{"agent_restarts", warning, warning, Hosts, Separate, usual, "An agent has started five times within ten minutes."},
 	{"agent_cloned", warning, warning, Hosts, Separate, usual, "Two machines have the same agent ID, so one of them gets no tasks."},
+	{"agent_overcommitted", warning, warning, Hosts, Separate, usual, "A host has shrunk, and has less than its tasks, volumes and reservations hold."},
 	{"actor_restarted", warning, warning, Hosts, Separate, usual, "An actor of a master or an agent has panicked and restarted within the last hour."},
 	{"disk_read_only", critical, critical, Hosts, FullDisk, usual, "A disk with volumes, images or the masters' state is read-only."},
 	{"agent_impeded", critical, critical, Hosts, FullDisk, usual, "An agent can't write to its disk, so it starts no tasks."},

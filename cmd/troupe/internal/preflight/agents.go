@@ -83,7 +83,7 @@ func (a Agents) NameOf(hostname string) string {
 }
 
 // EnableGPUs is the advice for agents that don't offer the GPUs of their hosts.
-const EnableGPUs = "On each host with GPUs and the Nvidia driver, add `isolation: auto,gpu/nvidia` and `reconfiguration_policy: additive` to " +
+const EnableGPUs = "On each host with GPUs and the Nvidia driver, add `isolation: auto,gpu/nvidia` to " +
 	"/etc/troupe/agent.yaml, and restart troupe-agent. Other apps can then use that host only if Marathon has --gpu_scheduling_behavior=unrestricted"
 
 // GPUs returns the number of GPUs of each agent, by ID; nil if they are unknown.
