@@ -69,6 +69,7 @@ type Agent struct {
 	network        network
 	ports          ports
 	volumes        namedVolumes
+	images         images
 
 	// retired means that the agent was removed permanently. It shuts down, and later agents with the same work directory must not
 	// register.
@@ -104,6 +105,7 @@ func New(config *local.AgentConfig) *Agent {
 	parse := func(text string) actors.PID { return actors.MustParsePID("agent", text) }
 	return &Agent{
 		network: network{router: parse(config.GetRouterPid())}, ports: ports{guard: parse(config.GetGuardPid())},
+		images: images{collector: parse(config.GetCollectorPid())},
 		config: config, containers: parse(config.GetContainersPid()), checkpoint: parse(config.GetCheckpointPid()),
 		view: parse(config.GetViewPid()), node: parse(config.GetNodePid()),
 		info: config.GetInfo(), total: resources.New(config.GetInfo().GetResources()...), running: map[string]*executor{},
@@ -262,7 +264,7 @@ func (a *Agent) Receive(ctx actors.Context, msg actors.Message) {
 		a.stopNode(ctx, msg)
 
 	default:
-		if a.receiveNetwork(ctx, msg) {
+		if a.receiveNetwork(ctx, msg) || a.receiveImages(ctx, msg) {
 			break
 		}
 		ctx.Log().Warn().Stringer("from", ctx.Sender()).Str("message", string(msg.ProtoReflect().Descriptor().FullName())).

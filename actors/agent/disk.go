@@ -25,6 +25,8 @@ type disk struct {
 	refusal string
 	// returns is set after the disk has become writable again, while missing records are written.
 	returns bool
+	// used is the used fraction of the disk at the last measurement.
+	used float64
 }
 
 // impediment returns the reason why no tasks can be launched, or "".
@@ -77,8 +79,12 @@ func (a *Agent) diskUsageMeasured(ctx actors.Context, msg *local.DiskUsageMeasur
 		ctx.Log().Error().Str("error", msg.GetError()).Msg("failed to measure disk usage")
 		return
 	}
+	used := msg.GetUsedFraction()
+	if !a.images.collector.IsZero() { // Unused images go first, so only the usage that the collector has left since the last time counts.
+		used, a.disk.used = min(used, a.disk.used), used
+	}
 	delay := time.Duration(a.config.GetGcDelayNanos())
-	a.removeGarbage(ctx, ctx.Now().Add(delay-AllowedAge(a.config, msg.GetUsedFraction())))
+	a.removeGarbage(ctx, ctx.Now().Add(delay-AllowedAge(a.config, used)))
 }
 
 // updateDiskState reports when the disk is no longer writable, and when it is writable again and missing records have been

@@ -273,6 +273,7 @@ func (a *Agent) admitted(connection *wire.AgentConnection) {
 	a.registration.pingTimeout = pingTimeout(connection)
 	a.registration.cluster = connection.GetCluster()
 	a.network.provided, a.ports.provided = connection.GetNetwork(), connection.GetPortTable()
+	a.images.provided = connection.GetNeededImages()
 	a.volumes.reported = connection.GetClusterId() != ""
 	a.volumes.clusterID = cmp.Or(connection.GetClusterId(), a.volumes.clusterID)
 }
@@ -372,6 +373,7 @@ func (a *Agent) updateMaster(ctx actors.Context) {
 		ResourceVersionUuid: a.resourceVersion,
 		Operations:          &wire.UpdateAgent_Operations{},
 		Impediment:          a.disk.reported(),
+		CollectsImages:      ifTrue(!a.images.collector.IsZero()),
 		Troubles:            a.problems(),
 	}
 	if a.revocable.reported {

@@ -55,6 +55,10 @@ type agent struct {
 	// orphanedUsers contains those with volumes, which they use until they leave orphanedTasks.
 	orphanedUsers []*mesos.Task
 
+	// collectsImages means that the agent responds to PruneImages. pruners are the senders of those without a response, oldest first.
+	collectsImages bool
+	pruners        []actors.PID
+
 	health agentHealth
 	// Timer for the re-registration of a disconnected agent.
 	reregistration actors.Timer
@@ -279,7 +283,7 @@ func (m *Master) connection(a *agent) *wire.AgentConnection {
 		connection.Network = proto.Bool(true)
 	}
 	if a.troupeVersion != "" {
-		connection.PortTable = proto.Bool(true)
+		connection.PortTable, connection.NeededImages = proto.Bool(true), proto.Bool(true)
 	}
 	return connection
 }

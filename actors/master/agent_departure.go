@@ -19,6 +19,7 @@ func (m *Master) disconnectAgent(ctx actors.Context, a *agent) {
 		return
 	}
 	a.connected = false
+	a.abandonPrunes(ctx)
 	ctx.Send(m.allocator, &local.DeactivateAgent{AgentId: a.agentID})
 	m.rescindOffersOf(ctx, a)
 	// Without checkpoints, executors don't survive an agent failure, which may be the reason for the disconnection.

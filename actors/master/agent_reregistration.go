@@ -124,6 +124,8 @@ func (m *Master) resumeAgent(ctx actors.Context, a *agent, info *mesos.AgentInfo
 		m.agentsByAddress.Put(a)
 	}
 	ctx.Watch(pid)
+	a.abandonPrunes(ctx)
+	a.collectsImages = false // until its next UpdateAgent
 	a.operatorChanged = a.operatorChanged || !slices.EqualFunc(a.info.GetResources(), info.GetResources(), equalResources)
 	m.storeDescription(a, info, pid, msg)
 	m.agentPages.enter(a.number, a.offered)

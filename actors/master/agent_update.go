@@ -27,6 +27,7 @@ func (m *Master) updateAgent(ctx actors.Context, msg *wire.UpdateAgent) {
 		return
 	}
 	m.setImpediment(ctx, a, msg.GetImpediment())
+	a.collectsImages = msg.GetCollectsImages()
 	m.storeTroubles(ctx, a, msg.GetTroubles())
 	m.adoptOperations(ctx, a, msg.GetOperations().GetOperations())
 	total := a.total

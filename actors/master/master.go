@@ -227,6 +227,12 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.updateVolumes(ctx, msg)
 	case *wire.UpdateHost:
 		m.updateHost(ctx, msg)
+	case *wire.FindNeededImages:
+		m.findNeededImages(ctx)
+	case *wire.PruneImages:
+		m.pruneImages(ctx, msg)
+	case *wire.ImagesPruned:
+		m.imagesPruned(ctx, msg)
 	case *local.PollPortTable:
 		ctx.Reply(m.pollPortTable(ctx, msg))
 

@@ -224,7 +224,7 @@ func eventsOf(effects actortest.Effects) (events []*schedulerv1.Event) {
 
 // shorten removes default capabilities of agents, frameworks and the master, which would be on every line.
 var shorten = strings.NewReplacer(
-	" port_table:true", "",
+	" port_table:true needed_images:true", "",
 	" capabilities:["+strings.ReplaceAll("{type:"+usualAgentAbilities+"}", ",", "} {type:")+"]", " capabilities:[all]",
 	" capabilities:["+strings.ReplaceAll("{type:"+usualFrameworkAbilities+"}", ",", "} {type:")+"]", "",
 )

@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
+	"sync"
+	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/internal/handler"
@@ -12,7 +15,9 @@ import (
 	"github.com/troupe-project/troupe/cluster/imagestore"
 	"github.com/troupe-project/troupe/messages/exposure"
 	"github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/version"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // imageEndpoints returns the endpoints of pushed images, which Mesos doesn't have.
@@ -89,12 +94,43 @@ func (m *Master) pruneImages(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	removal, err := m.config.Images.Prune(r.Context(), request, access.Rights(r), m.workloads)
+	if err == nil {
+		removal.Hosts = m.pruneHosts(r.Context(), request, access.Rights(r))
+	}
 	if !request.DryRun {
 		for _, image := range removal.Images {
 			access.Note(r, image.Repository+"@"+image.Digest)
 		}
 	}
 	sendImageResult(w, r, removal, err)
+}
+
+// hostPruneTimeout limits the wait for all agents. Those that have received the request continue after it.
+const hostPruneTimeout = 20 * time.Second
+
+// pruneHosts makes the agents remove the unneeded images of the groups in which a user is a deployer.
+func (m *Master) pruneHosts(ctx context.Context, request images.Prune, levels rights.Set) []images.HostRemoval {
+	scopes := []string{request.Scope()}
+	if levels.Require(rights.Deployer, request.Scope()) != nil {
+		scopes = slices.DeleteFunc(levels.Groups(rights.Deployer), func(group string) bool { return !rights.Share{Group: request.Scope()}.Contains(group) })
+	}
+	ctx, cancel := context.WithTimeout(ctx, hostPruneTimeout)
+	defer cancel()
+	agents := m.view.Agents(nil)
+	hosts := make([]images.HostRemoval, len(agents))
+	var requests sync.WaitGroup
+	for i, agent := range agents {
+		requests.Go(func() {
+			prune := &wire.PruneImages{AgentId: agent.ID(), Scopes: scopes, DryRun: request.DryRun}
+			pruned, err := handler.Ask[*wire.ImagesPruned](ctx, m.config.Messenger, m.config.Actor, prune, hostPruneTimeout)
+			hosts[i] = images.HostRemoval{Hostname: agent.Fact.Agent.GetHostname(), Images: int(pruned.GetRemoved()), Error: pruned.GetError()}
+			if err != nil {
+				hosts[i].Error = "its agent hasn't finished yet"
+			}
+		})
+	}
+	requests.Wait()
+	return slices.DeleteFunc(hosts, func(host images.HostRemoval) bool { return host.Images == 0 && host.Error == "" })
 }
 
 func sendImageResult(w http.ResponseWriter, r *http.Request, result any, err error) {

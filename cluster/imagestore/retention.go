@@ -142,7 +142,7 @@ func isCurrent(use Use) bool { return use.Kind != images.Version }
 
 // Prune removes old images from the repositories in which a user is a deployer.
 func (s *Store) Prune(ctx context.Context, request images.Prune, levels rights.Set, users Users) (removal images.Removal, err error) {
-	below := rights.Share{Group: "/" + strings.Trim(strings.TrimPrefix(request.Below, images.Host+"/"), "/")}
+	below := rights.Share{Group: request.Scope()}
 	if request.Keep != nil && *request.Keep < 0 {
 		return removal, refuse(http.StatusBadRequest, "UNSUPPORTED", "the number of images to keep can't be negative")
 	}

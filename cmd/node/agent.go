@@ -75,6 +75,8 @@ type AgentOptions struct {
 	// Images configures the image store; nil: containers can't use images. Its Dir defaults to images/ below the
 	// work_dir.
 	Images *image.Options
+	// ImageGarbage configures the removal of unused images from the store and from the Docker engine.
+	ImageGarbage image.GarbageConfig
 	// SandboxDirectory is the path of the sandbox in containers with an image; empty: /mnt/mesos/sandbox.
 	SandboxDirectory string
 	// Docker configures the engine for containers of type DOCKER; nil: there is none. The agent sets its directories,
@@ -216,6 +218,9 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	timers := metrics.NewAgentTimers()
 	containerizer, metered, err := n.openContainers(options, config, timers)
 	if err != nil {
+		return err
+	}
+	if err := n.startImageCollector(containerizer.collector, config); err != nil {
 		return err
 	}
 	var handler *api.Agent

@@ -51,7 +51,8 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	if err != nil {
 		return opened, nil, err
 	}
-	files, err := n.openImages(options, config.WorkDir, fetcher, timers.ImagePull.Observe)
+	collector := n.newImageCollector(options)
+	files, err := n.openImages(options, config.WorkDir, fetcher, collector, timers.ImagePull.Observe)
 	if err != nil {
 		return opened, nil, err
 	}
@@ -115,7 +116,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 			return opened, nil, fmt.Errorf("flag --volume_gid_range: %w", err)
 		}
 	}
-	dockerContainerizer, err := n.openDocker(options, store, volumes, config.WorkDir, runtimeDir, fetcher, gpus, timers.DockerPull.Observe)
+	dockerContainerizer, err := n.openDocker(options, store, volumes, config.WorkDir, runtimeDir, fetcher, gpus, collector, timers.DockerPull.Observe)
 	if err != nil {
 		return opened, nil, err
 	}
@@ -164,7 +165,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	if dockerContainerizer != nil {
 		finders = append(finders, missingEngine(dockerContainerizer.Ping))
 	}
-	return containers{containerizer, volumes, transfers, finders, files.Images, config.GetSwitchUser(), store.Foreign, recovery, describe(isolation)}, metered, nil
+	return containers{containerizer, volumes, transfers, finders, collector, config.GetSwitchUser(), store.Foreign, recovery, describe(isolation)}, metered, nil
 }
 
 // checkedContainers is the containerizer for health checks, which ignore the pauses for copies of volumes.
@@ -231,7 +232,7 @@ type containers struct {
 	volumes   *volume.Mounts
 	transfers *volumetransfer.Worker
 	finders   []finder // for dependencies that are missing on the host
-	images    *image.Store
+	collector *imageCollector
 	// switchUser: commands run as the user that they specify. Otherwise all commands run as the agent's user, as tasks
 	// do.
 	switchUser bool
@@ -326,10 +327,10 @@ func (c containers) usual(order *local.LaunchContainer) *local.LaunchContainer {
 }
 
 func (c containers) PruneImages(ctx context.Context, excluded []*mesos.Image) error {
-	if c.images == nil {
-		return nil // Without a store there is nothing to remove.
+	if c.Images == nil {
+		return nil // As in Mesos, the call doesn't apply to the Docker engine.
 	}
-	return c.images.Prune(ctx, excluded)
+	return c.Images.Prune(ctx, excluded)
 }
 
 func (c containers) Status(ctx context.Context, id *mesos.ContainerID) (*mesos.ContainerStatus, error) {
@@ -348,7 +349,8 @@ func (c containers) Status(ctx context.Context, id *mesos.ContainerID) (*mesos.C
 
 // openDocker creates the agent's Docker containerizer, if it is configured.
 func (n *Node) openDocker(
-	options AgentOptions, store *checkpoint.Store, volumes *volume.Mounts, workDir, runtimeDir string, fetcher container.Fetcher, gpus *gpu.Pool, pulled func(time.Duration),
+	options AgentOptions, store *checkpoint.Store, volumes *volume.Mounts, workDir, runtimeDir string, fetcher container.Fetcher, gpus *gpu.Pool,
+	collector *imageCollector, pulled func(time.Duration),
 ) (*docker.Containerizer, error) {
 	if options.Docker == nil {
 		return nil, docker.CheckUnattended(runtimeDir)
@@ -359,12 +361,13 @@ func (n *Node) openDocker(
 	engine.DNS, engine.Guard, engine.Egress = options.Network.DockerDNS, options.Network.Guard, options.egress
 	engine.Secrets, engine.Hooks, engine.Logger, engine.GPUs = options.Secrets, options.Hooks, options.Logger, gpus
 	engine.Pulled, engine.RestoreVolumes, engine.Volumes = pulled, store.RestoreVolumes, volumes
-	engine.Masters = options.pushedImages
+	engine.Masters, engine.Collector = options.pushedImages, &collector.Collector
 	containerizer, err := docker.New(engine)
 	if err != nil {
 		return nil, err
 	}
 	n.atStop(containerizer.Close)
+	collector.caches = append(collector.caches, containerizer)
 	return containerizer, nil
 }
 
@@ -382,7 +385,7 @@ func missingEngine(ping func(context.Context) error) finder {
 }
 
 // openImages opens the agent's image store, if it has one.
-func (n *Node) openImages(options AgentOptions, workDir string, fetcher *fetch.Fetcher, pulled func(time.Duration)) (filesystem.Options, error) {
+func (n *Node) openImages(options AgentOptions, workDir string, fetcher *fetch.Fetcher, collector *imageCollector, pulled func(time.Duration)) (filesystem.Options, error) {
 	files := options.Files
 	files.SandboxDirectory = options.sandboxDirectory()
 	if options.Images == nil {
@@ -391,11 +394,13 @@ func (n *Node) openImages(options AgentOptions, workDir string, fetcher *fetch.F
 	images := *options.Images
 	images.Dir, images.Log, images.CopyFromHadoop = cmp.Or(images.Dir, filepath.Join(workDir, "images")), options.Log, fetcher.CopyFromHadoop
 	images.Pulled, images.Sandbox, images.Egress, images.Masters = pulled, files.SandboxDirectory, options.egress, options.pushedImages
+	images.Collector = &collector.Collector
 	var err error
 	if files.Images, err = image.Open(images); err != nil {
 		return files, err
 	}
 	n.atStop(files.Images.Close)
+	collector.caches = append(collector.caches, files.Images)
 	return files, nil
 }
 

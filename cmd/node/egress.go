@@ -103,8 +103,8 @@ func isLocal(address netip.Addr) bool {
 func (c containers) auditImages(ctx context.Context) {
 	var classifying sync.WaitGroup
 	defer classifying.Wait()
-	if c.images != nil {
-		classifying.Go(func() { c.images.Classify(ctx) })
+	if c.Images != nil {
+		classifying.Go(func() { c.Images.Classify(ctx) })
 	}
 	for sleep.UntilNext(ctx, monitorInterval) {
 		c.AuditImages(ctx)

@@ -39,7 +39,7 @@ var (
 	masterRules = []transport.Rule{
 		{From: kindAgent, To: []string{masterName}, Messages: wireMessages("RegisterAgent", "ReregisterAgent", "UnregisterAgent", "PongAgent",
 			"UpdateAgent", "ForwardStatusUpdate", "ExecutorExited", "ExecutorMessage", "UpdateOperationStatus",
-			"UpdateRouter", "UpdateMembers", "TableConfirmed", "PortProbed", "UpdateVolumes", "UpdateHost")},
+			"UpdateRouter", "UpdateMembers", "TableConfirmed", "PortProbed", "UpdateVolumes", "UpdateHost", "FindNeededImages", "ImagesPruned")},
 		{From: kindMaster, To: []string{quorum.Name}, Messages: wireMessages("ConsultMember")},
 		{From: kindFramework, To: []string{masterName}, Messages: []string{"mesos.v1.scheduler.Call", "troupe.wire.Resubscribe", "troupe.wire.PublishReferences",
 			"troupe.wire.StopMembers", "troupe.wire.SyncVolumes", "troupe.wire.WatchRevisions"}},
@@ -48,6 +48,7 @@ var (
 		{From: kindMaster, Dialled: true, To: []string{agentName}, Messages: wireMessages("AgentRegistered", "AgentReregistered", "PingAgent", "DrainAgent",
 			"ShutdownAgent", "RunTask", "RunTaskGroup", "KillTask", "AcknowledgeStatusUpdate", "ShutdownExecutor", "ShutdownFramework",
 			"UpdateFramework", "FrameworkMessage", "ApplyOperation", "AcknowledgeOperationStatus", "ReconcileOperations",
-			"ChangeTable", "WithdrawalConfirmed", "ProbePort", "ChangeDiskRecords", "TransferVolume", "CloneRefused", "ChangePorts")},
+			"ChangeTable", "WithdrawalConfirmed", "ProbePort", "ChangeDiskRecords", "TransferVolume", "CloneRefused", "ChangePorts",
+			"NeededImages", "PruneImages")},
 	}
 )

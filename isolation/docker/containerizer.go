@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -59,6 +60,8 @@ type Options struct {
 	Egress     egress.Policy
 	// Masters sends the requests for pushed images; nil: they can't be used.
 	Masters http.RoundTripper
+	// Collector removes images if a pull finds the disk full; nil: none are removed.
+	Collector *image.Collector
 	// GPUs contains the GPUs of the host. If it is nil, containers can't use GPUs.
 	GPUs *gpu.Pool
 	// Cgroups is the directory where the host's cgroups are mounted.
@@ -87,6 +90,9 @@ type Containerizer struct {
 	masters    image.Masters
 	// loading contains a channel for each repository of the masters, which is full during a load.
 	loading sync.Map
+	// removing is locked while an image is removed. dataRoot is the engine's directory, once it is known.
+	removing sync.RWMutex
+	dataRoot atomic.Pointer[string]
 	// owner is the value of a label that identifies this agent's containers.
 	owner string
 	// life is canceled by Close.

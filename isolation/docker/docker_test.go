@@ -44,6 +44,7 @@ func TestDocker(t *testing.T) {
 		{"pulls", pulls},
 		{"pushed images", pushedImages},
 		{"images of confined containers", confinedImages},
+		{"unused images", unusedImages},
 		{"hooks and logger", hooksAndLogger},
 		{"rotated output", rotatedOutput},
 		{"GPUs", gpus},

@@ -44,6 +44,7 @@ func (ct *dockerContainer) await() (*local.ContainerTerminated, error) {
 			} else if err != nil {
 				container.WriteMessage(ct.order, upload.Failure+err.Error())
 			}
+			c.ledger.Touch(found.Container.Image)
 			return ct.resultOf(found.Container.State), nil
 		}
 		select {

@@ -26,16 +26,27 @@ import (
 	"github.com/troupe-project/troupe/messages/units"
 )
 
-// pull ensures that the engine has the image. Its error has a cause of package termination.
+// pull ensures that the engine has the image. If that doesn't fit on the disk, unused images are removed, and the pull is repeated. The
+// error has a cause of package termination.
 func (ct *dockerContainer) pull() error {
+	c := ct.containerizer
+	ct.awaitRemoval()
 	err := ct.provideImage()
+	for isFull(err) && c.options.Collector != nil && c.options.Collector.MakeRoom(ct.ctx, c) {
+		err = ct.provideImage()
+	}
 	if err == nil {
 		err = ct.provideContent()
 	}
-	if err != nil && strings.Contains(err.Error(), syscall.ENOSPC.Error()) { // The engine's API has no code for a full disk.
+	if isFull(err) {
 		return termination.WithCause(termination.NoSpaceForImage, err)
 	}
 	return termination.WithCause(termination.ImageUnavailable, err)
+}
+
+// isFull compares the text, because the engine's API has no code for a full disk.
+func isFull(err error) bool {
+	return err != nil && strings.Contains(err.Error(), syscall.ENOSPC.Error())
 }
 
 // provideImage pulls an existing image again only if the task requests it.
@@ -87,6 +98,13 @@ func (ct *dockerContainer) reportPull(pull func() error) error {
 		return fmt.Errorf("pull image '%s': %w", info.GetImage(), err)
 	}
 	duration := time.Since(began)
+	stored, err := ct.inspectImage()
+	if err == nil {
+		err = c.ledger.Own(stored.ID)
+	}
+	if err != nil {
+		log.Warn().Err(err).Msg("failed to record a pulled image; the agent may not remove it")
+	}
 	if c.options.Pulled != nil {
 		c.options.Pulled(duration)
 	}

@@ -16,6 +16,6 @@
 //	staging/            layers that are being unpacked; incomplete layers are removed at startup
 //
 // Layers are named by the digest of their content. They are verified, then renamed into place, and never change.
-// Garbage collection (garbage.go) finds the layers in use by reading the links in roots. There is no separate reference
-// count that could become wrong after a crash.
+// A Collector (collector.go) decides which images are removed. The store (garbage.go) finds the layers in use by reading the
+// links in roots. There is no separate reference count that could become wrong after a crash.
 package image

@@ -3,6 +3,7 @@ package image
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -21,7 +21,7 @@ import (
 )
 
 // GarbageConfig is the value of --image_gc_config, in the format of Mesos. WatchInterval has no effect, because the
-// disk is checked before each pull.
+// disk is checked every few seconds.
 type GarbageConfig struct {
 	DiskHeadroom  *float64        `json:"image_disk_headroom"`
 	WatchInterval json.RawMessage `json:"image_disk_watch_interval"`
@@ -50,55 +50,98 @@ func ParseGarbageConfig(text string) (config GarbageConfig, err error) {
 	return config, nil
 }
 
-// restartTime is how long the image of a terminated container is kept for the next one, unless a pull needs the space. The
-// registry may no longer have it. This is twice the default limit of Marathon's backoff.
-const restartTime = 10 * time.Minute
-
-// freeSpace removes unused images while the free disk space is below the limit. It does nothing while an image is being
-// pulled.
-func (s *Store) freeSpace() {
-	if s.hasFreeSpace() || !s.using.TryLock() {
-		return
+// Prune removes all unused images, also needed ones, except those that the operator or the caller excludes. It waits until no image is
+// being pulled.
+func (s *Store) Prune(ctx context.Context, excluded []*mesos.Image) (err error) {
+	names := slices.Clone(s.options.Collector.Excluded)
+	for _, image := range excluded {
+		names = append(names, image.GetDocker().GetName())
 	}
-	defer s.using.Unlock()
-	enough := func(next []stored) bool { return s.hasFreeSpace() || time.Since(next[0].released) < restartTime }
-	if _, err := s.collect(s.options.Excluded, nil, enough); err != nil {
-		s.options.Log.Error().Err(err).Msg("failed to remove images, and the disk is nearly full")
+	for _, image := range slices.DeleteFunc(s.unusedImages(nil), selector(s, names)) {
+		err = cmp.Or(err, s.options.Collector.remove(ctx, image))
 	}
+	return err
 }
 
-// Prune removes all unused images except those that the operator or the caller excludes. It waits until no image is
-// being pulled.
-func (s *Store) Prune(ctx context.Context, excluded []*mesos.Image) error {
+// ImageDirectory implements Cache.
+func (s *Store) ImageDirectory(context.Context) (string, error) { return s.options.Dir, nil }
+
+// ImageKey implements Cache.
+func (s *Store) ImageKey(image string) string {
+	reference, err := s.reference(image)
+	if err != nil {
+		return ""
+	}
+	if digest, ok := reference.(name.Digest); ok {
+		return digest.DigestStr()
+	}
+	return reference.Name()
+}
+
+// UnusedImages implements Cache.
+func (s *Store) UnusedImages(context.Context) ([]Unused, error) { return s.unusedImages(nil), nil }
+
+// storeInPull is the cache for a pull that has found the disk full. It keeps the layers of that pull.
+type storeInPull struct {
+	*Store
+	layers []string
+}
+
+func (s storeInPull) UnusedImages(context.Context) ([]Unused, error) {
+	return s.unusedImages(s.layers), nil
+}
+
+// unusedImages returns the images whose removal frees a layer. The records with the same digest are one image.
+func (s *Store) unusedImages(keptLayers []string) (unused []Unused) {
+	inUse, records := s.layersInUse(keptLayers), s.images()
+	if len(s.orphanedLayers(inUse, records)) > 0 {
+		unused = append(unused, Unused{Remove: func(ctx context.Context) error { return s.remove(ctx, "", keptLayers) }})
+	}
+	positions := map[string]int{}
+	for _, r := range records {
+		if r.isCoveredBy(inUse) {
+			continue
+		}
+		at, known := positions[r.identity()]
+		if !known {
+			at, positions[r.identity()] = len(unused), len(unused)
+			remove := func(ctx context.Context) error { return s.remove(ctx, r.identity(), keptLayers) }
+			unused = append(unused, Unused{Keys: []string{r.identity()}, Remove: remove})
+		}
+		image := &unused[at]
+		image.Name, image.Keys, image.Used = r.Name, append(image.Keys, r.Name), r.used // The last record has the latest use.
+	}
+	return unused
+}
+
+// remove removes the records with an identity, unless containers use the image, and then all layers that nothing needs. It waits until
+// no image is being pulled.
+func (s *Store) remove(ctx context.Context, identity string, keptLayers []string) error {
 	if err := s.lockExclusively(ctx); err != nil {
 		return err
 	}
 	defer s.using.Unlock()
-	names := slices.Clone(s.options.Excluded)
-	for _, image := range excluded {
-		names = append(names, image.GetDocker().GetName())
+	inUse := s.layersInUse(keptLayers)
+	var remaining []stored
+	for _, r := range s.images() {
+		if r.identity() != identity || r.isCoveredBy(inUse) {
+			remaining = append(remaining, r)
+		} else if err := errors.Join(os.Remove(r.path), s.ledger.Forget(r.Name)); err != nil {
+			return err
+		}
 	}
-	_, err := s.collect(names, nil, func([]stored) bool { return false })
-	return err
-}
-
-// makeRoom removes the older half of the unused images for a pull with these layers, and reports whether it has removed
-// anything. The size of the unpacked layers is unknown; halving needs few attempts, and keeps images for rollbacks.
-func (s *Store) makeRoom(ctx context.Context, layers []string) bool {
-	if s.lockExclusively(ctx) != nil {
-		return false
+	s.released.Delete(identity)
+	for _, layer := range s.orphanedLayers(inUse, remaining) {
+		// Rename the layer first, because a directory with the name of a layer must be complete.
+		removed := s.path(stagingFolder, "removed-"+rand.Text())
+		if err := os.Rename(s.path(layersFolder, layer), removed); err != nil {
+			return err
+		}
+		if err := os.RemoveAll(removed); err != nil {
+			return err
+		}
 	}
-	defer s.using.Unlock()
-	s.deleteRemoved()
-	unused := 0
-	removed, err := s.collect(s.options.Excluded, layers, func(next []stored) bool {
-		unused = max(unused, len(next))
-		return len(next) <= unused/2
-	})
-	if err != nil {
-		s.options.Log.Error().Err(err).Msg("failed to remove images, and the disk is full")
-	}
-	return removed > 0
+	return nil
 }
 
 // lockExclusively locks s.using when no image is being pulled.
@@ -116,54 +159,19 @@ func (s *Store) lockExclusively(ctx context.Context) error {
 // pruneInterval is the time between two attempts of lockExclusively.
 const pruneInterval = 100 * time.Millisecond
 
-// collect removes unused images, least recently used first, until enough returns true for the remaining ones. It keeps the
-// needed layers, and returns the number of images and layers that it has removed.
-func (s *Store) collect(excluded, needed []string, enough func(unused []stored) bool) (removed int, err error) {
-	kept := map[string]bool{}
-	for _, image := range excluded {
-		reference, err := s.reference(image)
-		if err != nil {
-			return 0, err
-		}
-		kept[reference.Name()] = true
-	}
-	inUse := s.layersInUse()
-	for _, layer := range needed {
-		inUse[layer] = true
-	}
-	images := s.images()
-	unused := slices.DeleteFunc(slices.Clone(images), func(i stored) bool {
-		return kept[i.Name] || !slices.ContainsFunc(i.Layers, func(layer string) bool { return !inUse[layer] })
-	})
-	for ; ; unused = unused[1:] {
-		if removed += s.sweep(inUse, images); len(unused) == 0 || enough(unused) {
-			return removed, nil
-		}
-		next := unused[0]
-		s.options.Log.Info().Str("image", next.Name).Msg("removing unused image")
-		if err := errors.Join(os.Remove(next.path), s.ledger.Forget(next.Name)); err != nil {
-			return removed, err
-		}
-		s.released.Delete(next.Digest)
-		images, removed = slices.DeleteFunc(images, func(i stored) bool { return i.path == next.path }), removed+1
-	}
-}
-
-func (s *Store) hasFreeSpace() bool {
-	var disk syscall.Statfs_t
-	if err := syscall.Statfs(s.options.Dir, &disk); err != nil || disk.Blocks == 0 {
-		return true
-	}
-	return float64(disk.Bavail)/float64(disk.Blocks) >= s.options.DiskHeadroom
-}
-
-// stored is a stored image with the path of its record and the time of its last use.
+// stored is a record with its path, and the time when a container last started or ended with the image. The agent forgets the ends
+// when it restarts.
 type stored struct {
 	*record
 	path string
 	used time.Time
-	// released is when its last container ended; zero if that was before the start of the agent.
-	released time.Time
+}
+
+// identity is the same for all records of an image.
+func (r stored) identity() string { return cmp.Or(r.Digest, r.Name) }
+
+func (r stored) isCoveredBy(layers map[string]bool) bool {
+	return !slices.ContainsFunc(r.Layers, func(layer string) bool { return !layers[layer] })
 }
 
 // images returns all stored images, least recently used first.
@@ -175,6 +183,9 @@ func (s *Store) images() []stored {
 			continue
 		}
 		found, err := readRecord(path)
+		if errors.Is(err, os.ErrNotExist) {
+			continue
+		}
 		if err != nil { // A damaged record can't be used.
 			s.options.Log.Warn().Err(err).Msg("removing damaged record of an image")
 			os.Remove(path)
@@ -182,15 +193,18 @@ func (s *Store) images() []stored {
 		}
 		ended, _ := s.released.Load(found.Digest)
 		released, _ := ended.(time.Time)
-		images = append(images, stored{found, path, info.ModTime(), released})
+		images = append(images, stored{found, path, slices.MaxFunc([]time.Time{info.ModTime(), released}, time.Time.Compare)})
 	}
-	slices.SortFunc(images, func(a, b stored) int { return cmp.Or(a.released.Compare(b.released), a.used.Compare(b.used)) })
+	slices.SortFunc(images, func(a, b stored) int { return a.used.Compare(b.used) })
 	return images
 }
 
-// layersInUse returns the layers that are linked in the roots of containers.
-func (s *Store) layersInUse() map[string]bool {
+// layersInUse returns the layers that are linked in the roots of containers, and the kept ones.
+func (s *Store) layersInUse(kept []string) map[string]bool {
 	inUse := map[string]bool{}
+	for _, layer := range kept {
+		inUse[layer] = true
+	}
 	for _, link := range host.Glob(s.path(rootsFolder), "*/*/*") {
 		if layer, err := os.Readlink(link); err == nil && filepath.Base(link) != digestLink {
 			inUse[filepath.Base(layer)] = true
@@ -199,8 +213,8 @@ func (s *Store) layersInUse() map[string]bool {
 	return inUse
 }
 
-// sweep removes the layers that neither a container nor an image uses, and returns their number.
-func (s *Store) sweep(inUse map[string]bool, images []stored) (count int) {
+// orphanedLayers returns the layers that neither a container nor an image uses.
+func (s *Store) orphanedLayers(inUse map[string]bool, images []stored) (orphaned []string) {
 	needed := maps.Clone(inUse)
 	for _, image := range images {
 		for _, layer := range image.Layers {
@@ -209,18 +223,9 @@ func (s *Store) sweep(inUse map[string]bool, images []stored) (count int) {
 	}
 	entries, _ := os.ReadDir(s.path(layersFolder))
 	for _, entry := range entries {
-		layer := entry.Name()
-		if needed[layer] {
-			continue
+		if !needed[entry.Name()] {
+			orphaned = append(orphaned, entry.Name())
 		}
-		// Rename the layer first, because a directory with the name of a layer must be complete.
-		removed := s.path(stagingFolder, layer)
-		if err := os.Rename(s.path(layersFolder, layer), removed); err != nil {
-			s.options.Log.Error().Err(err).Msg("failed to remove layer")
-			continue
-		}
-		os.RemoveAll(removed)
-		count++
 	}
-	return count
+	return orphaned
 }

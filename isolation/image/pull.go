@@ -31,16 +31,14 @@ const progressInterval = 10 * time.Second
 // pullWithRoom pulls an image. If it doesn't fit on the disk, unused images are removed, and the pull is repeated. The caller
 // holds s.using, which is temporarily unlocked for garbage collection.
 func (s *Store) pullWithRoom(ctx context.Context, reference name.Reference, credentials keychain, progress *progress) (*record, error) {
-	s.using.RUnlock()
-	s.freeSpace()
-	s.using.RLock()
 	for {
 		pulled, err := s.pull(ctx, reference, credentials, progress)
 		if !isFull(err) {
 			return pulled, err
 		}
 		s.using.RUnlock()
-		freed := s.makeRoom(ctx, progress.layers)
+		s.deleteRemoved()
+		freed := s.options.Collector.MakeRoom(ctx, storeInPull{s, progress.layers})
 		s.using.RLock()
 		if !freed {
 			return nil, fmt.Errorf("%w; no unused image is left to remove from %s", err, s.options.Dir)

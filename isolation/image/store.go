@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,9 +47,11 @@ type Options struct {
 	Sandbox string
 	// StallTimeout is the maximum time without progress of a pull. The default is a minute.
 	StallTimeout time.Duration
-	// DiskHeadroom is the free fraction of the disk below which unused images are removed. 0 means never.
+	// Collector removes images if a pull finds the disk full; nil: the zero value.
+	Collector *Collector
+	// Deprecated: Use Collector.Headroom, which Open replaces with this value unless it is 0.
 	DiskHeadroom float64
-	// Excluded contains the names of images that are never removed.
+	// Excluded contains the names of images that are never removed. Open adds them to those of the Collector.
 	Excluded []string
 	// Egress limits the addresses to which the pulls of confined containers connect.
 	Egress egress.Policy
@@ -109,6 +112,9 @@ func Open(options Options) (*Store, error) {
 		return nil, errors.New("unpacking images requires root")
 	}
 	options.StallTimeout = cmp.Or(options.StallTimeout, time.Minute)
+	options.Collector = cmp.Or(options.Collector, &Collector{Log: options.Log})
+	options.Collector.Headroom = cmp.Or(options.DiskHeadroom, options.Collector.Headroom)
+	options.Collector.Excluded = slices.Concat(options.Collector.Excluded, options.Excluded)
 	s := &Store{options: options, masters: NewMasters(options.Masters, options.Log)}
 	s.registries.Policy, s.registries.Configured = options.Egress, s.configuredRegistries
 	var err error
@@ -174,7 +180,7 @@ func (s *Store) path(elements ...string) string {
 }
 
 // getOrPull returns a stored image, or pulls it. The caller holds s.using, which is temporarily unlocked for garbage
-// collection before a pull.
+// collection if the disk is full.
 func (s *Store) getOrPull(ctx context.Context, wanted *mesos.Image, say func(line string)) (found *record, err error) {
 	defer func() {
 		switch {

@@ -470,22 +470,26 @@ func TestGarbageCollection(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.options.DiskHeadroom = 1 // always more than is free
+	s.options.Collector.Headroom = 2 // always more than is free
+	freeSpace := func() {
+		if err := s.options.Collector.FreeSpace(t.Context(), s); err != nil {
+			t.Error(err)
+		}
+	}
 	s.RemoveRoots(id("unused"))
-	if s.freeSpace(); len(s.images()) != 2 {
+	if freeSpace(); len(s.images()) != 2 {
 		t.Error("the image of a container that may restart was removed")
 	}
-	s.released.Clear()
-	s.freeSpace()
-	if images, layers := s.images(), s.layersInUse(); len(images) != 1 || !strings.Contains(images[0].Name, "/used") || len(layers) != 2 {
+	s.options.Collector.FindNeeded = needs()
+	freeSpace()
+	if images, layers := s.images(), s.layersInUse(nil); len(images) != 1 || !strings.Contains(images[0].Name, "/used") || len(layers) != 2 {
 		t.Errorf("images %v, layers in use %v", images, layers)
 	}
 	if layers, _ := os.ReadDir(s.path(layersFolder)); len(layers) != 2 {
 		t.Errorf("remaining layers %v", layers)
 	}
 	s.RemoveRoots(id("used"))
-	s.released.Clear()
-	s.freeSpace()
+	freeSpace()
 	if layers, _ := os.ReadDir(s.path(layersFolder)); len(layers) != 0 {
 		t.Errorf("remaining layers %v", layers)
 	}
@@ -498,7 +502,7 @@ func TestExcludedImages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := open(t, Options{Registry: registry.URL, DiskHeadroom: *config.DiskHeadroom, Excluded: config.Excluded})
+	s := open(t, Options{Registry: registry.URL, Collector: &Collector{Headroom: *config.DiskHeadroom, Excluded: config.Excluded, FindNeeded: needs()}})
 	expect := func(names ...string) {
 		t.Helper()
 		var left []string
@@ -521,10 +525,10 @@ func TestExcludedImages(t *testing.T) {
 		}
 	}
 	pull("always:1", "other:1")
-	s.released.Clear()
-	s.freeSpace()
+	if err := s.options.Collector.FreeSpace(t.Context(), s); err != nil {
+		t.Error(err)
+	}
 	expect("always:1")
-	s.options.DiskHeadroom = 0
 	pull("other:1", "now:1")
 	if err := s.Prune(t.Context(), []*mesos.Image{docker("now:1")}); err != nil {
 		t.Error(err)

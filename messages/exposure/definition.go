@@ -147,7 +147,11 @@ func ReferencesOfJob(job *chronos.Job) *references.Definition {
 		d.mountedImages = append(d.mountedImages, volume.GetImage())
 		d.mount(volume.GetHostPath(), volume.GetPersistent().GetName(), volume.GetMode())
 	}
-	return d.references()
+	found := d.references()
+	if d.image != "" && !images.IsPushed(d.image) {
+		found.CachedImages = []string{d.image}
+	}
+	return found
 }
 
 // OfBatchJob describes a batch job. One with an image never uses the network of its host.

@@ -1,6 +1,9 @@
 package images
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // Paths of the masters' endpoints.
 const (
@@ -59,7 +62,7 @@ type User struct {
 }
 
 // Prune removes all but the newest images of each repository, with their tags and the earlier versions that name them. The
-// images of current definitions and of tasks stay.
+// images of current definitions and of tasks stay. Agents then remove the pulled images that are neither in use nor needed.
 type Prune struct {
 	// Below is a repository or a group; empty: all groups in which the caller is a deployer.
 	Below string `json:"below,omitempty"`
@@ -67,6 +70,9 @@ type Prune struct {
 	Keep   *int `json:"keep,omitempty"`
 	DryRun bool `json:"dry_run,omitempty"`
 }
+
+// Scope returns Below as a path, such as /shop.
+func (p Prune) Scope() string { return "/" + strings.Trim(strings.TrimPrefix(p.Below, Host+"/"), "/") }
 
 // Removal is the result of a deletion or of Prune.
 type Removal struct {
@@ -76,6 +82,16 @@ type Removal struct {
 	Untagged string `json:"untagged,omitempty"`
 	// Bytes is the space that becomes free on each master.
 	Bytes int64 `json:"bytes"`
+	// Hosts are those on which Prune has removed pulled images, or has failed.
+	Hosts []HostRemoval `json:"hosts,omitempty"`
+}
+
+// HostRemoval is the result of Prune on an agent.
+type HostRemoval struct {
+	Hostname string `json:"hostname"`
+	// Images is the number of removed images.
+	Images int    `json:"images"`
+	Error  string `json:"error,omitempty"`
 }
 
 // Platforms describes the agents that can run images.

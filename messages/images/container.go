@@ -9,13 +9,22 @@ import (
 
 // In returns the pushed images of a container, after their paths in its JSON. The container can be nil.
 func In(container *mesos.ContainerInfo) iter.Seq2[string, string] {
+	return matching(container, IsPushed)
+}
+
+// AllIn is like In, and includes the images of other registries.
+func AllIn(container *mesos.ContainerInfo) iter.Seq2[string, string] {
+	return matching(container, func(image string) bool { return image != "" })
+}
+
+func matching(container *mesos.ContainerInfo, matches func(image string) bool) iter.Seq2[string, string] {
 	return func(yield func(path, image string) bool) {
 		docker, own := container.GetDocker().GetImage(), container.GetMesos().GetImage().GetDocker().GetName()
-		if IsPushed(docker) && !yield("/docker/image", docker) || IsPushed(own) && own != docker && !yield(MesosPath, own) {
+		if matches(docker) && !yield("/docker/image", docker) || matches(own) && own != docker && !yield(MesosPath, own) {
 			return
 		}
 		for i, volume := range container.GetVolumes() {
-			if image := volume.GetImage().GetDocker().GetName(); IsPushed(image) && !yield(fmt.Sprintf("/volumes(%d)/image", i), image) {
+			if image := volume.GetImage().GetDocker().GetName(); matches(image) && !yield(fmt.Sprintf("/volumes(%d)/image", i), image) {
 				return
 			}
 		}

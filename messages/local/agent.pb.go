@@ -56,7 +56,7 @@ type AgentConfig struct {
 	Strict bool `protobuf:"varint,17,opt,name=strict" json:"strict,omitempty"`
 	// "reconnect" or "cleanup".
 	Recover *string `protobuf:"bytes,18,opt,name=recover,def=reconnect" json:"recover,omitempty"`
-	// "equal", "additive" or "renew". With "renew", an agent with an incompatible configuration registers as a new agent.
+	// "equal", "additive", "resize" or "renew". With "renew", an agent with an incompatible configuration registers as a new agent.
 	ReconfigurationPolicy *string `protobuf:"bytes,19,opt,name=reconfiguration_policy,json=reconfigurationPolicy,def=equal" json:"reconfiguration_policy,omitempty"`
 	GcDelayNanos          *int64  `protobuf:"varint,20,opt,name=gc_delay_nanos,json=gcDelayNanos,def=604800000000000" json:"gc_delay_nanos,omitempty"`
 	// Share of the disk to keep free, from 0 to 1.
@@ -96,6 +96,8 @@ type AgentConfig struct {
 	RouterPid string `protobuf:"bytes,56,opt,name=router_pid,json=routerPid" json:"router_pid,omitempty"`
 	// The receiver of the port table; see ports.proto. Empty: the agent has none.
 	GuardPid string `protobuf:"bytes,57,opt,name=guard_pid,json=guardPid" json:"guard_pid,omitempty"`
+	// The collector of unused images; see wire/images.proto. Empty: the agent has no images.
+	CollectorPid string `protobuf:"bytes,58,opt,name=collector_pid,json=collectorPid" json:"collector_pid,omitempty"`
 	// Reported to the master: tasks can name ports outside the agent's resources.
 	NamedPorts bool `protobuf:"varint,80,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
 	// After ShutdownAgent.retired, no agent with this work directory registers until the operator allows it.
@@ -444,6 +446,13 @@ func (x *AgentConfig) GetRouterPid() string {
 func (x *AgentConfig) GetGuardPid() string {
 	if x != nil {
 		return x.GuardPid
+	}
+	return ""
+}
+
+func (x *AgentConfig) GetCollectorPid() string {
+	if x != nil {
+		return x.CollectorPid
 	}
 	return ""
 }
@@ -1386,7 +1395,7 @@ var File_local_agent_proto protoreflect.FileDescriptor
 
 const file_local_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"\xc8\x14\n" +
+	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"\xed\x14\n" +
 	"\vAgentConfig\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x12B\n" +
 	"\fcapabilities\x18\x02 \x03(\v2\x1e.mesos.v1.AgentInfo.CapabilityR\fcapabilities\x12\x18\n" +
@@ -1436,7 +1445,8 @@ const file_local_agent_proto_rawDesc = "" +
 	"\x0etroupe_version\x18' \x01(\tR\rtroupeVersion\x12\x1d\n" +
 	"\n" +
 	"router_pid\x188 \x01(\tR\trouterPid\x12\x1b\n" +
-	"\tguard_pid\x189 \x01(\tR\bguardPid\x12\x1f\n" +
+	"\tguard_pid\x189 \x01(\tR\bguardPid\x12#\n" +
+	"\rcollector_pid\x18: \x01(\tR\fcollectorPid\x12\x1f\n" +
 	"\vnamed_ports\x18P \x01(\bR\n" +
 	"namedPorts\x12\x1b\n" +
 	"\tstay_gone\x18Q \x01(\bR\bstayGone\x12!\n" +

@@ -96,7 +96,9 @@ type Definition struct {
 	// Declares an open or a committed revision of the group.
 	Revision *Revision `protobuf:"bytes,20,opt,name=revision" json:"revision,omitempty"`
 	// The keys of the revisions whose prepared secrets its tasks may need.
-	Prepared      []string `protobuf:"bytes,21,rep,name=prepared" json:"prepared,omitempty"`
+	Prepared []string `protobuf:"bytes,21,rep,name=prepared" json:"prepared,omitempty"`
+	// Images of any registry that agents remove last from their disks, like those in `images`. They don't keep an image on the masters.
+	CachedImages  []string `protobuf:"bytes,22,rep,name=cached_images,json=cachedImages" json:"cached_images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -204,6 +206,13 @@ func (x *Definition) GetRevision() *Revision {
 func (x *Definition) GetPrepared() []string {
 	if x != nil {
 		return x.Prepared
+	}
+	return nil
+}
+
+func (x *Definition) GetCachedImages() []string {
+	if x != nil {
+		return x.CachedImages
 	}
 	return nil
 }
@@ -687,7 +696,7 @@ var File_references_references_proto protoreflect.FileDescriptor
 
 const file_references_references_proto_rawDesc = "" +
 	"\n" +
-	"\x1breferences/references.proto\x12\x11troupe.references\"\x92\x03\n" +
+	"\x1breferences/references.proto\x12\x11troupe.references\"\xb7\x03\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
@@ -701,7 +710,8 @@ const file_references_references_proto_rawDesc = "" +
 	"\x10earlier_versions\x18\b \x03(\v2\x1a.troupe.references.VersionR\x0fearlierVersions\x12(\n" +
 	"\x03set\x18\t \x01(\v2\x16.troupe.references.SetR\x03set\x127\n" +
 	"\brevision\x18\x14 \x01(\v2\x1b.troupe.references.RevisionR\brevision\x12\x1a\n" +
-	"\bprepared\x18\x15 \x03(\tR\bprepared\"R\n" +
+	"\bprepared\x18\x15 \x03(\tR\bprepared\x12#\n" +
+	"\rcached_images\x18\x16 \x03(\tR\fcachedImages\"R\n" +
 	"\bRevision\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x1c\n" +

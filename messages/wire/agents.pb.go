@@ -635,6 +635,8 @@ type AgentConnection struct {
 	Network *bool `protobuf:"varint,101,opt,name=network" json:"network,omitempty"`
 	// The master sends the port table; see ports.proto. Not in Mesos.
 	PortTable *bool `protobuf:"varint,102,opt,name=port_table,json=portTable" json:"port_table,omitempty"`
+	// The master responds to FindNeededImages. Not in Mesos.
+	NeededImages *bool `protobuf:"varint,103,opt,name=needed_images,json=neededImages" json:"needed_images,omitempty"`
 	// Random ID of the cluster, for the records of volumes; see volumes.proto. Not in Mesos.
 	ClusterId     *string `protobuf:"bytes,140,opt,name=cluster_id,json=clusterId" json:"cluster_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -695,6 +697,13 @@ func (x *AgentConnection) GetNetwork() bool {
 func (x *AgentConnection) GetPortTable() bool {
 	if x != nil && x.PortTable != nil {
 		return *x.PortTable
+	}
+	return false
+}
+
+func (x *AgentConnection) GetNeededImages() bool {
+	if x != nil && x.NeededImages != nil {
+		return *x.NeededImages
 	}
 	return false
 }
@@ -916,9 +925,11 @@ type UpdateAgent struct {
 	// Reason for display why the agent can't launch tasks, such as a full disk; absent if it can.
 	Impediment *string `protobuf:"bytes,100,opt,name=impediment" json:"impediment,omitempty"`
 	// Other problems on the agent.
-	Troubles      []*trouble.Trouble `protobuf:"bytes,101,rep,name=troubles" json:"troubles,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Troubles []*trouble.Trouble `protobuf:"bytes,101,rep,name=troubles" json:"troubles,omitempty"`
+	// The agent responds to PruneImages.
+	CollectsImages *bool `protobuf:"varint,102,opt,name=collects_images,json=collectsImages" json:"collects_images,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *UpdateAgent) Reset() {
@@ -1005,6 +1016,13 @@ func (x *UpdateAgent) GetTroubles() []*trouble.Trouble {
 		return x.Troubles
 	}
 	return nil
+}
+
+func (x *UpdateAgent) GetCollectsImages() bool {
+	if x != nil && x.CollectsImages != nil {
+		return *x.CollectsImages
+	}
+	return false
 }
 
 // Drain the agent: kill its tasks within the limits of `config`. Mesos: DrainSlaveMessage.
@@ -1381,13 +1399,14 @@ const file_wire_agents_proto_rawDesc = "" +
 	"schedulers\x1aW\n" +
 	"\tScheduler\x128\n" +
 	"\fframework_id\x18\x01 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12\x10\n" +
-	"\x03pid\x18\x02 \x02(\tR\x03pid\"\xc1\x01\n" +
+	"\x03pid\x18\x02 \x02(\tR\x03pid\"\xe6\x01\n" +
 	"\x0fAgentConnection\x12;\n" +
 	"\x1atotal_ping_timeout_seconds\x18\x01 \x01(\x01R\x17totalPingTimeoutSeconds\x12\x18\n" +
 	"\acluster\x18d \x01(\tR\acluster\x12\x18\n" +
 	"\anetwork\x18e \x01(\bR\anetwork\x12\x1d\n" +
 	"\n" +
-	"port_table\x18f \x01(\bR\tportTable\x12\x1e\n" +
+	"port_table\x18f \x01(\bR\tportTable\x12#\n" +
+	"\rneeded_images\x18g \x01(\bR\fneededImages\x12\x1e\n" +
 	"\n" +
 	"cluster_id\x18\x8c\x01 \x01(\tR\tclusterId\"\xde\x01\n" +
 	"\x0eReconcileTasks\x128\n" +
@@ -1399,7 +1418,7 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\")\n" +
 	"\tPingAgent\x12\x1c\n" +
 	"\tconnected\x18\x01 \x02(\bR\tconnected\"\v\n" +
-	"\tPongAgent\"\xc1\a\n" +
+	"\tPongAgent\"\xea\a\n" +
 	"\vUpdateAgent\x12,\n" +
 	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12M\n" +
 	"\x18oversubscribed_resources\x18\x02 \x03(\v2\x12.mesos.v1.ResourceR\x17oversubscribedResources\x12F\n" +
@@ -1412,7 +1431,8 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\n" +
 	"impediment\x18d \x01(\tR\n" +
 	"impediment\x123\n" +
-	"\btroubles\x18e \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x1aA\n" +
+	"\btroubles\x18e \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12'\n" +
+	"\x0fcollects_images\x18f \x01(\bR\x0ecollectsImages\x1aA\n" +
 	"\n" +
 	"Operations\x123\n" +
 	"\n" +

@@ -28,13 +28,15 @@ func referencesOf(j *job) (key string, definition *references.Definition) {
 	switch image := j.spec().Image; {
 	case strings.HasPrefix(image, "troupe.internal/"):
 		definition.Images = []string{image}
-	case image == "" && !j.submission.Confined: // A job with an image stays in its container.
+	case image != "":
+		definition.CachedImages = []string{image}
+	case !j.submission.Confined: // A job with an image stays in its container.
 		definition.HostAccess = "runs without an image"
 	}
 	for _, source := range slices.Sorted(maps.Values(j.spec().SecretEnv)) {
 		definition.Secrets = append(definition.Secrets, strings.TrimPrefix(source, "/"))
 	}
-	return fmt.Sprintf("%q %q %q %q", j.spec().Group, definition.HostAccess, definition.Images, definition.Secrets), definition
+	return fmt.Sprintf("%q %q %q %q", j.spec().Group, definition.HostAccess, j.spec().Image, definition.Secrets), definition
 }
 
 // refer updates the references for a new or changed job.

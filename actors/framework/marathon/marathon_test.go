@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -625,6 +626,9 @@ func (w *world) see(effects actortest.Effects) {
 			for _, group := range msg.Groups {
 				for _, definition := range group.Definitions {
 					fmt.Fprintln(&w.out, "reference", definition.Id, definition.AllImages())
+					if cached := definition.CachedImages; cached != nil {
+						fmt.Fprintln(&w.out, "  cached", regexp.MustCompile("sha256:0+").ReplaceAllString(fmt.Sprint(cached), ""))
+					}
 					if set := definition.Set; set != nil {
 						fmt.Fprintf(&w.out, "  set of %d, of which %d may be unavailable\n", set.Size, set.MaxUnavailable)
 					}

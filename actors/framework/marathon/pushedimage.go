@@ -14,6 +14,11 @@ import (
 
 // pushedImages returns those of an app or a pod, including the images of its volumes.
 func pushedImages(def *pb.App) []string {
+	return slices.DeleteFunc(allImages(def), func(name string) bool { return !images.IsPushed(name) })
+}
+
+// allImages is like pushedImages, and includes the images of other registries.
+func allImages(def *pb.App) []string {
 	names := []string{definition.ImageOf(def)}
 	for _, container := range def.GetPod().GetContainers() {
 		names = append(names, container.GetImage().GetId())
@@ -21,7 +26,7 @@ func pushedImages(def *pb.App) []string {
 	for _, volume := range def.GetContainer().GetVolumes() {
 		names = append(names, volume.GetImage())
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return !images.IsPushed(name) })
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
 // builtDigest returns the digest by which an app names a pushed image, as it does after a build; empty for other images.

@@ -16,7 +16,7 @@ import (
 )
 
 // With Config.PublishReferences, Marathon publishes two references for each app. The first describes its latest definition, and the second
-// lists the pushed images of all its versions.
+// lists the pushed images of all its versions, and the images that agents should keep.
 
 // reviewReferences marks an app whose record has changed.
 func (m *Marathon) reviewReferences(id string) {
@@ -51,7 +51,7 @@ func (m *Marathon) updateReferences() {
 		if a != nil {
 			record = a.record
 		}
-		versions := &references.Definition{Kind: images.App, Id: id, Prepared: m.preparedKeys(record)}
+		versions := &references.Definition{Kind: images.App, Id: id, Prepared: m.preparedKeys(record), CachedImages: m.cachedImages(a)}
 		for _, one := range m.imagesOfVersions(record) {
 			if one.Current {
 				versions.Images = append(versions.Images, one.Images...)
@@ -67,6 +67,33 @@ func (m *Marathon) updateReferences() {
 		}
 		m.journal.Refer(id, appid.Parent(id), latest, versions)
 	}
+}
+
+// cachedImages returns the images of the latest, the stable and the previous working version of an app, which can be nil.
+func (m *Marathon) cachedImages(a *app) (cached []string) {
+	if a.definition() == nil {
+		return nil
+	}
+	history, stable := m.historyOf(a), a.record.GetRollout().GetStable().GetVersion()
+	all := history.Versions
+	if at := slices.IndexFunc(all, func(def *pb.App) bool { return def.GetVersion() == stable }); at > 0 {
+		history.Versions = all[at:] // The previous version stays until the deployment has succeeded.
+	}
+	previous := history.LastWorking(false)
+	versions := []string{a.definition().GetVersion(), a.record.GetRunning(), stable, previous, history.BeforeScaling(previous)}
+	for _, def := range all {
+		if !slices.Contains(versions, def.GetVersion()) {
+			continue
+		}
+		for _, name := range allImages(def) {
+			if image := pinned(a.record, def, name); image != nil {
+				name += "@" + image.GetDigest()
+			}
+			cached = append(cached, name)
+		}
+	}
+	slices.Sort(cached)
+	return slices.Compact(cached)
 }
 
 // referToWaitingImages keeps the master from removing the pushed images of definitions that an operation hasn't deployed yet.

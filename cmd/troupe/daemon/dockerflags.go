@@ -62,7 +62,6 @@ func (f *dockerFlags) fill(options *node.AgentOptions, images image.Options) {
 type imageFlags struct {
 	images    image.Options
 	providers string
-	garbage   image.GarbageConfig
 }
 
 func defineImageFlags(set *flags.Set, options *node.AgentOptions) *imageFlags {
@@ -78,7 +77,7 @@ func defineImageFlags(set *flags.Set, options *node.AgentOptions) *imageFlags {
 	set.TextVar(&f.images.Dir, "docker_store_dir", "directory for pulled images (default: images/ in --work_dir)")
 	set.TextVar(&f.images.Config, "docker_config", "registry credentials in the format of ~/.docker/config.json, as JSON or file path")
 	set.JSONFunc("image_gc_config", `removal of unused images, in JSON: {"image_disk_headroom":0.1,"excluded_images":["alpine:3"]}`,
-		flags.Into(&f.garbage, image.ParseGarbageConfig))
+		flags.Into(&options.ImageGarbage, image.ParseGarbageConfig))
 	set.BoolVar(&options.Files.IgnoreRuntime, "docker_ignore_runtime", "ignore the program, environment and working directory of images")
 	set.Section("Volumes")
 	set.BoolVar(&options.Files.OwnDockerVolumes, "docker_volume_chown", "make the user of a task the owner of its Docker volumes (with docker/volume)")
@@ -94,10 +93,7 @@ func (f *imageFlags) fill(options *node.AgentOptions) {
 	}
 	options.Images = &f.images
 	f.images.CredentialFiles = []string{"/etc/troupe/docker.json", "/root/.docker/config.json"}
-	f.images.StallTimeout, f.images.DiskHeadroom, f.images.Excluded = options.FetcherStallTimeout, options.Agent.GcDiskHeadroom, f.garbage.Excluded
-	if f.garbage.DiskHeadroom != nil {
-		f.images.DiskHeadroom = *f.garbage.DiskHeadroom
-	}
+	f.images.StallTimeout = options.FetcherStallTimeout
 }
 
 // check returns an error for invalid values. Without image providers, the other flags have no effect and aren't

@@ -104,10 +104,12 @@ func (l *Ledger) path(image string) string {
 	return filepath.Join(l.Dir, fmt.Sprintf("%x", sha256.Sum256([]byte(image))))
 }
 
-// read returns an empty entry if the file is missing, damaged or of another format.
-func (l *Ledger) read(image string) *entry {
+func (l *Ledger) read(image string) *entry { return readEntry(l.path(image)) }
+
+// readEntry returns an empty entry if the file is missing, damaged or of another format.
+func readEntry(path string) *entry {
 	found := &entry{}
-	if host.ReadJSON(l.path(image), found) != nil || found.Format != entryFormat {
+	if host.ReadJSON(path, found) != nil || found.Format != entryFormat {
 		return &entry{Format: entryFormat}
 	}
 	return found
@@ -194,6 +196,36 @@ func (l *Ledger) Forget(image string) error {
 		return err
 	}
 	return nil
+}
+
+// Own records that the agent has just pulled some content. Its entry has the ID as its name, so it stays when a tag moves.
+func (l *Ledger) Own(id string) error { return l.update(id, func(e *entry) { e.ID = id }) }
+
+// Touch notes a use of content that the ledger owns. After a failure, the content only seems older.
+func (l *Ledger) Touch(id string) { _ = os.Chtimes(l.path(id), time.Time{}, time.Now()) }
+
+// LastUses returns the time of the last pull or Touch, by the ID of the content.
+func (l *Ledger) LastUses() map[string]time.Time {
+	uses := map[string]time.Time{}
+	for _, path := range host.Glob(l.Dir, "*") {
+		id := readEntry(path).ID
+		if info, err := os.Stat(path); err == nil && id != "" && info.ModTime().After(uses[id]) {
+			uses[id] = info.ModTime()
+		}
+	}
+	return uses
+}
+
+// ForgetContent removes the entries of all names of deleted content.
+func (l *Ledger) ForgetContent(id string) (err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, path := range host.Glob(l.Dir, "*") {
+		if readEntry(path).ID == id {
+			err = errors.Join(err, os.Remove(path))
+		}
+	}
+	return err
 }
 
 // Copy gives another name of the same content the entry of an image.

@@ -85,7 +85,10 @@ func newPruneCommand() *cobra.Command {
 		Use:   "prune [GROUP|REPOSITORY]",
 		Short: "Delete old images to free disk space",
 		Long: `Delete the images without tags and users. With --keep, delete all but the newest images of each repository, with their tags. Apps
-can then no longer be rolled back to those. The images of current definitions and running tasks always stay.`,
+can then no longer be rolled back to those. The images of current definitions and running tasks always stay.
+
+The hosts also delete their unused copies of images, except for those of jobs and of the current and the previous working versions of
+apps. Without an argument, this includes the images of other registries.`,
 		Example: "  troupe image prune shop --keep=5 --dry_run",
 		Args:    cli.Arguments(0, 1, ""),
 	}
@@ -109,13 +112,10 @@ can then no longer be rolled back to those. The images of current definitions an
 		}
 		if !*dryRun && !*yes && (terminal.IsAttended() || request.Keep != nil) {
 			planned, err := prune(true)
-			if err != nil || len(planned.Images) == 0 {
+			if err != nil || len(planned.Images)+copiesIn(planned) == 0 {
 				return err
 			}
-			if !terminal.IsAttended() {
-				return cli.UsageError{Err: errors.New("nothing was deleted; without a terminal, --keep needs --yes")}
-			}
-			if err := terminal.Confirm("Delete " + count(len(planned.Images), "image") + "?"); err != nil {
+			if err := confirmRemoval(planned); err != nil {
 				return err
 			}
 		}
@@ -123,6 +123,25 @@ can then no longer be rolled back to those. The images of current definitions an
 		return err
 	})
 	return command
+}
+
+// copiesIn returns the number of images that the hosts remove.
+func copiesIn(removal images.Removal) (copies int) {
+	for _, host := range removal.Hosts {
+		copies += host.Images
+	}
+	return copies
+}
+
+// confirmRemoval asks only about pushed images, because the hosts can pull their copies again.
+func confirmRemoval(planned images.Removal) error {
+	switch {
+	case len(planned.Images) == 0:
+		return nil
+	case !terminal.IsAttended():
+		return cli.UsageError{Err: errors.New("nothing was deleted; without a terminal, --keep needs --yes")}
+	}
+	return terminal.Confirm("Delete " + count(len(planned.Images), "image") + "?")
 }
 
 func printRemoval(out io.Writer, removal images.Removal, dryRun bool) {
@@ -136,13 +155,21 @@ func printRemoval(out io.Writer, removal images.Removal, dryRun bool) {
 			fmt.Fprintln(out, cli.Printable("  this ends the rollback of "+user.ID+" to the version "+user.Version))
 		}
 	}
+	for _, host := range removal.Hosts {
+		if host.Images > 0 {
+			fmt.Fprintln(out, deleted, count(host.Images, "unused image"), "on", cli.Printable(host.Hostname))
+		}
+		if host.Error != "" {
+			fmt.Fprintln(out, cli.Printable("unused images may remain on "+host.Hostname+": "+host.Error))
+		}
+	}
 	switch {
 	case removal.Untagged != "":
 		fmt.Fprintf(out, "deleted the tag %s; its image has other tags or users\n", cli.Printable(removal.Untagged))
-	case len(removal.Images) == 0:
-		fmt.Fprintln(out, "nothing to delete")
-	default:
+	case len(removal.Images) > 0:
 		fmt.Fprintln(out, freed, units.FormatSize(removal.Bytes), "on each master")
+	case copiesIn(removal) == 0:
+		fmt.Fprintln(out, "nothing to delete")
 	}
 }
 
