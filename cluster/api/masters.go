@@ -153,13 +153,18 @@ func (m *Master) leads(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-// ready reports whether calls are accepted, which requires that this master leads and has recovered its registry.
+// ready reports whether calls are accepted, which requires that this master leads and has recovered its registry. A request that names
+// its cluster is refused by the masters of any other.
 func (m *Master) ready(w http.ResponseWriter, r *http.Request) bool {
 	if !m.leads(w, r) {
 		return false
 	}
 	if !m.view.Self().Recovered {
 		web.Recovering("Master").Send(w)
+		return false
+	}
+	if founded := r.Header.Get(calls.FoundedHeader); founded != "" && founded != w.Header().Get(calls.FoundedHeader) {
+		web.Refuse(http.StatusConflict, "The masters' state was replaced after the election of this instance").Send(w)
 		return false
 	}
 	return true

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -64,6 +65,9 @@ func (s *Scheduler) postCall(e *pendingRequest, call *schedulerv1.Call, streamID
 	header := http.Header{"Content-Type": {s.config.Codec.contentType}}
 	if call.GetType() == schedulerv1.Call_SUBSCRIBE {
 		header.Set(calls.PreferHeader, calls.Batches)
+		if founded := s.config.Epoch >> 32; founded != 0 { // see epochOf in actors/quorum
+			header.Set(calls.FoundedHeader, strconv.FormatUint(founded, 10))
+		}
 	}
 	return s.post(e, callsPath, header, body, streamID)
 }

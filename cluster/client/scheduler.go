@@ -55,6 +55,9 @@ type Config struct {
 	Heard func(*schedulerv1.Event)
 	// Check returns an error if the response of a master must be ignored; optional.
 	Check func(*http.Response) error
+	// Epoch is that in which the masters' quorum has elected this instance; optional. Masters that were restored since refuse its
+	// subscription, because its framework ID belongs to the replaced state.
+	Epoch uint64
 	Log   zerolog.Logger
 }
 

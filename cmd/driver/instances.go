@@ -189,6 +189,10 @@ func (i *Instance) lead(
 		}
 		return inherit(store), closeStore, nil
 	}
+	if i.ByMasters {
+		config := *options.HTTP
+		config.Epoch, options.HTTP = now.Epoch, &config
+	}
 	select {
 	case <-i.abdicated: // for an earlier term
 	default:
