@@ -32,7 +32,12 @@ A server that has the key of a host stays that host. The command updates its nam
 Later hosts get the settings that you gave the hosts of the masters.`,
 		Example: `  troupe host add --name=production root@203.0.113.1 root@203.0.113.2 root@203.0.113.3
   troupe host add ann@host4 --package=troupe.deb --set=agent.gc_delay=2days`,
-		Args: cli.Arguments(1, cli.Any, "SSH destinations, such as root@203.0.113.1"),
+		Args: func(command *cobra.Command, args []string) error {
+			if isBatch, _ := command.Flags().GetBool("batch"); isBatch {
+				return nil
+			}
+			return cli.Arguments(1, cli.Any, "SSH destinations, such as root@203.0.113.1")(command, args)
+		},
 	}
 	set := flags.On(command.Flags())
 	file := set.Text("package", "", remote.PackageUsage)
@@ -40,8 +45,9 @@ Later hosts get the settings that you gave the hosts of the masters.`,
 	isNew := set.Bool("new", false, "create a new cluster instead of using that of the current context")
 	name := set.Text("name", "", "name of the cluster and its context; with a new name, empty servers form a new cluster")
 	network := set.Text("network", "", "network in which the hosts reach each other, such as 10.0.0.0/24 (default: a private one, if they share it)")
+	batch := set.Bool("batch", false, "start the batch queue on the hosts of the masters; needs no HOST for an existing cluster")
 	atCluster(command, func(ctx context.Context, c *cluster, args []string) (err error) {
-		a := &addition{cluster: c, file: *file}
+		a := &addition{cluster: c, file: *file, batch: *batch}
 		if a.given, err = parseSettings(*texts); err != nil {
 			return cli.UsageError{Err: err}
 		}
@@ -69,10 +75,11 @@ Later hosts get the settings that you gave the hosts of the masters.`,
 // addition is one call of `troupe host add`.
 type addition struct {
 	*cluster
-	// file, given and network are the values of --package, --set and --network.
+	// file, given, network and batch are the values of --package, --set, --network and --batch.
 	file    string
 	given   settings
 	network netip.Prefix
+	batch   bool
 
 	// machines are the servers that the user has named. pending are the machines that aren't hosts of the cluster yet.
 	machines, pending []*machine
@@ -104,6 +111,8 @@ func (a *addition) prepare(ctx context.Context, destinations []string, isNew boo
 	}
 	if len(a.hosts) > 0 {
 		fmt.Fprint(a.notes, target.Describe())
+	} else if len(destinations) == 0 {
+		return cli.UsageError{Err: errors.New("a new cluster needs SSH destinations, such as root@203.0.113.1")}
 	}
 	if err := a.includeStranded(ctx); err != nil {
 		return err
@@ -266,7 +275,7 @@ func (a *addition) run(ctx context.Context) error {
 	if err := a.awaitHosts(ctx, a.machines); err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{a.updateNames, a.awaitServices, a.forgetFormerNames, a.publishAddresses} {
+	for _, step := range []func(context.Context) error{a.updateNames, a.awaitServices, a.forgetFormerNames, a.publishAddresses, a.startBatch} {
 		if err := step(ctx); err != nil {
 			return err
 		}

@@ -88,6 +88,7 @@ fact records sh -c 'troupe join --update --help > /dev/null && echo yes'
 fact key ls /etc/troupe/ssl/ca.key
 fact master systemctl is-active troupe-master
 fact enabled systemctl is-enabled troupe-master
+fact batch systemctl is-enabled troupe-batch
 fact addresses hostname -I
 fact advertised sed -n 's/^advertise_ip: *["'\'']\?\([0-9a-f.:]*\).*/\1/p' /etc/troupe/agent.yaml
 fact routes cat /proc/net/route

@@ -108,6 +108,9 @@ func (c *cluster) join(ctx context.Context, inviter *host, m *machine, asMaster,
 	if m.authority == "" { // On an existing host, the operator may have disabled the balancer.
 		script = stopMaster + "systemctl --quiet enable troupe-lb" + joinCluster
 	}
+	if asMaster && inviter.machine.facts["batch"] == "enabled" {
+		script += enableBatch + "\n"
+	}
 	output, err := m.Change(ctx, script+"! systemctl --quiet is-enabled troupe-lb || systemctl start troupe-lb", values)
 	if err != nil {
 		return fmt.Errorf("join %w", err)
