@@ -42,7 +42,7 @@ func (g *Grants) Lead(store *Store) {
 		return
 	}
 	if store != nil {
-		store.learned = g.learn
+		store.learned, store.memory = g.learn, &g.memory
 	}
 	g.store.Store(store)
 }
@@ -164,10 +164,10 @@ func (g *Grants) ofNode(name string) Principal {
 
 func (l *limits) add(grantee *local.Grantee) {
 	for _, grant := range grantee.GetGrants() {
-		level, _ := rights.ParseLevel(grant.Level) // A level of a later version allows nothing.
-		l.levels[grant.Group] = max(l.levels[grant.Group], level)
-		if grant.User != "" {
-			l.users[grant.Group] = grant.User
+		level, _ := rights.ParseLevel(grant.GetLevel()) // A level of a later version allows nothing.
+		l.levels[grant.GetGroup()] = max(l.levels[grant.GetGroup()], level)
+		if grant.GetUser() != "" {
+			l.users[grant.GetGroup()] = grant.GetUser()
 		}
 	}
 }

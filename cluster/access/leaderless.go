@@ -25,6 +25,8 @@ type grantsMemory struct {
 	limited  atomic.Pointer[[]string] // sorted; see limited.go
 	saved    atomic.Bool
 
+	revocations atomic.Pointer[Revocations] // see revocations.go
+
 	mu   sync.Mutex // held during a change
 	save func(enforced bool) error
 }
@@ -48,7 +50,7 @@ func (m *grantsMemory) setLocked(enforced bool) {
 }
 
 // Remember lets this master know after a restart whether the cluster has had a grant. saved is the value of the last call
-// of save; nil: there was none. save must also store Limited. Call Remember before the first request.
+// of save; nil: there was none. save must store the Record. Call Remember before the first request.
 func (g *Grants) Remember(saved *bool, save func(enforced bool) error) {
 	g.memory.enforced.Store(saved)
 	g.memory.saved.Store(saved != nil)

@@ -162,8 +162,9 @@ func TestMastersSaveWhatTheyLearn(t *testing.T) {
 	l.Grants.Services = nil
 	l.Grants.Remember(new(true), save) // The registry is that of an older backup.
 	l.mustGrant("ann", rights.Viewer, "/shop")
+	l.mustGrant("ann", rights.Admin, "/shop")
 	l.mustGrant("ann", rights.None, "/shop")
-	if !slices.Equal(saved, []bool{false, true}) {
+	if !slices.Equal(saved, []bool{false, true, true}) { // after the first read, the first grant and the revocation
 		t.Errorf("the leader has saved %v", saved)
 	}
 

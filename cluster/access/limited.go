@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/http"
 	"slices"
@@ -60,7 +61,11 @@ func (g *Grants) SynchronizeLimited(ctx context.Context) error {
 	}
 	store := g.store.Load()
 	if store == nil {
-		return g.exchangeLimited(ctx)
+		leader, found := g.LeaderAsService()
+		if !found {
+			return nil
+		}
+		return errors.Join(g.exchangeLimited(ctx, leader), g.exchangeRevocations(ctx, leader))
 	}
 	table, err := store.table(ctx)
 	if err != nil || !table.enforced { // An entry would hide that all grants are lost.
@@ -94,11 +99,7 @@ func (g *Grants) LeaderAsService() (leader rest.Client, found bool) {
 	return leader, false
 }
 
-func (g *Grants) exchangeLimited(ctx context.Context) error {
-	leader, found := g.LeaderAsService()
-	if !found {
-		return nil
-	}
+func (g *Grants) exchangeLimited(ctx context.Context, leader rest.Client) error {
 	var known []string
 	if _, err := leader.Call(ctx, http.MethodGet, LimitedPath, nil, &known); err != nil {
 		return err

@@ -25,6 +25,8 @@ type Store struct {
 	cache registrycache.Cache[grantTable]
 	// learned is called with the lock for each table that the registry contains; optional.
 	learned func(*grantTable)
+	// memory keeps the revocations beyond the term; optional.
+	memory *grantsMemory
 	// notedTokens contains the tokens whose use is being stored.
 	notedTokens sync.Map
 }
@@ -100,9 +102,9 @@ func (s *Store) read(ctx context.Context) *grantTable {
 		if err != nil {
 			return nil, err
 		}
-		grantees := make(map[string]*local.Grantee, len(listed.Grantees))
-		for _, one := range listed.Grantees {
-			grantees[one.Principal] = one
+		grantees, err := s.revokeAgain(ctx, listed.Grantees)
+		if err != nil {
+			return nil, err
 		}
 		return s.newTable(listed.Enforced, grantees), nil
 	})
@@ -141,16 +143,22 @@ func (s *Store) update(ctx context.Context, dryRun bool, edit func(grantees map[
 		return err
 	}
 	change := difference(before.grantees, after)
+	revocations := s.memory.knownRevocations().stamp(change, before.grantees)
 	if size := proto.Size(change); size > largestWrite {
 		return invalid("the change has %d KB, over the limit of %d KB; change fewer principals at once", size>>10, largestWrite>>10)
 	} else if size == 0 || dryRun {
 		return nil
 	}
-	if err := s.cache.Write(ctx, s.Ask, &local.ApplyRegistryOperation{Operation: &local.ApplyRegistryOperation_SetGrantees{SetGrantees: change}}); err != nil {
+	if err := s.write(ctx, change); err != nil {
 		return fmt.Errorf("failed to store the change, which may or may not be in effect: %w", err)
 	}
+	s.memory.addRevocations(revocations)
 	s.cache.Set(s.newTable(true, after))
 	return nil
+}
+
+func (s *Store) write(ctx context.Context, change *local.SetGrantees) error {
+	return s.cache.Write(ctx, s.Ask, &local.ApplyRegistryOperation{Operation: &local.ApplyRegistryOperation_SetGrantees{SetGrantees: change}})
 }
 
 func difference(before, after map[string]*local.Grantee) *local.SetGrantees {

@@ -3,10 +3,12 @@ package api
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/messages/local"
@@ -66,4 +68,34 @@ func (m *Master) frameworkData(ctx context.Context) (stored []*local.FrameworkDa
 		}
 	}
 	return stored, nil
+}
+
+// revocations handles access.RevocationsPath, which Mesos doesn't have. It needs no leader, because a restore may have none.
+func (m *Master) revocations(w http.ResponseWriter, r *http.Request) {
+	if !web.Allow(w, r, http.MethodGet, http.MethodPost) {
+		return
+	}
+	check := m.onlyServices
+	if r.Method != http.MethodPost && adminOfRoot(r) == nil {
+		check = adminOfRoot
+	}
+	if !m.authenticated(check)(w, r) {
+		return
+	}
+	if m.config.Access == nil || m.config.Access.Grants == nil {
+		web.NotFound().Send(w)
+		return
+	}
+	if r.Method != http.MethodPost {
+		web.Value(w, http.StatusOK, m.config.Access.Grants.Revocations())
+		return
+	}
+	const largest = 32 << 20
+	var others []access.Revocation
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, largest)).Decode(&others); err != nil {
+		web.BadRequest("Invalid request: %v", err).Send(w)
+		return
+	}
+	m.config.Access.Grants.AddRevocations(r.Context(), others)
+	web.Value(w, http.StatusOK, struct{}{})
 }

@@ -145,6 +145,8 @@ func (m *Master) endpoints() endpoints {
 			"The grants in the caller's groups. POST changes some: a list with principal, level and group. The level none revokes a grant.", m.grants.ServeGrants},
 		{"/tokens", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
 			"The tokens of the groups that the caller administers. POST creates one: name, grants and validity in seconds. DELETE /tokens/NAME revokes it.", m.grants.ServeTokens},
+		{access.RevocationsPath, access.Rule{Realm: access.ReadOnly, Identify: true},
+			"The revocations of tokens and grants that this master has recorded, which a restore doesn't undo. POST is only for other masters.", m.revocations},
 		{"/rights", access.Rule{Realm: access.ReadOnly, Identify: true, Anybody: true}, "The caller's principal, and the actions that the ACLs allow it for at least some objects.",
 			m.rights},
 	}...)

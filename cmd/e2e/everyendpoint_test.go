@@ -83,6 +83,7 @@ var masterRequests = []endpointRequest{
 	{"GET", "/master/rights", "", ok, ""},
 	{"GET", "/master/access", "", ok, ""},
 	{"GET", "/master/tokens", "", ok, ""},
+	{"GET", "/master/revocations", "", ok, ""},
 	{"GET", "/master/services", "", ok, ""},
 	{"GET", "/master/services/none/v2/apps", "", http.StatusNotFound, ""},
 	{"GET", "/master/session", "", ok, ""},

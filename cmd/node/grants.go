@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -24,35 +23,21 @@ func (f *front) grants() *access.Grants {
 	return nil
 }
 
-// grantsFile is the file in a master's work directory that contains a grantsRecord.
-const grantsFile = "grants.json"
-
-// grantsRecord is what a master knows about the grants before it has reached a leader.
-type grantsRecord struct {
-	Format int `json:"format"`
-	// Enforced means that the cluster has had a grant.
-	Enforced bool `json:"enforced"`
-	// Limited contains the credentials that have had a grant.
-	Limited []string `json:"limited,omitempty"`
-}
-
-const grantsFormat = 1
-
 // rememberGrants keeps the record of a master in a directory. One that can't be read counts as a record of grants.
 func rememberGrants(grants *access.Grants, workDir string, log zerolog.Logger) {
-	path := filepath.Join(workDir, grantsFile)
+	path := filepath.Join(workDir, access.RecordFile)
 	var saved *bool
-	if content, err := os.ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
-		var record grantsRecord
-		saved = new(json.Unmarshal(content, &record) != nil || record.Format != grantsFormat || record.Enforced)
+	if record, err := access.ReadRecord(workDir); !errors.Is(err, fs.ErrNotExist) {
+		saved = new(err != nil || record.Enforced)
 		grants.AddLimited(record.Limited)
+		grants.AddRevocations(context.Background(), record.Revocations)
 	}
 	warnings := log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Hour})
 	grants.Remember(saved, func(enforced bool) error {
-		content, _ := json.Marshal(grantsRecord{grantsFormat, enforced, grants.Limited()}) // All its values can be encoded.
+		content, _ := json.Marshal(grants.Record(enforced)) // All its values can be encoded.
 		err := durable.File{Path: path, Mode: 0o600, FolderMode: 0o700}.Write(content)
 		if err != nil {
-			warnings.Warn().Err(err).Msg("failed to record who is limited by grants")
+			warnings.Warn().Err(err).Msg("failed to record the limited credentials and the revocations")
 		}
 		return err
 	})
@@ -98,7 +83,7 @@ func (f *front) unprotected(ctx context.Context) []*trouble.Trouble {
 	}
 	found := handler.Unprotected(ctx)
 	if err := f.grants().SynchronizeLimited(ctx); err != nil { // This is usual during a failover or an upgrade.
-		f.options.Log.Debug().Err(err).Msg("failed to synchronize the limited credentials; retrying")
+		f.options.Log.Debug().Err(err).Msg("failed to synchronize the record of grants; retrying")
 	}
 	return found
 }

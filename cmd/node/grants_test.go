@@ -62,7 +62,7 @@ func TestMastersRememberGrants(t *testing.T) {
 	})
 	for _, dir := range dirs {
 		hosttest.Eventually(t, "the master records the grant", func() error {
-			if content, err := os.ReadFile(filepath.Join(dir, grantsFile)); !strings.Contains(string(content), "true") {
+			if content, err := os.ReadFile(filepath.Join(dir, access.RecordFile)); !strings.Contains(string(content), "true") {
 				return fmt.Errorf("%s, %v", content, err)
 			}
 			return nil
@@ -84,14 +84,14 @@ func TestMastersRememberGrants(t *testing.T) {
 
 // Users read from a master without a leader only if it has a valid record of a cluster without grants.
 func TestRecordOfGrants(t *testing.T) {
-	stored, err := os.ReadFile("testdata/grants/format1/" + grantsFile)
+	stored, err := os.ReadFile("testdata/grants/format1/" + access.RecordFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for content, want := range map[string]int{string(stored): 200, "": 503, "{": 503, `{"format":2}`: 503} {
 		members, dir := twoAddresses(t), processtest.TempDir(t)
 		if content != "" { // Version 0.1.0 has no record.
-			if err := os.WriteFile(filepath.Join(dir, grantsFile), []byte(content), 0o600); err != nil {
+			if err := os.WriteFile(filepath.Join(dir, access.RecordFile), []byte(content), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -123,17 +123,48 @@ func TestMastersExchangeLimitedCredentials(t *testing.T) {
 	hosttest.Long(t)
 	members, dirs := twoAddresses(t), []string{processtest.TempDir(t), processtest.TempDir(t)}
 	for i, name := range []string{"ann", "bob"} {
-		if err := os.WriteFile(filepath.Join(dirs[i], grantsFile), fmt.Appendf(nil, `{"format":1,"enforced":true,"limited":[%q]}`, name), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dirs[i], access.RecordFile), fmt.Appendf(nil, `{"format":1,"enforced":true,"limited":[%q]}`, name), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		startClosed(t, dirs[i], members[i], members...)
 	}
 	for _, dir := range dirs {
 		hosttest.Eventually(t, "the master records both", func() error {
-			if content, err := os.ReadFile(filepath.Join(dir, grantsFile)); !strings.Contains(string(content), `["ann","bob"]`) {
+			if content, err := os.ReadFile(filepath.Join(dir, access.RecordFile)); !strings.Contains(string(content), `["ann","bob"]`) {
 				return fmt.Errorf("%s, %v", content, err)
 			}
 			return nil
 		})
+	}
+}
+
+// Each master learns the stored revocations of the other, whichever of them leads. Only services may add any.
+func TestMastersExchangeRevocations(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	sample, err := os.ReadFile("testdata/grants/revocations/" + access.RecordFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	members, dirs := twoAddresses(t), []string{processtest.TempDir(t), processtest.TempDir(t)}
+	for i, content := range []string{string(sample), `{"format":1,"enforced":true,"revocations":[{"principal":"group:dev","time":1,"deleted":true}]}`} {
+		if err := os.WriteFile(filepath.Join(dirs[i], access.RecordFile), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		startClosed(t, dirs[i], members[i], members...)
+	}
+	for _, dir := range dirs {
+		hosttest.Eventually(t, "the master records all revocations", func() error {
+			record, err := access.ReadRecord(dir)
+			ann := record.Revocations.Apply(&local.Grantee{Principal: "ann", Grants: []*local.Grant{{Group: "/shop", Level: "admin"}}})
+			if len(ann.Grants) != 1 || ann.Grants[0].Level != "viewer" || record.Revocations.Apply(&local.Grantee{Principal: "group:dev"}) != nil ||
+				record.Revocations.Apply(&local.Grantee{Principal: "token:ci", Token: &local.AccessToken{Digest: []byte("ci")}}) != nil {
+				return fmt.Errorf("%v, %v", record, err)
+			}
+			return nil
+		})
+	}
+	if status := statusFor(t, "ann", http.MethodPost, members[0], access.RevocationsPath, "[]"); status == http.StatusOK {
+		t.Error("a user can add revocations")
 	}
 }
