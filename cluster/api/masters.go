@@ -89,6 +89,7 @@ func (m *Master) restoreQuorum(w http.ResponseWriter, r *http.Request) {
 		web.BadRequest("Expecting a UUID in 'id'").Send(w)
 		return
 	}
+	backup.DropOutdatedReferences()
 	question, err := quorum.Question(backup, query.Get("force") == "true", query.Get("id"))
 	if err != nil {
 		web.BadRequest("The backup can't be restored: %v", err).Send(w)

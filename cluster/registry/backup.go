@@ -63,7 +63,6 @@ func (b Backup) Write(out io.Writer) error {
 		}
 	}
 	header := proto.CloneOf(b.Header)
-	b.Entries = withoutReferences(b.Entries)
 	header.Magic, header.Format, header.Entries, header.Frameworks = backupMagic, 1, uint64(len(b.Entries)), uint64(len(parts))
 	if header.Frameworks > 0 {
 		header.Format = formatWithFrameworks
@@ -102,10 +101,12 @@ func writeMessage(out io.Writer, msg proto.Message) error {
 // ReadBackup reads a file that WriteBackup wrote. It fails with ErrNoBackup, ErrNewerBackup or ErrDamagedBackup.
 func ReadBackup(in io.Reader) (*local.BackupHeader, []*local.Entry, error) {
 	whole, err := ReadWholeBackup(in)
+	whole.Frameworks = nil
+	whole.DropOutdatedReferences()
 	return whole.Header, whole.Entries, err
 }
 
-// ReadWholeBackup is like ReadBackup, but includes framework data.
+// ReadWholeBackup is like ReadBackup, but includes framework data and all references. Call DropOutdatedReferences before a restore.
 func ReadWholeBackup(in io.Reader) (whole Backup, err error) {
 	b := &backupReader{records: codec.NewRecordReader(in, largestRecord), sum: sha256.New()}
 	record, err := b.records.Next()
@@ -132,7 +133,6 @@ func ReadWholeBackup(in io.Reader) (whole Backup, err error) {
 	if err != nil {
 		return whole, fmt.Errorf("%w: %w", ErrDamagedBackup, err)
 	}
-	read.Entries = withoutReferences(read.Entries) // A backup has references if an earlier version has copied it from a master's log.
 	for _, part := range parts {
 		if n := len(read.Frameworks); n > 0 && read.Frameworks[n-1].Framework == part.Framework {
 			read.Frameworks[n-1].Entries = append(read.Frameworks[n-1].Entries, part.Entries...)

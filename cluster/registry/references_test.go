@@ -2,6 +2,7 @@ package registry
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -21,19 +22,37 @@ func TestBackupHasStopGrants(t *testing.T) {
 	}
 }
 
-// After a restore, the references of a framework are missing until it publishes them again.
-func TestBackupHasNoReferences(t *testing.T) {
-	complete, _ := proto.Marshal(&local.RegisteredFramework{References: references.State_COMPLETE})
+// References return with the definitions of their framework. Those of other frameworks are missing until they are published again.
+func TestReferencesReturnWithDefinitions(t *testing.T) {
+	saved := Backup{
+		Header:     &local.BackupHeader{},
+		Frameworks: []*local.FrameworkData{{Framework: "chronos", Entries: []*local.Entry{{Key: keyFrameworkID, Value: []byte("inside")}}}},
+	}
+	for _, id := range []string{"inside", "outside"} {
+		framework, _ := proto.Marshal(&local.RegisteredFramework{References: references.State_COMPLETE})
+		reference, _ := proto.Marshal(&references.Stored{FrameworkId: id})
+		saved.Entries = append(saved.Entries, &local.Entry{Key: "framework/" + id, Value: framework}, &local.Entry{Key: "reference/1/" + id, Value: reference})
+	}
 	var file bytes.Buffer
-	if err := WriteBackup(&file, &local.BackupHeader{}, []*local.Entry{{Key: "framework/f", Value: complete}, {Key: "reference/1/k"}}); err != nil {
+	if err := saved.Write(&file); err != nil {
 		t.Fatal(err)
 	}
-	header, entries, err := ReadBackup(&file)
-	if err != nil || header.Entries != 1 || len(entries) != 1 {
-		t.Fatal(header, entries, err)
+	describe := func(entries []*local.Entry) (text string) {
+		for _, entry := range entries {
+			framework := &local.RegisteredFramework{}
+			if text += entry.Key + " "; strings.HasPrefix(entry.Key, "framework/") && proto.Unmarshal(entry.Value, framework) == nil {
+				text += framework.References.String() + " "
+			}
+		}
+		return text
 	}
-	restored := &local.RegisteredFramework{}
-	if err := proto.Unmarshal(entries[0].Value, restored); err != nil || restored.References != references.State_MISSING {
-		t.Error(restored, err)
+	whole, err := ReadWholeBackup(bytes.NewReader(file.Bytes()))
+	whole.DropOutdatedReferences()
+	if got, want := describe(whole.Entries), "framework/inside COMPLETE reference/1/inside framework/outside MISSING "; err != nil || got != want {
+		t.Errorf("with the data of frameworks: got %q, %v, want %q", got, err, want)
+	}
+	_, entries, err := ReadBackup(&file)
+	if got, want := describe(entries), "framework/inside MISSING framework/outside MISSING "; err != nil || got != want {
+		t.Errorf("without it: got %q, %v, want %q", got, err, want)
 	}
 }

@@ -128,14 +128,16 @@ func TestReleasedClusterFromBackup(t *testing.T) {
 	})
 }
 
-// All hosts are lost.
+// All hosts are lost. Deployers don't wait for the batch queue, which a new cluster lacks.
 func TestReleasedClusterFromKit(t *testing.T) {
 	forEachRelease(t, func(c releasedCluster) {
 		c.remove(append(releasedMasters, "agent")...)
-		c.startAll(slices.Concat(releasedMasters, releasedServices, []string{"agent"})...)
+		c.startAll(append(releasedMasters, "marathon", "chronos", "agent")...)
 		c.await("agents", "active")
 		c.await("app list", "")
-		c.run(0, "", "restore --kit=recovery.kit --credential=service.credential", "/blog/data: ready")
+		c.run(0, "", "restore --kit=recovery.kit --credential=service.credential", "/blog/data: ready", "`troupe host add --batch`")
+		c.await("secret set shop/new --file=ci.credential --credential=ci.credential", "")
+		c.start("batch-queue")
 		c.check()
 	})
 }

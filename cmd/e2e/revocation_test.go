@@ -171,15 +171,18 @@ func TestRevocationInQuorum(t *testing.T) {
 	}
 	check("after the revocation")
 
-	const revived = "token ci: deployer of /shop"
-	if got := c.must("restore", backup, "--masters="+c.zk, "--dry_run"); !strings.Contains(got.stdout, revived) || strings.Contains(c.must("token", "list").stdout, "/shop") {
+	const listed = "stay revoked:\n  token ci: deployer of /shop"
+	if got := c.must("restore", backup, "--masters="+c.zk, "--dry_run"); !strings.Contains(got.stdout, listed) || strings.Contains(c.must("token", "list").stdout, "/shop") {
 		t.Errorf("the dry run: %v", got)
 	}
-	if got := c.must("restore", backup, "--masters="+c.zk, "--force"); !strings.Contains(got.stderr, revived) {
+	if got := c.must("restore", backup, "--masters="+c.zk, "--force"); !strings.Contains(got.stderr, listed) {
 		t.Errorf("the restore: %v", got)
 	}
 	leader = c.leader()
 	check("after the restore")
+	if got := c.must("token", "list"); strings.Contains(got.stdout, "/shop") {
+		t.Errorf("the token is valid again: %v", got)
+	}
 	if got := c.join(leader, "host4").Name; got != "host4_2" {
 		t.Errorf("after the restore, a second host4 joins as %s", got)
 	}
@@ -225,11 +228,17 @@ func TestRevocationInRegistry(t *testing.T) {
 		t.Error("the master has forgotten hosts")
 	}
 	master.kill(syscall.SIGKILL)
-	if got := c.must("restore", backup, "--work_dir="+workDirOf(t, master), "--force"); !strings.Contains(got.stderr, "token ci: viewer of /") {
+	if got := c.must("restore", backup, "--work_dir="+workDirOf(t, master), "--force"); !strings.Contains(got.stderr, "stay revoked:\n  token ci: viewer of /") {
 		t.Errorf("the restore: %v", got)
 	}
 	if master.restart(); c.accepts(c.leader(), member.Credential) {
 		t.Error("an older backup has revived the host")
+	}
+	if got := c.must("token", "list"); strings.Contains(got.stdout, "viewer") {
+		t.Errorf("the token is valid again: %v", got)
+	}
+	if got := c.must("restore", backup, "--work_dir="+t.TempDir()); !strings.Contains(got.stderr, "no revocation is known:\n  token ci: viewer of /") {
+		t.Errorf("the restore on a new host: %v", got)
 	}
 }
 

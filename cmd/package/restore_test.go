@@ -2,10 +2,14 @@ package main
 
 import (
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
 // The only master's host is lost. Two new hosts restore the cluster from a backup and the data key, and from nothing else.
@@ -90,4 +94,56 @@ END`)
 	h.Await("troupe job list") // The kit has no state for Chronos.
 	h.MustRun("troupe restore --kit=/home/eve/recovery.kit | grep 'nothing is left to do'")
 	h.MustRun("test ! -e /etc/troupe/ssl/host.crt")
+}
+
+// A laptop rehearses the restore of a cluster with a replicated database and the batch queue on one server, and then returns the real
+// cluster to a backup.
+func TestRestoreFromLaptop(t *testing.T) {
+	hosttest.Slow(t, "hosts")
+	s := newSite(t)
+	s.serveRepository()
+	s.serveImages(map[string]v1.Image{"db": imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t))})
+	l := s.addLaptop()
+	first, second, spare := s.addServer(), s.addServer(), s.addServer()
+	prints := func(command string, expressions ...string) {
+		t.Helper()
+		output := l.must(command + " 2>&1")
+		t.Log(output)
+		for _, expression := range expressions {
+			if !regexp.MustCompile(expression).MatchString(output) {
+				t.Errorf("the output of %s doesn't match %s", command, expression)
+			}
+		}
+	}
+	const registry = " --set=agent.docker_registry=http://10.0.0.254:5000"
+	l.must("troupe host add --name=production --batch root@10.0.0.1 root@10.0.0.2" + registry)
+	first.installRestic()
+	second.installRestic()
+	l.must(`echo '{id: /shop/db, members: 2, cmd: "echo started >> /data/starts; exec sleep 1000", cpus: 0.1, mem: 32,
+		healthChecks: [{protocol: COMMAND, command: {value: "true"}}],
+		container: {docker: {image: db}, volumes: [{containerPath: /data, persistent: {name: db}}]}}' | troupe apply -`)
+	l.must("echo one | troupe secret set shop/key; umask 077; troupe token create ci --deployer=/shop > ci; troupe token create old --viewer=/ > old")
+	l.Await(asUser(`troupe volume list -o json | grep -c '"lastUsedAt": "2' | grep -x 2`))
+	l.must("troupe snapshot setup --to=" + repository + " --kit=recovery.kit && troupe backup cluster.backup && troupe token revoke old")
+
+	l.must("troupe host add --new --name=drill root@10.0.0.3" + registry)
+	spare.installRestic()
+	const restore = "troupe restore --kit=recovery.kit --drill --context=drill"
+	const share = `echo '{"memberPolicy": {"shareHosts": true}}' | troupe app update /shop/db --file=-`
+	prints(restore+" --dry_run", "only 1 of the 2 members of /shop/db.*"+regexp.QuoteMeta(share), "`troupe host add --batch`", `no revocation is known:\n.*\n  token old`)
+	prints(restore, `(?s)generation.*shareHosts.*host add --batch.*the drill is ready`)
+	l.Await(asUser("echo two | troupe secret set shop/key --credential=ci --context=drill"))
+	l.must(shown(t, "batch", "troupe host add --batch") + " --context=drill && troupe batch list --context=drill")
+	l.Await(asUser("troupe frameworks --context=drill > frameworks && ! grep disconnected frameworks"))
+	l.must(share + " --context=drill --detach")
+	l.Await(asUser("troupe volume list --context=drill | grep -cw ready | grep -x 2"))
+	l.must("troupe app restart shop/db --context=drill")
+
+	s.addServer()
+	l.must("troupe host add root@10.0.0.4")
+	second.MustRun("systemctl is-active troupe-batch") // It has got a master.
+	prints("troupe restore cluster.backup --force --masters=10.0.0.1:5050,10.0.0.2:5050,10.0.0.4:5050", `stay revoked:\n  token old`, "leads the new cluster")
+	l.Await(asUser("echo two | troupe secret set shop/key --credential=ci"))
+	l.Await(asUser("troupe app list --credential=old 2>&1 | grep 401"))
+	prints("troupe restore cluster.backup --dry_run --masters=10.0.0.3:5050 --context=drill", "brings back no tokens")
 }

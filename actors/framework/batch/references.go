@@ -8,8 +8,10 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/journal"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/batch"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/references"
 )
 
@@ -83,6 +85,30 @@ func (q *queue) restoreReferences(s *framework.Session) {
 		q.refer(j)
 	}
 	q.Write(s)
+}
+
+// StoredReferences returns the references of the active jobs in a queue's sorted entries. It is not meant for use outside Troupe.
+func StoredReferences(entries []*local.Entry) (all []*references.Stored, err error) {
+	active := ordered.Map[string, *pb.Submission]{} // by the key of the progress
+	for _, entry := range entries {
+		submission, progress := &pb.Submission{}, &pb.Progress{}
+		if id, isJob := strings.CutPrefix(entry.Key, jobPrefix); isJob && !strings.Contains(id, "/") {
+			if journal.Read(entry, submission) != nil || submission.Job == nil {
+				return nil, fmt.Errorf("the entry %q is not a batch job", entry.Key)
+			}
+			active.Set(progressKey(submission.Id), submission)
+		} else if active.Has(entry.Key) && journal.Read(entry, progress) == nil && progress.Ended != 0 {
+			active.Delete(entry.Key)
+		}
+	}
+	seen := map[string]bool{}
+	for submission := range active.Values() {
+		if key, definition := referencesOf(&job{submission: submission}); !seen[key] && !definition.IsEmpty() {
+			seen[key] = true
+			all = append(all, &references.Stored{Group: path.Join("/", submission.Job.Group), Definition: definition})
+		}
+	}
+	return all, nil
 }
 
 // requireMaster refuses a job whose references need the master's confirmation while the queue is disconnected. The job couldn't be

@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/actors/registrar"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/predecessor"
 	"github.com/troupe-project/troupe/cluster/registry"
@@ -42,7 +43,7 @@ func newRestoreCommand() *cobra.Command {
 		Long: "Restore the masters' state from a file of `troupe backup`. The next master that leads waits for the agents and frameworks in the backup " +
 			"to re-register. With --masters, the masters must be running; they create a new cluster from the backup. Otherwise all masters must be stopped. " +
 			"A file that --force replaces is kept next to the new one, with the suffix .replaced. A state in ZooKeeper is saved as a backup " +
-			"next to FILE. The command first names the tokens and grants that were revoked since the backup, and that it brings back.\n\n" +
+			"next to FILE. Tokens and grants stay revoked if the masters have recorded that; the command lists those that it brings back.\n\n" +
 			"With --kit, restore apps, jobs, secrets, certificates, grants and volumes on a new, empty cluster. The command shows its plan first, " +
 			"and continues if it is repeated after an interruption. On a laptop, it requires --context.",
 		Example: "  troupe restore state.backup --masters=a:5050,b:5050,c:5050\n  troupe restore state.backup --work_dir=/var/lib/troupe/master\n" +
@@ -79,7 +80,13 @@ func newRestoreCommand() *cobra.Command {
 			r.warnings = command.OutOrStdout()
 		}
 		if *r.masters != "" {
+			if err := fromKit.useContextOf(cli.SplitList(*r.masters)); err != nil {
+				return err
+			}
 			return r.atMasters(command.Context(), command.OutOrStdout(), way, args[0])
+		}
+		if set.Changed("context") {
+			return cli.UsageError{Err: errors.New("flag --context requires --kit or --masters")}
 		}
 		if *r.dataKey != "" {
 			return cli.UsageError{Err: errors.New("flag --data_key requires running --masters; restore without it, start the masters, and run `troupe secret import-key`")}
@@ -102,8 +109,8 @@ type restore struct {
 	warnings    io.Writer
 }
 
-// readBackup reads a backup and verifies that it can be restored.
-func readBackup(path string) (registry.Backup, error) {
+// readBackup reads a backup, verifies that it can be restored, and adapts it to the state of the services that is restored with it.
+func (r restore) readBackup(path string) (registry.Backup, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return registry.Backup{}, fmt.Errorf("open backup: %w", err)
@@ -113,6 +120,14 @@ func readBackup(path string) (registry.Backup, error) {
 	if err == nil {
 		err = registrar.Check(backup.Entries)
 	}
+	restored := backup
+	if *r.masters == "" && !*r.quorum { // Only a quorum stores the state of services.
+		restored.Frameworks = nil
+	}
+	if err == nil {
+		err = recovery.AdaptServices(&restored)
+	}
+	backup.Entries = restored.Entries
 	if err != nil {
 		return registry.Backup{}, fmt.Errorf("restore %s: %w", path, err)
 	}
@@ -120,23 +135,25 @@ func readBackup(path string) (registry.Backup, error) {
 }
 
 // prepare adapts a backup to the entries that it replaces, and prints its effects. unreadable is the error from reading them.
-func (r restore) prepare(backup *registry.Backup, present []*local.Entry, unreadable error) {
+func (r restore) prepare(backup *registry.Backup, revocations access.Revocations, present []*local.Entry, unreadable error) {
 	if !*r.quorum { // All members need the same backup, but their logs can differ.
 		recovery.KeepSetup(backup, present)
 	}
-	r.nameRevived(*backup, present, unreadable)
+	r.keepRevoked(backup, revocations, present, unreadable)
+	r.nameLosses(*backup, present, unreadable)
 	recovery.WarnOfSetup(r.warnings, backup.Entries, present)
 }
 
 func (r restore) run(ctx context.Context, out io.Writer, path string) error {
-	backup, err := readBackup(path)
+	backup, err := r.readBackup(path)
 	if err != nil {
 		return err
 	}
 	put := func(store registry.Store) error { return r.replace(store, backup.Entries) }
 	if *r.workDir != "" {
 		present, err := r.presentOnDisk(ctx)
-		r.prepare(&backup, present.Entries, err)
+		record, _ := access.ReadRecord(*r.workDir) // Without it, the restore lists more permissions as valid.
+		r.prepare(&backup, record.Revocations, present.Entries, err)
 		if *r.quorum {
 			recovery.WarnOfLaterInstances(r.warnings, backup)
 			recovery.WarnOfErased(r.warnings, backup, present.Frameworks, err)
@@ -154,7 +171,7 @@ func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 		var saved string
 		err = r.inZooKeeper(ctx, func(store registry.Store) (err error) {
 			present, err := store.Fetch()
-			if r.prepare(&backup, present, err); *r.dryRun {
+			if r.prepare(&backup, nil, present, err); *r.dryRun {
 				return nil
 			}
 			if *r.force {
@@ -188,7 +205,7 @@ func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 
 // atMasters sends the backup to all running masters. They start a new cluster with it when all have written it to disk.
 func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFlags, path string) error {
-	backup, err := readBackup(path)
+	backup, err := r.readBackup(path)
 	if err != nil {
 		return err
 	}
@@ -218,11 +235,15 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 		}
 	}
 	present, err := backupAtMasters(ctx, access, before)
-	r.prepare(&backup, present.Entries, err)
+	r.prepare(&backup, revocationsAt(ctx, masters...), present.Entries, err)
+	recovery.StopReplaced(r.warnings, &backup, present)
 	if recovery.KeepInstances(r.warnings, &backup, present.Frameworks); err != nil {
 		recovery.WarnOfLaterInstances(r.warnings, backup)
 	}
 	recovery.KeepUncovered(r.warnings, &backup, present.Frameworks)
+	if leader, err := leaderAmong(access, before); err == nil {
+		recovery.Warn(r.warnings, recovery.AbsentServices(ctx, leader, backup))
+	}
 	if recovery.WarnOfErased(r.warnings, backup, present.Frameworks, err); *r.dryRun {
 		return nil
 	}
@@ -300,7 +321,7 @@ func (r restore) checkMasters(all []surveyed, listed int) error {
 		switch {
 		case one.shown == nil:
 			return fmt.Errorf("%s doesn't respond like a master with a built-in quorum: %v\nAll masters must be running, and a restore requires "+
-				"the level admin in /. While none of them leads, or if they require TLS, run this command as root on a host of the cluster", one.address, one.err)
+				"the level admin in /. While none of them leads, or if they require TLS, run this command with the cluster's --context, or as root on one of its hosts", one.address, one.err)
 		case one.shown.Id != "" && !*r.force:
 			return fmt.Errorf("%s has the state of cluster %s; to replace it with the backup, use --force", one.address, one.shown.Id)
 		case i >= listed && !slices.ContainsFunc(all[:listed], func(alias surveyed) bool {

@@ -49,7 +49,7 @@ func defineKitRestore(set *flags.Set, way cli.AccessFlags) kitRestore {
 
 // checkUsage returns an error if the arguments mix the two forms of the command.
 func (k kitRestore) checkUsage(command *cobra.Command, args []string) error {
-	ofFile, ofKit := []string{"masters", "quorum", "work_dir", "zk", "data_key"}, []string{"at", "wait_for", "drill", "master", "context", "marathon"}
+	ofFile, ofKit := []string{"masters", "quorum", "work_dir", "zk", "data_key"}, []string{"at", "wait_for", "drill", "master", "marathon"}
 	if !command.Flags().Changed("kit") {
 		if i := slices.IndexFunc(ofKit, command.Flags().Changed); i >= 0 {
 			return cli.UsageError{Err: fmt.Errorf("flag --%s requires --kit", ofKit[i])}
@@ -100,9 +100,13 @@ func (k kitRestore) restore(ctx context.Context, out io.Writer, r restore, kit *
 	if end(); err != nil {
 		return err
 	}
-	if err = plan.Print(out); options.Force {
-		r.warnings = out
-		r.nameRevived(plan.State, present.Entries, nil)
+	plan.Obstacles = append(plan.Obstacles, recovery.AbsentServices(ctx, leader, plan.State)...)
+	err, r.warnings = plan.Print(out), out
+	if !plan.Resumed {
+		r.keepRevoked(&plan.State, revocationsAt(ctx, target.endpoints()...), present.Entries, nil)
+	}
+	if options.Force {
+		r.nameLosses(plan.State, present.Entries, nil)
 		recovery.WarnOfSetup(out, plan.State.Entries, present.Entries)
 	}
 	if err != nil || *r.dryRun {
@@ -188,9 +192,16 @@ func (t kitTarget) replace(ctx context.Context, out io.Writer, r restore, state 
 		fmt.Fprintln(out, "restarting the services of this host with the saved state")
 		return t.leader, t.single.replace(state)
 	}
-	var all []cli.Endpoint
+	return r.beginCluster(ctx, out, t.endpoints(), t.masters, state)
+}
+
+// endpoints returns all masters.
+func (t kitTarget) endpoints() (all []cli.Endpoint) {
+	if t.single != nil {
+		return []cli.Endpoint{t.leader}
+	}
 	for _, address := range membersOf(t.masters) {
 		all = append(all, cli.Endpoint{Access: t.leader.Access, Address: address})
 	}
-	return r.beginCluster(ctx, out, all, t.masters, state)
+	return all
 }

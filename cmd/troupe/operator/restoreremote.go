@@ -1,7 +1,10 @@
 package operator
 
 import (
+	"cmp"
 	"fmt"
+	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,6 +38,23 @@ func (k kitRestore) onHost(command *cobra.Command, route masterhost.Route, kit *
 		}
 	}
 	return run("--yes")
+}
+
+// useContextOf applies the connection settings of a context, such as its SSH destinations. Without --context, it uses the current context
+// only if that has one of the masters, because other masters must not receive its credential.
+func (k kitRestore) useContextOf(masters []string) error {
+	if k.set.Lookup("context").Value.String() == "" {
+		contexts, err := cli.ReadContexts()
+		if err != nil {
+			return err
+		}
+		listed := cli.SplitList(contexts.Contexts[cmp.Or(os.Getenv("TROUPE_CONTEXT"), contexts.Current)]["master"])
+		if !slices.ContainsFunc(masters, func(master string) bool { return slices.Contains(listed, master) }) {
+			return nil
+		}
+	}
+	_, err := k.master.Find()
+	return err
 }
 
 // remindOfContext follows the advice of a restore, whose commands would otherwise change the cluster of the current context.

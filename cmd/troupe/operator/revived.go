@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/registrar"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -22,7 +23,8 @@ import (
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// A backup contains grants and tokens, so a restore brings back those that were revoked since. `troupe restore` names them.
+// A backup contains grants and tokens. Those that the masters know as revoked stay revoked, and `troupe restore` lists the others that it
+// brings back.
 
 // presentOnDisk returns the state that a restore into --work_dir replaces.
 func (r restore) presentOnDisk(ctx context.Context) (present registry.Backup, err error) {
@@ -46,15 +48,24 @@ func (r restore) presentOnDisk(ctx context.Context) (present registry.Backup, er
 	return present, err
 }
 
-// backupAtMasters returns the state of the leading master.
-func backupAtMasters(ctx context.Context, access cli.Access, masters []surveyed) (registry.Backup, error) {
+// leaderAmong returns the master that considers itself the leader.
+func leaderAmong(way cli.Access, masters []surveyed) (cli.Endpoint, error) {
 	i := slices.IndexFunc(masters, surveyed.leads)
 	if i < 0 {
-		return registry.Backup{}, errors.New("no master leads")
+		return cli.Endpoint{}, errors.New("no master leads")
+	}
+	return cli.Endpoint{Access: way, Address: masters[i].address}, nil
+}
+
+// backupAtMasters returns the state of the leading master.
+func backupAtMasters(ctx context.Context, way cli.Access, masters []surveyed) (registry.Backup, error) {
+	leader, err := leaderAmong(way, masters)
+	if err != nil {
+		return registry.Backup{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, mastersTimeout)
 	defer cancel()
-	content, err := cli.Endpoint{Access: access, Address: masters[i].address}.Open(ctx, http.MethodGet, "/registry/backup", nil)
+	content, err := leader.Open(ctx, http.MethodGet, "/registry/backup", nil)
 	if err != nil {
 		return registry.Backup{}, err
 	}
@@ -62,29 +73,53 @@ func backupAtMasters(ctx context.Context, access cli.Access, masters []surveyed)
 	return registry.ReadWholeBackup(content)
 }
 
-// nameRevived prints the permissions and the secrets that a backup brings back. unreadable is the error from reading the present entries.
-func (r restore) nameRevived(backup registry.Backup, present []*local.Entry, unreadable error) {
-	restored := registrar.Grantees(backup.Entries)
-	dropRevokedClients(restored, registrar.JoinedHosts(present))
-	if unreadable == nil && len(present) == 0 {
-		unreadable = errors.New("it is empty")
+// revocationsAt returns the revocations of all masters. If a master doesn't respond, the restore lists more permissions as valid.
+func revocationsAt(ctx context.Context, masters ...cli.Endpoint) (all access.Revocations) {
+	for _, master := range masters {
+		limited, cancel := context.WithTimeout(ctx, surveyTimeout)
+		var known access.Revocations
+		_ = master.Get(limited, access.RevocationsPath, &known)
+		cancel()
+		all = all.Merge(known)
 	}
-	lines := revived(restored, registrar.Grantees(present), time.Now())
-	switch {
-	case unreadable != nil && len(lines) > 0:
-		fmt.Fprintf(r.warnings, "warning: can't compare the backup with the masters' present state: %s\n"+
-			"Tokens and grants that were revoked since the backup become valid again; check `troupe token list` and `troupe access list` afterwards\n",
-			cli.Printable(unreadable.Error()))
-	case len(lines) > 0:
-		fmt.Fprintln(r.warnings, "warning: the backup brings back permissions that the cluster doesn't have now:")
+	return all
+}
+
+// keepRevoked removes the revoked permissions from a backup, because the next leader may not know all revocations. It prints them, and
+// those that the backup brings back. unreadable is the error from reading the present entries.
+func (r restore) keepRevoked(backup *registry.Backup, revocations access.Revocations, present []*local.Entry, unreadable error) {
+	rest := recovery.WithoutRevoked(backup.Entries, revocations)
+	saved, restored := registrar.Grantees(backup.Entries), registrar.Grantees(rest)
+	if !*r.quorum { // All members need the same backup, but their records can differ.
+		backup.Entries = rest
+	}
+	dropRevokedClients(restored, registrar.JoinedHosts(present))
+	list := func(title string, lines []string) {
+		fmt.Fprintln(r.warnings, title)
 		for _, line := range lines {
 			fmt.Fprintln(r.warnings, "  "+cli.Printable(line))
 		}
+	}
+	if lines := revived(saved, restored, time.Now()); len(lines) > 0 {
+		list("note: these permissions in the backup stay revoked:", lines)
+	}
+	switch lines := revived(restored, registrar.Grantees(present), time.Now()); {
+	case len(lines) > 0:
+		if unreadable != nil {
+			fmt.Fprintln(r.warnings, "warning: can't compare the backup with the masters' present state:", cli.Printable(unreadable.Error()))
+		}
+		list("warning: the backup brings back these permissions, for which no revocation is known:", lines)
 		fmt.Fprintln(r.warnings, "If you ended them after the backup, end them again with `troupe token revoke` and `troupe access`")
-	case *r.dryRun && unreadable != nil:
-		fmt.Fprintln(r.warnings, "the backup has no tokens or grants")
 	case *r.dryRun:
 		fmt.Fprintln(r.warnings, "the backup brings back no tokens or grants")
+	}
+}
+
+// nameLosses prints the later permissions, secrets and receivers that a backup undoes. unreadable is the error from reading the present entries.
+func (r restore) nameLosses(backup registry.Backup, present []*local.Entry, unreadable error) {
+	restored := registrar.Grantees(backup.Entries)
+	if unreadable == nil && len(present) == 0 {
+		return
 	}
 	if names := unknownUsers(restored, registrar.Grantees(present)); len(names) > 0 {
 		fmt.Fprintf(r.warnings, "warning: the backup lacks the grants of these users: %s\nThey lose them; make them again with `troupe access grant`\n",

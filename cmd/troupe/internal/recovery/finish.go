@@ -296,6 +296,7 @@ func (p *Plan) printRest(out io.Writer) {
 			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: %s has no snapshot, so its apps wait; `troupe volume restore %[1]s --empty` starts them without data", v.Name)))
 		}
 	}
+	Warn(out, p.Obstacles)
 	switch {
 	case p.finished:
 		fmt.Fprintln(out, "nothing is left to do, so no state or volume was restored;", beginAgain)

@@ -45,7 +45,7 @@ func WarnOfLaterInstances(out io.Writer, backup registry.Backup) {
 }
 
 func frameworkID(data *local.FrameworkData) []byte {
-	if i := slices.IndexFunc(data.Entries, func(entry *local.Entry) bool { return entry.Key == frameworksdk.KeyFrameworkID }); i >= 0 {
+	if i := slices.IndexFunc(data.GetEntries(), func(entry *local.Entry) bool { return entry.Key == frameworksdk.KeyFrameworkID }); i >= 0 {
 		return data.Entries[i].Value
 	}
 	return nil

@@ -1,6 +1,8 @@
 package recovery
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -38,5 +40,22 @@ func (p *Plan) chooseMembers() {
 		})
 		p.volumes[i].hasSurvivor = survives && v.Lost && v.Used && !v.awaited
 		p.volumes[i].emptied = isRestorable && !survives && v.member != chosen.member
+	}
+}
+
+// findCrowdedSets notes the apps that have more members than the cluster has hosts, as in a drill on one server.
+func (p *Plan) findCrowdedSets(awaited []string) {
+	hosts := len(slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(awaited), maps.Values(p.contents.agents))))))
+	for _, id := range slices.Sorted(maps.Keys(p.contents.apps)) {
+		app, policy := p.contents.apps[id], `"shareHosts": true`
+		if int(app.GetMembers()) <= hosts || app.GetMemberPolicy().GetShareHosts() {
+			continue
+		}
+		if app.GetMemberPolicy().GetCommonName() { // An update replaces the whole policy.
+			policy += `, "commonName": true`
+		}
+		command := fmt.Sprintf(`echo '{"memberPolicy": {%s}}' | troupe app update %s --file=-`, policy, id)
+		p.Obstacles = append(p.Obstacles, fmt.Sprintf("the cluster has hosts for only %d of the %d members of %s, so the others wait; "+
+			"add hosts, or allow shared hosts after the restore with `%s`", hosts, app.GetMembers(), id, command))
 	}
 }

@@ -45,6 +45,8 @@ type Plan struct {
 	// State is what the masters should have. With Resumed, they already have it.
 	State   registry.Backup
 	Resumed bool
+	// Obstacles describe what won't run until the operator acts. They are printed with the plan, and again at the end.
+	Obstacles []string
 
 	kit      *snapshot.Kit
 	contents *contents
@@ -164,7 +166,7 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 				return nil, fmt.Errorf("read the state of the masters: %w", err)
 			}
 			if len(names) > 0 {
-				p.warn("the present tasks of %s will be stopped, because they don't belong to the restored state", strings.Join(names, ", "))
+				p.warn("%s", replacedWarning(names))
 			}
 		}
 	}
@@ -174,6 +176,7 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 	if err := p.chooseVolumes(list, options.WaitFor); err != nil {
 		return nil, err
 	}
+	p.findCrowdedSets(options.WaitFor)
 	if p.Resumed {
 		return p, p.checkRepetition(ctx, repository, all, restored, options.DryRun)
 	}
@@ -531,8 +534,6 @@ func (p *Plan) Print(out io.Writer) error {
 			return err
 		}
 	}
-	for _, warning := range p.warnings {
-		fmt.Fprintln(out, "warning:", cli.Printable(warning))
-	}
+	Warn(out, slices.Concat(p.warnings, p.Obstacles))
 	return nil
 }

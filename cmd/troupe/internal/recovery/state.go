@@ -29,6 +29,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/references"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -39,6 +40,8 @@ const (
 	keyAgent           = "agent/"
 	keyUnreachable     = "unreachable/"
 	keyFramework       = "framework/"
+	keyReference       = references.KeyPrefix + "1/"
+	keyGrantee         = "grantee/"
 	keyNetworkHost     = "network-host/"
 	keyMaintenance     = "maintenance"
 	keyHostMaintenance = "host-maintenance/"
@@ -211,7 +214,7 @@ func adapt(state *registry.Backup, present registry.Backup, agents map[string]st
 			return fmt.Errorf("state of %s: %w", framework.Framework, err)
 		}
 	}
-	return nil
+	return AdaptServices(state)
 }
 
 // adaptRegistry replaces the agents and the instances of services, so that the masters don't miss the lost ones. A surviving agent is

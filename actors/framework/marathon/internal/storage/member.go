@@ -195,5 +195,5 @@ func describeMember(status *pb.VolumeStatus, g *pb.VolumeRecord, users []App) {
 // belongs to a member that needs its own host.
 func (v View) separationText(name string) string {
 	set, _ := memberOn(name, v.Apps.Users()[name])
-	return values.IfText(set != nil && !set.GetMemberPolicy().GetShareHosts(), fmt.Sprintf(", and has no other member of %s", set.GetId()))
+	return values.IfText(set != nil && !set.GetMemberPolicy().GetShareHosts(), fmt.Sprintf(", and has no other member of %s; add a host, %s", set.GetId(), sharingAdvice))
 }
