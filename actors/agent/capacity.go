@@ -82,7 +82,7 @@ func (a *Agent) overcommitment() *trouble.Trouble {
 		return nil
 	}
 	return &trouble.Trouble{
-		Kind: "agent_overcommitted", Since: float64(a.startTime.Unix()), Next: "troupe agents",
+		Kind: "agent_overcommitted", Severity: trouble.Severity_WARNING, Since: float64(a.startTime.Unix()), Next: "troupe agents",
 		Text: fmt.Sprintf("it has shrunk, and lacks %v of what its tasks, volumes and reservations hold; "+
 			"move or reduce some of them, or enlarge the host and restart its agent", missing),
 	}
