@@ -2,14 +2,20 @@ package docker
 
 import (
 	"context"
+	"fmt"
 	"strings"
+	"syscall"
+	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/moby/moby/client"
 
+	"github.com/troupe-project/troupe/isolation/docker/dockertest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 	"github.com/troupe-project/troupe/isolation/internal/pushedtest"
+	"github.com/troupe-project/troupe/isolation/process/processtest"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -72,4 +78,38 @@ func unusedImages(a *agent) {
 	}
 	a.Destroy(running.GetContainerId())
 	receive(a.t, ended)
+}
+
+// A pull that finds the engine's disk full removes unused images, and the collector watches that disk.
+func TestPullMakesRoom(t *testing.T) {
+	hosttest.Long(t)
+	hosttest.NeedRoot(t, "to mount a small disk")
+	disk := t.TempDir()
+	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=60m"); err != nil {
+		hosttest.Need(t, "the permission to mount a tmpfs")
+	}
+	t.Cleanup(func() { syscall.Unmount(disk, syscall.MNT_DETACH) })
+	a := &agent{engine: dockertest.Start(t), work: processtest.TempDir(t), t: t}
+	a.engine.Kill()
+	a.engine.Open("--data-root=" + disk)
+	a.open()
+	a.options.Collector = &image.Collector{}
+	if directory, err := a.ImageDirectory(t.Context()); directory != disk {
+		t.Errorf("got the directory %q (%v), want %s", directory, err, disk)
+	}
+	registry := imagetest.Serve(t, nil)
+	a.engine.Reach(strings.TrimPrefix(registry.URL, "http://"))
+	pull := func(version, megabytes int) error {
+		order, code := a.order("pull", "true"), imagetest.File("code", strings.Repeat(fmt.Sprint(version), megabytes<<20))
+		order.Container.Docker.Image = new(registry.Push(fmt.Sprint("app:", version), imagetest.Image(t, v1.Config{}, imagetest.Layer(t, code))))
+		return a.newContainer(order).pull()
+	}
+	for version := range 4 {
+		if err := pull(version, 25); err != nil {
+			t.Fatalf("version %d: %v", version, err)
+		}
+	}
+	if err := pull(5, 70); !isFull(err) {
+		t.Errorf("too large an image: %v", err)
+	}
 }
