@@ -159,6 +159,8 @@ func messages() map[string]Rule {
 		"troupe.wire.UpdateMembers":         {},
 		"troupe.wire.UpdateHost":            {},
 		"troupe.wire.UpdateVolumes":         {},
+		"troupe.wire.FindNeededImages":      {},
+		"troupe.wire.ImagesPruned":          {},
 		"troupe.wire.TableConfirmed":        {},
 		"troupe.wire.PortProbed":            {},
 		"troupe.wire.ConsultMember":         {}, // only from masters, whose addresses are known
