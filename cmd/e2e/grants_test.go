@@ -186,6 +186,7 @@ func TestGrants(t *testing.T) {
 	hosttest.Long(t)
 	c := startShared(t)
 	t.Run("first grant", c.testFirstGrant)
+	t.Run("reservations", c.testReservations)
 	t.Run("pushed images", c.testPushedImages)
 	t.Run("routes", c.testRoutes)
 	t.Run("objects", c.testObjects)
@@ -608,4 +609,15 @@ func (c *shared) testRestart(t *testing.T) {
 		return errorUnless(strings.Count(strings.Join(strings.Fields(got.stdout), " "), `"kind": "grants_unenforced"`) == 2 && strings.Contains(got.stdout, "agent 127.0.0.1 doesn't enforce grants") &&
 			strings.Contains(got.stdout, "open-chronos doesn't enforce grants"), got)
 	})
+}
+
+// A reservation has the caller's principal by default.
+func (c *shared) testReservations(t *testing.T) {
+	agent := c.tasks["shop"].agent
+	if got := c.must(t, "ops", "reserve", "--role=eng", agent, "mem:1"); !strings.Contains(got, "(DYNAMIC,eng,ops)") {
+		t.Errorf("got %s", got)
+	}
+	if got := c.must(t, "ops", "unreserve", "--role=eng", agent, "mem:1"); !strings.HasSuffix(got, ": nothing\n") {
+		t.Errorf("got %s", got)
+	}
 }

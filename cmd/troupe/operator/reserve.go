@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -41,7 +43,7 @@ func reservationCommand(name, short string, call func(*mesos.AgentID, []*mesos.R
 	}
 	set := flags.On(command.Flags())
 	role := set.Text("role", "", "role of the reservation")
-	principal := set.Text("reserved_by", "", "principal of the reservation, if the cluster authenticates users")
+	principal := set.Text("reserved_by", "", "principal of the reservation (default: yours)")
 	cli.AtLeader(command, set, agentNames, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		reserved, err := reservedFor(*role, *principal, args[1])
 		if err != nil {
@@ -53,6 +55,16 @@ func reservationCommand(name, short string, call func(*mesos.AgentID, []*mesos.R
 			return err
 		}
 		before := reservedOn(a)
+		// A reservation without a principal is released as it is.
+		if isAnonymous := name == "unreserve" && before.Contains(reserved); !set.Changed("reserved_by") && !isAnonymous {
+			own, err := ownPrincipal(ctx, leader)
+			if err != nil {
+				return err
+			}
+			if reserved, err = reservedFor(*role, own, args[1]); err != nil {
+				return err
+			}
+		}
 		if err := leader.Call(ctx, call(a.GetAgentInfo().GetId(), reserved.Protos()), nil); err != nil {
 			return err
 		}
@@ -68,6 +80,16 @@ func reservationCommand(name, short string, call func(*mesos.AgentID, []*mesos.R
 		return err
 	})
 	return command
+}
+
+// ownPrincipal returns the principal as which the master authenticates the caller. It is empty for an anonymous caller, and for a master
+// of Mesos, which doesn't report it.
+func ownPrincipal(ctx context.Context, leader cli.Endpoint) (string, error) {
+	var own struct{ Principal string }
+	if err := leader.Get(ctx, "/rights?grants=true", &own); err != nil && rest.StatusOf(err) != http.StatusNotFound {
+		return "", err
+	}
+	return own.Principal, nil
 }
 
 // reservedFor parses the resources and adds the reservation.
