@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,7 +55,7 @@ func defineDomainFlags(set *flags.Set) *domainFlags {
 	set.BoolVar(&f.certificates, "domain_certificates", "give HAProxy the certificates of the apps' domains, and let it answer their challenges")
 	set.PathVar(&f.workDir, "work_dir", "directory for the copy of routes and certificates")
 	set.UintVar(&f.maxConnections, "max_connections", "maximum number of connections of clients, and of requests in progress, with --proxy=builtin")
-	set.TextVar(&f.statsListener, "stats_listener", "IP address for --stats_port; HAProxy uses --listener unless this flag is set")
+	set.TextVar(&f.statsListener, "stats_listener", "IP address for --stats_port, or IP:PORT; HAProxy uses --listener unless this flag is set")
 	set.TextFunc("trusted_proxies", "", "addresses or networks of proxies whose X-Forwarded-For names the client, comma-separated, with --proxy=builtin", f.addTrusted)
 	set.TextVar(&f.accessLog, "access_log", "file for a line of JSON per request, or - for the standard output, with --proxy=builtin")
 	return f
@@ -67,6 +68,22 @@ func (f *domainFlags) addTrusted(text string) error {
 	networks, err := pb.ParseNetworks(text)
 	f.trustedProxies = append(f.trustedProxies, networks...)
 	return err
+}
+
+// splitListener separates the port from an address. The port is 0 if there is no valid one.
+func splitListener(listener string) (address string, port uint16) {
+	host, text, err := net.SplitHostPort(listener)
+	number, invalid := strconv.ParseUint(text, 10, 16)
+	if err != nil || invalid != nil || number == 0 {
+		return listener, 0
+	}
+	return cmp.Or(host, allAddresses), uint16(number)
+}
+
+// statsAddress returns --stats_listener without its port.
+func (f *domainFlags) statsAddress() string {
+	address, _ := splitListener(f.statsListener)
+	return address
 }
 
 // checkBuiltin validates the flags for --proxy=builtin.
@@ -161,7 +178,7 @@ func (f *balancerFlags) runBuiltin(ctx context.Context, sockets *socketStore, lo
 	sockets.keepOnly(o.Listener, o.HTTP, o.HTTPS)
 	if o.Stats != 0 {
 		// Clients must not depend on the metrics, and Prometheus uses the same port.
-		if stats, err := listenTCP(f.domains.statsListener, o.Stats); err != nil {
+		if stats, err := listenTCP(f.domains.statsAddress(), o.Stats); err != nil {
 			log.Error().Err(&listenError{"the page of metrics", err, "--stats_port or --stats_listener"}).Msg("continuing without metrics")
 		} else {
 			server.Stats = stats

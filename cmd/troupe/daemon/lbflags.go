@@ -104,13 +104,18 @@ func (f *balancerFlags) check() error {
 	_, wrongListener := netip.ParseAddr(o.Listener)
 	common := errors.Join(unusedByBalancer.Check(f.set), f.set.OneOf("proxy", "haproxy", proxyBuiltin),
 		when(wrongListener != nil, "flag --listener=%s: expected an IP address", o.Listener))
+	if _, port := splitListener(f.domains.statsListener); port != 0 && f.set.Changed("stats_port") {
+		common = errors.Join(common, when(port != o.Stats, "flag --stats_listener=%s has another port than --stats_port=%d", f.domains.statsListener, o.Stats))
+	} else if port != 0 {
+		o.Stats = port
+	}
 	if f.domains.proxy == proxyBuiltin {
 		return errors.Join(common, f.checkBuiltin())
 	}
 	if f.set.Changed("stats_listener") {
-		_, wrong := netip.ParseAddr(f.domains.statsListener)
-		common = errors.Join(common, when(wrong != nil, "flag --stats_listener=%s: expected an IP address", f.domains.statsListener))
-		o.StatsListener = f.domains.statsListener
+		_, wrong := netip.ParseAddr(f.domains.statsAddress())
+		common = errors.Join(common, when(wrong != nil, "flag --stats_listener=%s: expected an IP address, or IP:PORT", f.domains.statsListener))
+		o.StatsListener = f.domains.statsAddress()
 	}
 	if f.noVirtualHosts {
 		o.HTTP, o.HTTPS = 0, 0
