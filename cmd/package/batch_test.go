@@ -22,7 +22,8 @@ func TestBatchOnThreeHosts(t *testing.T) {
 		h.Await("troupe batch list | grep 'early.*succeeded'")
 	}
 	// The package adds the configuration on a host that has joined with an earlier version.
-	third.MustRun("mv /etc/troupe/batch.yaml /tmp/ && /var/lib/dpkg/info/troupe.postinst configure && cmp /etc/troupe/batch.yaml /tmp/batch.yaml")
+	third.MustRun(shown(t, upgrading, embedSettings))
+	third.MustRun("mv /etc/troupe/batch.yaml /tmp/ && /var/lib/dpkg/info/troupe.postinst configure && diff --ignore-blank-lines /etc/troupe/batch.yaml /tmp/batch.yaml")
 	second.Await(`troupe agents -o json | jq -e 'map(select(.active)) | length == 3'`)
 	second.MustRun(`su - ada -c 'eval "$(troupe batch env)"; printf "#!/bin/bash -l\nsrun touch step\n" | sbatch --wait -N3'`)
 	for _, h := range s.hosts {

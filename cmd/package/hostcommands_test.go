@@ -90,7 +90,7 @@ func TestHostCommands(t *testing.T) {
 	l.wantHosts("host1* host2* host3*")
 	l.must(shown(t, hostsPage, "troupe host add eve@10.0.0.4"))
 	l.wantHosts("host1* host2* host3* host4")
-	fourth.MustRun("grep mark:a/b /etc/troupe/agent.yaml")
+	fourth.MustRun("grep mark:a/b /etc/troupe/agent.shared.yaml")
 	for _, h := range s.hosts { // Only sshd and the balancer listen at all addresses.
 		h.MustRun(`! awk '$4 == "0A" && $2 ~ /^0*:/ && $2 !~ /:(0016|0050|01BB)$/' /proc/net/tcp{,6} | grep .`)
 	}

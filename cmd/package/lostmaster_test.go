@@ -75,5 +75,5 @@ func TestQuorumNeedsRegistryFile(t *testing.T) {
 	if output := first.MustRun("! troupe invite --master 2>&1"); !strings.Contains(output, "doesn't store its state in") {
 		t.Errorf("got %q, want a refusal", output)
 	}
-	first.MustRun("systemctl is-active troupe-master && ! grep '^masters:' /etc/troupe/master.yaml")
+	first.MustRun("systemctl is-active troupe-master && ! grep '^masters:' /etc/troupe/master*.yaml")
 }

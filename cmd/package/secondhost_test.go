@@ -162,7 +162,7 @@ func TestSecondHost(t *testing.T) {
 	second.MustRun("systemctl is-active troupe-marathon && ! systemctl is-active troupe-chronos")
 
 	// The first master has learned of the second. Without its log, it doesn't create a cluster of its own, even while it is alone.
-	first.Await("grep -x 'masters: 10.0.0.2:5050,10.0.0.3:5050' /etc/troupe/master.yaml")
+	first.Await("grep -x 'masters: 10.0.0.2:5050,10.0.0.3:5050' /etc/troupe/master.access.yaml")
 	second.MustRun("systemctl stop troupe-master")
 	first.MustRun("systemctl stop troupe-master && mv " + workDir + "/quorum /root/ && systemctl start troupe-master")
 	first.Await("troupe masters 2>&1 | grep 'waiting for 10.0.0.2:5050'")

@@ -12,10 +12,12 @@ import (
 	"path/filepath"
 
 	"github.com/rs/zerolog"
+	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/transport"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
 )
 
 // HostClusterFile contains the cluster of this host's troupe-* services, with the settings of a context. As the value of
@@ -76,13 +78,10 @@ func MembersFile(workDir string) string { return filepath.Join(workDir, "masters
 // hostMembersFile returns the file in which the daemons of this host store the current masters. It is that of the agent,
 // whose configuration is next to that of the cluster.
 func hostMembersFile(hostCluster string) string {
-	var agent struct {
-		WorkDir string `yaml:"work_dir"`
-	}
-	if content, err := os.ReadFile(filepath.Join(filepath.Dir(hostCluster), "agent.yaml")); err == nil {
-		_ = yaml.Unmarshal(content, &agent) // The agent reports errors.
-	}
-	return MembersFile(cmp.Or(agent.WorkDir, WorkDir))
+	agent := flags.On(pflag.NewFlagSet("agent", pflag.ContinueOnError))
+	workDir := agent.Path("work_dir", "", "")
+	_ = agent.ReadConfig(filepath.Join(filepath.Dir(hostCluster), "agent.yaml")) // The agent reports errors.
+	return MembersFile(cmp.Or(*workDir, WorkDir))
 }
 
 // hostAccess returns the client for a service of this host's cluster: one on this host, or one whose certificate the

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"text/tabwriter"
@@ -15,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/configfile"
 )
 
 // configDir is the directory with the configuration of this host's daemons.
@@ -24,7 +26,7 @@ const configDir = "/etc/troupe"
 // of --config is the daemon's configuration file on this host, if it exists.
 func defineConfigFlags(set *flags.Set, daemon string) []*string {
 	file := filepath.Join(configDir, daemon+".yaml")
-	if _, err := os.Stat(file); os.IsNotExist(err) {
+	if !slices.ContainsFunc(configfile.Paths(file), func(path string) bool { _, err := os.Stat(path); return !os.IsNotExist(err) }) {
 		file = ""
 	}
 	return []*string{
@@ -40,7 +42,7 @@ func newConfigCommand() *cobra.Command {
 		Long: `Show or check the configuration that a master, agent, Marathon, Chronos or load balancer would use if started on this host without flags.
 It comes from environment variables, the configuration file and defaults.`,
 	}
-	command.AddCommand(newConfigShowCommand(), newConfigCheckCommand())
+	command.AddCommand(newConfigShowCommand(), newConfigCheckCommand(), newConfigSetCommand())
 	return command
 }
 
@@ -149,6 +151,7 @@ func (f *serviceFlags) completion() (complete, files func() error) {
 			return nil // already reported
 		}
 		_, err := f.way.Access()
+		err = errors.Join(err, inFlag("http_address", tryListen(f.address, 0)), inFlag("https_address", tryListen(f.secureAddress, 0)))
 		if f.keystore != "" {
 			_, wrongStore := readKeystore(f.keystore, f.password)
 			err = errors.Join(err, inFlag("ssl_keystore_path", wrongStore))
@@ -159,11 +162,16 @@ func (f *serviceFlags) completion() (complete, files func() error) {
 
 func (f *balancerFlags) completion() (complete, files func() error) {
 	return func() error { _, err := f.set.Complete(nil, f.domains.config...); return err }, func() error {
-		if log := f.domains.accessLog; log != "" && log != "-" && filepath.Dir(log) != balancerLogDir {
-			_, err := os.Stat(filepath.Dir(log))
-			return inFlag("access_log", err)
+		if f.domains.proxy != proxyBuiltin {
+			_, err := exec.LookPath(f.program)
+			return inFlag("haproxy", err)
 		}
-		return nil
+		err := errors.Join(inFlag("listener", tryListen(f.options.Listener, 0)), inFlag("stats_listener", tryListen(f.domains.statsAddress(), 0)))
+		if log := f.domains.accessLog; log != "" && log != "-" && filepath.Dir(log) != balancerLogDir {
+			_, missing := os.Stat(filepath.Dir(log))
+			err = errors.Join(err, inFlag("access_log", missing))
+		}
+		return err
 	}
 }
 

@@ -178,7 +178,7 @@ func (f *masterFlags) find(log zerolog.Logger, logFile string) (node.MasterOptio
 		options.Quorum, wrongPlace = f.members(&options.Place)
 	}
 	if options.Quorum != nil && f.proof.invitations == sslDir {
-		options.Quorum.Remember = rememberMasters(f.masters)
+		options.Quorum.Remember = rememberMasters("/", f.masters)
 	}
 	options.Allocator.Domain = options.Master.Info.Domain
 	if f.masters != "" && options.WorkDir == "" {

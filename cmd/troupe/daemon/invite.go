@@ -118,8 +118,7 @@ func definePrivateFlag(set *flags.Set) *bool {
 // listenIP returns the address at which the services listen. address is the one that other hosts connect to. The services listen only
 // there if private is set, or was set in an earlier invite or join.
 func listenIP(address string, private bool) (string, error) {
-	content, _ := os.ReadFile(filepath.Join(configDir, "agent.yaml")) // It may not exist yet.
-	if _, lines, found := strings.Cut(string(content), accessBegin); !private && (!found || strings.HasPrefix(lines, "ip: "+allAddresses+"\n")) {
+	if former := hostConfig("agent").Access.Get("ip"); !private && cmp.Or(former, allAddresses) == allAddresses {
 		return allAddresses, nil
 	}
 	if !natroute.IsLocal(net.ParseIP(address)) {
@@ -180,6 +179,20 @@ func openCluster(ctx context.Context, address, listen string, isFixed bool) erro
 			return err // On a host that joined as a master, the settings below would replace its own.
 		}
 	}
+	awaitAgentID(ctx)
+	agent := map[string]string{"hostname": agentName(address), "advertise_ip": address}
+	if listen != allAddresses { // By default, the agent looks for its master on the loopback interface.
+		agent["master"] = masterAt(listen)
+	}
+	masters := set.Lookup("masters").Value.String()
+	if masters == net.JoinHostPort(set.Lookup("advertise_ip").Value.String(), masterPort) { // The only member of a quorum moves with its host.
+		masters = net.JoinHostPort(address, masterPort)
+	}
+	settings := hostAccess(address, listen, agent)
+	settings["master"] = masterAccess(address, listen, masters)
+	if err := settings.check(); err != nil {
+		return err
+	}
 	if err := durable.MkdirAll(sslDir, 0o755); err != nil {
 		return err
 	}
@@ -214,22 +227,10 @@ func openCluster(ctx context.Context, address, listen string, isFixed bool) erro
 		return err
 	}
 	_, reader := hosts.Credentials(name)
-	awaitAgentID(ctx)
-	agent := []string{"hostname: " + agentName(address), "advertise_ip: " + address}
-	if listen != allAddresses { // By default, the agent looks for its master on the loopback interface.
-		agent = append(agent, "master: "+masterAt(listen))
+	if err := errors.Join(writeHostFile(cli.HostReaderFile, reader, 0o644), writeKeystore(), writeHostCluster(masterAt(listen))); err != nil {
+		return err
 	}
-	masters := set.Lookup("masters").Value.String()
-	if masters == net.JoinHostPort(set.Lookup("advertise_ip").Value.String(), masterPort) { // The only member of a quorum moves with its host.
-		masters = net.JoinHostPort(address, masterPort)
-	}
-	if err := errors.Join(
-		writeHostFile(cli.HostReaderFile, reader, 0o644),
-		configureNode("agent", listen, agent...),
-		configureServices(address, listen),
-		writeHostCluster(masterAt(listen)),
-		configureMaster(address, listen, masters),
-	); err != nil {
+	if err := settings.write(); err != nil {
 		return err
 	}
 	return systemctl(append([]string{"try-restart"}, troupeServices...)...)
@@ -240,7 +241,7 @@ func storedAgent() *mesos.AgentInfo { return checkpoint.PreviousAgent(agentWorkD
 
 // agentWorkDir returns the work directory of the service troupe-agent.
 func agentWorkDir() string {
-	set, _, _ := configuredWith("agent", "--defaults=/usr/share/troupe/agent.yaml")
+	set, _, _ := configuredWith("agent", "--defaults="+defaultsDir+"/agent.yaml")
 	return set.Lookup("work_dir").Value.String()
 }
 
@@ -295,7 +296,7 @@ func masterAt(listen string) string {
 
 // serviceMaster returns the flags of the service troupe-master, which reports errors itself.
 func serviceMaster() *flags.Set {
-	set, _, _ := configuredWith("master", "--defaults=/usr/share/troupe/master.yaml")
+	set, _, _ := configuredWith("master", "--defaults="+defaultsDir+"/master.yaml")
 	return set
 }
 
@@ -310,74 +311,6 @@ func awaitLeader(ctx context.Context) error {
 	})
 }
 
-// The lines between these two in the configuration of a node are replaced by each invite and join.
-const (
-	accessBegin = "# Access from other hosts, set by `troupe invite` or `troupe join`.\n"
-	accessEnd   = "# End of the access from other hosts.\n"
-)
-
-// operatorConfiguration returns the configuration of a daemon without the flags of invite and join.
-func operatorConfiguration(daemon string) (string, error) {
-	content, err := os.ReadFile(filepath.Join(configDir, daemon+".yaml"))
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return "", err
-	}
-	before, rest, _ := strings.Cut(string(content), accessBegin)
-	_, after, _ := strings.Cut(rest, accessEnd)
-	if before += after; before != "" && !strings.HasSuffix(before, "\n") {
-		before += "\n"
-	}
-	return before, nil
-}
-
-// configure replaces the flags of invite and join in the configuration of a daemon. A hostname or an address that the
-// operator has set takes precedence.
-func configure(daemon string, lines ...string) error {
-	own, err := operatorConfiguration(daemon)
-	if err != nil {
-		return err
-	}
-	set := operatorFlags(daemon)
-	lines = slices.DeleteFunc(lines, func(line string) bool {
-		flag, _, _ := strings.Cut(line, ":")
-		return (flag == "hostname" || flag == "advertise_ip" || flag == "behind_nat") && slices.Contains(set, flag)
-	})
-	return writeHostFile(filepath.Join(configDir, daemon+".yaml"), []byte(own+accessBegin+strings.Join(lines, "\n")+"\n"+accessEnd), 0o644)
-}
-
-// configureMaster makes a master reachable at an IP address. It doesn't advertise a name, which may only exist in the
-// /etc/hosts of its own host. masters is empty for a single master.
-func configureMaster(ip, listen, masters string) error {
-	lines := []string{"invitations: " + sslDir, "advertise_ip: " + ip, "hostname: " + ip}
-	if masters != "" {
-		lines = append(lines, "masters: "+masters)
-	}
-	return configureNode("master", listen, lines...)
-}
-
-// configureNode makes a master or agent reachable from other hosts. Agents accept the credentials that masters accept.
-func configureNode(daemon, listen string, more ...string) error {
-	lines := []string{
-		"ip: " + listen, // listenIP reads the first line.
-		"ssl_ca_file: " + sslDir + "/ca.crt",
-		"ssl_cert_file: " + sslDir + "/host.crt",
-		"ssl_key_file: " + sslDir + "/host.key",
-		"authenticate_http_readonly: true",
-	}
-	if daemon == "agent" {
-		lines = append(lines, "http_authenticators: basic,master")
-	}
-	if err := natroute.RemoveAll(); err != nil { // The daemons restart, and add the route that they need.
-		return fmt.Errorf("remove the route for the former public address: %w", err)
-	}
-	for _, line := range more {
-		if address, found := strings.CutPrefix(line, "advertise_ip: "); found && !natroute.IsLocal(net.ParseIP(address)) {
-			lines = append(lines, "behind_nat: true")
-		}
-	}
-	return configure(daemon, append(lines, more...)...)
-}
-
 // writeKeystore stores the certificate of this host for Marathon and Chronos.
 func writeKeystore() error {
 	var keystore []byte
@@ -389,17 +322,6 @@ func writeKeystore() error {
 		keystore = append(keystore, content...)
 	}
 	return writeHostFile(hostKeystore, keystore, 0o600)
-}
-
-// configureServices makes Marathon and Chronos reachable from other hosts over HTTPS. On this host, they also remain
-// reachable over HTTP.
-func configureServices(address, listen string) error {
-	errs := []error{writeKeystore()}
-	for _, service := range []struct{ name, port string }{{"marathon", "8443"}, {"chronos", "4443"}, {"batch", "4543"}} {
-		errs = append(errs, configure(service.name,
-			"https_address: "+listen, "https_port: "+service.port, "ssl_keystore_path: "+hostKeystore, "hostname: "+address, "http_master_credentials: true"))
-	}
-	return errors.Join(errs...)
 }
 
 // writeHostCluster selects the cluster for this host's tools and services.

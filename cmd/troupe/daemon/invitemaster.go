@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -12,8 +11,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"go.yaml.in/yaml/v3"
 
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/internal/backupfile"
@@ -61,14 +58,6 @@ func selectsStorage(flag string) bool {
 	return slices.Contains([]string{"master", "work_dir", "zk", "zk_hosts", "framework_name", "mesos_framework_name"}, flag)
 }
 
-// operatorFlags returns the names of the flags in a daemon's configuration, except those of invite and join.
-func operatorFlags(daemon string) []string {
-	own, _ := operatorConfiguration(daemon)
-	var values map[string]any
-	_ = yaml.Unmarshal([]byte(own), &values) // The daemon reports errors.
-	return slices.Sorted(maps.Keys(values))
-}
-
 // beginQuorum moves the registry of a single master to a quorum, of which this master is the first member.
 func beginQuorum(ctx context.Context, ip string) error {
 	set := serviceMaster()
@@ -79,12 +68,16 @@ func beginQuorum(ctx context.Context, ip string) error {
 	if set.Lookup("zk").Value.String() != "" || !registry.Exists(workDir) {
 		return fmt.Errorf("this master doesn't store its state in %s; move it to a quorum as docs/mesos/zookeeper.md describes", workDir)
 	}
+	settings := accessSettings{"master": masterAccess(ip, set.Lookup("ip").Value.String(), net.JoinHostPort(ip, masterPort))}
+	if err := settings.check(); err != nil {
+		return err
+	}
 	if err := systemctl("stop", "troupe-master"); err != nil { // first, so that it acknowledges no change that the copy lacks
 		return err
 	}
 	err := copyToLog(ctx, workDir, net.JoinHostPort(ip, masterPort))
 	if err == nil { // Otherwise, the quorum would begin with an empty registry.
-		err = configureMaster(ip, set.Lookup("ip").Value.String(), net.JoinHostPort(ip, masterPort))
+		err = settings.write()
 	}
 	if err := errors.Join(err, systemctl("start", "troupe-master")); err != nil {
 		return err
@@ -107,30 +100,6 @@ func copyToLog(ctx context.Context, workDir, address string) error {
 		return err
 	}
 	return runTroupe(ctx, "restore", path, "--quorum", "--work_dir="+workDir)
-}
-
-// rememberMasters returns a function that updates the list which invite or join has written into the configuration of the master.
-// If the master loses its log, it then waits for the others, instead of creating a second cluster. A list that the operator has changed
-// meanwhile stays as it is.
-func rememberMasters(list string) func(members []string) error {
-	return func(members []string) error {
-		path := filepath.Join(configDir, "master.yaml")
-		content, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		own, access, _ := strings.Cut(string(content), accessBegin)
-		before, after, found := strings.Cut(access, "\nmasters: "+list+"\n")
-		if !found {
-			return nil
-		}
-		next := strings.Join(members, ",")
-		if err := writeHostFile(path, []byte(own+accessBegin+before+"\nmasters: "+next+"\n"+after), 0o644); err != nil {
-			return err
-		}
-		list = next
-		return nil
-	}
 }
 
 // moveToMasters moves the state of a scheduler from this host to the masters. With run, the scheduler runs afterwards.

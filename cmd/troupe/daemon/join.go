@@ -188,9 +188,8 @@ func checkNoCluster(again bool) error {
 		return errors.New("this host already belongs to a cluster; to leave it, run `sudo systemctl disable --now troupe-agent`. " +
 			"If this host was revoked, or its masters were restored on new hosts, add --again")
 	}
-	path := filepath.Join(configDir, "agent.yaml")
-	if content, _ := os.ReadFile(path); configuredHere && !strings.Contains(string(content), accessBegin) { // else from an earlier join
-		return fmt.Errorf("this host already belongs to a cluster: %s sets its master or certificate", path)
+	if config := hostConfig("agent"); configuredHere && len(config.Access) == 0 { // else from an earlier join
+		return fmt.Errorf("this host already belongs to a cluster: %s sets its master or certificate", config.Path)
 	}
 	return nil
 }
@@ -207,8 +206,25 @@ func checkAuthorization(master string, theirs, own []string) error {
 	return nil
 }
 
+// memberAccess returns the settings of a member's services. masters are the addresses of the masters, comma-separated.
+func memberAccess(masters, listen string, member *invitation.Membership) accessSettings {
+	isMaster := len(member.AuthorityKey) > 0
+	agent := map[string]string{"master": masters, "hostname": member.Hostname}
+	if isMaster || member.Hostname == member.Address { // The address of other hosts may change.
+		agent["advertise_ip"] = member.Address
+	}
+	settings := hostAccess(member.Address, listen, agent)
+	if isMaster {
+		settings["master"] = masterAccess(member.Address, listen, masters)
+	}
+	return settings
+}
+
 // becomeMember stores the files of a member and starts its agent, and its master if it becomes one.
 func becomeMember(ctx context.Context, master, listen string, member *invitation.Membership) error {
+	if err := memberAccess(master, listen, member).check(); err != nil {
+		return err
+	}
 	if err := durable.MkdirAll(sslDir, 0o755); err != nil {
 		return err
 	}
@@ -229,7 +245,7 @@ func becomeMember(ctx context.Context, master, listen string, member *invitation
 	services := []string{"troupe-agent"}
 	isMaster := len(member.AuthorityKey) > 0
 	if isMaster {
-		masters, err := becomeMaster(ctx, listen, member)
+		masters, err := becomeMaster(ctx, member)
 		if err != nil {
 			return err
 		}
@@ -243,15 +259,7 @@ func becomeMember(ctx context.Context, master, listen string, member *invitation
 			others = append(others, "troupe-"+name)
 		}
 	}
-	agent := []string{"master: " + master, "hostname: " + member.Hostname}
-	if isMaster || member.Hostname == member.Address { // The address of other hosts may change.
-		agent = append(agent, "advertise_ip: "+member.Address)
-	}
-	if err := errors.Join(
-		configureNode("agent", listen, agent...),
-		configureServices(member.Address, listen),
-		writeHostCluster(master),
-	); err != nil {
+	if err := errors.Join(writeKeystore(), memberAccess(master, listen, member).write(), writeHostCluster(master)); err != nil {
 		return err
 	}
 	err := errors.Join(startServices(services...), systemctl(append([]string{"try-restart"}, others...)...))
@@ -294,7 +302,7 @@ func awaitVote(ctx context.Context, own string) error {
 }
 
 // becomeMaster adds this host to the masters of the quorum, and returns their addresses.
-func becomeMaster(ctx context.Context, listen string, member *invitation.Membership) ([]string, error) {
+func becomeMaster(ctx context.Context, member *invitation.Membership) ([]string, error) {
 	if err := writeHostFile(filepath.Join(sslDir, "ca.key"), member.AuthorityKey, 0o600); err != nil {
 		return nil, err
 	}
@@ -324,10 +332,7 @@ func becomeMaster(ctx context.Context, listen string, member *invitation.Members
 		}
 		return errors.New("the change is in progress")
 	})
-	if err != nil {
-		return nil, err
-	}
-	return masters, configureMaster(member.Address, listen, strings.Join(masters, ","))
+	return masters, err
 }
 
 // hostClusterLeader returns the leading master of the cluster in cli.HostClusterFile, even if root's current context is another cluster.
@@ -398,7 +403,7 @@ func warnOfNames(ctx context.Context, out io.Writer, resolver *net.Resolver, age
 // copied, because many of them refer to files or differ between hosts.
 func warnOfFlags(out io.Writer, master string, daemons map[string][]string) {
 	for _, daemon := range slices.Sorted(maps.Keys(daemons)) {
-		own := append(operatorFlags(daemon), "hostname", "advertise_ip", "behind_nat", "work_dir", "log_dir")
+		own := slices.Concat(operatorFlags(daemon), operatorChoices, []string{"work_dir", "log_dir"})
 		missing := slices.DeleteFunc(daemons[daemon], func(flag string) bool { return slices.Contains(own, flag) })
 		if len(missing) > 0 {
 			fmt.Fprintf(out, "warning: the host of %s sets %s in %s/%s.yaml; set the same here and restart troupe-%[4]s, or a failover changes the cluster's behavior\n",

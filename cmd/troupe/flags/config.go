@@ -1,15 +1,16 @@
 package flags
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
-	"go.yaml.in/yaml/v3"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/configfile"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -33,115 +34,85 @@ func (s *Set) Origin(name string) string {
 }
 
 // ReadConfig sets all flags that aren't set yet from a YAML file with one entry per flag. Lists and JSON values can be
-// written as YAML. It returns an error if the file is unreadable. Refused reports other errors with their lines.
+// written as YAML. For NAME.yaml, it then reads NAME.shared.yaml and NAME.access.yaml, which Troupe's commands write. It
+// returns an error if a file is unreadable, or none exists. Refused reports other errors with their lines.
 func (s *Set) ReadConfig(path string) error {
 	s.gathers = true
-	content, err := text.ReadFile(path)
+	config, err := configfile.Read(path)
 	if err != nil {
 		return fmt.Errorf("read the configuration: %w", err)
 	}
-	var document yaml.Node
-	if err := yaml.Unmarshal([]byte(content), &document); err != nil {
-		s.refused = append(s.refused, refusal{err: notYAML(path, content, err)})
-		return nil
+	for _, err := range config.Errors {
+		s.refused = append(s.refused, refusal{err: err})
 	}
-	if len(document.Content) == 0 {
-		return nil // empty, or only comments
+	applied := map[string]bool{}
+	for _, layer := range []configfile.Layer{config.Own, config.Shared} {
+		maps.Copy(applied, s.readLayer(layer))
 	}
-	root := document.Content[0]
-	if root.Kind != yaml.MappingNode {
-		s.refused = append(s.refused, refusal{err: fmt.Errorf("%s:%d: expected one flag and value per line, such as work_dir: /var/lib/troupe", path, root.Line)})
-		return nil
-	}
-	seen := map[string]int{}
-	for i := 0; i+1 < len(root.Content); i += 2 {
-		key, value := root.Content[i], root.Content[i+1]
-		place := fmt.Sprintf("%s:%d", path, key.Line)
-		if err := s.setFromConfig(key.Value, value, place, seen); err != nil {
-			s.refused = append(s.refused, refusal{key.Value, fmt.Errorf("%s: %w", place, err)})
-		}
-		if flag := s.Lookup(key.Value); flag != nil { // also by an alias
-			seen[flag.Name] = key.Line
+	s.readLayer(config.Access)
+	for _, required := range config.Access {
+		name := required.Flag
+		if applied[name] && slices.Contains(configfile.SecurityFlags, name) && s.Lookup(name).Value.String() != config.Access.Get(name) {
+			s.refused = append(s.refused, refusal{name, fmt.Errorf("%s: flag --%s conflicts with the cluster's TLS and authentication in %s; remove the line",
+				s.Origin(name), name, required.Place())})
 		}
 	}
 	return nil
 }
 
-func (s *Set) setFromConfig(name string, node *yaml.Node, place string, seen map[string]int) error {
-	flag := s.Lookup(name)
-	switch {
-	case flag == nil:
-		var names []string
-		s.VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
-		return fmt.Errorf("unknown flag --%s%s", name, text.DidYouMean(name, names))
-	case seen[flag.Name] > 0:
-		return fmt.Errorf("flag --%s is already set in line %d", name, seen[flag.Name])
-	case flag.Changed:
-		return nil
+// readLayer sets the flags that aren't set yet, and returns their names.
+func (s *Set) readLayer(layer configfile.Layer) (applied map[string]bool) {
+	applied = map[string]bool{}
+	lines := map[string]int{}
+	for _, setting := range layer {
+		var err error
+		switch flag := s.affectedFlag(setting.Flag); {
+		case flag == nil:
+			var names []string
+			s.VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
+			err = fmt.Errorf("unknown flag --%s%s", setting.Flag, text.DidYouMean(setting.Flag, names))
+		case flag.Name == "config":
+			err = errors.New("flag --config can't be set in a configuration file")
+		case lines[flag.Name] > 0:
+			err = fmt.Errorf("flag --%s is already set in line %d", flag.Name, lines[flag.Name])
+		default:
+			if lines[flag.Name] = setting.Line; !flag.Changed {
+				err = s.apply(setting, flag)
+				applied[flag.Name] = err == nil
+			}
+		}
+		if err != nil {
+			s.refused = append(s.refused, refusal{setting.Flag, fmt.Errorf("%s: %w", setting.Place(), err)})
+		}
 	}
-	value, err := configValue(node, flag.Value.Type() == kindJSON)
+	return applied
+}
+
+// affectedFlag returns the flag that a name sets, also as an alias or a negation. It returns nil for an unknown name.
+func (s *Set) affectedFlag(name string) *pflag.Flag {
+	flag := s.Lookup(name)
+	if flag != nil {
+		if negation, isNegation := flag.Value.(negated); isNegation {
+			return negation.flag
+		}
+	}
+	return flag
+}
+
+func (s *Set) apply(setting configfile.Setting, flag *pflag.Flag) error {
+	value, err := setting.Value(flag.Value.Type() == kindJSON)
 	if err != nil {
-		return fmt.Errorf("flag --%s: %w", name, err)
+		return fmt.Errorf("flag --%s: %w", setting.Flag, err)
 	}
 	before := len(s.refused)
-	if err := s.Set(flag.Name, value); err != nil {
+	if err := s.Set(setting.Flag, value); err != nil {
 		return err
 	}
-	s.origins[flag.Name] = place
+	s.origins[flag.Name] = setting.Place()
 	for i := range s.refused[before:] {
-		s.refused[before+i].err = fmt.Errorf("%s: %w", place, s.refused[before+i].err)
+		s.refused[before+i].err = fmt.Errorf("%s: %w", setting.Place(), s.refused[before+i].err)
 	}
 	return nil
-}
-
-// configValue converts a value to the command line format.
-func configValue(node *yaml.Node, isJSON bool) (string, error) {
-	switch {
-	case node.Kind == yaml.AliasNode:
-		return configValue(node.Alias, isJSON)
-	case node.Tag == "!!null":
-		return "", errors.New(`missing value; write "" for an empty one`)
-	case node.Kind == yaml.ScalarNode:
-		return node.Value, nil
-	case isJSON:
-		var value any
-		if err := node.Decode(&value); err != nil {
-			return "", errors.New("value can't be converted to JSON")
-		}
-		encoded, err := json.Marshal(value)
-		return string(encoded), err
-	case node.Kind == yaml.SequenceNode:
-		items := make([]string, len(node.Content))
-		for i, item := range node.Content {
-			if item.Kind != yaml.ScalarNode {
-				return "", fmt.Errorf("line %d: expected a plain value in the list", item.Line)
-			}
-			items[i] = item.Value
-		}
-		return strings.Join(items, ","), nil
-	}
-	return "", errors.New("expected one value or a list")
-}
-
-var yamlLine = pattern.Of(`^yaml: line (\d+): (.*)`)
-
-// countsFromZero matches errors of the YAML library's parser, which counts lines from 0, unlike its scanner.
-var countsFromZero = pattern.Of(`^did not find expected (',' or|key|'-' indicator|node content|<)`)
-
-// notYAML reports the position of a syntax error without quoting the file, which may contain secrets.
-func notYAML(path, content string, err error) error {
-	if strings.Contains(err.Error(), "anchor") {
-		return fmt.Errorf("%s: invalid YAML: a value that begins with * or & needs quotes", path)
-	}
-	if found := yamlLine().FindStringSubmatch(err.Error()); found != nil {
-		line, _ := strconv.Atoi(found[1])
-		if countsFromZero().MatchString(found[2]) {
-			line++
-		}
-		line = min(line, 1+strings.Count(strings.TrimSpace(content), "\n")) // The end of the file may count as a line.
-		return fmt.Errorf("%s:%d: invalid YAML: %s", path, line, found[2])
-	}
-	return fmt.Errorf("%s:1: invalid YAML: %s", path, strings.TrimPrefix(err.Error(), "yaml: "))
 }
 
 var flagInMessage = pattern.Of(`--([a-z_]+)`)

@@ -1,6 +1,7 @@
 package flags
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,6 +21,7 @@ func configured(t *testing.T, content string) (*Set, string, error) {
 	set.JSON("domain", "", "")
 	set.Text("secret", "", "")
 	set.Text("ip", "", "")
+	set.Path("config", "", "")
 	set.Text("work_dir", "", "")
 	set.Secret("secret")
 	set.Gather(func() error { return set.OneOf("cluster", "", "a") })
@@ -76,6 +78,9 @@ func TestInvalidConfig(t *testing.T) {
 		"roles: x\ncluster: [1\na: 1": ":2: invalid YAML",
 		"roles: x\nsecret: *s3cr3t":   ": invalid YAML: a value that begins with * or & needs quotes",
 		"roles: x\ndomain: s3cr3t":    ":2: flag --domain: expected JSON",
+		"config: other.yaml":          ":1: flag --config can't be set in a configuration file",
+		"cluster: a\n---\ncluster: a": ":3: flag --cluster is already set in line 1",
+		"cluster: a\n---\ncluster":    ":3: expected one flag and value per line",
 		"- cluster":                   ":1: expected one flag and value per line",
 		"cluster":                     ":1: expected one flag and value per line",
 		"cluster: \"half\nroles: x\n": ": invalid YAML",
@@ -84,6 +89,64 @@ func TestInvalidConfig(t *testing.T) {
 		_, path, err := configured(t, content)
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), path) || strings.Contains(err.Error(), "s3cr3t") {
 			t.Errorf("%q: %v, want %q", content, err, want)
+		}
+	}
+}
+
+// A line that is appended to any valid file either applies, or is refused with its number.
+func TestAppendedLine(t *testing.T) {
+	for beginning, refused := range map[string]string{
+		"":                            "",
+		"---\n":                       "",
+		"---\ncluster: a\n---\n":      "",
+		"\ufeffcluster: a\r\n---\r\n": "",
+		"---\ncluster: a\n...\n":      ":4: invalid YAML: the settings end before this line",
+		"cluster: a\n...\n\n# b\n":    ":5: invalid YAML: the settings end before this line",
+		"  cluster: a\n":              ":2: invalid YAML",
+		"{\"cluster\": \"a\"}\n":      ":2: invalid YAML",
+		"{\n \"cluster\": \"a\"\n}\n": ":4: invalid YAML",
+		"cluster: a":                  ":1: invalid YAML",
+	} {
+		set, path, err := configured(t, beginning+"work_dir: /a\n")
+		if isApplied := err == nil && set.Lookup("work_dir").Value.String() == "/a"; refused == "" && !isApplied {
+			t.Errorf("after %q, the line doesn't apply: %v", beginning, err)
+		} else if refused != "" && (err == nil || !strings.Contains(err.Error(), path+refused)) {
+			t.Errorf("after %q: got %v, want %q", beginning, err, refused)
+		}
+	}
+}
+
+// The operator's file overrides those that commands write, except for TLS and authentication. It needn't exist.
+func TestConfigLayers(t *testing.T) {
+	const conflict = "master.yaml:1: flag --authenticate_agents conflicts with the cluster's TLS and authentication"
+	for own, want := range map[string]string{
+		"":                             "shared true",
+		"hostname: own":                "own true",
+		"authenticate_agents: yes":     "shared true",
+		"authenticate_agents: false":   conflict,
+		"no-authenticate-agents: true": conflict,
+		"authenticate_agents: true\nno_authenticate_agents: true": "master.yaml:2: flag --authenticate_agents is already set in line 1",
+	} {
+		dir := t.TempDir()
+		for name, content := range map[string]string{
+			"master.yaml": own, "master.shared.yaml": "hostname: shared", "master.access.yaml": "hostname: access\nauthenticate_agents: true",
+		} {
+			if content == "" {
+				continue
+			}
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		set := On(pflag.NewFlagSet("example", pflag.ContinueOnError))
+		hostname, authenticates := set.Text("hostname", "", ""), set.Bool("authenticate_agents", false, "")
+		_, err := set.Complete(nil, new(filepath.Join(dir, "master.yaml")))
+		got := fmt.Sprint(*hostname, " ", *authenticates)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s", own, got, want)
 		}
 	}
 }

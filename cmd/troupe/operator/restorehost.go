@@ -11,11 +11,12 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"github.com/spf13/pflag"
 
 	"github.com/troupe-project/troupe/actors/registrar"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -46,18 +47,17 @@ func systemctl(args ...string) error {
 
 // findService reads the configuration of a daemon. It ignores errors in the file, which the daemon itself reports.
 func findService(daemon, framework, workDir string) hostService {
-	config := struct {
-		WorkDir string `yaml:"work_dir"`
-		Masters any    `yaml:"masters"`
-		ZK      any    `yaml:"zk"`
-		ZKHosts any    `yaml:"zk_hosts"`
-	}{WorkDir: workDir}
-	content, _ := os.ReadFile(filepath.Join(filepath.Dir(cli.HostClusterFile), daemon+".yaml"))
-	_ = yaml.Unmarshal(content, &config)
+	set := flags.On(pflag.NewFlagSet(daemon, pflag.ContinueOnError))
+	set.PathVar(&workDir, "work_dir", "")
+	remoteFlags := []string{"masters", "zk", "zk_hosts"}
+	for _, name := range remoteFlags {
+		set.String(name, "", "")
+	}
+	_ = set.ReadConfig(filepath.Join(filepath.Dir(cli.HostClusterFile), daemon+".yaml"))
 	unit := "troupe-" + daemon
 	return hostService{
-		unit: unit, framework: framework, workDir: config.WorkDir, active: systemctl("--quiet", "is-active", unit) == nil,
-		isRemote: config.Masters != nil || config.ZK != nil || config.ZKHosts != nil,
+		unit: unit, framework: framework, workDir: workDir, active: systemctl("--quiet", "is-active", unit) == nil,
+		isRemote: slices.ContainsFunc(remoteFlags, set.Changed),
 	}
 }
 

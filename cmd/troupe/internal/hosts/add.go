@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -293,7 +292,7 @@ func (a *addition) install(ctx context.Context) error {
 		if err := m.copied.Install(ctx); err != nil {
 			return fmt.Errorf("install the package on %w", err)
 		}
-		return m.configure(ctx, a.wanted)
+		return m.configure(ctx, m.inheritable(a.wanted).with(a.given))
 	})
 }
 
@@ -365,7 +364,6 @@ func (a *addition) summarize(ctx context.Context) error {
 
 // listensPrivately reports whether invite or join have limited the services of a machine to a private address.
 func (m *machine) listensPrivately() bool {
-	return slices.ContainsFunc(m.addresses, func(address string) bool {
-		return isPrivate(address) && strings.Contains(m.facts["agent.yaml"], "\nip: "+address+"\n")
-	})
+	address := m.setting("agent", "ip")
+	return isPrivate(address) && slices.Contains(m.addresses, address)
 }

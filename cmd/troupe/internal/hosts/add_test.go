@@ -1,13 +1,13 @@
 package hosts
 
 import (
+	"encoding/base64"
 	"maps"
 	"strings"
 	"testing"
 	"time"
 
-	"go.yaml.in/yaml/v3"
-
+	"github.com/troupe-project/troupe/cmd/troupe/internal/configfile"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 )
 
@@ -25,23 +25,30 @@ func wantError(t *testing.T, err error, text string) {
 }
 
 func TestSettings(t *testing.T) {
-	for _, invalid := range []string{"agent", "agent.gc_delay", "dns.ttl=1", "agent.a b=1", "agent.a\nb=1", "master.ip=10.0.0.1"} {
+	for _, invalid := range []string{"agent", "agent.gc_delay", "dns.ttl=1", "agent.a b=1", "agent.a\nb=1", "master.ip=10.0.0.1", "agent.authenticate_http_readonly=false"} {
 		_, err := parseSettings([]string{invalid})
 		wantError(t, err, "flag --set")
 	}
-	const value = "a: 'b' \"c\" # $(d)\nip: 1"
-	wanted, err := parseSettings([]string{"agent.resources=" + value, "master.cluster=shop"})
+	wanted, err := parseSettings([]string{"agent.resources=cpus:1", "agent.gc_delay=2days", "master.cluster=a=b"})
 	wantError(t, err, "")
-	content := wanted.applyTo("agent", "# mine\nresources:\n  cpus: 4\n\n  mem: 100\ngc_delay: 2days")
-	var got map[string]string
-	if err := yaml.Unmarshal([]byte(content), &got); err != nil || !maps.Equal(got, map[string]string{"resources": value, "gc_delay": "2days"}) || !strings.Contains(content, "# mine") {
-		t.Errorf("%v in:\n%s", err, content)
-	}
-	if again := wanted.applyTo("agent", content); again != content {
-		t.Errorf("a repetition changes the file to:\n%s", again)
-	}
-	if shared := server("a", map[string]string{"agent.yaml": content, "master.yaml": wanted.applyTo("master", "")}).sharedSettings(); !maps.Equal(shared, wanted) {
+	encode := func(content string) string { return base64.StdEncoding.EncodeToString([]byte(content)) }
+	m := server("a", map[string]string{
+		"agent.yaml":        encode("\ufeffport: 1\r\n---\r\ngc-delay: 1days\r\n"),
+		"agent.shared.yaml": encode("resources: cpus:1\ngc_delay: 2days"),
+		"agent.access.yaml": encode("ip: 10.0.0.1"),
+		"master.yaml":       encode(`cluster: "a=b"` + configfile.SharedMark + "\r\n"), // of 0.4.0
+	})
+	if shared := m.sharedSettings(); !maps.Equal(shared, wanted) {
 		t.Errorf("later hosts get %v, want %v", shared, wanted)
+	}
+	if agent, master := m.missing("agent", wanted), m.missing("master", wanted); len(agent) != 1 || !agent.Has("gc_delay") || len(master) > 0 {
+		t.Errorf("the agent lacks %v, and the master %v; want only the overridden gc_delay", agent, master)
+	}
+	if inherited := m.inheritable(wanted); len(inherited) != 2 || inherited["agent.gc_delay"] != "" {
+		t.Errorf("the machine inherits %v", inherited)
+	}
+	if m.addresses = []string{"10.0.0.1"}; !m.listensPrivately() {
+		t.Error("the machine doesn't listen privately")
 	}
 }
 
@@ -55,7 +62,8 @@ func TestSystemChecks(t *testing.T) {
 		{kernel: "6.1.0"},
 		{kernel: "4.19.0-27", want: "has Linux 4.19; install version 5.3"},
 		{kernel: "6.1.0", tcp: "00000000:0016\n00000000:0050", want: "TCP port 80 is in use"},
-		{kernel: "6.1.0", tcp: "00000000:0050", settings: settings{"lb.http_port": `"8000"`}},
+		{kernel: "6.1.0", tcp: "00000000:0050", settings: settings{"lb.http_port": "8000"}},
+		{kernel: "6.1.0", tcp: "00000000:2382", settings: settings{"lb.stats_listener": "0.0.0.0:9100"}},
 		{kernel: "6.1.0", udp: "00000000:13BC", want: "--set=agent.network_port=PORT"},
 	} {
 		wantError(t, server("a", map[string]string{"kernel": c.kernel, "tcp": c.tcp, "udp": c.udp}).checkSystem(c.settings), c.want)

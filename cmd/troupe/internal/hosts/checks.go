@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,7 +44,9 @@ func (m *machine) checkSystem(wanted settings) error {
 	}
 	for _, port := range slices.Concat(clusterPorts, localPorts) {
 		if value, isSet := wanted[port.setting]; isSet {
-			port.number, _ = strconv.Atoi(strings.Trim(value, `"`)) // The daemon rejects an invalid value.
+			port.number, _ = strconv.Atoi(value) // The daemon rejects an invalid value.
+		} else if _, value, err := net.SplitHostPort(wanted["lb.stats_listener"]); err == nil && port.setting == "lb.stats_port" {
+			port.number, _ = strconv.Atoi(value)
 		}
 		if !m.usesPort(port.protocol, port.number) {
 			continue

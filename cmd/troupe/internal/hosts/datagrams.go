@@ -41,7 +41,7 @@ func (a *addition) checkDatagrams(ctx context.Context, all []*machine) error {
 	var targets []string
 	addresses, ports := map[*machine]string{}, map[*machine]string{}
 	for _, m := range all {
-		address, port := a.addresses[m], strings.Trim(a.wanted["agent.network_port"], `"`)
+		address, port := a.addresses[m], a.wanted["agent.network_port"]
 		if h := a.hostOf(m); h != nil && !a.hasMoved(h) {
 			address, port = cmp.Or(address, h.address), m.setting("agent", "network_port")
 		}

@@ -14,8 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"go.yaml.in/yaml/v3"
-
 	invitations "github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
@@ -67,13 +65,6 @@ func (m *machine) isBehindNAT() bool { return m.setting("agent", "behind_nat") =
 // keepsRecords reports whether the installed version has `troupe join --update` and `troupe revoke --removed`.
 func (m *machine) keepsRecords() bool { return m.facts["records"] == "yes" }
 
-// setting returns the value of a flag in a daemon's configuration file, or an empty string.
-func (m *machine) setting(daemon, flag string) string {
-	var values map[string]yaml.Node
-	_ = yaml.Unmarshal([]byte(m.facts[daemon+".yaml"]), &values) // The daemon reports errors.
-	return values[flag].Value
-}
-
 // inspection prints named values, and ends each with a null character.
 const inspection = `
 fact() { name=$1; shift; printf %s= "$name"; "$@" 2> /dev/null || true; printf '\0'; }
@@ -81,7 +72,7 @@ fact() { name=$1; shift; printf %s= "$name"; "$@" 2> /dev/null || true; printf '
 fact name uname -n
 fact kernel uname -r
 fact boot cat /proc/sys/kernel/random/boot_id
-if grep -qs '^# Access from other hosts' /etc/troupe/agent.yaml; then fact authority cat /etc/troupe/ssl/ca.crt; fi
+fact authority cat /etc/troupe/ssl/ca.crt
 if [ -s /etc/troupe/ssl/host.key ]; then fact certificate cat /etc/troupe/ssl/host.crt; fi
 fact joined cat /etc/troupe/name
 fact records sh -c 'troupe join --update --help > /dev/null && echo yes'
@@ -90,13 +81,12 @@ fact master systemctl is-active troupe-master
 fact enabled systemctl is-enabled troupe-master
 fact batch systemctl is-enabled troupe-batch
 fact addresses hostname -I
-fact advertised sed -n 's/^advertise_ip: *["'\'']\?\([0-9a-f.:]*\).*/\1/p' /etc/troupe/agent.yaml
 fact routes cat /proc/net/route
 fact bridges sh -c 'cd /sys/class/net && ls -d */bridge'
 fact gateways ip -oneline -4 address show label 'troupe*'
 fact tcp awk '$4 == "0A" { print $2 }' /proc/net/tcp /proc/net/tcp6
 fact udp awk '{ print $2 }' /proc/net/udp /proc/net/udp6
-for daemon in $daemons; do fact "$daemon.yaml" cat "/etc/troupe/$daemon.yaml"; done
+for file in $files; do fact "$file" base64 "/etc/troupe/$file"; done
 fact version ` + remote.InstalledVersion + `
 fact time date +%s`
 
@@ -112,7 +102,7 @@ func (c *cluster) inspect(ctx context.Context, destination string) (*machine, er
 
 // inspect updates the machine's fields.
 func (m *machine) inspect(ctx context.Context) error {
-	output, err := m.Run(ctx, inspection, remote.Values{"daemons": strings.Join(daemons, " ")})
+	output, err := m.Run(ctx, inspection, remote.Values{"files": strings.Join(configFiles(), " ")})
 	if err != nil {
 		return fmt.Errorf("inspect %w", err)
 	}
@@ -123,9 +113,12 @@ func (m *machine) inspect(ctx context.Context) error {
 	}
 	seconds, _ := strconv.ParseInt(found["time"], 10, 64) // After an error, the clock is reported as wrong.
 	*m = machine{
-		Host: m.Host, copied: m.copied, name: found["name"], bootID: found["boot"], authority: digest(found["authority"]),
-		addresses: strings.Fields(found["addresses"]), advertised: found["advertised"],
+		Host: m.Host, copied: m.copied, name: found["name"], bootID: found["boot"], addresses: strings.Fields(found["addresses"]),
 		hasKey: found["key"] != "", runsMaster: found["master"] == "active", clockOffset: time.Until(time.Unix(seconds, 0)), facts: found,
+	}
+	m.advertised = m.setting("agent", "advertise_ip")
+	if len(m.config("agent").Access) > 0 { // A single master also has an authority, for its secrets.
+		m.authority = digest(found["authority"])
 	}
 	if block, _ := pem.Decode([]byte(found["certificate"])); block != nil {
 		m.certificate, _ = x509.ParseCertificate(block.Bytes) // A damaged one proves nothing.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/configfile"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/remote"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
@@ -350,9 +351,9 @@ if command -v troupe > /dev/null; then
 fi
 rm -rf "$cache" /var/lib/troupe-lb
 cd /etc/troupe
-rm -f credential reader lb-credential cluster.yaml name
+rm -f credential reader lb-credential cluster.yaml name ./*.access.yaml ./*.shared.yaml
 for file in host.crt host.key host.pem hosts joined revoked invitations public-addresses ca.key ca.crt; do rm -f "ssl/$file"; done
-for file in *.yaml; do
+for file in *.yaml; do # until 0.4.0, these files also had the other layers
 	[ ! -f "$file" ] || sed -i -e '/^# Access from other hosts/,/^# End of the access/d' -e "/$mark\$/d" "$file"
 done
 find /etc/troupe -depth -empty -delete`
@@ -361,7 +362,7 @@ func (r *removal) uninstall(ctx context.Context) error {
 	h := r.leaving
 	if h.machine != nil {
 		r.report("%s: uninstalling Troupe", h)
-		values := remote.Values{"delete_data": fmt.Sprint(r.deleteData), "format": h.machine.Format, "cache": remote.CacheDir, "mark": sharedMark}
+		values := remote.Values{"delete_data": fmt.Sprint(r.deleteData), "format": h.machine.Format, "cache": remote.CacheDir, "mark": configfile.SharedMark}
 		data, err := h.machine.Change(ctx, uninstall, values)
 		if err != nil {
 			return fmt.Errorf("uninstall the package on %w", err)

@@ -194,12 +194,18 @@ func (c *cluster) forget(ctx context.Context, names ...string) {
 }
 
 // enabledUnits prints the enabled services. It starts those that were stopped, and fails unless all were running.
+// A service that exits at each start is also active for a moment, so one that systemd has restarted must keep its process.
 const enabledUnits = `
+property() { systemctl show --property="$1" --value "$unit"; }
+is_stable() {
+	process=$(property MainPID)
+	[ "$(property NRestarts)" = 0 ] || { sleep 2 && [ "$process" != 0 ] && [ "$process" = "$(property MainPID)" ]; }
+}
 for daemon in $daemons; do
 	unit=troupe-$daemon
 	systemctl --quiet is-enabled "$unit" 2> /dev/null || continue
 	case $(systemctl is-active "$unit") in
-	active) echo "$unit"; continue ;;
+	active) if is_stable; then echo "$unit"; continue; fi ;;
 	inactive | failed) systemctl start "$unit" ;;
 	esac
 	echo "the service $unit doesn't run; journalctl --unit=$unit there shows why" >&2

@@ -1,0 +1,11 @@
+# Access from other hosts, set by `troupe invite` or `troupe join`.
+ip: 10.0.0.2
+advertise_ip: 10.0.0.2
+hostname: 10.0.0.2
+master: 10.0.0.1:5050,10.0.0.2:5050
+ssl_ca_file: /etc/troupe/ssl/ca.crt
+ssl_cert_file: /etc/troupe/ssl/host.crt
+ssl_key_file: /etc/troupe/ssl/host.key
+authenticate_http_readonly: true
+http_authenticators: basic,master
+# End of the access from other hosts.
