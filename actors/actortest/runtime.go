@@ -73,6 +73,24 @@ func (r *Runtime) Advance(d time.Duration) Effects {
 	return all
 }
 
+// AdvanceWithStore is like Advance for a framework whose store is a part of the test. It passes the effects to handle, and does so early if
+// they contain a write. The framework would otherwise report that its store doesn't respond.
+func (r *Runtime) AdvanceWithStore(d time.Duration, handle func(Effects)) {
+	isWrite := func(effect Effect) bool { _, is := effect.Msg.(*local.StoreEntries); return is }
+	end := r.now.Add(d)
+	var effects Effects
+	for len(r.timers) > 0 && !r.timers[0].Due.After(end) && !r.stopped {
+		if _, checksStore := r.timers[0].Msg.(*local.StoreCheckDue); checksStore && slices.ContainsFunc(effects, isWrite) {
+			handle(effects)
+			effects = nil
+		} else {
+			effects = append(effects, r.fire()...)
+		}
+	}
+	r.now = end
+	handle(effects)
+}
+
 // SetClock changes the system clock by d, which can be negative. Timers use monotonic time, so their remaining time
 // doesn't change.
 func (r *Runtime) SetClock(d time.Duration) {

@@ -244,7 +244,7 @@ func (w *world) run(d *datadriven.TestData) {
 		if d.Cmd == "clock" {
 			w.rt.SetClock(wait)
 		} else {
-			w.see(w.rt.Advance(wait))
+			w.rt.AdvanceWithStore(wait, w.see)
 		}
 	case "store":
 		w.slow = argument(0) == "slow"

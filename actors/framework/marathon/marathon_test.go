@@ -316,7 +316,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 			w.rt.SetClock(-duration)
 			break
 		}
-		w.advance(duration)
+		w.rt.AdvanceWithStore(duration, w.see)
 	case "refuse":
 		w.receive(master, &wire.SchedulerCallRefused{
 			Type: schedulerv1.Call_Type(schedulerv1.Call_Type_value[d.CmdArgs[0].Key]).Enum(), Status: new(uint32(503)), Message: new("connection refused"),
@@ -341,21 +341,6 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 			d.Fatalf(t, "unknown command %s", d.Cmd)
 		}
 	}
-}
-
-// advance moves the clock. The effects are handled afterwards, unless the framework would report that its store doesn't respond.
-func (w *world) advance(d time.Duration) {
-	var effects actortest.Effects
-	end, isWrite := w.rt.Now().Add(d), func(effect actortest.Effect) bool { return effect.PID == store }
-	for timers := w.rt.Timers(); len(timers) > 0 && !timers[0].Due.After(end); timers = w.rt.Timers() {
-		if _, checksStore := timers[0].Msg.(*local.StoreCheckDue); checksStore && slices.ContainsFunc(effects, isWrite) {
-			w.see(effects)
-			effects = nil
-		} else {
-			effects = append(effects, w.rt.FireNext()...)
-		}
-	}
-	w.see(append(effects, w.rt.Advance(end.Sub(w.rt.Now()))...))
 }
 
 // loadState reads a JSON object with the stored entries. Its tasks are numbered in the order of their IDs.
