@@ -176,7 +176,7 @@ tasks:
       - '{{.OPERATOR}} {{.CLI_ARGS}}'
 
   soak:
-    desc: Run an application for two hours with deployments, jobs and faults, and look for leaks (root; task soak -- --soak=30m --seed=7)
+    desc: Run an application for two hours with deployments, jobs and faults, and look for growth of state, memory and disk (root; task soak -- --soak=30m --seed=7)
     cmds:
       - go test -vet=off -count=1 -timeout 0 -v ./cmd/package -run TestSoak -args --soak=2h {{.CLI_ARGS}}
 

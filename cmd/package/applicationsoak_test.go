@@ -11,13 +11,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
 var soakDuration = flag.Duration("soak", 0, "duration of TestSoak; 0: skip it")
 
-// The application of TestApplication runs for a long time. Each round has a deployment, jobs, a snapshot and a random fault. No
-// acknowledged row is lost, and the first host doesn't use more and more resources. Its daemons never restart, because that
-// would hide a leak.
+// The application of TestApplication runs for a long time. Each round has deployments, jobs, a snapshot and a random fault. No
+// acknowledged row is lost, and the first host doesn't use more and more resources. Its disk is small, and its daemons never
+// restart, because that would hide a leak.
 func TestSoak(t *testing.T) {
 	if *soakDuration == 0 {
 		t.Skip("runs only with -soak")
@@ -26,7 +28,7 @@ func TestSoak(t *testing.T) {
 	t.Log("seed", seed)
 	dice := rand.New(rand.NewPCG(seed, 0))
 	a := &application{site: newSite(t), image: "shop:1", expectedProblems: repeatedKills, prepare: (*host).exposeLeaks}
-	a.serveImages(applicationImages(t))
+	wiki := &wiki{application: a, push: a.serveImages(applicationImages(t)), base: imagetest.Busybox(t)}
 	a.serveRepository()
 	a.deploy()
 	a.step("invite hosts", anyFails, a.invite)
@@ -37,12 +39,19 @@ func TestSoak(t *testing.T) {
 		h.MustRun("systemctl enable --now troupe-batch")
 	}
 	first.MustRun("troupe snapshot setup --kit=recovery.kit --to=" + repository)
+	a.step("fill the history and the disk", noneFails, func() { wiki.deploy(rememberedVersions) })
 
 	samples := map[string][]int{}
 	for round, began := 1, time.Now(); time.Since(began) < *soakDuration; round++ {
-		a.step(fmt.Sprint("round ", round), noneFails, func() { a.doRoutineWork(strconv.Itoa(round%2 + 1)) })
+		a.step(fmt.Sprint("round ", round), noneFails, func() {
+			wiki.deploy(deploymentsPerFile)
+			a.doRoutineWork(strconv.Itoa(round%2 + 1))
+		})
 		for name, value := range first.measureResources() {
 			samples[name] = append(samples[name], value)
+			if limit, isLimited := soakLimits[name]; isLimited && value > limit {
+				t.Errorf("round %d: the %s is %d, over the limit of %d", round, name, value, limit)
+			}
 		}
 		fault, h := soakFaults[dice.IntN(len(soakFaults))], a.hosts[1+dice.IntN(2)]
 		a.step(strings.Replace(fault.name, "HOST", h.name, 1), anyFails, func() {
@@ -52,22 +61,23 @@ func TestSoak(t *testing.T) {
 		})
 	}
 	for _, name := range slices.Sorted(maps.Keys(samples)) {
-		if t.Log(name, samples[name]); len(samples[name]) < minSamples {
-			t.Fatalf("%d rounds are too few to detect growth; raise -soak", len(samples[name]))
-		}
-		growing := keepsGrowing(samples[name])
-		if name == logSize {
-			growing = slices.Max(samples[name]) > maxLogSize
-		}
-		if growing {
+		t.Log(name, samples[name])
+		if len(samples[name]) >= minSamples && name != logSize && keepsGrowing(samples[name]) {
 			t.Errorf("the %s keeps growing", name)
 		}
+	}
+	if rounds := len(samples[logSize]); rounds < minSamples {
+		t.Errorf("%d rounds are too few to detect growth; raise -soak", rounds)
 	}
 }
 
 // exposeLeaks removes two reasons for which the memory of a daemon grows without a leak. With the default limits, the lists of completed
 // tasks, their sandboxes and ended jobs would fill during the whole test, and a master keeps up to four times as much garbage as data.
+// It also gives the first host a small disk. That host is never switched off, so the disk can be in memory.
 func (h *host) exposeLeaks() {
+	if h.name == "host1" {
+		h.MustRun("mkdir -p /var/lib/mesos; mount -t tmpfs -o size=1g,mode=755 small /var/lib/mesos")
+	}
 	h.MustRun("echo 'max_completed_tasks_per_framework: 10' >> /etc/troupe/master.yaml")
 	h.MustRun("echo 'max_completed_executors_per_framework: 5' >> /etc/troupe/agent.yaml")
 	h.MustRun("echo 'gc_delay: 10mins' >> /etc/troupe/agent.yaml")
@@ -123,6 +133,8 @@ func (h *host) measureResources() map[string]int {
 		"number of network interfaces": "grep --count : /proc/net/dev",
 		"number of processes":          "pgrep --count .",
 		logSize:                        "du --apparent-size -k /var/lib/mesos/quorum/log | cut -f1",
+		stateSize:                      "rm -f state; troupe backup state >& /dev/null && du --apparent-size -k state | cut -f1",
+		diskUsage:                      "df --output=pcent /var/lib/mesos | tr -dc 0-9",
 	}
 	for _, daemon := range soakedServices {
 		process := "/proc/$(systemctl show --value --property=MainPID " + daemon + ")"
@@ -143,8 +155,18 @@ func (h *host) measureResources() map[string]int {
 const (
 	minSamples = 8
 	// The log is meant to grow, until a master replaces 4 MB of entries with a snapshot of its state.
-	logSize, maxLogSize = "size of the masters' log (KB)", 6 << 10
+	logSize   = "size of the masters' log (KB)"
+	stateSize = "size of the masters' state (KB)"
+	diskUsage = "usage of the disk (%)"
 )
+
+// soakLimits contains the maximum of some amounts, by their names.
+var soakLimits = map[string]int{
+	logSize:                        (4 + 3) << 10, // The entries, and a snapshot of the state.
+	stateSize:                      3 << 10,       // With a copy of its file in each version, the wiki would need 43 MB.
+	diskUsage:                      84,            // Agents report 85 % as a problem.
+	"memory of troupe-master (KB)": 150 << 10,
+}
 
 // keepsGrowing reports whether the minimum of the last quarter of the samples is at least 15 % above that of the second one. Caches and
 // histories fill during the first quarter. A leak raises the minimum, while garbage and work in progress don't.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -99,8 +100,8 @@ func newSite(t *testing.T) *site {
 	return &site{Network: machine.NewNetwork(t, "10.0.0.254"), t: t, deb: deb}
 }
 
-// serveImages starts the registry of all hosts.
-func (s *site) serveImages(images map[string]v1.Image) {
+// serveImages starts the registry of all hosts. The result adds another image.
+func (s *site) serveImages(images map[string]v1.Image) (push func(name string, image v1.Image)) {
 	listener, err := net.Listen("tcp", "10.0.0.254:5000")
 	if err != nil {
 		s.t.Fatal(err)
@@ -108,19 +109,24 @@ func (s *site) serveImages(images map[string]v1.Image) {
 	server := &http.Server{}
 	s.t.Cleanup(func() { server.Close() })
 	// The client that pushes the images runs in threads outside of the site's network.
-	pushed := make(chan struct{})
-	go func() {
-		defer close(pushed)
-		registry := imagetest.Serve(s.t, func(handler http.Handler) http.Handler {
+	var outside sync.WaitGroup
+	var registry *imagetest.Registry
+	outside.Go(func() {
+		registry = imagetest.Serve(s.t, func(handler http.Handler) http.Handler {
 			server.Handler = handler
 			return handler
 		})
-		for name, image := range images {
-			registry.Push(name, image)
-		}
-	}()
-	<-pushed
+	})
+	outside.Wait()
+	push = func(name string, image v1.Image) {
+		outside.Go(func() { registry.Push(name, image) })
+		outside.Wait()
+	}
+	for name, image := range images {
+		push(name, image)
+	}
 	go server.Serve(listener)
+	return push
 }
 
 // host is a machine with the package, and with the user eve, who may use sudo.
