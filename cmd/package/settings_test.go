@@ -19,7 +19,7 @@ func TestSettingsOfHost(t *testing.T) {
 	l.must(add + " --set=lb.log_dir= --set=lb.stats_listener=0.0.0.0:9090")
 	first.Await(metrics)
 	l.refused(add+" --set=lb.stats_listener=192.0.2.77", 1, "flag --stats_listener")
-	l.refused(add+" --set=agent.attributes=rack:a", 1, "troupe-agent exits with the new settings")
+	l.refused(add+" --set=agent.log_dir=/proc/none", 1, "troupe-agent exits with the new settings")
 	l.wantHosts("host1*")
 	first.MustRun(metrics)
 	l.must("troupe reserve --role=eng host1 mem:1 && troupe unreserve --role=eng host1 mem:1")
