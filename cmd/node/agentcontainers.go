@@ -360,14 +360,14 @@ func (n *Node) openDocker(
 	engine.SandboxDirectory, engine.Cgroups, engine.EnableCFS = options.sandboxDirectory(), options.Cgroups.Hierarchy, options.Cgroups.EnableCFS
 	engine.DNS, engine.Guard, engine.Egress = options.Network.DockerDNS, options.Network.Guard, options.egress
 	engine.Secrets, engine.Hooks, engine.Logger, engine.GPUs = options.Secrets, options.Hooks, options.Logger, gpus
-	engine.Pulled, engine.RestoreVolumes, engine.Volumes = pulled, store.RestoreVolumes, volumes
+	engine.Pulled, engine.RestoreVolumes, engine.Volumes = collector.afterPull(pulled), store.RestoreVolumes, volumes
 	engine.Masters, engine.Collector = options.pushedImages, &collector.Collector
 	containerizer, err := docker.New(engine)
 	if err != nil {
 		return nil, err
 	}
 	n.atStop(containerizer.Close)
-	collector.caches = append(collector.caches, containerizer)
+	collector.add(containerizer)
 	return containerizer, nil
 }
 
@@ -393,14 +393,14 @@ func (n *Node) openImages(options AgentOptions, workDir string, fetcher *fetch.F
 	}
 	images := *options.Images
 	images.Dir, images.Log, images.CopyFromHadoop = cmp.Or(images.Dir, filepath.Join(workDir, "images")), options.Log, fetcher.CopyFromHadoop
-	images.Pulled, images.Sandbox, images.Egress, images.Masters = pulled, files.SandboxDirectory, options.egress, options.pushedImages
+	images.Pulled, images.Sandbox, images.Egress, images.Masters = collector.afterPull(pulled), files.SandboxDirectory, options.egress, options.pushedImages
 	images.Collector = &collector.Collector
 	var err error
 	if files.Images, err = image.Open(images); err != nil {
 		return files, err
 	}
 	n.atStop(files.Images.Close)
-	collector.caches = append(collector.caches, files.Images)
+	collector.add(files.Images)
 	return files, nil
 }
 

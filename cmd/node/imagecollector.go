@@ -32,7 +32,7 @@ const (
 // imageCollector is the adapter that removes the unused images of an agent; see wire/images.proto.
 type imageCollector struct {
 	image.Collector
-	caches []image.Cache
+	caches []watchedCache
 	// send sends a message to the agent's actor.
 	send func(actors.Message)
 
@@ -44,6 +44,12 @@ type imageCollector struct {
 	firstRequest time.Time
 	// lastPrune is closed when the last request to prune has its response.
 	lastPrune chan struct{}
+}
+
+// watchedCache is a cache whose disk is checked after each value in due.
+type watchedCache struct {
+	image.Cache
+	due chan struct{}
 }
 
 // newImageCollector returns a collector without caches.
@@ -61,6 +67,28 @@ func (n *Node) newImageCollector(options AgentOptions) *imageCollector {
 	return c
 }
 
+func (c *imageCollector) add(cache image.Cache) {
+	c.caches = append(c.caches, watchedCache{cache, make(chan struct{}, 1)})
+}
+
+// checkSoon requests a check of all disks.
+func (c *imageCollector) checkSoon() {
+	for _, cache := range c.caches {
+		select {
+		case cache.due <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// afterPull adds a check to the function that an engine calls after each pull. Deployments can be faster than the regular checks.
+func (c *imageCollector) afterPull(pulled func(time.Duration)) func(time.Duration) {
+	return func(took time.Duration) {
+		pulled(took)
+		c.checkSoon()
+	}
+}
+
 // startImageCollector watches the disks of the collector's caches, if it has any.
 func (n *Node) startImageCollector(c *imageCollector, config *local.AgentConfig) (err error) {
 	if len(c.caches) == 0 {
@@ -69,12 +97,22 @@ func (n *Node) startImageCollector(c *imageCollector, config *local.AgentConfig)
 	for _, cache := range c.caches {
 		n.background(func(ctx context.Context) { go c.watch(ctx, cache) }) // A disk that hangs must not keep the node from stopping.
 	}
+	n.background(func(ctx context.Context) {
+		for sleep.UntilNext(ctx, monitorInterval) {
+			c.checkSoon()
+		}
+	})
 	config.CollectorPid, err = n.open("collector", c)
 	return err
 }
 
-func (c *imageCollector) watch(ctx context.Context, cache image.Cache) {
-	for sleep.UntilNext(ctx, monitorInterval) {
+func (c *imageCollector) watch(ctx context.Context, cache watchedCache) {
+	for {
+		select {
+		case <-cache.due:
+		case <-ctx.Done():
+			return
+		}
 		if err := c.FreeSpace(ctx, cache); err != nil && ctx.Err() == nil {
 			c.Log.Warn().Err(err).Msg("failed to remove unused images")
 			sleep.For(ctx, collectionRetry)

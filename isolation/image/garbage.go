@@ -21,7 +21,7 @@ import (
 )
 
 // GarbageConfig is the value of --image_gc_config, in the format of Mesos. WatchInterval has no effect, because the
-// disk is checked every few seconds.
+// disk is checked after each pull and every few seconds.
 type GarbageConfig struct {
 	DiskHeadroom  *float64        `json:"image_disk_headroom"`
 	WatchInterval json.RawMessage `json:"image_disk_watch_interval"`
