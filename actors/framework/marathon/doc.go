@@ -10,13 +10,13 @@
 //	part                  job                                                 called in
 //	effects               warnings of a plan about apps that it replaces      declare.go
 //	operation             an apply, restart or rollback of several apps       operations.go
+//	stored                the entries of records with definitions             write.go, restore.go
 //	internal/revision     the versions of a whole Compose project             revisions.go
 //	internal/rollout      the phase of an update, and the versions of slots   slots.go, balance.go
 //	internal/ingress      routes, certificates and load balancers             domain.go
 //	internal/storage      named volumes, with their restores and moves        storage.go, volumeeffects.go
 //	internal/placement    constraints, spreading, offers, ports and victims   offers.go, preempt.go
 //	internal/task         the task for a definition and a place               launch.go
-//	stored                the entries of records with definitions             write.go, restore.go
 //	internal/definition   defaults, validation and comparison of definitions  change.go
 //
 // A part imports only parts below it in this list, and the small packages ledger (the current copy of a volume), appdata

@@ -127,7 +127,8 @@ var appBugs = []*bug{
 		},
 	},
 	{
-		name: "does not store that a volume was replaced", checker: "generations", says: "is launched on the replaced volume", skip: 3, breaksToo: "complete",
+		name: "does not store that a volume was replaced", checker: "generations", says: "is launched on the replaced volume",
+		faults: "framework", breaksToo: "complete",
 		plant: func() mistake {
 			return mistake{sent: change(func(stored *local.StoreEntries) []actors.Message {
 				stored.Put = slices.DeleteFunc(stored.Put, func(entry *local.Entry) bool {
