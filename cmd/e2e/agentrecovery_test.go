@@ -74,7 +74,7 @@ func TestAgentWithChangedConfiguration(t *testing.T) {
 
 	agent.kill(syscall.SIGKILL)
 	agent.replaceArg("--resources", "cpus:3;mem:1024;disk:1024;ports:[31000-31100]")
-	agent.refuses("incompatible agent info detected under policy 'equal'")
+	agent.refuses("incompatible agent info detected under policy 'equal'", "--reconfiguration_policy=equal")
 	agent.refuses("configuration change not permitted under 'additive' policy", "--reconfiguration_policy=additive")
 	agent.replaceArg("--resources", "cpus:5;mem:1024;disk:1024;ports:[31000-31100]")
 	agent.replaceArg("--reconfiguration_policy", "additive")
@@ -197,12 +197,12 @@ func TestSandboxOfFinishedTaskInPod(t *testing.T) {
 	}
 }
 
-// Under the policy resize, an agent keeps its ID, its task and its volume while its host grows and shrinks. The master offers only what
+// By default, an agent keeps its ID, its task and its volume while its host grows and shrinks. The master offers only what
 // the host has, and a problem lasts while that is less than they hold.
 func TestResizedHost(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
-	master, agents := cluster(t, 1, "--reconfiguration_policy=resize")
+	master, agents := cluster(t, 1)
 	c, agent := &volumeCluster{t: t, master: master, marathon: startMarathon(t, master, "--decline_offer_duration=100")}, agents[0]
 	before := agentIDs(t, master)
 	checked := writeTemporary(t, []byte(`{"cpus": 2, "mem": 512, "portDefinitions": [], `+startedOnce+`}`))

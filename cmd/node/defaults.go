@@ -45,8 +45,10 @@ func DefaultMaster() MasterOptions {
 // StartCluster sets Master; StartAgent requires it.
 func DefaultAgent(workDir string) AgentOptions {
 	return AgentOptions{
-		API:         API{Build: state.Build{Version: mesosVersion}},
-		Agent:       explicit(&local.AgentConfig{Info: &mesos.AgentInfo{}, WorkDir: workDir, Strict: true, SwitchUser: true, GcDiskHeadroom: 0.1}),
+		API: API{Build: state.Build{Version: mesosVersion}},
+		Agent: explicit(&local.AgentConfig{
+			Info: &mesos.AgentInfo{}, WorkDir: workDir, Strict: true, SwitchUser: true, GcDiskHeadroom: 0.1, ReconfigurationPolicy: new("resize"),
+		}),
 		DefaultRole: "*", FetcherCacheSize: 2 << 30, FetcherStallTimeout: time.Minute,
 		Isolation: isolators.Default, SandboxDirectory: "/mnt/mesos/sandbox",
 		Cgroups: cgroups.Options{

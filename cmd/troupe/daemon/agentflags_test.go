@@ -73,3 +73,14 @@ func TestNetworksEnableTheirIsolator(t *testing.T) {
 		}
 	}
 }
+
+func TestReconfigurationPolicyDependsOnName(t *testing.T) {
+	defer func(name string) { os.Args[0] = name }(os.Args[0])
+	for name, want := range map[string]string{"troupe": "resize", "/usr/sbin/mesos-agent": "equal", "mesos-slave": "equal"} {
+		os.Args[0] = name
+		f := newAgentFlags(flags.On(pflag.NewFlagSet("test", pflag.ContinueOnError)))
+		if got := f.options.Agent.GetReconfigurationPolicy(); got != want {
+			t.Errorf("%s: got %s, want %s", name, got, want)
+		}
+	}
+}

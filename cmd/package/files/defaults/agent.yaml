@@ -13,7 +13,6 @@ isolation: auto
 private_task_files: true
 named_ports: true
 stay_gone: true
-reconfiguration_policy: resize
 cgroups_limit_swap: true
 cgroups_max_processes_percent: 15
 container_logger: rotate
