@@ -51,7 +51,7 @@ func newAgentFlags(set *flags.Set) *agentFlags {
 	}
 	options, agent := &f.options, f.options.Agent
 	options.Heartbeat = 30 * time.Second
-	options.Systemd = true                                      // only for the service, not for programs that embed an agent
+	options.Systemd = true                                     // only for the service, not for programs that embed an agent
 	if strings.HasPrefix(filepath.Base(os.Args[0]), "mesos") { // Under its names, the default of Mesos stays.
 		*agent.ReconfigurationPolicy = "equal"
 	}
