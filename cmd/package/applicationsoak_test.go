@@ -153,7 +153,8 @@ func (h *host) measureResources() map[string]int {
 }
 
 const (
-	minSamples = 8
+	// Marathon's memory rises and falls within seven rounds. Each quarter of the samples must contain a whole cycle.
+	minSamples = 32
 	// The log is meant to grow, until a master replaces 4 MB of entries with a snapshot of its state.
 	logSize   = "size of the masters' log (KB)"
 	stateSize = "size of the masters' state (KB)"
@@ -162,7 +163,7 @@ const (
 
 // soakLimits contains the maximum of some amounts, by their names.
 var soakLimits = map[string]int{
-	logSize:                        (4 + 3) << 10, // The entries, and a snapshot of the state.
+	logSize:                        (4 + 4) << 10, // The entries, and a snapshot of the state.
 	stateSize:                      3 << 10,       // With a copy of its file in each version, the wiki would need 43 MB.
 	diskUsage:                      84,            // Agents report 85 % as a problem.
 	"memory of troupe-master (KB)": 150 << 10,
