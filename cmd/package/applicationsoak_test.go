@@ -153,7 +153,7 @@ func (h *host) measureResources() map[string]int {
 }
 
 const (
-	// Marathon's memory rises and falls within seven rounds. Each quarter of the samples must contain a whole cycle.
+	// Marathon's cache of definitions in JSON fills and empties within seven rounds. Each quarter of the samples must contain a cycle.
 	minSamples = 32
 	// The log is meant to grow, until a master replaces 4 MB of entries with a snapshot of its state.
 	logSize   = "size of the masters' log (KB)"

@@ -181,7 +181,7 @@ func TestEveryMessageHasAPlan(t *testing.T) {
 		if !strings.HasPrefix(name, "mesos.") && !strings.HasPrefix(name, "troupe.wire.") {
 			return true
 		}
-		onlyBinary := []string{"wire/network.proto", "wire/ports.proto", "wire/sets.proto", "wire/volumes.proto"}
+		onlyBinary := []string{"wire/images.proto", "wire/network.proto", "wire/ports.proto", "wire/sets.proto", "wire/volumes.proto"}
 		if slices.Contains(onlyBinary, message.Descriptor().ParentFile().Path()) {
 			return true
 		}

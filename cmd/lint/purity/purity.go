@@ -148,6 +148,9 @@ func checkPrinted(pass *analysis.Pass, call *ast.CallExpr) {
 	if !ok {
 		return
 	}
+	if _, isGeneric := last.Elem().(*types.TypeParam); isGeneric { // such as slices.Insert
+		return
+	}
 	if operand, ok := last.Elem().Underlying().(*types.Interface); !ok || !operand.Empty() {
 		return
 	}
