@@ -54,7 +54,7 @@ func TestComposePreview(t *testing.T) {
 	p.succeeds("", "job", "run", "shop_report")
 	p.await("1 running", "job", "list")
 
-	p.fails(`(?s)app /shop/web\n  history of /shop, with all earlier definitions\n  job shop_report\n  volume /shop/pages on .*secret shop/key\n  repository shop/tool.*keeps the volume /shop/out.*--purge needs --yes`,
+	p.fails(`(?s)app /shop/web\n  job shop_report\n  history of /shop, with all earlier definitions\n  volume /shop/pages on .*secret shop/key\n  repository shop/tool.*keeps the volume /shop/out.*--purge needs --yes`,
 		"app", "delete", "--group", "shop", "--purge")
 	p.fails("(?s)volume /shop/pages: deleted.*volume /shop/out stays: other groups need it for /other/reader", "app", "delete", "--group", "shop", "--purge", "--yes")
 	p.succeeds("", "app", "delete", "other/reader")
@@ -63,10 +63,16 @@ func TestComposePreview(t *testing.T) {
 	p.succeeds("nothing to change", "plan", "--group=shop-pr-1", file("sleep 999", schedule))
 	p.succeeds(`^\S*shop[:@]\S+\n\S*shop2/tool\S+\n$`, "image", "list", "-o", "name")
 
+	if !p.backupContains("nightly") {
+		t.Error("the backup lacks the remaining job")
+	}
 	p.succeeds("job shop-pr-1_report keeps its schedule", "app", "stop", "--group", "shop-pr-1")
 	p.succeeds("job shop-pr-1_report: deleted", "app", "delete", "--group", "shop-pr-1", "--purge", "--yes")
 	for _, kind := range []string{"app", "job", "volume", "secret"} {
 		p.succeeds("^$", kind, "list", "-o", "name")
+	}
+	if p.backupContains("nightly") {
+		t.Error("the backup contains a variable of the purged jobs")
 	}
 
 	// The defaults of `app run` are named when they hurt.

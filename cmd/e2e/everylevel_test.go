@@ -67,7 +67,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{nobody, nobody}:               "/v2/routes",
 	},
 	access.ChronosEndpoints: {
-		{groupViewers, groupDeployers}: "/calendar /dependency /graph /iso8601 /job /jobs /overview /plan /revisions /runs /schedule /stats /task",
+		{groupViewers, groupDeployers}: "/calendar /dependency /graph /history /iso8601 /job /jobs /overview /plan /revisions /runs /schedule /stats /task",
 		{rootViewers, rootAdmins}:      "/leader /metrics",
 	},
 }
@@ -158,7 +158,7 @@ func (c *shared) testRoutes(t *testing.T) {
 	for service, group := range c.services() {
 		for _, route := range serviceRoutes(group) {
 			levels := levelsOf(group, route)
-			if strings.HasSuffix(route, "/revisions") { // Without a project, the path means the group /.
+			if strings.HasSuffix(route, "/revisions") || strings.HasSuffix(route, "/history") { // Without a project, the path means the group /.
 				route += "/shop"
 			}
 			for _, port := range c.ports(service) {

@@ -54,31 +54,33 @@ func TestPurgeDeletesHistory(t *testing.T) {
 	deploy := func(password string) {
 		c.succeeds("", "apply", writeTemporary(t, fmt.Appendf(nil, `{"id": "/shop/web", "cmd": "serve", "instances": 0, "env": {"PASSWORD": %q}}`, password)))
 	}
-	isInBackup := func() bool {
-		file := filepath.Join(t.TempDir(), "backup")
-		c.succeeds("", "backup", file)
-		backup, err := os.Open(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer backup.Close()
-		state, err := registry.ReadWholeBackup(backup)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return strings.Contains(fmt.Sprint(state.Frameworks), "hunter")
-	}
 	deploy("hunter1")
 	deploy("hunter2")
 	c.succeeds("/shop/web: deleted", "app", "delete", "--group", "shop")
-	if !isInBackup() {
+	if !c.backupContains("hunter") {
 		t.Fatal("the backup lacks the history of the deleted app")
 	}
 	c.fails("history of /shop, with all earlier definitions", "app", "delete", "--group", "shop", "--purge")
 	c.succeeds("history of /shop: deleted", "app", "delete", "--group", "shop", "--purge", "--yes")
-	if isInBackup() {
+	if c.backupContains("hunter") {
 		t.Error("the backup contains a password of the purged app")
 	}
 	deploy("other")
 	c.succeeds(`^\S+\n$`, "app", "versions", "shop/web", "-o", "name")
+}
+
+// backupContains reports whether the state of a service in a new backup contains a text.
+func (c *volumeCluster) backupContains(text string) bool {
+	file := filepath.Join(c.t.TempDir(), "backup")
+	c.succeeds("", "backup", file)
+	backup, err := os.Open(file)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer backup.Close()
+	state, err := registry.ReadWholeBackup(backup)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return strings.Contains(fmt.Sprint(state.Frameworks), text)
 }

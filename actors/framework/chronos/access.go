@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
+	marathonpb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
@@ -33,6 +34,10 @@ func (c *Chronos) authorize(msg actors.Message) *pb.Refused {
 		return c.requireFor(rights.Viewer, msg.Name)
 	case *pb.PlanJobs: // The plan has a refusal for each job that the sender may not view.
 		return nil
+	case *marathonpb.FindHistory:
+		return c.require(rights.Viewer, msg.Group)
+	case *marathonpb.DeleteHistory:
+		return c.require(rights.Deployer, msg.Group)
 	case *pb.FindRevision:
 		return c.require(rights.Viewer, msg.Group)
 	case *pb.PrepareRevision: // Its handler checks each job.

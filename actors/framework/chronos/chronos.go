@@ -32,6 +32,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
+	marathonpb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -178,6 +179,10 @@ func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
 		c.answer(s, c.overriding(msg.Name, func() *pb.Refused { return c.deleteJob(s, msg) }))
 	case *pb.PrepareRevision:
 		c.journal.Answer(s, c.prepareRevision(s, msg))
+	case *marathonpb.FindHistory:
+		s.Reply(c.storedHistory(msg.Group))
+	case *marathonpb.DeleteHistory:
+		c.deleteHistory(s, msg.Group)
 	case *pb.FindRevision:
 		s.Reply(c.findRevision(msg))
 	case *pb.RunJob:

@@ -198,22 +198,29 @@ func (c *Chronos) Revised(s *framework.Session, projects []*references.Project, 
 	}
 	for group, all := range c.revisions.All() {
 		project := byGroup[group]
-		var kept []*pb.RevisionRecord
 		for _, r := range all {
 			if project != nil || complete {
 				c.followRevision(s, r, project.Find(r.Key))
 			}
-			if isObsolete(s, r, project) {
-				c.journal.Forget(keyOf(r))
-			} else {
-				kept = append(kept, r)
-			}
 		}
-		if c.revisions.Set(group, kept); kept == nil {
-			c.revisions.Delete(group)
-		}
+		c.forgetRevisions(group, func(r *pb.RevisionRecord) bool { return isObsolete(s, r, project) })
 	}
 	c.settle(s)
+}
+
+// forgetRevisions removes the matching revisions of a project.
+func (c *Chronos) forgetRevisions(group string, matches func(*pb.RevisionRecord) bool) {
+	var kept []*pb.RevisionRecord
+	for _, r := range c.revisions.Get(group) {
+		if matches(r) {
+			c.journal.Forget(keyOf(r))
+		} else {
+			kept = append(kept, r)
+		}
+	}
+	if c.revisions.Set(group, kept); kept == nil {
+		c.revisions.Delete(group)
+	}
 }
 
 func isObsolete(s *framework.Session, r *pb.RevisionRecord, project *references.Project) bool {

@@ -46,7 +46,7 @@ var prefixes = []string{"/v1/scheduler", "/scheduler"}
 
 // byGroup are the resources whose requests to the scheduler check the caller's levels in groups. The others require a
 // level in /.
-var byGroup = []string{"calendar", "dependency", "graph", "iso8601", "job", "jobs", "overview", "plan", "revisions", "runs", "schedule", "stats", "task"}
+var byGroup = []string{"calendar", "dependency", "graph", "history", "iso8601", "job", "jobs", "overview", "plan", "revisions", "runs", "schedule", "stats", "task"}
 
 // All resources require authentication, except for /ping. Guard.Admit authorizes the requests.
 func init() {
@@ -97,6 +97,7 @@ var resources = map[string]handler{
 	"backup":     func(g *Gateway, w http.ResponseWriter, r *http.Request, _ string) { g.SendBackup(w, r) },
 	"plan":       (*Gateway).plan,
 	"revisions":  (*Gateway).revisions,
+	"history":    (*Gateway).groupHistory,
 	"jobs":       gateway.ReadOnly((*Gateway).jobs),
 	"job":        (*Gateway).job,
 	"runs":       gateway.ReadOnly((*Gateway).runs),

@@ -6,10 +6,12 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	pb "github.com/troupe-project/troupe/messages/chronos"
+	marathonpb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -57,4 +59,19 @@ func readRevision(body []byte, call *pb.PrepareRevision) error {
 		call.Jobs = append(call.Jobs, job)
 	}
 	return nil
+}
+
+// groupHistory handles /history/GROUP, which Chronos doesn't have.
+func (g *Gateway) groupHistory(w http.ResponseWriter, r *http.Request, path string) {
+	if !g.Allowed(w, r, http.MethodGet, http.MethodDelete) {
+		return
+	}
+	group := appid.Absolute(strings.ToValidUTF8(path, "?"))
+	var call actors.Message = &marathonpb.FindHistory{Group: group}
+	if r.Method == http.MethodDelete {
+		call = &marathonpb.DeleteHistory{Group: group}
+	}
+	if found, ok := gateway.Ask[*marathonpb.HistoryFound](g.API, w, r, call); ok {
+		web.Value(w, http.StatusOK, map[string][]string{"jobs": append([]string{}, found.Apps...)})
+	}
 }

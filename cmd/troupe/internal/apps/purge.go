@@ -3,6 +3,7 @@ package apps
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -210,7 +211,7 @@ func (p purge) list(ctx context.Context) (all []purgeItem, err error) {
 	for _, kind := range []struct {
 		name string
 		list func(context.Context) ([]purgeItem, error)
-	}{{"history", p.listHistory}, {"jobs", p.listJobs}, {"volumes", p.listVolumes}, {"secrets", p.listSecrets}, {"images", p.listImages}} {
+	}{{"jobs", p.listJobs}, {"history", p.listHistory}, {"volumes", p.listVolumes}, {"secrets", p.listSecrets}, {"images", p.listImages}} {
 		some, err := kind.list(ctx)
 		if err != nil && !cli.IsNotFound(err) { // Earlier versions lack some kinds.
 			return nil, fmt.Errorf("list the %s: %w", kind.name, err)
@@ -220,17 +221,37 @@ func (p purge) list(ctx context.Context) (all []purgeItem, err error) {
 	return all, nil
 }
 
-// listHistory returns one item for the stored definitions of all apps in the group.
+// listHistory returns one item for the stored definitions of all apps and jobs in the group.
 func (p purge) listHistory(ctx context.Context) ([]purgeItem, error) {
-	var history struct{ Apps []string }
-	at := "/v2/history" + (&url.URL{Path: p.group}).EscapedPath()
-	if err := p.marathon.Get(ctx, at, &history); err != nil || len(history.Apps) == 0 {
+	remains, err := p.sendToHistories(ctx, http.MethodGet)
+	if err != nil || !remains {
 		return nil, err
 	}
 	return []purgeItem{{kind: "history of", name: p.group, detail: ", with all earlier definitions", remove: func(ctx context.Context) error {
-		_, err := p.marathon.Send(ctx, http.MethodDelete, at, nil)
+		_, err := p.sendToHistories(ctx, http.MethodDelete)
 		return err
 	}}}, nil
+}
+
+// sendToHistories sends a request to Marathon and to Chronos, and reports whether either has any definitions afterwards.
+func (p purge) sendToHistories(ctx context.Context, method string) (remains bool, err error) {
+	group := (&url.URL{Path: p.group}).EscapedPath()
+	var history struct{ Apps, Jobs []string }
+	for _, send := range []func() ([]byte, error){
+		func() ([]byte, error) { return p.marathon.Send(ctx, method, "/v2/history"+group, nil) },
+		func() ([]byte, error) {
+			return chronosOf(p.marathon.Cluster).Send(ctx, method, "/v1/scheduler/history"+group, nil)
+		},
+	} {
+		answer, err := send()
+		if err == nil {
+			err = json.Unmarshal(answer, &history)
+		}
+		if err != nil && !cli.IsNotFound(err) { // A cluster may have no Chronos.
+			return false, err
+		}
+	}
+	return len(history.Apps)+len(history.Jobs) > 0, nil
 }
 
 // listJobs lists the group's jobs. A job stays if it is the parent of a job in another group, because Chronos would give the schedule of a
