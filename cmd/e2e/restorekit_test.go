@@ -420,3 +420,26 @@ func TestMembersAreRestoredFromSnapshots(t *testing.T) {
 	c.awaitMatch("exec shop/db-0 -- cat data/rows", "^0 join,$")
 	c.awaitMatch("exec shop/db-1 -- cat data/rows", "^1 join,1 restored,$")
 }
+
+// After an accidental purge, the kit returns the app with the snapshot of its deleted volume.
+func TestKitUndoesPurge(t *testing.T) {
+	hosttest.Slow(t, "snapshots")
+	t.Parallel()
+	needProgram(t, "restic")
+	c := newSecretCluster(t)
+	c.write("masters.key", strings.Repeat("random", 8))
+	e := startQuorumWith(t, c.dir, "--service_principals=ops", "--secrets_key="+filepath.Join(c.files, "masters.key"))
+	c.masters = e.zk
+	c.startHost("host")
+	start(t, "marathon", "--master="+c.masters, "--mesos_authentication_principal=ops")
+	e.awaitAgents(1)
+	c.write("db.yaml", `{id: /shop/db, cmd: "printf x >> data/rows; exec sleep 1000", cpus: 0.1, mem: 32, portDefinitions: [], `+startedOnce+
+		`, container: {volumes: [{containerPath: data, persistent: {name: data, size: 8}}]}}`)
+	c.awaitMatch("app list -o name", "^$")
+	c.run(0, "", "apply --yes db.yaml")
+	c.awaitMatch("volume list -o json", `"lastUsedAt": "2`)
+	c.run(0, "", "snapshot setup --kit=recovery.kit --to="+filepath.Join(c.dir, "repository"), "of /shop/data")
+	c.run(0, "", "app delete --group shop --purge --yes", "volume /shop/data: deleted")
+	c.run(0, "", "restore --kit=recovery.kit --force", "/shop/data: ready on host")
+	c.awaitMatch("exec shop/db -- cat data/rows", "^xx$")
+}

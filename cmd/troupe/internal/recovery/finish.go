@@ -127,7 +127,8 @@ func (p *Plan) stillLost(ctx context.Context, marathon apps.Declared) (lost []vo
 			switch {
 			case !v.isRestored():
 			case v.rolledBack: // Marathon must first find the generations that are later than the state.
-				if !slices.ContainsFunc(listed, func(other marathonapi.Volume) bool { return other.ID == v.Name && other.Available }) && time.Now().Before(deadline) {
+				isReady := func(other marathonapi.Volume) bool { return other.ID == v.Name && (other.Available || v.deleted) }
+				if !slices.ContainsFunc(listed, isReady) && time.Now().Before(deadline) {
 					return errors.New(cli.Printable(v.Name) + " is not available")
 				}
 				lost = append(lost, *v)

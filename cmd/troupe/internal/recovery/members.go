@@ -36,7 +36,7 @@ func (p *Plan) chooseMembers() {
 	for i, v := range p.volumes {
 		chosen, isRestorable := latest[v.set]
 		survives := isRestorable && !p.rollsBack && slices.ContainsFunc(p.volumes, func(other volume) bool {
-			return other.set == v.set && other.member != chosen.member && other.Used && (!other.Lost || other.awaited)
+			return other.set == v.set && other.member != chosen.member && other.Used && !other.deleted && (!other.Lost || other.awaited)
 		})
 		p.volumes[i].hasSurvivor = survives && v.Lost && v.Used && !v.awaited
 		p.volumes[i].emptied = isRestorable && !survives && v.member != chosen.member

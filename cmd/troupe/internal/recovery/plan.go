@@ -76,8 +76,8 @@ type volume struct {
 	companions []string
 	// awaited means that its host is in Options.WaitFor.
 	awaited bool
-	// rolledBack means that it still exists, and gets the files of its snapshot because of Options.At.
-	rolledBack bool
+	// rolledBack means that it isn't lost, and gets the files of its snapshot because of Options.At, or because it was deleted.
+	rolledBack, deleted bool
 	// outdated means that an earlier command should have rolled it back. Its apps may have written since, so the operator decides.
 	outdated bool
 	// continued means that the present cluster uses the saved generation or a successor, which Marathon finds again.
@@ -180,7 +180,7 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 	if p.Resumed {
 		return p, p.checkRepetition(ctx, repository, all, restored, options.DryRun)
 	}
-	if err := p.keepPresentFiles(present.Frameworks, current.record.Recovery.GetDrill()); err != nil {
+	if err := cmp.Or(p.keepPresentFiles(present.Frameworks, current.record.Recovery.GetDrill()), p.restoreDeleted(present.Frameworks)); err != nil {
 		return nil, fmt.Errorf("read the state of the masters: %w", err)
 	}
 	p.noteOutdated(current.volumes)

@@ -92,3 +92,27 @@ func (p *Plan) keepPresentFiles(present []*local.FrameworkData, isDrill bool) er
 	}
 	return nil
 }
+
+// restoreDeleted plans the restore of the volumes that the cluster has deleted since the state was saved, as in an accidental purge.
+func (p *Plan) restoreDeleted(present []*local.FrameworkData) error {
+	for _, saved := range p.State.Frameworks {
+		later, err := laterVolumes(saved, present)
+		if err != nil {
+			return err
+		}
+		for i := range p.volumes {
+			v := &p.volumes[i]
+			isDeletion := func(record *marathon.VolumeRecord) bool {
+				return record.Id == v.Id && record.State == marathon.VolumeRecord_DELETED
+			}
+			isSuccessor := func(record *marathon.VolumeRecord) bool {
+				return record.Name == v.Name && record.State != marathon.VolumeRecord_DELETED
+			}
+			if v.source != nil && !v.Lost && slices.ContainsFunc(later, isDeletion) && !slices.ContainsFunc(later, isSuccessor) {
+				v.deleted, v.rolledBack = true, true
+			}
+		}
+	}
+	p.chooseMembers()
+	return nil
+}
