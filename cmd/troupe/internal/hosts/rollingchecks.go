@@ -164,7 +164,7 @@ func (r *rolling) readWorkloads(ctx context.Context, s servers) (w workloads, er
 	}
 	if err != nil {
 		r.current = nil // Marathon's address may have led through the former leading master.
-		return w, obstacle{"the apps are unknown: " + err.Error(), "--ignore_apps=/"}
+		return w, obstacle{"the apps are unknown, and --ignore_apps=/ continues without checking them: " + err.Error(), "--ignore_apps=/"}
 	}
 	return w, nil
 }
