@@ -224,7 +224,9 @@ func (p purge) list(ctx context.Context) (all []purgeItem, err error) {
 // listHistory returns one item for the stored definitions of all apps and jobs in the group.
 func (p purge) listHistory(ctx context.Context) ([]purgeItem, error) {
 	remains, err := p.sendToHistories(ctx, http.MethodGet)
-	if err != nil || !remains {
+	if rest.StatusOf(err) == http.StatusForbidden { // The other lists also omit what the user may not view.
+		return nil, nil
+	} else if err != nil || !remains {
 		return nil, err
 	}
 	return []purgeItem{{kind: "history of", name: p.group, detail: ", with all earlier definitions", remove: func(ctx context.Context) error {
