@@ -10,12 +10,13 @@ import (
 	_ "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// The table lists every request of Chronos. Those of Marathon stand in for a request that was forgotten.
+// The table lists every request of Chronos. The other ones of Marathon stand in for a request that was forgotten.
 func TestUnlistedRequestsAreRefused(t *testing.T) {
 	counts := map[bool]int{}
 	protoregistry.GlobalTypes.RangeMessages(func(kind protoreflect.MessageType) bool {
 		if message := kind.Descriptor(); message.Fields().ByName("caller") != nil {
-			isOwn := strings.Contains(string(message.FullName()), ".chronos.")
+			isShared := message.Name() == "FindHistory" || message.Name() == "DeleteHistory"
+			isOwn := strings.Contains(string(message.FullName()), ".chronos.") || isShared
 			counts[isOwn]++
 			refused := New(Config{}).authorize(kind.New().Interface())
 			if isListed := !strings.Contains(refused.GetMessage(), "no permission is defined"); isListed != isOwn {
