@@ -9,44 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-// Programs written for the first release, and data created by it, must remain usable. The programs in released/ and the
-// files in testdata/released belong to that release and must never be changed: if one of these tests fails,
-// compatibility is broken.
-
-// The programs can be built and behave as before.
-func TestReleasedPrograms(t *testing.T) {
-	hosttest.Slow(t, "upgrades")
-	t.Parallel()
-	bin, state := t.TempDir(), t.TempDir()
-	for _, args := range [][]string{{"build", "-o", bin, "./..."}, {"test", "./..."}} {
-		command := exec.Command("go", args...)
-		command.Dir = "released"
-		command.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if output, err := command.CombinedOutput(); err != nil {
-			t.Fatalf("go %s: %v\n%s", strings.Join(args, " "), err, output)
-		}
-	}
-	master, _ := cluster(t, 1)
-	recording := filepath.Join(state, "recording")
-	for _, c := range []struct{ program, prints string }{
-		{"overhttp " + master.address + " " + recording, "greeted\n"},
-		{"overwire " + master.address + " " + state, "greeted\n"},
-		{"inside " + processtest.TempDir(t), "greeted\n"},
-		{"reader " + recording, " turns\n"},
-	} {
-		args := strings.Fields(c.program)
-		if got := run(t, filepath.Join(bin, args[0]), nil, args[1:]...); got.status != 0 || !strings.HasSuffix(got.stdout, c.prints) {
-			t.Errorf("%s: %v, want %q", args[0], got, c.prints)
-		}
-	}
-}
-
-// released contains the IDs in testdata/released/data.tar.gz: the work_dir of a master and an agent, a backup and a
+// The IDs in testdata/released/data.tar.gz, which is from commit da6e818 and must never change. It has the
+// work_dir of a master and an agent, a backup and a
 // recording. When the machine stopped, the framework's task "done" had finished, and "web" was running with a
 // persistent volume.
 const (

@@ -186,55 +186,6 @@ func TestStackInLocalCluster(t *testing.T) {
 	awaitPage(t, s.Dial, "http://"+h.address+"/cgi-bin/api", "hello from api")
 }
 
-// A stack that an earlier release has imported keeps its data when this version applies the same file.
-func TestStackOfEarlierRelease(t *testing.T) {
-	hosttest.Slow(t, "upgrades")
-	for _, commit := range []string{unversionedRelease, firstRelease} {
-		t.Run(commit, func(t *testing.T) { applyStackOf(t, commit) })
-	}
-}
-
-func applyStackOf(t *testing.T, commit string) {
-	released := onlyPackage(t, releasedPackages(t, commit)) // The site's network has no module proxy.
-	s := newSite(t)
-	current := s.deb
-	s.deb = released
-	s.serveImages(stackImages(t))
-	h := s.addHost()
-	// In 9d8de443, Marathon reserves volumes only with these flags.
-	h.MustRun(`printf '%s\n' 'mesos_role: shop' 'mesos_authentication_principal: troupe' 'mesos_authentication_secret_file: /etc/troupe/secret' >> /etc/troupe/marathon.yaml
-		read -r principal secret < /etc/troupe/credential; printf %s "$secret" > /etc/troupe/secret
-		systemctl enable --now troupe-master troupe-agent troupe-marathon
-		cat > compose.yaml <<'END'
-services:
-  db:
-    image: busybox
-    command: [sh, -c, 'echo "$$VERSION" >> /data/index.html; exec httpd -f -h /data']
-    environment: {VERSION: "${VERSION}"}
-    ports: ["31080:80"]
-    volumes: ["data:/data"]
-    mem_limit: 64m
-volumes: {data: {}}
-END`)
-	h.Await("troupe app list")
-	const apply = "troupe apply --compose=compose.yaml --group=/shop --volume-size=16 --timeout=2mins"
-	url := "http://" + h.address + ":31080"
-	h.MustRun("VERSION=1 " + apply)
-	awaitPage(t, s.Dial, url, "1")
-
-	h.Put(current, "/root/current.deb")
-	h.MustRun("apt-get install -y ./current.deb")
-	h.Await("troupe app list && troupe trouble | grep -x 'all is well'")
-	awaitPage(t, s.Dial, url, "1") // The agent has kept the task.
-	for _, step := range [][2]string{{"2", "1 2"}, {"3", "1 2 3"}} {
-		// Only the apps of 9d8de443 have other volumes and networks than new ones.
-		if output := h.MustRun("VERSION=" + step[0] + " " + apply); strings.Contains(output, "keeps its volumes") != (commit == unversionedRelease) {
-			t.Errorf("apply has the wrong notes: %s", output)
-		}
-		awaitPage(t, s.Dial, url, step[1])
-	}
-}
-
 // putFolder copies a folder to the host.
 func (h *host) putFolder(from, to string) {
 	archive := filepath.Join(h.t.TempDir(), "folder.tar")

@@ -6,133 +6,49 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/troupe-project/troupe/cmd/package/machine"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
-// The commits of the last build without a version, and of the versions 0.1.0, 0.2.0 and 0.3.0.
-const unversionedRelease, firstRelease, secondRelease, thirdRelease = "9d8de443", "72e00a37", "4ba1b77e", "c2ff86b3"
+// previousRelease is the commit of version 0.4.0.
+const previousRelease = "5372eeb3"
 
+const upgrading = "upgrading"
+
+// releasedCommands is the folder in which the hosts keep the released program.
+const releasedCommands = "/opt/released"
+
+// Three hosts of the previous release are upgraded by the steps of docs/operations/upgrading.md, while the application of TestApplication
+// serves requests. No request fails, no task restarts, private ports stay closed, and the commands of both versions work in between.
 func TestUpgradeFromRelease(t *testing.T) {
 	hosttest.Slow(t, "upgrades")
-	images := applicationImages(t) // Building a package changes the directory.
-	current := onlyPackage(t, makePackages(t, []string{"deb"}, version.Number))
-	if os.Getenv("TROUPE_E2E_RELEASES") == "" {
-		t.Setenv("TROUPE_E2E_RELEASES", t.TempDir())
-	}
-	hosts := func(t *testing.T, commit string) *upgrade {
-		return newUpgrade(t, onlyPackage(t, releasedPackages(t, commit)), current)
-	}
-	application := func(t *testing.T, commit string) releasedApplication {
-		return newReleasedApplication(t, onlyPackage(t, releasedPackages(t, commit)), current, images)
-	}
-	t.Run("without a version", func(t *testing.T) { upgradeUnversioned(t, hosts(t, unversionedRelease)) })
-	t.Run("features", func(t *testing.T) { upgradeFeatures(t, hosts(t, firstRelease)) })
-	t.Run("volumes", func(t *testing.T) { upgradeVolumes(t, hosts(t, firstRelease)) })
-	t.Run("application of 0.1.0", func(t *testing.T) { upgradeFromFirstRelease(application(t, firstRelease)) })
-	t.Run("application of 0.2.0", func(t *testing.T) { upgradeFromSecondRelease(application(t, secondRelease)) })
-	t.Run("application of 0.3.0", func(t *testing.T) { upgradeFromThirdRelease(application(t, thirdRelease)) })
+	a := newUpgradedApplication(t)
+	a.first.enter(upgrading, "troupe backup cluster.backup") // goBack would otherwise restore the apps that only watch the upgrade.
+	a.duringFailedUpdate(func() {
+		ports := a.watchPorts()
+		defer ports.stopProbing()
+		a.upgrade(ports)
+		ports.finish()
+	})
+	a.rebootAll()
+	a.goBack()
 }
 
-// Three hosts of version 0.1.0 are upgraded one by one, with a failover of the master and of Marathon after each. Tasks
-// keep running. A new field is refused, with the hosts to upgrade, until the last host is upgraded, and again after that
-// host is downgraded.
-func upgradeFeatures(t *testing.T, u *upgrade) {
-	u.createCluster()
-	before := u.processes()
-
-	for i, h := range u.hosts {
-		u.install(h)
-		if i == 0 {
-			u.refuseWithEarlierLeaders(h)
-		}
-		u.failOver()
-		h.Await(fmt.Sprintf("troupe app scale counter %d", i+2))
-		if i < len(u.hosts)-1 {
-			u.awaitRefusal("checked")
-		}
-		if after := u.processes(); after != before {
-			t.Fatalf("the tasks were the processes %s, and are %s", before, after)
-		}
-	}
-
-	first, last := u.hosts[0], u.hosts[2]
-	first.Await(applyNewField("checked"))
-	first.Await("troupe trouble | grep -x 'all is well'")
-	first.MustRun("troupe job list | grep '^backup '")
-
-	t.Log("power off", last.address)
-	last.PowerOff()
-	first.Await("troupe app scale counter 1")
-	first.Await(applyNewField("without-a-host"))
-	last.PowerOn()
-	u.awaitCluster()
-
-	t.Log("downgrade", last.address)
-	last.MustRun("apt-get install -y --allow-downgrades /home/eve/dist/troupe_*.deb")
-	last.upgraded = false
-	u.awaitCluster()
-	u.awaitRefusal("downgraded")
-	// The downgraded Marathon is elected, and refuses to lead.
-	for _, h := range u.hosts[:2] {
-		h.MustRun("systemctl restart troupe-marathon")
-	}
-	last.Await("journalctl --unit=troupe-marathon | grep 'checked uses a feature of a newer version'")
-	first.Await("troupe app scale counter 2")
-}
-
-// Three hosts of a build without a version are upgraded while their tasks keep running, and go back as the manual describes.
-func upgradeUnversioned(t *testing.T, u *upgrade) {
-	u.createCluster()
-	first, before := u.hosts[0], u.processes()
-	first.do("! " + shown(t, upgrading, "troupe version") + " | grep ^version")
-	for _, h := range u.hosts {
-		u.install(h)
-		h.MustRun("grep --word-regexp host1 /etc/hosts || echo 10.0.0.1 host1 >> /etc/hosts")
-	}
-	first.await(upgrading, "troupe trouble", "^all is well$")
-	if after := u.processes(); after != before {
-		t.Fatalf("the tasks were the processes %s, and are %s", before, after)
-	}
-
-	for _, h := range u.hosts {
-		agent := strings.Fields(h.Await("troupe agents -o json | jq -er '.[] | select(.pid | contains(\"@" + h.address + ":\")) | .agent_info.hostname'"))[0]
-		h.do(forHost(t, "troupe drain HOST", agent))
-		h.MustRun(shown(t, upgrading, "apt-get install --allow-downgrades") + " -y /home/eve/dist/troupe_*.deb")
-		h.await(upgrading, "troupe agents", "^"+agent+" +drained ")
-		h.Await(asUser(forHost(t, "troupe reactivate HOST", agent)))
-		h.await(upgrading, "troupe agents", "^"+agent+" +active ")
-	}
-	u.awaitCluster()
-	first.await(upgrading, "troupe app list", "^/clock +3/3 ")
-}
-
-// forHost returns a command of the page on upgrades, with the name of a host instead of HOST.
-func forHost(t *testing.T, command, name string) string {
-	t.Helper()
-	return strings.Replace(shown(t, upgrading, command), "HOST", name, 1)
-}
-
-// releasedPackages builds the package of a release with its own code. The folder in TROUPE_E2E_RELEASES keeps it between runs.
-func releasedPackages(t *testing.T, commit string) (folder string) {
-	source, folder := t.TempDir(), filepath.Join(cmp.Or(os.Getenv("TROUPE_E2E_RELEASES"), t.TempDir()), "packages-"+commit)
+// releasedPackage builds the package of the previous release with its own code. The folder in TROUPE_E2E_RELEASES keeps it between runs.
+func releasedPackage(t *testing.T) (path string) {
+	folder := filepath.Join(cmp.Or(os.Getenv("TROUPE_E2E_RELEASES"), t.TempDir()), "packages-"+previousRelease)
 	if kept, _ := filepath.Glob(filepath.Join(folder, "*.deb")); len(kept) > 0 {
-		return folder
+		return onlyPackage(t, folder)
 	}
-	// That release lists all modules. With -e, one that it doesn't use may be unavailable.
-	build := exec.Command("bash", "-c", `set -o pipefail; git archive "$1" | tar -x -C "$2" && cd "$2" &&
-		GOFLAGS="$(go env GOFLAGS) -e" go run ./cmd/package --kinds=deb --version="0.0.0-$1" --dir="$3"`,
-		"build", commit, source, folder)
+	const script = `set -o pipefail; git archive "$1" | tar -x -C "$2" && cd "$2" && go run ./cmd/package --kinds=deb --dir="$3"`
+	build := exec.Command("bash", "-c", script, "build", previousRelease, t.TempDir(), folder)
 	build.Dir = filepath.Dir(documentation) // the repository
 	if output, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the package of %s, which must be in the repository's history: %v\n%s", commit, err, output)
+		t.Fatalf("build the package of %s, which must be in the repository's history: %v\n%s", previousRelease, err, output)
 	}
-	return folder
+	return onlyPackage(t, folder)
 }
 
 func onlyPackage(t *testing.T, folder string) string {
@@ -144,133 +60,195 @@ func onlyPackage(t *testing.T, folder string) string {
 	return packages[0]
 }
 
-type upgrade struct {
-	*site
-	hosts []*upgradedHost
+// upgradedApplication is an application on three hosts that began with the released package.
+type upgradedApplication struct {
+	*application
+	first *host
+	// current is the path of the package of this version.
+	current string
 }
 
-type upgradedHost struct {
-	*host
-	upgraded bool
-}
-
-// newUpgrade boots three hosts with a released package.
-func newUpgrade(t *testing.T, released, current string) *upgrade {
-	u := &upgrade{site: &site{Network: machine.NewNetwork(t, "10.0.0.254"), t: t, deb: released}}
-	for range 3 {
-		h := u.addHost()
-		h.Put(current, "/root/current.deb")
-		h.MustRun("echo 'resources: cpus:4' >> /etc/troupe/agent.yaml")
-		u.hosts = append(u.hosts, &upgradedHost{host: h})
+func newUpgradedApplication(t *testing.T) *upgradedApplication {
+	released := releasedPackage(t) // The site's network has no module proxy.
+	a := &upgradedApplication{application: &application{site: newSite(t), image: "shop:1"}}
+	a.current, a.deb = a.deb, released
+	a.prepare = func(h *host) {
+		a.acme.RenewAfter(0) // A renewal would fail while the first host reboots.
+		h.MustRun(`install -D "$(command -v troupe)" ` + releasedCommands + "/troupe")
 	}
-	return u
+	images := applicationImages(t)
+	images["busybox"] = busyboxImage(t)
+	a.serveImages(images)
+	a.deploy()
+	a.first = a.hosts[0]
+	a.step("invite hosts", anyFails, a.invite)
+	a.step("add two hosts", noneFails, a.grow)
+	a.runJob()
+	return a
 }
 
-// install upgrades a host.
-func (u *upgrade) install(h *upgradedHost) {
-	u.t.Log("upgrade", h.address)
-	h.MustRun("apt-get install -y ./current.deb")
-	h.upgraded = true
-	u.awaitCluster()
-}
+// upgrade installs the current package on the hosts, with the leader last. In between, masters of each version lead agents of both.
+func (a *upgradedApplication) upgrade(ports *watchedPorts) {
+	before := a.tasksAndProcesses()
+	last := a.leader(a.first)
+	first, second := a.other(last), a.other(a.other(last))
 
-// createCluster uses the commands of version 0.1.0. Each host runs a master, an agent, Marathon, Chronos and a task.
-func (u *upgrade) createCluster() {
-	first := u.hosts[0]
-	first.MustRun("systemctl enable --now troupe-master troupe-agent")
-	first.Await("troupe agents | grep active")
-	join := strings.TrimPrefix(strings.TrimSpace(first.MustRun("troupe invite --master")), "sudo ")
-	for _, h := range u.hosts[1:] {
-		h.MustRun(join)
-	}
-	for _, h := range u.hosts {
-		h.MustRun("systemctl enable --now troupe-marathon troupe-chronos")
-	}
-	u.awaitCluster()
-	first.Await(`echo '{"id": "clock", "cmd": "exec sleep 4242", "instances": 3, "cpus": 0.1, "mem": 32, "constraints": [["hostname", "UNIQUE"]]}' > clock.json
-		troupe apply clock.json`)
-	first.MustRun("troupe app run counter --command='exec sleep 1000' --cpus=0.1 --mem=32")
-	first.Await("troupe job add backup --schedule='30 2 * * *' --command=true")
-	for _, h := range u.hosts { // Earlier versions don't sync the files of a join. A real host would have written them before its upgrade.
-		h.MustRun("sync --file-system /")
-	}
-}
+	a.install(first)
+	ports.openAnother()
+	a.useBothCommands(first)
 
-func (u *upgrade) awaitCluster() {
-	for _, h := range u.hosts {
-		h.Await(`[ "$(troupe masters | grep -c -E ' (leads|follows) ')" = 3 ] && troupe agents -o json | jq -e 'map(select(.active)) | length == 3' && troupe app list`)
+	a.install(second)
+	a.step("let the upgraded hosts lead", noneFails, func() {
+		const services = " troupe-master troupe-marathon troupe-chronos"
+		last.MustRun("systemctl stop" + services)
+		second.Await("troupe app list && troupe job list")
+		last.MustRun("systemctl start" + services)
+		second.Await(`[ "$(troupe masters | grep -c -E ' (leads|follows) ')" = 3 ]`)
+		second.Await("troupe agents -o json | jq -e 'map(select(.active)) | length == 3'")
+	})
+	ports.openAnother()
+	a.useBothCommands(second)
+
+	a.install(last)
+	a.awaitHealth(a.first)
+	ports.openAnother()
+	a.useBothCommands(last)
+	if after := a.tasksAndProcesses(); after != before {
+		a.t.Errorf("the tasks and their processes were\n%sand are\n%s", before, after)
 	}
 }
 
-// processes returns the process IDs of the app clock.
-func (u *upgrade) processes() (all string) {
-	for _, h := range u.hosts {
-		all += h.MustRun("pgrep --full '^sleep 4242'")
+func (a *upgradedApplication) install(h *host) {
+	a.step("upgrade "+h.name, noneFails, func() {
+		h.Put(a.current, "/home/eve/dist/troupe_1.0.0.deb")
+		h.enter(upgrading, "sudo apt-get install -y ./dist/troupe_*.deb")
+		h.MustRun("! cmp --silent /usr/bin/troupe " + releasedCommands + "/troupe")
+		h.await(upgrading, "troupe agents", "^"+h.address+" +active ")
+	})
+}
+
+// tasksAndProcesses returns the IDs of the tasks that must keep running, and those of the processes of the web app and the databases.
+func (a *upgradedApplication) tasksAndProcesses() string {
+	// The worker scales by itself, Marathon retries the failed update of steady, and the others belong to single steps.
+	all := a.first.MustRun(`troupe tasks -o json | jq -r '.[] | select(.state == "TASK_RUNNING") | .task_id.value' |
+		grep -Ev 'worker|steady|trial|added' | sort`)
+	for _, h := range a.hosts {
+		all += h.MustRun("hostname; pgrep --full 'bin/shop$'; pgrep --oldest --exact postgres; pgrep --oldest --exact redis-server; true")
 	}
 	return all
 }
 
-// failOver replaces the leading master, and restarts the instances of Marathon so that the last upgraded one leads.
-func (u *upgrade) failOver() {
-	line := u.hosts[0].Await("troupe masters | grep ' leads '")
-	at := slices.IndexFunc(u.hosts, func(h *upgradedHost) bool { return strings.HasPrefix(line, h.address+":") })
-	if at < 0 {
-		u.t.Fatalf("unknown leader: %s", line)
+// duringFailedUpdate lets the release fail to update an app, and calls upgrade. The working instances must survive that, and return
+// in their own version when they exit.
+func (a *upgradedApplication) duringFailedUpdate(upgrade func()) {
+	apply := func(build string) string {
+		return `echo '{"id": "steady", "instances": 2, "cpus": 0.01, "mem": 32, "env": {"BUILD": "` + build + `"},
+			"cmd": "[ $BUILD != bad ] && exec sleep 4242", "constraints": [["hostname", "IS", "` + a.first.address + `"]],
+			"healthChecks": [{"protocol": "COMMAND", "command": {"value": "[ $BUILD != bad ]"}, "intervalSeconds": 1}]}' | troupe apply -`
 	}
-	leader := u.hosts[at]
-	leader.MustRun("systemctl stop troupe-master")
-	u.hosts[(at+1)%3].Await("troupe masters | grep ' leads ' | grep -v " + leader.address)
-	leader.MustRun("systemctl start troupe-master")
-	u.awaitCluster()
+	const processes = "pgrep --full '^sleep 4242'"
+	a.first.MustRun(apply("good"))
+	before := a.first.MustRun(processes)
+	a.first.refused(apply("bad"), 6, "steady")
+	a.expectedProblems = `(tostring | contains("steady"))`
+	upgrade()
+	if after := a.first.MustRun(processes); after != before {
+		a.t.Errorf("the working instances were the processes %s, and are %s", before, after)
+	}
+	stopped := strings.Fields(before)[0]
+	a.first.MustRun("kill " + stopped)
+	a.first.Await("[ $(" + processes + " | grep -cvx " + stopped + ") = 2 ]")
+	a.first.MustRun(apply("corrected") + " && troupe app delete steady")
+	a.expectedProblems = ""
+}
 
-	var next *upgradedHost
-	for _, h := range u.hosts {
-		if h.upgraded {
-			next = h
+// everydayCommands takes an app, a secret and a job from their creation to their removal. It ends at the first wrong result.
+const everydayCommands = `set -ex
+	define() {
+		echo '{"id": "/trial/web", "cpus": 0.01, "mem": 32, "cmd": "echo build '$1' $WORD; [ '$1' != bad ] && exec sleep 4343",
+			"env": {"WORD": {"secret": "word"}}, "secrets": {"word": {"source": "trial/word"}},
+			"healthChecks": [{"protocol": "COMMAND", "command": {"value": "[ '$1' != bad ]"}, "intervalSeconds": 1}]}' > trial.json
+	}
+	eventually() { for attempt in $(seq 60); do eval "$1" && return; sleep 1; done; return 1; }
+	troupe agents | grep ' active '
+	printf hello | troupe secret set trial/word --file=-
+	define one
+	troupe apply trial.json
+	eventually "troupe logs /trial/web | grep 'build one hello'"
+	troupe exec /trial/web -- printenv WORD | grep hello
+	troupe app scale trial/web 2
+	troupe app restart trial/web
+	troupe app list | grep -E '^/trial/web +2/2 '
+	define bad
+	status=0
+	troupe apply trial.json || status=$?
+	[ $status = 6 ]
+	troupe why /trial/web | grep trial
+	troupe app rollback trial/web
+	troupe app show trial/web -o json | grep 'build one'
+	troupe app delete trial/web
+	eventually 'troupe secret delete trial/word'
+	troupe job add trial --schedule='0 0 29 2 *' --command=true --cpus=0.01 --mem=32
+	troupe job run trial
+	eventually 'troupe job history trial | grep finished'
+	troupe job delete trial
+	troupe backup trial.backup
+	rm trial.backup`
+
+// useBothCommands manages the cluster from an upgraded host with the program of the release, and then with the current one.
+func (a *upgradedApplication) useBothCommands(h *host) {
+	for _, folder := range []string{releasedCommands, "/usr/bin"} {
+		a.step("use "+folder+"/troupe on "+h.name, noneFails, func() {
+			path := "PATH=" + folder + ":$PATH\n"
+			h.MustRun(path + "troupe volume list | grep '^/prod/data .* ready '")
+			h.MustRun(path + everydayCommands)
+		})
+	}
+}
+
+// rebootAll makes the current version start all tasks, and run the job.
+func (a *upgradedApplication) rebootAll() {
+	a.step("reboot all hosts", anyFails, func() {
+		for _, h := range a.hosts {
+			h.ShutDown()
 		}
-	}
-	others := slices.DeleteFunc(slices.Clone(u.hosts), func(h *upgradedHost) bool { return h == next })
-	for _, h := range others {
-		h.MustRun("systemctl stop troupe-marathon")
-	}
-	next.Await("troupe app list")
-	for _, h := range others {
-		h.MustRun("systemctl start troupe-marathon")
-	}
-	u.awaitCluster()
-}
-
-// awaitRefusal waits until an app with a new field is refused, with the masters that are not upgraded.
-func (u *upgrade) awaitRefusal(id string) {
-	var outdated, upgraded []string
-	for _, h := range u.hosts {
-		if h.upgraded {
-			upgraded = append(upgraded, h.address)
-		} else {
-			outdated = append(outdated, h.address)
+		for _, h := range a.hosts {
+			h.PowerOn()
 		}
-	}
-	refusal := u.hosts[0].Await(fmt.Sprintf("{ %s; } 2>&1 | grep -E 'until the cluster is upgraded.* master at (%s):' | grep -v -E '(%s):'",
-		newFieldApp(id)+" && troupe plan app.json", strings.Join(outdated, "|"), strings.Join(upgraded, "|")))
-	u.t.Log(refusal)
-	if output, status, err := u.hosts[0].Run(applyNewField(id)); status == 0 || err != nil {
-		u.t.Fatalf("the app %s was accepted: %v\n%s", id, err, output)
-	}
+		a.awaitInstances(a.first, "prod/logs", "run on all hosts", onHosts(a.hosts...))
+		a.awaitVersions("1")
+		a.awaitHealth(a.first)
+	})
+	a.step("run the job", noneFails, a.runJob)
 }
 
-// refuseWithEarlierLeaders checks that the commands of the only upgraded host don't send what the other hosts would ignore.
-func (u *upgrade) refuseWithEarlierLeaders(h *upgradedHost) {
-	const services = "troupe-master troupe-marathon troupe-chronos"
-	h.MustRun("systemctl stop " + services)
-	h.Await("{ " + applyNewField("ignored") + "; } 2>&1 | grep 'an older version'")
-	h.MustRun("systemctl start " + services)
-	u.awaitCluster()
+// goBack installs the released package again. Its Marathon can't read the migrated state, so it restores the backup from before the
+// upgrade. The released version must then be able to restart the apps with their data.
+func (a *upgradedApplication) goBack() {
+	a.step("go back", anyFails, func() {
+		for _, h := range a.hosts {
+			h.Put(a.deb, "/root/released.deb")
+			h.MustRun(shown(a.t, upgrading, "apt-get install --allow-downgrades") + " -y ./released.deb")
+		}
+		a.first.enter("recovery", "sudo troupe restore cluster.backup --force --masters=10.0.0.1:5050,10.0.0.2:5050,10.0.0.3:5050")
+		a.first.await(upgrading, "troupe masters", " leads ")
+		for _, h := range a.hosts {
+			h.ShutDown()
+			h.PowerOn()
+			h.await(upgrading, "troupe agents", "^"+h.address+" +active ")
+		}
+		a.first.await(upgrading, "troupe app list", "^/prod/web +3/3 ")
+		a.first.Await(`[ $(troupe tasks --state=running | grep --count ^prod_web) = 3 ]`)
+		a.awaitVersions("1")
+		a.awaitHealth(a.first)
+	})
+	a.step("restart the database", storageFails, func() { a.first.do("troupe app restart prod/db") })
+	a.step("run the job", noneFails, a.runJob)
 }
 
-// newFieldApp writes the definition of an app with a field of version.Features that version 0.1.0 lacks.
-func newFieldApp(id string) string {
-	return `echo '{"id": "` + id + `", "instances": 0, "mem": 32, "networks": [{"mode": "container/bridge"}],
-		"container": {"docker": {"image": "web"}, "portMappings": [{"containerPort": 80, "hostPort": 0, "private": true}]}}' > app.json`
+func (a *upgradedApplication) runJob() {
+	const finished = "$(troupe job history dump | grep --count finished)"
+	before := strings.TrimSpace(a.first.MustRun("echo " + finished))
+	a.first.do("troupe job run dump")
+	a.first.Await(fmt.Sprintf("test %s -gt %s", finished, before))
 }
-
-func applyNewField(id string) string { return newFieldApp(id) + " && troupe apply app.json" }

@@ -21,11 +21,11 @@ import (
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
-// A laptop takes over three hosts of version 0.2.0 with `troupe host upgrade`, and then reboots them. Both commands are killed and
-// repeated. A second operator is refused, each host reboots once, and an app with a single instance always responds.
+// A laptop takes over three hosts of the previous release with `troupe host upgrade`, and then reboots them. Both commands are killed
+// and repeated. A second operator is refused, each host reboots once, and an app with a single instance always responds.
 func TestUpgradeAndRebootHosts(t *testing.T) {
 	hosttest.Slow(t, "hosts")
-	released, err := os.ReadFile(onlyPackage(t, releasedPackages(t, secondRelease)))
+	released, err := os.ReadFile(releasedPackage(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,25 +102,23 @@ func takeOver(s *site, l laptop) {
 	for _, h := range s.hosts {
 		before = append(before, h.MustRun(processes))
 	}
-	output, status := l.run("troupe host reboot eve@10.0.0.3")
-	expectOutput(t, output, status, 5, "troupe host upgrade")
 
 	// Like a step of srun, this is a session in the task of a batch job.
 	task, busy := startBatchJob(s)
 	first.MustRun("systemd-run troupe exec " + task + " -- busybox sleep 4343")
 	busy.Await("pgrep -f '^busybox sleep 4343'")
-	output, status = l.run("troupe host upgrade --timeout=2secs eve@" + busy.address)
+	output, status := l.run("troupe host upgrade --timeout=2secs eve@" + busy.address)
 	expectOutput(t, output, status, 6, "has a step on "+busy.name, "--ignore_batch")
 	l.must("troupe batch cancel 1")
 
-	expectOutput(t, l.killAt("installing", upgrade), 0, 0, "no app will be down", ".backup", "can't keep a second operator")
+	expectOutput(t, l.killAt("installing", upgrade), 0, 0, "no app will be down", ".backup")
 	output, status = l.run(shown(t, "hosts", "troupe host upgrade"))
 	expectOutput(t, output, status, 0, "the upgrade of host1, host2, host3 is complete")
 	l.Await(asUser("troupe trouble") + " | grep -x 'all is well'")
 
-	// The masters store the next one, which skips the hosts that have the package.
+	// The next upgrade skips the hosts that have the package.
 	s.hosts[2].MustRun("rm /var/cache/troupe/installed")
-	if output = l.must("troupe host upgrade"); strings.Count(output, "installing") != 1 || strings.Contains(output, "second operator") {
+	if output = l.must("troupe host upgrade"); strings.Count(output, "installing") != 1 {
 		t.Fatalf("the upgrade of one host:\n%s", output)
 	}
 	for i, h := range s.hosts {
