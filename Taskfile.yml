@@ -21,7 +21,7 @@ vars:
   # The race detector would find nothing in these packages and take minutes. Actors and messages have no goroutines,
   # which `task lint` checks for actors, a simulated cluster has only one, and the tests of these commands run separate
   # processes. The tests of `troupe simulate` include parallel clusters.
-  WITHOUT_RACES: /cmd/(e2e|chaos|lint|package|internal/promise.*)$|/actors/(agent|alerter|allocator|executor|framework|master|quorum|registrar|simulation|snapshotter)(/|$)|/messages/(codec|resources|text|units|secrets|rights)$
+  WITHOUT_RACES: /cmd/(e2e|chaos|lint|package|internal/promise)$|/actors/(agent|alerter|allocator|executor|framework|master|quorum|registrar|simulation|snapshotter)(/|$)|/messages/(codec|resources|text|units|secrets|rights)$
 
 tasks:
   default:
@@ -54,12 +54,11 @@ tasks:
       - go run ./cmd/troupe local {{.CLI_ARGS}}
 
   lint:
-    desc: Check formatting, generated code, the released Go API, imports, calls between nodes, the purity of actors and the types of the web UI; run vet and staticcheck
+    desc: Check formatting, generated code, imports, calls between nodes, the purity of actors and the types of the web UI; run vet and staticcheck
     cmds:
       - unformatted=$(gofmt -l .); echo "$unformatted"; test -z "$unformatted"
       - go vet {{.TOOLS}} ./...
       - go run ./messages/generate -check
-      - go run ./cmd/internal/promise/apidiff
       - go run ./cmd/lint ./...
       - test -x {{.TYPESCRIPT}} || { echo "task setup installs TypeScript's checker"; exit 1; }
       - '{{.TYPESCRIPT}} -p cluster/webui'
@@ -158,10 +157,13 @@ tasks:
       - ./.ci/once model-seeds {{.LONG_TEST}} ./cluster/imagestore ./cluster/invitation -run TestModel -seeds 1000 -first_seed $(date +%s)
 
   promise:
-    desc: Record the Go API, commands, flags, routes, columns and exit statuses of the working tree as released
+    desc: Record the commands, flags, routes, columns, exit statuses and examples of the working tree as released
+    dir: cmd/internal/promise
     cmds:
-      - go run ./cmd/internal/promise/apidiff --record
-      - go test -vet=off -count=1 ./cmd/troupe/program ./cmd/e2e -run 'TestReleased(Commands|Routes|Output)' -promise
+      - go test -vet=off -count=1 ../../troupe/program ../../e2e -run 'TestReleased(Commands|Routes|Output)' -promise=$PWD
+      - rm -r testdata && mkdir -p testdata/examples
+      - cp ../../examples/{main,job,queue}.go testdata/examples
+      - cp -r ../../examples/*/ ../../../actors/framework/examples/{batch,keepalive,queue,wordcount} testdata
 
   chaos:
     desc: Test real processes with random faults, and then run chaos-volumes, for half an hour each (root; task chaos -- --duration=5m --seed=7)

@@ -1,43 +1,42 @@
 package promise
 
 import (
-	"os"
+	"fmt"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
-func TestExceptionsHaveUpgradeSteps(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/changes.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := strings.Join(strings.Fields(string(page)), " ")
-	for _, e := range parseExceptions(exceptionsFile) {
-		if e.step == "" || !strings.Contains(text, e.step) {
-			t.Errorf("%s: docs/reference/changes.md doesn't contain the step %q", e.line, e.step)
-		}
-		if _, err := os.Stat("released/" + e.kind + ".txt"); err != nil && e.kind != "api" {
-			t.Errorf("%s: unknown kind %q", e.line, e.kind)
-		}
+type failure struct {
+	testing.TB
+	text string
+}
+
+func (f *failure) Errorf(format string, args ...any) { f.text = fmt.Sprintf(format, args...) }
+
+func TestMissingLineFails(t *testing.T) {
+	f := &failure{TB: t}
+	Check(f, "commands", []string{"troupe agent", "troupe new"})
+	if !strings.Contains(f.text, "\ntroupe agent --port=5051\n") || strings.Contains(f.text, "\ntroupe agent\n") {
+		t.Errorf("got %.500s", f.text)
 	}
 }
 
-func TestVerify(t *testing.T) {
-	exceptions := parseExceptions("# a comment\nstep: use --b\nflags: troupe --a exists\napi: F: removed\n")
-	for _, c := range []struct {
-		broken []string
-		want   string
-	}{
-		{[]string{"troupe --a exists"}, ""},
-		{[]string{"troupe --a exists", "F: removed"}, "broken promise: flags: F: removed"},
-		{nil, "unnecessary exception: flags: troupe --a exists"},
-	} {
-		got := ""
-		if err := verify("flags", c.broken, exceptions); err != nil {
-			got, _, _ = strings.Cut(err.Error(), "\n")
-		}
-		if got != c.want {
-			t.Errorf("%q: got %q, want %q", c.broken, got, c.want)
-		}
+// The examples of the last release and their tests compile.
+func TestReleasedExamples(t *testing.T) {
+	hosttest.Long(t)
+	folders, err := filepath.Glob("testdata/*")
+	if err != nil || len(folders) == 0 {
+		t.Fatalf("%d examples, %v", len(folders), err)
+	}
+	compile := exec.Command("go", "list", "-export", "-test")
+	for _, folder := range folders {
+		compile.Args = append(compile.Args, "./"+folder)
+	}
+	if output, err := compile.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, output)
 	}
 }
