@@ -57,10 +57,6 @@ type Context interface {
 	// NewID returns a random UUID as text. It is the only source of randomness; see Dice.
 	NewID() string
 
-	// Behaves reports whether a change of the framework SDK applies. It is false only when replaying a recording from
-	// before the change. See Behavior.
-	Behaves(b Behaviour) bool
-
 	// Count adds n to the counter with this name in the node's metrics, such as "master/tasks_finished".
 	Count(name string, n int64)
 	// Log returns the actor's logger. It is never nil, and discards messages outside of the live runtime.
@@ -143,57 +139,6 @@ var (
 	// ErrInvalidPID means that a text doesn't have the form name@host:port[#incarnation].
 	ErrInvalidPID = errors.New("invalid PID")
 )
-
-// Behavior is the number of a change in the decisions of the framework SDK. Users keep recordings of their frameworks
-// in tests, which must be replayable with all later versions. Therefore the header of a recording lists the applicable
-// changes, and the code calls Context.Behaves where old and new behavior differ. Other actors don't need this, because
-// they are replayed by the build that recorded them.
-//
-// New numbers begin at 52. Earlier builds used the missing ones.
-type Behaviour uint32
-
-const (
-	IgnoreRepeatedLaunch   Behaviour = 39
-	PersistBeforeSend      Behaviour = 42
-	NotifySubscriptionOnce Behaviour = 43
-	ReportStopReason       Behaviour = 51
-	DropOutdatedEvents     Behaviour = 52
-	ReconcileAllTasks      Behaviour = 53
-	ReconcileLostAgent     Behaviour = 54
-	WatchStartingMaster    Behaviour = 55
-	KillEndedTask          Behaviour = 56
-	AskForCapacity         Behaviour = 57
-	RepeatKills            Behaviour = 58
-	FinishAtMaster         Behaviour = 59
-	AwaitFinalUpdate       Behaviour = 60
-	RestoreWithoutStored   Behaviour = 61
-	CountExecutorOnce      Behaviour = 62
-	KeepEarlyTroubles      Behaviour = 63
-	NumberReports          Behaviour = 64
-	ReportStalledStore     Behaviour = 65
-)
-
-// Behaviors contains all changes that this build knows, with descriptions.
-var Behaviours = map[Behaviour]string{
-	IgnoreRepeatedLaunch:   "a launch that arrives twice, and is refused the second time, does not end a running task",
-	PersistBeforeSend:      "messages of a framework wait until the state that its scheduler stored is durable",
-	NotifySubscriptionOnce: "a scheduler is notified once of a subscription that was requested twice because the response was slow",
-	ReportStopReason:       "a framework that stops because it can't store its state reports the reason to the master",
-	DropOutdatedEvents:     "a scheduler is notified only of the last subscription that was granted while the framework's ID was being stored, and of its events",
-	ReconcileAllTasks:      "a framework first asks the master for all its tasks, and then for those that the master has not reported",
-	ReconcileLostAgent:     "when an agent is lost, a framework asks within a second for the tasks that the master has not reported",
-	WatchStartingMaster:    "a framework watches a master again that started between the watch and the subscription",
-	KillEndedTask:          "a framework kills a task that a master reports as running after an agent has reported its end",
-	AskForCapacity:         "a framework holds no offers for tasks that must start together if the master says that they can never fit",
-	RepeatKills:            "a framework repeats a kill if the task is still active after the next subscription",
-	FinishAtMaster:         "a framework that finishes successfully while it is disconnected or has active tasks waits until a master has removed it",
-	AwaitFinalUpdate:       "a framework waits for the final update of an executor if reconciliation reports the end of the task first",
-	RestoreWithoutStored:   "a scheduler receives its stored state even if it has no method Stored",
-	CountExecutorOnce:      "HeldOffers counts the resources of an executor once for all its tasks",
-	KeepEarlyTroubles:      "TroubleWatch.Begin keeps the problems that were reported before it",
-	NumberReports:          "reports of problems have revisions, so that a delayed one doesn't replace a newer one",
-	ReportStalledStore:     "a framework reports a problem if its store has accepted no change for 30 seconds",
-}
 
 // shortestPause is the time in which the fastest services start.
 const shortestPause = 50 * time.Millisecond

@@ -42,13 +42,12 @@ var silent = zerolog.Nop()
 func (c *allocationContext) Self() actors.PID {
 	return actors.PID{Name: "allocator", Address: "10.0.0.1:5050"}
 }
-func (c *allocationContext) Sender() actors.PID            { return actors.PID{} }
-func (c *allocationContext) Now() time.Time                { return c.now }
-func (c *allocationContext) NewID() string                 { return "00000000-0000-4000-8000-000000000001" }
-func (c *allocationContext) Cancel(actors.Timer)           {}
-func (c *allocationContext) Count(string, int64)           {}
-func (c *allocationContext) Log() *zerolog.Logger          { return &silent }
-func (c *allocationContext) Behaves(actors.Behaviour) bool { return true }
+func (c *allocationContext) Sender() actors.PID   { return actors.PID{} }
+func (c *allocationContext) Now() time.Time       { return c.now }
+func (c *allocationContext) NewID() string        { return "00000000-0000-4000-8000-000000000001" }
+func (c *allocationContext) Cancel(actors.Timer)  {}
+func (c *allocationContext) Count(string, int64)  {}
+func (c *allocationContext) Log() *zerolog.Logger { return &silent }
 func (c *allocationContext) Send(_ actors.PID, msg actors.Message) {
 	if allocated, ok := msg.(*local.ResourcesAllocated); ok {
 		c.sent = append(c.sent, allocated.GetAllocations()...)

@@ -24,9 +24,6 @@ func (t turn) Sender() actors.PID   { return t.from }
 func (t turn) NewID() string        { return t.newID() }
 func (t turn) Log() *zerolog.Logger { return &silent }
 
-// Behaves returns true, as in the live runtime.
-func (t turn) Behaves(actors.Behaviour) bool { return true }
-
 func (t turn) record(e Effect) {
 	e.turn = t.turns
 	t.effects = append(t.effects, e)

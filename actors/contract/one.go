@@ -24,7 +24,6 @@ func OneActor(t *testing.T, runtime Runtime) {
 		"messages from the runtime have no sender":           noSenderFromRuntime,
 		"messages to missing actors are ignored":             messageMissingActor,
 		"every id is a new UUID":                             newIDs,
-		"all behaviors of this build are enabled":            currentBehavior,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, runtime) })
 	}
@@ -231,17 +230,4 @@ func newIDs(t *testing.T, runtime Runtime) {
 			t.Errorf("generated %q, want four IDs", ids)
 		}
 	})
-}
-
-func currentBehavior(t *testing.T, runtime Runtime) {
-	solo(t, runtime, func(s *stage) script {
-		return func(ctx actors.Context, _ string) {
-			ctx.Log().Info().Msg("never nil")
-			for b, what := range actors.Behaviours {
-				if !ctx.Behaves(b) {
-					s.report("not enabled: " + what)
-				}
-			}
-		}
-	}, func(s *stage, _ actors.PID) { s.expect() })
 }

@@ -19,7 +19,7 @@ func (s *Session) Finish(message string, err error) {
 	if err != nil {
 		f.outcome = &local.FrameworkFinished{Failed: true, Message: err.Error()}
 	}
-	if f.awaitsTeardown(s) {
+	if f.awaitsTeardown() {
 		s.Log().Warn().Msg("waiting for a master to end the framework and its tasks")
 	}
 }
@@ -32,7 +32,7 @@ const maxTeardowns = 3
 func (f *Framework) tearDown(ctx actors.Context) {
 	f.call(ctx, &schedulerv1.Call{Type: schedulerv1.Call_TEARDOWN.Enum()})
 	switch {
-	case f.outcome.GetFailed(), !f.link.subscribed, f.tasks.live.Len() == 0, !ctx.Behaves(actors.FinishAtMaster):
+	case f.outcome.GetFailed(), !f.link.subscribed, f.tasks.live.Len() == 0:
 	case f.teardowns == maxTeardowns:
 		f.teardownRefused("the master doesn't remove it; check teardown_frameworks in the ACLs")
 	default:
@@ -45,8 +45,8 @@ func (f *Framework) tearDown(ctx actors.Context) {
 }
 
 // awaitsTeardown reports whether the scheduler has finished successfully, but no master is known to have removed the framework.
-func (f *Framework) awaitsTeardown(ctx actors.Context) bool {
-	return !f.ended && !f.outcome.GetFailed() && !f.link.subscribed && f.info.Id != nil && ctx.Behaves(actors.FinishAtMaster)
+func (f *Framework) awaitsTeardown() bool {
+	return !f.ended && !f.outcome.GetFailed() && !f.link.subscribed && f.info.Id != nil
 }
 
 // receiveWhileFinishing subscribes until a master grants or refuses it. The scheduler is no longer notified.

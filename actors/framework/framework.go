@@ -53,7 +53,7 @@ func New(config *local.FrameworkConfig, scheduler Scheduler) *Framework {
 func (f *Framework) Receive(ctx actors.Context, msg actors.Message) {
 	if _, stored := msg.(*local.EntriesStored); stored || f.outcome == nil {
 		f.receive(ctx, msg)
-	} else if f.awaitsTeardown(ctx) {
+	} else if f.awaitsTeardown() {
 		f.receiveWhileFinishing(ctx, msg)
 	}
 	f.requestStops(ctx)
@@ -61,7 +61,7 @@ func (f *Framework) Receive(ctx actors.Context, msg actors.Message) {
 	if f.publishReferences(ctx); f.outcome != nil {
 		f.abandonHeld()
 	}
-	if f.outcome != nil && !f.ended && !f.storing(ctx) && !f.awaitsTeardown(ctx) {
+	if f.outcome != nil && !f.ended && !f.storing() && !f.awaitsTeardown() {
 		f.tearDown(ctx)
 	}
 	f.watchStore(ctx)
@@ -140,7 +140,7 @@ func (f *Framework) event(ctx actors.Context, event *schedulerv1.Event) {
 	f.link.heard = f.link.heard || fromMaster
 	switch {
 	case !f.id.storing, event.GetType() == schedulerv1.Event_ERROR:
-	case event.GetType() == schedulerv1.Event_SUBSCRIBED && ctx.Behaves(actors.DropOutdatedEvents): // subscribed delays the rest
+	case event.GetType() == schedulerv1.Event_SUBSCRIBED: // subscribed delays the rest
 	default:
 		f.id.held = append(f.id.held, event)
 		return
@@ -155,7 +155,7 @@ func (f *Framework) handleEvent(ctx actors.Context, event *schedulerv1.Event) {
 		f.subscribed(ctx, event.GetSubscribed())
 	case schedulerv1.Event_OFFERS:
 		f.link.used = true
-		f.scheduler.Offers(s, markFormerOffers(ctx, event.GetOffers().GetOffers()))
+		f.scheduler.Offers(s, event.GetOffers().GetOffers())
 	case schedulerv1.Event_RESCIND:
 		if scheduler, ok := f.scheduler.(Rescinding); ok {
 			scheduler.Rescinded(s, event.GetRescind().GetOfferId())
@@ -214,7 +214,7 @@ func (f *Framework) callRefused(ctx actors.Context, msg *wire.SchedulerCallRefus
 		f.retryLater(ctx)
 		return
 	}
-	if msg.GetType() == schedulerv1.Call_REQUEST && ctx.Behaves(actors.AskForCapacity) { // HeldOffers has sent it.
+	if msg.GetType() == schedulerv1.Call_REQUEST { // HeldOffers has sent it.
 		if msg.GetStatus() == statusConflict {
 			f.forward(ctx, msg)
 		}

@@ -164,14 +164,14 @@ func gangKey(tasks []*mesos.TaskInfo) string {
 
 // askForCapacity asks the master whether the gang for which offers are held can ever fit. It responds only if it can't.
 func (h *HeldOffers) askForCapacity(s *Session) {
-	if h.gang == nil || !s.Behaves(actors.AskForCapacity) || h.asked == gangKey(h.gang) && h.waits().Has(holding) {
+	if h.gang == nil || h.asked == gangKey(h.gang) && h.waits().Has(holding) {
 		return
 	}
 	h.asked = gangKey(h.gang)
 	request := &schedulerv1.Call_Request{}
 	for i, task := range h.gang {
 		need := needOf(task)
-		if sharesExecutor(task, h.gang[:i]) && s.Behaves(actors.CountExecutorOnce) {
+		if sharesExecutor(task, h.gang[:i]) {
 			need = resources.New(task.GetResources()...)
 		}
 		request.Requests = append(request.Requests, &mesos.Request{AgentId: &mesos.AgentID{Value: new("*")}, Resources: need.Protos()})

@@ -28,7 +28,7 @@ type letter struct {
 
 // send puts a message into the outbox. Messages to the framework itself are sent immediately.
 func (f *Framework) send(ctx actors.Context, to actors.PID, msg actors.Message) {
-	if to == ctx.Self() || !ctx.Behaves(actors.PersistBeforeSend) {
+	if to == ctx.Self() {
 		ctx.Send(to, msg)
 		return
 	}
@@ -113,8 +113,7 @@ func (f *Framework) write(ctx actors.Context, request *local.StoreEntries) {
 
 // restore passes the stored entries to the scheduler, and starts it.
 func (f *Framework) restore(ctx actors.Context, entries []*local.Entry) {
-	_, hasStored := f.scheduler.(Storing)
-	if scheduler, ok := f.scheduler.(Restoring); ok && (hasStored || ctx.Behaves(actors.RestoreWithoutStored)) {
+	if scheduler, ok := f.scheduler.(Restoring); ok {
 		if err := scheduler.Restored(f.session(ctx), entries); err != nil {
 			f.end(ctx, "can't use the framework's stored state: "+err.Error())
 		}
@@ -141,6 +140,6 @@ func (f *Framework) schedulerStored(ctx actors.Context, msg *local.EntriesStored
 }
 
 // storing reports whether a change by the scheduler is not durable yet.
-func (f *Framework) storing(ctx actors.Context) bool {
-	return f.outbox.durable < f.changes && ctx.Behaves(actors.PersistBeforeSend)
+func (f *Framework) storing() bool {
+	return f.outbox.durable < f.changes
 }

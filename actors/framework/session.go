@@ -89,7 +89,7 @@ func (s *Session) Accept(offers []*mesos.Offer, refuse time.Duration, operations
 	for _, operation := range operations {
 		for _, task := range launched(operation) {
 			task.AgentId = agent
-			s.framework.tasks.launch(s, task.GetTaskId().GetValue(), agent)
+			s.framework.tasks.launch(task.GetTaskId().GetValue(), agent)
 		}
 	}
 	accept := &schedulerv1.Call_Accept{OfferIds: offerIDs(offers), Operations: operations, Filters: filters(refuse)}
@@ -173,7 +173,7 @@ func (s *Session) TakePart(roles, suppressed []string) {
 // repeats it if the task is still active after the next subscription. It doesn't store kills for its next run.
 func (s *Session) Kill(taskID string) {
 	kill := &schedulerv1.Call_Kill{TaskId: &mesos.TaskID{Value: &taskID}}
-	if !s.framework.link.subscribed && s.Behaves(actors.RepeatKills) {
+	if !s.framework.link.subscribed {
 		s.Adopt(taskID, nil)
 	}
 	if known := s.framework.tasks.find(taskID); known != nil {

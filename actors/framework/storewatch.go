@@ -25,13 +25,13 @@ type storeWatch struct {
 func (w *storeWatch) isStalled() bool { return w.waited >= storePatience }
 
 // awaitsStore ignores the time without a master, which is a problem of its own.
-func (f *Framework) awaitsStore(ctx actors.Context) bool {
-	return f.storing(ctx) && f.link.subscribed && !f.ended && f.config.StorePid != "" && ctx.Behaves(actors.ReportStalledStore)
+func (f *Framework) awaitsStore() bool {
+	return f.storing() && f.link.subscribed && !f.ended && f.config.StorePid != ""
 }
 
 // watchStore is called at the end of each turn. The timer isn't canceled, so a series of writes needs only one for each interval.
 func (f *Framework) watchStore(ctx actors.Context) {
-	w, waits := &f.storeWatch, f.awaitsStore(ctx)
+	w, waits := &f.storeWatch, f.awaitsStore()
 	if !waits || w.durable != f.outbox.durable {
 		wasStalled := w.isStalled()
 		w.durable, w.waited = f.outbox.durable, 0

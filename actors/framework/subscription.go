@@ -100,7 +100,7 @@ func (f *Framework) retryLater(ctx actors.Context) {
 
 func (f *Framework) subscribed(ctx actors.Context, event *schedulerv1.Event_Subscribed) {
 	again := f.subscribedAgain(ctx)
-	if !f.link.watched && ctx.Behaves(actors.WatchStartingMaster) { // The watch arrived just before the master started.
+	if !f.link.watched { // The watch arrived just before the master started.
 		f.link.watched = true
 		ctx.Watch(f.link.master)
 	}
@@ -143,14 +143,14 @@ type subscription struct {
 // offers again. The earlier offers are no longer valid then, so the scheduler is notified of a disconnection and a new
 // subscription.
 func (f *Framework) subscribedAgain(ctx actors.Context) bool {
-	if !f.link.subscribed || !ctx.Behaves(actors.NotifySubscriptionOnce) {
+	if !f.link.subscribed {
 		return false
 	}
 	if f.link.returning && f.link.used {
 		f.disconnected(ctx, "the master has subscribed the framework again")
 		return false
 	}
-	return f.id.waiting == nil || !ctx.Behaves(actors.DropOutdatedEvents) // Otherwise the scheduler doesn't know of it yet.
+	return f.id.waiting == nil // Otherwise the scheduler doesn't know of it yet.
 }
 
 // begin notifies the scheduler of a subscription once the framework's ID is durable.
@@ -205,7 +205,7 @@ func (f *Framework) disconnected(ctx actors.Context, reason string) {
 	ctx.Cancel(f.link.check)
 	f.stopReconciling(ctx)
 	ctx.Log().Warn().Str("reason", reason).Msg("disconnected from the master")
-	if f.id.waiting != nil && ctx.Behaves(actors.DropOutdatedEvents) {
+	if f.id.waiting != nil {
 		f.id.waiting, f.id.held = nil, nil // The scheduler doesn't know of this subscription.
 	} else if scheduler, ok := f.scheduler.(Disconnecting); ok {
 		scheduler.Disconnected(f.session(ctx), reason)

@@ -74,15 +74,11 @@ func (t *taskTable) add(id string, agent *mesos.AgentID) *task {
 	return added
 }
 
-// reuseTaskIDs is the behavior of all releases but the first, which ignored a launch with the ID of an ended task.
-// Recordings list this number or, since the numbers were thinned out, IgnoreRepeatedLaunch.
-const reuseTaskIDs actors.Behaviour = 4
-
 // launch adds a newly launched task. It replaces an earlier task with the same ID, but remembers the last update of
 // that task, which is repeated if its acknowledgment was lost.
-func (t *taskTable) launch(ctx actors.Context, id string, agent *mesos.AgentID) {
+func (t *taskTable) launch(id string, agent *mesos.AgentID) {
 	earlier := t.ended.Get(id)
-	if earlier == nil || !ctx.Behaves(reuseTaskIDs) && !ctx.Behaves(actors.IgnoreRepeatedLaunch) {
+	if earlier == nil {
 		t.add(id, agent)
 		return
 	}
@@ -111,10 +107,10 @@ func (f *Framework) update(ctx actors.Context, status *mesos.TaskStatus) {
 		s.Acknowledge(status)
 		return
 	}
-	if known.launchedTwice(status) && s.Behaves(actors.IgnoreRepeatedLaunch) {
+	if known.launchedTwice(status) {
 		return
 	}
-	if !known.state.IsTerminal() && overtakesFinalUpdate(status) && s.Behaves(actors.AwaitFinalUpdate) {
+	if !known.state.IsTerminal() && overtakesFinalUpdate(status) {
 		f.awaitFinalUpdate(ctx, known, status)
 		return
 	}
@@ -150,7 +146,7 @@ func (f *Framework) update(ctx actors.Context, status *mesos.TaskStatus) {
 
 // repeatKill sends a kill again that may have been lost with a connection, once the master has reported the task.
 func (t *task) repeatKill(s *Session) {
-	if t.killDue && !t.asked && !t.state.IsTerminal() && t.state != mesos.TaskState_TASK_KILLING && s.Behaves(actors.RepeatKills) {
+	if t.killDue && !t.asked && !t.state.IsTerminal() && t.state != mesos.TaskState_TASK_KILLING {
 		s.Kill(t.id)
 	}
 }
@@ -169,13 +165,6 @@ func (f *Framework) reconcileAll(ctx actors.Context) {
 		task.asked, task.killDue = true, task.killed
 	}
 	f.tasks.backoff = 0
-	if !ctx.Behaves(actors.ReconcileAllTasks) {
-		if f.tasks.live.Len() == 0 {
-			f.findTasks(ctx)
-		}
-		f.reconciliationDue(ctx)
-		return
-	}
 	f.findTasks(ctx)
 	f.reconcileLater(ctx)
 	ctx.Cancel(f.tasks.final)
@@ -215,7 +204,7 @@ func (f *Framework) reconcileLater(ctx actors.Context) {
 // reconcileLostAgent resets the reconciliation backoff when an agent is lost. A master doesn't know the tasks of an agent
 // that hasn't reregistered after a failover, so it sends no updates for them. By then, the next request can be minutes away.
 func (f *Framework) reconcileLostAgent(ctx actors.Context, failure *schedulerv1.Event_Failure) {
-	if failure.GetExecutorId() == nil && f.tasks.backoff > minReconciliationBackoff && ctx.Behaves(actors.ReconcileLostAgent) {
+	if failure.GetExecutorId() == nil && f.tasks.backoff > minReconciliationBackoff {
 		f.tasks.backoff = 0
 		f.reconcileLater(ctx)
 	}
@@ -223,9 +212,7 @@ func (f *Framework) reconcileLostAgent(ctx actors.Context, failure *schedulerv1.
 
 func (f *Framework) stopReconciling(ctx actors.Context) {
 	ctx.Cancel(f.tasks.timer)
-	if ctx.Behaves(actors.ReconcileAllTasks) {
-		ctx.Cancel(f.tasks.final)
-	}
+	ctx.Cancel(f.tasks.final)
 }
 
 // A master may report a running task as ended. Frameworks without PARTITION_AWARE receive TASK_LOST for tasks on
@@ -270,7 +257,7 @@ func isUncertain(status *mesos.TaskStatus) bool {
 func (f *Framework) killReappeared(s *Session, known *task, status *mesos.TaskStatus) {
 	// A copy of an agent's disk has the same ID, and reports the end of tasks that still run on the original.
 	contradicted := known.state.IsTerminal() && len(status.GetUuid()) == 0 && !status.GetState().IsTerminal()
-	known.lost = known.lost || contradicted && s.Behaves(actors.KillEndedTask)
+	known.lost = known.lost || contradicted
 	switch state := status.GetState(); {
 	case !known.lost:
 	case state.IsTerminal() && !isUncertain(status):

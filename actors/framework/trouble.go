@@ -55,7 +55,7 @@ func (f *Framework) report(ctx actors.Context) {
 // stopWithStoreError ends the framework because its state can't be stored. It reports the reason to the master, since
 // operators would otherwise only see that the framework has disconnected.
 func (f *Framework) stopWithStoreError(ctx actors.Context, reason string) {
-	if ctx.Behaves(actors.ReportStopReason) && !f.ended {
+	if !f.ended {
 		f.replaceTroubles(ctx, []*trouble.Trouble{{Kind: trouble.FrameworkEnded, Severity: trouble.Severity_CRITICAL, Text: reason}})
 	}
 	f.end(ctx, reason)
@@ -75,7 +75,7 @@ const troublesInterval = 3 * time.Second
 // Begin tells the master that the framework will send reports. The master then stops reporting failed tasks of this
 // framework itself. Problems that were already reported remain.
 func (w *TroubleWatch) Begin(s *Session) {
-	if !w.announced && !(w.Reported() && s.Behaves(actors.KeepEarlyTroubles)) {
+	if !w.announced && !w.Reported() {
 		s.ReportTroubles()
 	}
 	w.announced = true

@@ -146,9 +146,6 @@ func (s *shell) Count(name string, n int64) {
 	}
 }
 
-// Behaves returns true for all behaviors of this build.
-func (s *shell) Behaves(actors.Behaviour) bool { return true }
-
 func (s *shell) Log() *zerolog.Logger { return &s.log }
 
 // timer is a pending After. When it is due, it is also the message in the mailbox.

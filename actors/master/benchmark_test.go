@@ -55,7 +55,6 @@ func (s *sink) Stop(actors.PID)                                      {}
 func (s *sink) NewID() string                                        { s.ids++; return fmt.Sprintf("00000000-0000-4000-8000-%012d", s.ids) }
 func (s *sink) Count(string, int64)                                  {}
 func (s *sink) Log() *zerolog.Logger                                 { return &silent }
-func (s *sink) Behaves(actors.Behaviour) bool                        { return true }
 func (s *sink) receive(m *Master, from actors.PID, msg actors.Message) {
 	s.from = from
 	m.Receive(s, msg)

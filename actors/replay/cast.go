@@ -2,7 +2,6 @@ package replay
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/image"
@@ -15,10 +14,9 @@ type cast struct {
 	kinds map[actors.Kind]actors.Spec
 	wants func(actors.PID) bool // nil means all
 
-	header    *tracepb.Header
-	behaviors []uint32
-	lives     map[uint64]*life
-	pids      map[string]actors.PID // parsed PIDs by text
+	header *tracepb.Header
+	lives  map[uint64]*life
+	pids   map[string]actors.PID // parsed PIDs by text
 }
 
 // life is a life of an actor, from its start to its end.
@@ -46,11 +44,8 @@ func (c *cast) open(header *tracepb.Header) {
 	if c.header.GetRecording() != header.GetRecording() {
 		clear(c.lives)
 	}
-	c.header, c.behaviors = header, header.GetBehaviours()
+	c.header = header
 }
-
-// behaves reports whether the header lists the behavior. Newer behaviors are disabled in the replay.
-func (c *cast) behaves(b actors.Behaviour) bool { return slices.Contains(c.behaviors, uint32(b)) }
 
 // begin creates an actor. If the recording only continues in another file, it returns the existing life and isNew is
 // false. If the recorded state can't be restored, it returns the life together with an error, and the life can't be

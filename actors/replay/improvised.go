@@ -27,11 +27,10 @@ func (i *rerecordContext) did(effect *tracepb.Effect) {
 	i.turn.Effects = append(i.turn.Effects, effect)
 }
 
-func (i *rerecordContext) Self() actors.PID                { return i.life.self }
-func (i *rerecordContext) Sender() actors.PID              { return i.sender }
-func (i *rerecordContext) Now() time.Time                  { return time.Unix(0, i.record.GetNowNanos()).UTC() }
-func (i *rerecordContext) Behaves(b actors.Behaviour) bool { return i.cast.behaves(b) }
-func (i *rerecordContext) Log() *zerolog.Logger            { return &silent }
+func (i *rerecordContext) Self() actors.PID     { return i.life.self }
+func (i *rerecordContext) Sender() actors.PID   { return i.sender }
+func (i *rerecordContext) Now() time.Time       { return time.Unix(0, i.record.GetNowNanos()).UTC() }
+func (i *rerecordContext) Log() *zerolog.Logger { return &silent }
 
 // Send completes addresses of the local node like the live runtime.
 func (i *rerecordContext) Send(to actors.PID, msg actors.Message) {

@@ -7,17 +7,18 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/trace"
 	tracepb "github.com/troupe-project/troupe/messages/trace"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Rerecord delivers the recorded messages again to the selected actors of known kinds, and returns the recording with
 // their current effects. Everything else stays the same. Timers that are no longer set don't fire.
 func Rerecord(source Source, options Options) (*Recording, error) {
 	again := &Recording{Header: proto.CloneOf(source.Header())}
-	// The effects now correspond to the behaviors of this build.
-	again.Header.Behaviours = allBehaviors()
+	if trace.MadeBy(again.Header) != "" {
+		again.Header.Version, again.Header.Behaviours = version.Number, nil
+	}
 	c := newCast(options.Kinds, options.Actor)
 	retakes := map[*life]*rerecordedLife{}
 	for {
@@ -61,15 +62,6 @@ func Rerecord(source Source, options Options) (*Recording, error) {
 		}
 		again.Records = append(again.Records, record)
 	}
-}
-
-func allBehaviors() []uint32 {
-	var all []uint32
-	for b := range actors.Behaviours {
-		all = append(all, uint32(b))
-	}
-	slices.Sort(all)
-	return all
 }
 
 // rerecordedLife is a life that receives the recorded messages again, regardless of its effects.

@@ -58,10 +58,6 @@ func (c *clerk) obey(ctx actors.Context, order string) {
 		ctx.Count(object, c.Seen)
 	case "panic":
 		panic(fmt.Sprintf("%s after %d", object, c.Seen))
-	case "politely":
-		if ctx.Behaves(99) {
-			ctx.Reply(wrapperspb.String("please"))
-		}
 	case "overflow":
 		if c.Seen > 3 {
 			panic("overflow")

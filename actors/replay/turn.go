@@ -6,6 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/troupe-project/troupe/messages/local"
+
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
@@ -53,7 +57,7 @@ func (t *turn) repeat(l *life, record *tracepb.Turn) (*Difference, error) {
 	case record.GetPanicked() == panics.Injected && t.order.next == len(record.GetEffects()):
 		return nil, nil // The recorded life ends here.
 	case t.different != nil:
-	case t.order.next < len(record.GetEffects()), panicked != record.GetPanicked() && string(t.cast.formerTexts([]byte(panicked))) != record.GetPanicked():
+	case t.order.next < len(record.GetEffects()), panicked != record.GetPanicked():
 		t.order.at = t.order.next
 		t.different = t.difference(nil)
 		t.different.Panicked = panicked
@@ -88,11 +92,6 @@ func (t *turn) settle(same bool, came func() *tracepb.Effect) {
 }
 
 func (t *turn) difference(came *tracepb.Effect) *Difference {
-	if payload := messageOf(came); payload != nil {
-		if msg, err := t.cast.asRecorded(payload); err == nil && msg != nil {
-			payload.Content = trace.Marshal(msg).GetContent()
-		}
-	}
 	return &Difference{
 		Actor: t.life.self, Kind: actors.Kind(t.life.begun.GetKind()), Before: t.life.recent.list(), Turn: t.record,
 		Position: t.order.at, Expected: t.recorded(), Came: came,
@@ -107,11 +106,10 @@ func (t *turn) complete(pid actors.PID) actors.PID {
 	return pid
 }
 
-func (t *turn) Self() actors.PID                { return t.life.self }
-func (t *turn) Sender() actors.PID              { return t.sender }
-func (t *turn) Now() time.Time                  { return t.now }
-func (t *turn) Behaves(b actors.Behaviour) bool { return t.cast.behaves(b) }
-func (t *turn) Log() *zerolog.Logger            { return &silent }
+func (t *turn) Self() actors.PID     { return t.life.self }
+func (t *turn) Sender() actors.PID   { return t.sender }
+func (t *turn) Now() time.Time       { return t.now }
+func (t *turn) Log() *zerolog.Logger { return &silent }
 
 func (t *turn) Send(to actors.PID, msg actors.Message) {
 	sent := t.expected(on(t.complete(to))).GetSent()
@@ -215,12 +213,13 @@ func (t *turn) same(payload *tracepb.Payload, msg actors.Message) bool {
 		return true
 	}
 	recorded, err := trace.Unmarshal(payload)
-	if err != nil || recorded == nil {
-		return false
+	return err == nil && recorded != nil && proto.Equal(recorded, trace.AdoptMasks(msg, recorded))
+}
+
+// currentName returns the name that the type of a recorded message has in this build.
+func currentName(payload *tracepb.Payload) string {
+	if current, err := local.FindMessage(protoreflect.FullName(payload.GetType())); err == nil {
+		return string(current.Descriptor().FullName())
 	}
-	if encoded, err = deterministic.Marshal(trace.AdoptMasks(msg, recorded)); err != nil {
-		return false
-	}
-	replayed, err := t.cast.asRecorded(&tracepb.Payload{Type: name, Content: encoded})
-	return err == nil && proto.Equal(recorded, replayed)
+	return payload.GetType()
 }

@@ -20,9 +20,6 @@ func (s *shell) Sender() actors.PID   { return s.sender.address() }
 func (s *shell) Now() time.Time       { return s.node.Now() }
 func (s *shell) Log() *zerolog.Logger { return &silent }
 
-// Behaves returns true for all behaviors of this build.
-func (s *shell) Behaves(actors.Behaviour) bool { return true }
-
 func (s *shell) Send(to actors.PID, msg actors.Message) {
 	s.step()
 	s.tape.Sent(to, msg)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/internal/confidential"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // AdoptMasks returns a copy of a replayed message whose unmasked secrets have the replacements at the same places in the
@@ -16,37 +15,35 @@ import (
 // app. A replay can compare only their lengths, because the key of the recording's mask is unknown.
 func AdoptMasks(replayed, recorded actors.Message) actors.Message {
 	masks := map[string]protoreflect.Value{}
-	eachValue(recorded, func(at protopath.Values, _ bool, _ func(protoreflect.Value)) {
+	eachValue(recorded, func(at protopath.Values, _ func(protoreflect.Value)) {
 		masks[at.Path[1:].String()] = at.Index(-1).Value
 	})
 	adopted := proto.Clone(replayed)
-	eachValue(adopted, func(at protopath.Values, isSecret bool, set func(protoreflect.Value)) {
+	eachValue(adopted, func(at protopath.Values, set func(protoreflect.Value)) {
 		mask, found := masks[at.Path[1:].String()]
 		text := textOf(at.Index(-1).Value)
 		if !found || text == "" || isMasked(text) {
 			return
 		}
-		// Up to version 0.2.0, all replacements were digests, and references were masked, too.
-		if masked := textOf(mask); isSecret && len(masked) == len(text) || len(masked) == digestLength && isMasked(masked) {
+		if len(textOf(mask)) == len(text) {
 			set(mask)
 		}
 	})
 	return adopted
 }
 
-// eachValue visits the values of confidential fields, and the references to secrets. isSecret is false for a reference.
-func eachValue(msg actors.Message, visit func(at protopath.Values, isSecret bool, set func(protoreflect.Value))) {
+// eachValue visits the values of confidential fields.
+func eachValue(msg actors.Message, visit func(at protopath.Values, set func(protoreflect.Value))) {
 	protorange.Range(msg.ProtoReflect(), func(at protopath.Values) error {
 		switch step := at.Index(-1).Step; step.Kind() {
 		case protopath.ListIndexStep:
 			if list := at.Index(-2); confidential.Field(list.Step.FieldDescriptor()) {
-				visit(at, true, func(mask protoreflect.Value) { list.Value.List().Set(step.ListIndex(), mask) })
+				visit(at, func(mask protoreflect.Value) { list.Value.List().Set(step.ListIndex(), mask) })
 			}
 		case protopath.FieldAccessStep:
 			parent, field := at.Index(-2).Value.Message(), step.FieldDescriptor()
-			_, isReference := parent.Interface().(*mesos.Secret_Reference)
-			if isReference || !field.IsList() && confidential.FieldOf(parent, field) {
-				visit(at, !isReference, func(mask protoreflect.Value) { parent.Set(field, mask) })
+			if !field.IsList() && confidential.FieldOf(parent, field) {
+				visit(at, func(mask protoreflect.Value) { parent.Set(field, mask) })
 			}
 		}
 		return nil

@@ -134,7 +134,7 @@ func parseHeader(encoded []byte, err error) (*tracepb.Header, error) {
 const startedLayout = "20060102-150405.000000"
 
 // headerOfName reconstructs a damaged header from the file name: the recording to which the file belongs, its number,
-// and its start time. The behaviors are assumed to be those of this build.
+// and its start time.
 func headerOfName(path string) *tracepb.Header {
 	recording := strings.TrimSuffix(filepath.Base(path), extension)
 	header := &tracepb.Header{}
@@ -143,9 +143,6 @@ func headerOfName(path string) *tracepb.Header {
 		recording = recording[:number]
 	}
 	header.Recording = recording
-	for _, b := range slices.Sorted(maps.Keys(actors.Behaviours)) {
-		header.Behaviours = append(header.Behaviours, uint32(b))
-	}
 	if started, err := time.Parse(startedLayout, recording[:min(len(recording), len(startedLayout))]); err == nil {
 		header.StartedNanos = started.UnixNano()
 	}

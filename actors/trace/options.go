@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/hex"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/actors"
 	tracepb "github.com/troupe-project/troupe/messages/trace"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Options configure a recording.
@@ -27,8 +26,6 @@ type Options struct {
 	// Contents of the header. Node is the host:port of the node. Secrets in flags are masked.
 	Build, Node string
 	Flags       map[string]string
-	// Behaviors are the enabled behaviors; nil means all that this build supports.
-	Behaviours []actors.Behaviour
 	// Recording is the name of the recording, and Started its start time. By default, the name is generated and the
 	// time is now.
 	Recording string
@@ -53,9 +50,6 @@ const (
 func (o *Options) complete() {
 	o.MaxSize = cmp.Or(o.MaxSize, DefaultMaxSize)
 	o.QueueSize = cmp.Or(o.QueueSize, DefaultQueueSize)
-	if o.Behaviours == nil {
-		o.Behaviours = slices.Sorted(maps.Keys(actors.Behaviours))
-	}
 	if o.Started.IsZero() {
 		o.Started = time.Now()
 	}
@@ -72,12 +66,16 @@ func (o *Options) complete() {
 
 // header returns the header for a file of the recording.
 func (o *Options) header(file uint64, mask *mask) *tracepb.Header {
-	behaviors := make([]uint32, len(o.Behaviours))
-	for i, b := range o.Behaviours {
-		behaviors[i] = uint32(b)
-	}
 	return &tracepb.Header{
-		Build: o.Build, Node: o.Node, Flags: mask.flags(o.Flags), Behaviours: behaviors,
+		Build: o.Build, Node: o.Node, Flags: mask.flags(o.Flags), Version: version.Number,
 		StartedNanos: o.Started.UnixNano(), File: file, Recording: o.Recording,
 	}
+}
+
+// MadeBy returns the version of Troupe that made a recording, such as "0.5.0". It is empty for a handwritten one.
+func MadeBy(header *tracepb.Header) string {
+	if header.GetVersion() == "" && header.GetRecording() != "" {
+		return "0.4.0 or earlier"
+	}
+	return header.GetVersion()
 }

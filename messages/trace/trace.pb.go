@@ -78,7 +78,7 @@ type Header struct {
 	Node  string `protobuf:"bytes,4,opt,name=node" json:"node,omitempty"`
 	// Flags of the node, with masked secrets.
 	Flags map[string]string `protobuf:"bytes,5,rep,name=flags" json:"flags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Numbers of the actors.Behaviour values in effect.
+	// Only up to version 0.4.0. Their count identifies the first builds, which recorded no revision.
 	Behaviours   []uint32 `protobuf:"varint,6,rep,packed,name=behaviours" json:"behaviours,omitempty"`
 	StartedNanos int64    `protobuf:"varint,7,opt,name=started_nanos,json=startedNanos" json:"started_nanos,omitempty"`
 	// Index of this file in its recording, from 0, and the ID that all files of the recording share.
@@ -86,7 +86,9 @@ type Header struct {
 	Recording string `protobuf:"bytes,9,opt,name=recording" json:"recording,omitempty"`
 	// CRC-32C of all other encoded fields. It is the first field, so that it covers all fields that a later build adds.
 	// Older headers without a checksum begin with the magic.
-	Checksum      uint32 `protobuf:"fixed32,10,opt,name=checksum" json:"checksum,omitempty"`
+	Checksum uint32 `protobuf:"fixed32,10,opt,name=checksum" json:"checksum,omitempty"`
+	// Version of Troupe, or of the SDK in a user's program; empty up to 0.4.0.
+	Version       string `protobuf:"bytes,11,opt,name=version" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -189,6 +191,13 @@ func (x *Header) GetChecksum() uint32 {
 		return x.Checksum
 	}
 	return 0
+}
+
+func (x *Header) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
 }
 
 // A block is expanded in three steps.
@@ -1191,7 +1200,7 @@ var File_trace_trace_proto protoreflect.FileDescriptor
 
 const file_trace_trace_proto_rawDesc = "" +
 	"\n" +
-	"\x11trace/trace.proto\x12\ftroupe.trace\"\xe4\x02\n" +
+	"\x11trace/trace.proto\x12\ftroupe.trace\"\xfe\x02\n" +
 	"\x06Header\x12\x14\n" +
 	"\x05magic\x18\x01 \x01(\tR\x05magic\x12\x16\n" +
 	"\x06format\x18\x02 \x01(\rR\x06format\x12\x14\n" +
@@ -1205,7 +1214,8 @@ const file_trace_trace_proto_rawDesc = "" +
 	"\x04file\x18\b \x01(\x04R\x04file\x12\x1c\n" +
 	"\trecording\x18\t \x01(\tR\trecording\x12\x1a\n" +
 	"\bchecksum\x18\n" +
-	" \x01(\aR\bchecksum\x1a8\n" +
+	" \x01(\aR\bchecksum\x12\x18\n" +
+	"\aversion\x18\v \x01(\tR\aversion\x1a8\n" +
 	"\n" +
 	"FlagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -250,9 +250,6 @@ func (c *Chronos) settle(s *framework.Session) {
 	c.troubles.Await(s, c.changed, &pb.TroublesDue{})
 }
 
-// Stored carries out actions that waited for this change.
-func (c *Chronos) Stored(s *framework.Session, change uint64) { c.journal.Stored(s, change) }
-
 // wantOffers tells the master whether offers are needed.
 func (c *Chronos) wantOffers(s *framework.Session) {
 	if s.FrameworkID() == nil {

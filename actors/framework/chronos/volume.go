@@ -19,11 +19,6 @@ import (
 // A job that names a volume runs on the volume's agent. A restore can move volumes at any time, so Chronos watches them while
 // such a job waits. It also tells the master which volumes its jobs name, which prevents their deletion.
 
-// Locator was the name of the adapter that asked Marathon for volumes.
-//
-// Deprecated: Chronos asks the master.
-const Locator = "volumes"
-
 // locateInterval is the shortest time between two requests while jobs wait.
 const locateInterval = time.Second
 

@@ -21,7 +21,6 @@ import (
 type Journal struct {
 	changes    ordered.Map[string, entry]
 	follows    []consequence // of the current turn
-	held       []consequence // oldest first; see PersistBeforeSend
 	references referenceTable
 	lastChange uint64
 }
@@ -38,7 +37,6 @@ type entry struct {
 
 // consequence is a message to send or an offer to accept.
 type consequence struct {
-	change  uint64
 	to      actors.PID
 	message actors.Message
 	offer   *mesos.Offer
@@ -89,15 +87,7 @@ func (j *Journal) Write(s *framework.Session) {
 			}
 			put = append(put, &local.Entry{Key: key, Value: encoded})
 		}
-		change := s.Store(put, remove)
-		j.lastChange = change
-		if !s.Behaves(actors.PersistBeforeSend) { // Otherwise the framework delays its messages.
-			for _, follows := range j.follows {
-				follows.change = change
-				j.held = append(j.held, follows)
-			}
-			j.follows = nil
-		}
+		j.lastChange = s.Store(put, remove)
 	}
 	for _, follows := range j.follows {
 		follows.apply(s)
@@ -114,16 +104,6 @@ func (c consequence) apply(s *framework.Session) {
 		return
 	}
 	s.Send(c.to, c.message)
-}
-
-// Stored carries out the consequences of this change and of all earlier ones.
-func (j *Journal) Stored(s *framework.Session, change uint64) {
-	for len(j.held) > 0 && j.held[0].change <= change {
-		next := j.held[0]
-		j.held[0] = consequence{} // Release the memory of large task descriptions.
-		j.held = j.held[1:]
-		next.apply(s)
-	}
 }
 
 // KeepJSON stores a value as JSON, as it is at the end of the turn. The value must be encodable.

@@ -23,7 +23,6 @@ func (m *Marathon) write(s *framework.Session) {
 
 // Stored carries out actions that waited for this change.
 func (m *Marathon) Stored(s *framework.Session, change uint64) {
-	m.journal.Stored(s, change)
 	m.publishCommits(s, change)
 	if m.migration != 0 && m.migration <= change {
 		m.migration = 0

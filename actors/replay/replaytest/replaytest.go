@@ -5,7 +5,7 @@
 //	}
 //
 // The recording can be a file written by `troupe trace export` or `troupe trace shrink`, or a binary recording. After
-// an intended change of the actor's behavior, `go test -rewrite` updates the effects in the file, as for scripts.
+// an intended change of the actor's behavior, or an upgrade of Troupe, `go test -rewrite` updates the effects in the file.
 // Review the differences before you commit them.
 package replaytest
 
@@ -27,6 +27,7 @@ import (
 	"github.com/troupe-project/troupe/actors/replay/text"
 	"github.com/troupe-project/troupe/actors/trace"
 	tracepb "github.com/troupe-project/troupe/messages/trace"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Check replays a recording that contains actors of one kind. The test fails at the first difference. With -rewrite,
@@ -48,8 +49,6 @@ func Check(t testing.TB, path string, spec actors.Spec) {
 func CheckKinds(t testing.TB, path string, kinds map[actors.Kind]actors.Spec) {
 	t.Helper()
 	result, err := Run(path, kinds)
-	// A recording without differences isn't changed: it proves that the actor still supports the behaviors of the
-	// build that recorded it.
 	if err == nil && result.Difference != nil && flag.Lookup("rewrite").Value.String() == "true" {
 		if err := rewrite(path, kinds); err != nil {
 			t.Fatalf("rewrite %s: %v", path, err)
@@ -58,12 +57,28 @@ func CheckKinds(t testing.TB, path string, kinds map[actors.Kind]actors.Spec) {
 	}
 	switch {
 	case err != nil:
-		t.Fatalf("replay %s: %v", path, err)
+		t.Fatalf("replay %s: %v\n%s", path, err, origin(path))
 	case result.Difference != nil:
-		t.Fatalf("replay %s: %s", path, result.Difference)
+		t.Fatalf("replay %s: %s%s%s", path, result.Difference, origin(path), rewriteAdvice)
 	case result.Messages == 0:
 		t.Fatalf("replay %s: nothing was replayed:\n%s", path, result)
 	}
+}
+
+const rewriteAdvice = "next      if the difference is intended, go test -rewrite updates the recording"
+
+// origin returns a line with the version that made a recording, if that is another one.
+func origin(path string) string {
+	file, err := replay.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer file.Close()
+	madeBy := trace.MadeBy(file.Header())
+	if madeBy == "" || madeBy == version.Number {
+		return ""
+	}
+	return fmt.Sprintf("made by   Troupe %s; the SDK of Troupe %s may decide differently\n", madeBy, version.Number)
 }
 
 // Run replays a recording and returns the result. It is intended for tests of failing recordings.

@@ -3,10 +3,8 @@ package replaytest_test
 import (
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,9 +12,12 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/replay"
 	"github.com/troupe-project/troupe/actors/replay/replaytest"
+	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/actors/trace"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // echo returns each received message the given number of times.
@@ -48,15 +49,6 @@ turn 1 echo/1 2026-01-01T00:00:00Z
 end echo/1
 `
 
-// behaviors returns the header lines with all behaviors of this build.
-func behaviours() string {
-	var lines strings.Builder
-	for _, b := range slices.Sorted(maps.Keys(actors.Behaviours)) {
-		fmt.Fprintf(&lines, "\n  behaviours:%d", b)
-	}
-	return lines.String()
-}
-
 func write(t *testing.T, content string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "x.trace")
@@ -74,21 +66,17 @@ type failure struct {
 
 func (f *failure) Helper() {}
 func (f *failure) Fatalf(format string, args ...any) {
-	f.text = strings.TrimSpace(strings.ReplaceAll(format, "%v", "%s"))
-	for _, arg := range args {
-		if text, ok := arg.(interface{ String() string }); ok {
-			f.text += "\n" + text.String()
-		}
-		if err, ok := arg.(error); ok {
-			f.text += "\n" + err.Error()
-		}
-	}
+	f.text = fmt.Sprintf(format, args...)
 	panic(f)
 }
-func (f *failure) Fatal(args ...any) { f.Fatalf("", args...) }
+func (f *failure) Fatal(args ...any) { f.Fatalf("%s", fmt.Sprint(args...)) }
 
 // check returns the failure message of a test with this recording; empty if it passes.
 func check(t *testing.T, path string, spec actors.Spec) string {
+	return failureOf(t, func(t testing.TB) { replaytest.Check(t, path, spec) })
+}
+
+func failureOf(t *testing.T, test func(testing.TB)) string {
 	f := &failure{TB: t}
 	func() {
 		defer func() {
@@ -96,7 +84,7 @@ func check(t *testing.T, path string, spec actors.Spec) string {
 				panic(cause)
 			}
 		}()
-		replaytest.Check(f, path, spec)
+		test(f)
 	}()
 	return f.text
 }
@@ -135,7 +123,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// With -rewrite, a file with differences gets the actor's current effects and the behaviors of this build. Everything
+// With -rewrite, a file with differences gets the actor's current effects. Everything
 // else stays the same, in text and binary files.
 func TestRewrite(t *testing.T) {
 	setRewrite(t, "true")
@@ -146,8 +134,7 @@ func TestRewrite(t *testing.T) {
 	}
 	replaytest.Check(t, path, times(2))
 	send := "> send a@10.0.0.2:5050 google.protobuf.StringValue{value:\"x\"}\n"
-	today := strings.Replace(once, "\n }\n", behaviours()+"\n }\n", 1)
-	if got := content(t, path); got != strings.Replace(today, send, send+send, 1) {
+	if got := content(t, path); got != strings.Replace(once, send, send+send, 1) {
 		t.Errorf("the actor answers twice, and the file contains\n%s", got)
 	}
 
@@ -178,6 +165,33 @@ func TestRewrite(t *testing.T) {
 	recording, err := replay.Load(file)
 	if err != nil || len(recording.Records) != 2 || len(recording.Records[1].GetTurn().GetEffects()) != 3 {
 		t.Errorf("%v, %v", recording, err)
+	}
+}
+
+// A recording of an earlier release opens. A difference names that release, and -rewrite removes it.
+func TestRecordingsOfEarlierReleases(t *testing.T) {
+	for _, commit := range []string{"da6e818", "c2ff86b3"} {
+		path := write(t, content(t, "testdata/"+commit+".trace"))
+		checkProgram := func(t testing.TB) { replaytest.CheckProgram(t, path, sdk.Program{Scheduler: newDecliner}) }
+		setRewrite(t, "false")
+		if got := failureOf(t, checkProgram); !strings.Contains(got, "made by   Troupe 0.4.0 or earlier") || !strings.Contains(got, "-rewrite") {
+			t.Errorf("%s: %s", commit, got)
+		}
+		setRewrite(t, "true")
+		checkProgram(t)
+		setRewrite(t, "false")
+		checkProgram(t)
+	}
+}
+
+type decliner struct{}
+
+func newDecliner() framework.Scheduler                        { return decliner{} }
+func (decliner) Update(*framework.Session, *mesos.TaskStatus) {}
+
+func (decliner) Offers(s *framework.Session, offers []*mesos.Offer) {
+	for _, offer := range offers {
+		s.Decline(offer)
 	}
 }
 

@@ -178,8 +178,11 @@ func (c changed) Receive(ctx actors.Context, msg actors.Message) {
 // hasty is the context of a framework that doesn't wait for its store.
 type hasty struct{ actors.Context }
 
-func (h hasty) Behaves(b actors.Behaviour) bool {
-	return b != actors.PersistBeforeSend && h.Context.Behaves(b)
+func (h hasty) Send(to actors.PID, msg actors.Message) {
+	h.Context.Send(to, msg)
+	if request, ok := msg.(*local.StoreEntries); ok {
+		h.Context.Send(h.Self(), &local.EntriesStored{Correlation: request.Correlation})
+	}
 }
 
 // Typical errors of framework authors, and missing guarantees of the SDK, are found within a few seeds. The same seeds

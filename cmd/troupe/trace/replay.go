@@ -123,8 +123,8 @@ func revisionOf(header *tracepb.Header) string {
 	if _, revision, named := strings.Cut(header.GetBuild(), " "); named && revision != "" {
 		return revision
 	}
-	if header.GetRecording() == "" {
-		return "" // a hand-written recording
+	if header.GetRecording() == "" || header.GetVersion() != "" {
+		return "" // a handwritten recording, or one of a build without a revision
 	}
 	return releases[len(header.GetBehaviours())]
 }

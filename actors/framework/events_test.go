@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/actortest"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -15,24 +14,10 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// former runs a framework as in the replay of a recording that lacks a behavior.
-type former struct {
-	actors.Context
-	framework *Framework
-	lacks     actors.Behaviour
-}
-
-func (f former) Behaves(b actors.Behaviour) bool { return b != f.lacks }
-
-func (f former) Receive(ctx actors.Context, msg actors.Message) {
-	f.Context = ctx
-	f.framework.Receive(f, msg)
-}
-
-// startedWithout returns a framework that waits for its subscription, and a function that delivers an event in text format.
-func startedWithout(t *testing.T, lacks actors.Behaviour, scheduler Scheduler) (*actortest.Runtime, func(string) actortest.Effects) {
+// withStarted returns a framework that waits for its subscription, and a function that delivers an event in text format.
+func withStarted(t *testing.T, scheduler Scheduler) (*actortest.Runtime, func(string) actortest.Effects) {
 	config := &local.FrameworkConfig{Info: &mesos.FrameworkInfo{}, MasterPid: master.Text()}
-	rt := actortest.New(self, former{framework: New(config, scheduler), lacks: lacks})
+	rt := actortest.New(self, New(config, scheduler))
 	deliver := func(text string) actortest.Effects {
 		event, err := actortest.ParseMessage("schedulerv1.Event " + text)
 		if err != nil {
@@ -46,9 +31,9 @@ func startedWithout(t *testing.T, lacks actors.Behaviour, scheduler Scheduler) (
 
 const subscribedEvent = `type: SUBSCRIBED subscribed { framework_id { value: "F" } heartbeat_interval_seconds: 1e6 }`
 
-// subscribedWithout is like startedWithout, but also subscribes the framework.
-func subscribedWithout(t *testing.T, lacks actors.Behaviour, scheduler Scheduler) (*actortest.Runtime, func(string) actortest.Effects) {
-	rt, deliver := startedWithout(t, lacks, scheduler)
+// withSubscribed is like withStarted, but also subscribes the framework.
+func withSubscribed(t *testing.T, scheduler Scheduler) (*actortest.Runtime, func(string) actortest.Effects) {
+	rt, deliver := withStarted(t, scheduler)
 	deliver(subscribedEvent)
 	return rt, deliver
 }
@@ -68,30 +53,26 @@ func (c *collector) Restored(*Session, []*local.Entry) error {
 }
 
 func TestRestoredWithoutStored(t *testing.T) {
-	for lacks, want := range map[actors.Behaviour]string{0: "[restored started]", actors.RestoreWithoutStored: "[started]"} {
-		c := &collector{}
-		if subscribedWithout(t, lacks, c); fmt.Sprint(c.log) != want {
-			t.Errorf("without behavior %d: %v, want %s", lacks, c.log, want)
-		}
+	c := &collector{}
+	if withSubscribed(t, c); fmt.Sprint(c.log) != "[restored started]" {
+		t.Errorf("got the events %v", c.log)
 	}
 }
 
 func TestReconciliationOvertakesFinalUpdate(t *testing.T) {
 	const executor, result = ` executor_id { value: "e" }`, ` uuid: "0123456789abcdef" data: "=42"`
 	for _, test := range []struct {
-		lacks              actors.Behaviour
 		report, next, want string
 	}{
-		{0, "FINISHED" + executor, "FINISHED" + executor + result, "[TASK_FINISHED=42]"},
-		{0, "FAILED" + executor, "FAILED" + executor + result, "[TASK_FAILED=42]"},
-		{0, "FINISHED" + executor, "LOST", "[TASK_LOST]"},
-		{0, "FINISHED" + executor, "UNREACHABLE", "[TASK_LOST]"},
-		{0, "KILLED" + executor, "UNKNOWN", "[TASK_KILLED]"},
-		{0, "FINISHED", "LOST", "[TASK_FINISHED]"}, // a command
-		{actors.AwaitFinalUpdate, "FINISHED" + executor, "FINISHED" + executor + result, "[TASK_FINISHED]"},
+		{"FINISHED" + executor, "FINISHED" + executor + result, "[TASK_FINISHED=42]"},
+		{"FAILED" + executor, "FAILED" + executor + result, "[TASK_FAILED=42]"},
+		{"FINISHED" + executor, "LOST", "[TASK_LOST]"},
+		{"FINISHED" + executor, "UNREACHABLE", "[TASK_LOST]"},
+		{"KILLED" + executor, "UNKNOWN", "[TASK_KILLED]"},
+		{"FINISHED", "LOST", "[TASK_FINISHED]"}, // a command
 	} {
 		c := &collector{}
-		rt, deliver := subscribedWithout(t, test.lacks, c)
+		rt, deliver := withSubscribed(t, c)
 		c.log = nil
 		for _, status := range []string{test.report, test.report, test.next, test.next} {
 			deliver(`type: UPDATE update { status { task_id { value: "t" } state: TASK_` + status + ` } }`)
@@ -125,18 +106,13 @@ func (p *sharer) Offers(_ *Session, offers []*mesos.Offer) {
 }
 
 func TestSharedExecutorCountsOnce(t *testing.T) {
-	for _, test := range []struct {
-		executors     string
-		now, formerly int
-	}{{"aaaaaa", 4, 2}, {"ababab", 3, 2}, {"abcdef", 2, 2}, {"rrrrrr", 5, 2}} {
-		for lacks, want := range map[actors.Behaviour]int{0: test.now, actors.CountExecutorOnce: test.formerly} {
-			p := &sharer{executors: test.executors}
-			_, deliver := subscribedWithout(t, lacks, p)
-			deliver(`type: OFFERS offers { offers { id { value: "o" } framework_id { value: "F" } agent_id { value: "S" } hostname: "h" ` +
-				`executor_ids { value: "r" } resources { name: "cpus" type: SCALAR scalar { value: 5 } } } }`)
-			if p.placed != want {
-				t.Errorf("%s without behavior %d: %d tasks fit, want %d", test.executors, lacks, p.placed, want)
-			}
+	for executors, want := range map[string]int{"aaaaaa": 4, "ababab": 3, "abcdef": 2, "rrrrrr": 5} {
+		p := &sharer{executors: executors}
+		_, deliver := withSubscribed(t, p)
+		deliver(`type: OFFERS offers { offers { id { value: "o" } framework_id { value: "F" } agent_id { value: "S" } hostname: "h" ` +
+			`executor_ids { value: "r" } resources { name: "cpus" type: SCALAR scalar { value: 5 } } } }`)
+		if p.placed != want {
+			t.Errorf("%s: %d tasks fit, want %d", executors, p.placed, want)
 		}
 	}
 }
@@ -154,18 +130,23 @@ func (r *earlyReporter) Started(s *Session) {
 func (r *earlyReporter) Subscribed(s *Session, _ *schedulerv1.Event_Subscribed) { r.troubles.Begin(s) }
 
 func TestProblemBeforeSubscriptionStaysReported(t *testing.T) {
-	for lacks, want := range map[actors.Behaviour]int{0: 1, actors.KeepEarlyTroubles: 0} {
-		_, deliver := startedWithout(t, lacks, &earlyReporter{})
-		reports := actortest.SentOf[*wire.ReportTroubles](deliver(subscribedEvent))
-		if len(reports) == 0 || len(reports[len(reports)-1].Troubles) != want {
-			t.Errorf("without behavior %d: got the reports %v, want %d problems in the last one", lacks, reports, want)
-		}
+	_, deliver := withStarted(t, &earlyReporter{})
+	reports := actortest.SentOf[*wire.ReportTroubles](deliver(subscribedEvent))
+	if len(reports) == 0 || len(reports[len(reports)-1].Troubles) != 1 {
+		t.Errorf("got the reports %v, want a problem in the last one", reports)
 	}
 }
 
-// Without KeepEarlyTroubles, the framework sends its early report and then replaces it.
+// changingReporter replaces its report in the same turn.
+type changingReporter struct{ collector }
+
+func (*changingReporter) Subscribed(s *Session, _ *schedulerv1.Event_Subscribed) {
+	s.ReportTroubles(&trouble.Trouble{Kind: "app_unready"})
+	s.ReportTroubles()
+}
+
 func TestRevisionCountsReplacedReports(t *testing.T) {
-	_, deliver := startedWithout(t, actors.KeepEarlyTroubles, &earlyReporter{})
+	_, deliver := withStarted(t, &changingReporter{})
 	var revisions []uint64
 	for _, report := range actortest.SentOf[*wire.ReportTroubles](deliver(subscribedEvent)) {
 		revisions = append(revisions, report.GetRevision())
