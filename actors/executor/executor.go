@@ -54,17 +54,6 @@ type Executor struct {
 	subscription, linger actors.Timer
 }
 
-// Register registers both executors with a runtime.
-//
-// Deprecated: supervision.Agent returns them together with the agent.
-func Register(register func(actors.Kind, actors.Spec)) {
-	for _, kind := range []actors.Kind{Command, Default} {
-		register(kind, actors.Spec{OnPanic: actors.Restart, New: func(config actors.Message) actors.Actor {
-			return newExecutor(kind, config.(*local.ExecutorConfig))
-		}})
-	}
-}
-
 // NewCommand returns a command executor.
 func NewCommand(config *local.ExecutorConfig) *Executor { return newExecutor(Command, config) }
 

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"math/rand/v2"
@@ -30,8 +29,6 @@ type Wire struct {
 	// result of its own authentication. 0: the timeout of the whole handshake.
 	Timeout time.Duration
 	Backoff Backoff
-	// Deprecated: use Backoff.
-	Patience Backoff
 	// Authorizer determines the permissions of principals; nil: everything is allowed.
 	Authorizer Authorizer
 	// Grants limits the principals of users, who must not register agents or frameworks; nil: this is not a master.
@@ -40,8 +37,6 @@ type Wire struct {
 	RateLimits *RateLimits
 	// Throttle delays attempts to guess secrets.
 	Throttle Throttle
-	// Deprecated: use Throttle.
-	Brake Throttle
 }
 
 // Certified returns the principal of a connection's verified certificate, or "" if there is none.
@@ -91,7 +86,7 @@ func (w *Wire) Rights(principal string, group Group, name string) rights.Set {
 
 // VerdictTimeout returns how long to wait for the result of the authentication after this number of failures.
 func (w *Wire) VerdictTimeout(failures int) time.Duration {
-	return cmp.Or(w.Backoff, w.Patience).After(failures)
+	return w.Backoff.After(failures)
 }
 
 // Backoff increases with the number of failures and is randomized, so that nodes don't reconnect to a busy master at

@@ -47,8 +47,8 @@ func TestBackupOverSlowConnection(t *testing.T) {
 		m.View().Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: leading()})
 		client := &distant{ResponseRecorder: httptest.NewRecorder()}
 		m.ServeHTTP(client, httptest.NewRequest(http.MethodGet, "/registry/backup", nil))
-		if _, entries, err := registry.ReadBackup(client.Body); err != nil || len(entries) != 1 {
-			t.Errorf("%d: %d entries, %v", client.Code, len(entries), err)
+		if backup, err := registry.ReadBackup(client.Body); err != nil || len(backup.Entries) != 1 {
+			t.Errorf("%d: %d entries, %v", client.Code, len(backup.Entries), err)
 		}
 	})
 }

@@ -76,7 +76,7 @@ func (m *Master) restoreQuorum(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	web.Long(w, r) // A large backup can take longer than other requests.
-	backup, err := registry.ReadWholeBackup(http.MaxBytesReader(w, r.Body, largestBackup))
+	backup, err := registry.ReadBackup(http.MaxBytesReader(w, r.Body, largestBackup))
 	if err == nil && m.config.CheckRegistry != nil {
 		err = m.config.CheckRegistry(backup.Entries)
 	}

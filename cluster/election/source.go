@@ -41,10 +41,6 @@ type SourceOptions struct {
 	SessionTimeout time.Duration
 	// ManyClients is set for agents, of which there may be thousands; see zookeeper.Ensemble.
 	ManyClients bool
-	// Crowd is the former name of ManyClients.
-	//
-	// Deprecated: use ManyClients.
-	Crowd bool
 	// Client is used for HTTP requests to masters; nil: a default one. With TLS, requests use https.
 	Client *http.Client
 	TLS    bool
@@ -75,7 +71,7 @@ func ParseSource(value string, options SourceOptions) (Source, error) {
 		if err != nil {
 			return nil, err
 		}
-		ensemble.ManyClients = options.ManyClients || options.Crowd
+		ensemble.ManyClients = options.ManyClients
 		return inZooKeeper{ensemble, options.SessionTimeout}, nil
 	}
 	var addresses []string

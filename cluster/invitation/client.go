@@ -21,18 +21,6 @@ const Path = "/join"
 // mostBytes limits the size of responses.
 const mostBytes = 1 << 20
 
-// Join requests the files of a member for the host with this name. The token's secret is sent only to a master whose
-// certificate is signed by the token's authority.
-func Join(ctx context.Context, master string, token Token, name string) (*Membership, error) {
-	return Rejoin(ctx, master, token, name, "")
-}
-
-// Rejoin is like Join, for a host that may have joined before. It keeps its principal if the secret is that of its
-// credential. The secret itself isn't sent.
-func Rejoin(ctx context.Context, master string, token Token, name, secret string) (*Membership, error) {
-	return Applicant{Hostname: name, Secret: secret}.Join(ctx, master, token)
-}
-
 // Applicant is a host that joins, with what it has from an earlier join.
 type Applicant struct {
 	Hostname, Secret string

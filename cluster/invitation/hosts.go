@@ -13,7 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/rs/zerolog"
 
@@ -116,22 +115,6 @@ func (d Directory) Joined() (map[string]string, error) {
 	return all, err
 }
 
-// AddClient adds a machine that only runs client commands to those of Joined, where it has no address. It fails if a
-// host has joined with this name, because both would share their credentials.
-//
-// Deprecated: use Master.InviteClient, which knows the hosts of all masters.
-func (d Directory) AddClient(name string) error {
-	all, err := d.Joined()
-	if err != nil {
-		return err
-	}
-	if all[name] != "" {
-		return fmt.Errorf("%s is a host of the cluster; choose another name", name)
-	}
-	all[name] = ""
-	return write(d.joinedFile(), all)
-}
-
 func (d Directory) revokedFile() string { return filepath.Join(string(d), "revoked") }
 
 // readRevoked returns the revoked hosts, with the time in seconds.
@@ -163,17 +146,6 @@ func write(path string, value any) error {
 		return err
 	}
 	return durable.WriteFile(path, content, 0o600)
-}
-
-// Revoke makes the credentials and the certificate of a host invalid, and all invitations, which the host may know. It
-// returns the complete list for the other masters.
-//
-// Deprecated: use Master.Revoke, which applies to all masters, and ends the host's connections.
-func (d Directory) Revoke(name string, now time.Time) (all map[string]int64, err error) {
-	if err := d.AddRevoked(map[string]int64{name: now.Unix()}); err != nil {
-		return nil, err
-	}
-	return d.readRevoked()
 }
 
 // AddRevoked adds hosts that were revoked at another master.

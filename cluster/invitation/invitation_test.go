@@ -18,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/cluster/reload"
+	"github.com/troupe-project/troupe/messages/local"
 )
 
 // cluster starts a server like that of a master, and returns its directory and address.
@@ -92,7 +93,7 @@ func TestJoin(t *testing.T) {
 			var member *Membership
 			name := strings.ReplaceAll(test.name, " ", "-")
 			if err == nil {
-				member, err = Join(t.Context(), address, parsed, name)
+				member, err = (Applicant{Hostname: name}).Join(t.Context(), address, parsed)
 			}
 			switch {
 			case test.wrong != "":
@@ -110,12 +111,13 @@ func TestJoin(t *testing.T) {
 
 // The holder of an invitation must not get the credentials of a client by choosing its name.
 func TestJoinWithNameOfClient(t *testing.T) {
-	own, address := cluster(t)
-	token, err := own.Invite(time.Now(), false)
-	if err := errors.Join(err, own.AddClient("laptop")); err != nil {
+	s := newSite(t, t.TempDir())
+	_, clientErr := s.InviteClient(t.Context(), "laptop", local.JoinedHost_CLIENT, "")
+	token, err := s.directory.Invite(time.Now(), false)
+	if err := errors.Join(err, clientErr); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Join(t.Context(), address, token, "laptop"); err == nil || !strings.Contains(err.Error(), "name of a client") {
+	if _, err := (Applicant{Hostname: "laptop"}).Join(t.Context(), s.Address, token); err == nil || !strings.Contains(err.Error(), "name of a client") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -127,13 +129,13 @@ func TestJoinAsMaster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if member, err := Join(t.Context(), address, token, "host2"); err != nil || len(member.Daemons["marathon"]) != 1 || len(member.AuthorityKey) == 0 {
+	if member, err := (Applicant{Hostname: "host2"}).Join(t.Context(), address, token); err != nil || len(member.Daemons["marathon"]) != 1 || len(member.AuthorityKey) == 0 {
 		t.Errorf("the member is %v, %v", member, err)
 	}
 	if err := os.WriteFile(filepath.Join(string(own), "credential"), []byte("troupe secret\nann hers\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if member, err := Join(t.Context(), address, token, "host3"); err == nil {
+	if member, err := (Applicant{Hostname: "host3"}).Join(t.Context(), address, token); err == nil {
 		t.Errorf("the member has the credentials %s", member.Credential)
 	}
 }
@@ -141,13 +143,14 @@ func TestJoinAsMaster(t *testing.T) {
 // Each host has its own credentials and certificate. A revocation ends these and all invitations, until the host joins
 // again. Masters share a credential and the authority's key.
 func TestRevoke(t *testing.T) {
-	own, address := cluster(t)
+	s := newSite(t, t.TempDir())
+	own, address := s.directory, s.Address
 	join := func(name string, asMaster bool) *Membership {
 		token, err := ParseToken(inviteAs(t, own, time.Now(), asMaster))
 		if err != nil {
 			t.Fatal(err)
 		}
-		member, err := Join(t.Context(), address, token, name)
+		member, err := (Applicant{Hostname: name}).Join(t.Context(), address, token)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -188,14 +191,14 @@ func TestRevoke(t *testing.T) {
 	}
 	defer func(usual time.Duration) { reload.Interval = usual }(reload.Interval)
 	reload.Interval = 0
-	if _, err := own.Revoke("host2", time.Now()); err != nil {
+	if _, err := s.Revoke(t.Context(), "host2"); err != nil {
 		t.Fatal(err)
 	}
 	if got := accepted(second, third); !slices.Equal(got, []string{"host3"}) {
 		t.Errorf("accepted %v after the revocation of host2", got)
 	}
 	token, _ := ParseToken(open)
-	if _, err := Join(t.Context(), address, token, "host2"); err == nil {
+	if _, err := (Applicant{Hostname: "host2"}).Join(t.Context(), address, token); err == nil {
 		t.Error("an invitation from before the revocation is still valid")
 	}
 	for _, other := range []string{"troupe", "root@example.com", "reader@example.com"} { // also users of an identity provider

@@ -49,7 +49,7 @@ func (s site) join(name, secret string) *Membership {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	member, err := Rejoin(s.t.Context(), s.Address, token, name, secret)
+	member, err := Applicant{Hostname: name, Secret: secret}.Join(s.t.Context(), s.Address, token)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestPrincipalsAreUnique(t *testing.T) {
 	}
 	token, _ := s.directory.Invite(time.Now(), false)
 	for _, name := range []string{"", "a b", "a/b", "root@host2", "ca", strings.Repeat("a", 300)} {
-		if _, err := Join(t.Context(), s.Address, token, name); err == nil || !strings.Contains(err.Error(), "not a valid name") {
+		if _, err := (Applicant{Hostname: name}).Join(t.Context(), s.Address, token); err == nil || !strings.Contains(err.Error(), "not a valid name") {
 			t.Errorf("the name %q: %v", name, err)
 		}
 	}
@@ -115,7 +115,7 @@ func TestConcurrentJoins(t *testing.T) {
 	var joining sync.WaitGroup
 	for i := range names {
 		joining.Go(func() {
-			if member, err := Join(t.Context(), s.Address, token, "clone"); err == nil {
+			if member, err := (Applicant{Hostname: "clone"}).Join(t.Context(), s.Address, token); err == nil {
 				names[i] = member.Name
 			}
 		})

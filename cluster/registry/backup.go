@@ -98,16 +98,9 @@ func writeMessage(out io.Writer, msg proto.Message) error {
 	return err
 }
 
-// ReadBackup reads a file that WriteBackup wrote. It fails with ErrNoBackup, ErrNewerBackup or ErrDamagedBackup.
-func ReadBackup(in io.Reader) (*local.BackupHeader, []*local.Entry, error) {
-	whole, err := ReadWholeBackup(in)
-	whole.Frameworks = nil
-	whole.DropOutdatedReferences()
-	return whole.Header, whole.Entries, err
-}
-
-// ReadWholeBackup is like ReadBackup, but includes framework data and all references. Call DropOutdatedReferences before a restore.
-func ReadWholeBackup(in io.Reader) (whole Backup, err error) {
+// ReadBackup reads a file that WriteBackup wrote. It fails with ErrNoBackup, ErrNewerBackup or ErrDamagedBackup. Call
+// DropOutdatedReferences before a restore.
+func ReadBackup(in io.Reader) (whole Backup, err error) {
 	b := &backupReader{records: codec.NewRecordReader(in, largestRecord), sum: sha256.New()}
 	record, err := b.records.Next()
 	if err != nil {

@@ -26,7 +26,8 @@ func backupOf(t *testing.T, entries ...*local.Entry) []byte {
 
 func TestBackupRoundTrip(t *testing.T) {
 	for _, want := range [][]*local.Entry{nil, put("format", "1"), put("agent/S0", "", "format", "1", "weight/a/b", "\x00\n")} {
-		header, got, err := ReadBackup(bytes.NewReader(backupOf(t, want...)))
+		backup, err := ReadBackup(bytes.NewReader(backupOf(t, want...)))
+		header, got := backup.Header, backup.Entries
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +45,7 @@ func TestDamagedBackups(t *testing.T) {
 	whole := backupOf(t, put("agent/S0", "an agent", "format", "1")...)
 	refused := func(what string, file []byte) {
 		t.Helper()
-		_, _, err := ReadBackup(bytes.NewReader(file))
+		_, err := ReadBackup(bytes.NewReader(file))
 		if !errors.Is(err, ErrDamagedBackup) && !errors.Is(err, ErrNoBackup) && !errors.Is(err, ErrNewerBackup) {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -58,7 +59,7 @@ func TestDamagedBackups(t *testing.T) {
 		}
 	}
 	refused("followed by something", append(bytes.Clone(whole), "1\nx"...))
-	_, _, err := ReadBackup(bytes.NewReader(whole[:len(whole)-1]))
+	_, err := ReadBackup(bytes.NewReader(whole[:len(whole)-1]))
 	if want := "damaged: the checksum can't be read: read a record of 32 bytes: unexpected EOF"; fmt.Sprint(err) != want {
 		t.Errorf("cut off: %v, want %s", err, want)
 	}
@@ -79,7 +80,7 @@ func TestBackupWithFrameworks(t *testing.T) {
 		if err := whole.Write(&file); err != nil {
 			t.Fatal(err)
 		}
-		read, err := ReadWholeBackup(&file)
+		read, err := ReadBackup(&file)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -93,7 +94,7 @@ func TestBackupWithFrameworks(t *testing.T) {
 }
 
 func TestOtherFilesAndNewerBackups(t *testing.T) {
-	_, _, err := ReadBackup(strings.NewReader("PK\x03\x04 something else"))
+	_, err := ReadBackup(strings.NewReader("PK\x03\x04 something else"))
 	if !errors.Is(err, ErrNoBackup) {
 		t.Errorf("another file: %v", err)
 	}
@@ -101,7 +102,7 @@ func TestOtherFilesAndNewerBackups(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, _, err = ReadBackup(bytes.NewReader(codec.AppendRecord(nil, header)))
+	_, err = ReadBackup(bytes.NewReader(codec.AppendRecord(nil, header)))
 	if want := "created by a newer version, 9.0: format 3, but this build supports formats up to 2"; fmt.Sprint(err) != want {
 		t.Errorf("a newer one: %v, want %s", err, want)
 	}
@@ -160,7 +161,8 @@ func FuzzReadBackup(f *testing.F) {
 	f.Add(file.Bytes())
 	f.Add([]byte("3\nabc"))
 	f.Fuzz(func(t *testing.T, content []byte) {
-		header, entries, err := ReadBackup(bytes.NewReader(content))
+		backup, err := ReadBackup(bytes.NewReader(content))
+		header, entries := backup.Header, backup.Entries
 		if err == nil && header.Entries != uint64(len(entries)) {
 			t.Errorf("%d entries of %d", len(entries), header.Entries)
 		}

@@ -17,8 +17,8 @@ func TestBackupHasStopGrants(t *testing.T) {
 	if err := WriteBackup(&file, &local.BackupHeader{}, []*local.Entry{{Key: "stop/1/k", Value: []byte("\n\x01k")}}); err != nil {
 		t.Fatal(err)
 	}
-	if _, entries, err := ReadBackup(&file); err != nil || len(entries) != 1 || entries[0].Key != "stop/1/k" {
-		t.Fatal(entries, err)
+	if backup, err := ReadBackup(&file); err != nil || len(backup.Entries) != 1 || backup.Entries[0].Key != "stop/1/k" {
+		t.Fatal(backup.Entries, err)
 	}
 }
 
@@ -46,12 +46,15 @@ func TestReferencesReturnWithDefinitions(t *testing.T) {
 		}
 		return text
 	}
-	whole, err := ReadWholeBackup(bytes.NewReader(file.Bytes()))
+	whole, err := ReadBackup(bytes.NewReader(file.Bytes()))
 	whole.DropOutdatedReferences()
 	if got, want := describe(whole.Entries), "framework/inside COMPLETE reference/1/inside framework/outside MISSING "; err != nil || got != want {
 		t.Errorf("with the data of frameworks: got %q, %v, want %q", got, err, want)
 	}
-	_, entries, err := ReadBackup(&file)
+	whole, err = ReadBackup(&file)
+	whole.Frameworks = nil
+	whole.DropOutdatedReferences()
+	entries := whole.Entries
 	if got, want := describe(entries), "framework/inside MISSING framework/outside MISSING "; err != nil || got != want {
 		t.Errorf("without it: got %q, %v, want %q", got, err, want)
 	}

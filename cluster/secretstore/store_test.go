@@ -233,7 +233,7 @@ func restore(t *testing.T, path string) registry.Store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	backup, err := registry.ReadWholeBackup(bytes.NewReader(content))
+	backup, err := registry.ReadBackup(bytes.NewReader(content))
 	entries := registry.NewMemory()
 	if err := errors.Join(err, entries.Store(backup.Entries, nil)); err != nil {
 		t.Fatal(err)

@@ -36,10 +36,6 @@ type Ensemble struct {
 	// ManyClients is set if there may be thousands of such clients. While no server responds, they retry less often, so
 	// that other clients can reconnect first.
 	ManyClients bool
-	// Crowd is the former name of ManyClients.
-	//
-	// Deprecated: use ManyClients.
-	Crowd bool
 }
 
 // Parse parses zk://[user:password@]host[:port][,host[:port]…]/path. As in Mesos, the last @ ends the credentials, and

@@ -57,7 +57,7 @@ func Open(ctx context.Context, ensemble Ensemble, timeout time.Duration, log zer
 		timeout = DefaultSessionTimeout
 	}
 	s := &Session{ensemble: ensemble, done: make(chan struct{}), contact: make(chan bool, 1), clientLog: newClientLog(log, ensemble)}
-	s.servers = newRotation(timeout, ensemble.ManyClients || ensemble.Crowd, s.done)
+	s.servers = newRotation(timeout, ensemble.ManyClients, s.done)
 	s.servers.refused = s.refused
 	conn, events, err := zk.Connect(ensemble.Servers, timeout,
 		zk.WithLogger(s.clientLog), zk.WithLogInfo(false), zk.WithHostProvider(s.servers), zk.WithDialer(s.dial), zk.WithMaxBufferSize(MaxMessage))

@@ -78,7 +78,7 @@ func (c *volumeCluster) backupContains(text string) bool {
 		c.t.Fatal(err)
 	}
 	defer backup.Close()
-	state, err := registry.ReadWholeBackup(backup)
+	state, err := registry.ReadBackup(backup)
 	if err != nil {
 		c.t.Fatal(err)
 	}

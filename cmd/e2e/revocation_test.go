@@ -90,7 +90,7 @@ func (c *inviting) join(master *daemon, name string) *invitation.Membership {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	member, err := invitation.Join(c.t.Context(), master.address, token, name)
+	member, err := invitation.Applicant{Hostname: name}.Join(c.t.Context(), master.address, token)
 	if err != nil {
 		c.t.Fatal(err)
 	}

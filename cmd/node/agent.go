@@ -232,7 +232,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	handler = api.NewAgent(api.AgentConfig{
 		Messenger: runtime.Messenger(), Actor: runtime.PID(agentName), Flags: containerizer.flagsWith(options.Flags), Unused: options.Unused, Build: options.Build,
 		Containers: containerizer, Volumes: containerizer.volumes, Heartbeat: options.Heartbeat, LogFile: options.LogFile, Pending: containerizer.Pending,
-		Observer: n.observer, Counters: runtime.Counters, Gauges: n.agentGauges(metered), Timers: timers, Log: options.Log, Access: options.guard(),
+		Observer: n.observer, Counters: runtime.Counters, Gauges: n.agentGauges(metered), Timers: timers, Log: options.Log, Access: options.Access,
 		Disk: checkpoint.Sandboxes{WorkDir: config.WorkDir}, WorkDir: config.WorkDir, ServicePorts: options.Network.HostPorts.Reserved,
 		VerifyExecutor: executors.verify, StartSnapshotJob: jobs.Start, Transfers: containerizer.transfers,
 		SecretTimes: storedSecrets.times.all, TokenDigest: config.SecretAccess.TokenDigest,

@@ -121,7 +121,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 		return opened, nil, err
 	}
 	containerOptions := container.Options{
-		Isolators: isolation, Former: func(name, place string) (container.Isolator, error) { return isolators.Former(name, place, at) },
+		Isolators: isolation, Former: func(name, place string) (container.Isolator, error) { return isolators.ForRecovered(name, place, at) },
 		Logger: options.Logger, Secrets: options.Secrets, CreateHostPaths: options.CreateHostPaths, VolumeGroups: groups,
 		RuntimeDir: runtimeDir, WorkDir: config.WorkDir, Fetcher: fetcher, Log: options.Log,
 		RecoveryTimeout: max(time.Duration(config.GetRecoveryTimeoutNanos()), time.Nanosecond),
@@ -236,7 +236,7 @@ type containers struct {
 	// switchUser: commands run as the user that they specify. Otherwise all commands run as the agent's user, as tasks
 	// do.
 	switchUser bool
-	foreign    []checkpoint.ForeignRun
+	foreign    []checkpoint.MesosExecutor
 	recovery   *recoveryHook
 	isolation  string // the selected isolators
 }
@@ -287,11 +287,11 @@ func takeOver(store *checkpoint.Store, containerizer *container.Containerizer, h
 	if len(runs) == 0 {
 		return nil
 	}
-	if port := checkpoint.FormerAgent(config.WorkDir).GetPort(); port != config.Info.GetPort() {
+	if port := checkpoint.PreviousAgent(config.WorkDir).GetPort(); port != config.Info.GetPort() {
 		return fmt.Errorf("%d executors of a Mesos agent are running and expect their agent at port %d; stop that agent, and start this one with --port=%[2]d",
 			len(runs), port)
 	}
-	if !hasDocker && slices.ContainsFunc(runs, func(run checkpoint.ForeignRun) bool { return run.InDocker }) {
+	if !hasDocker && slices.ContainsFunc(runs, func(run checkpoint.MesosExecutor) bool { return run.InDocker }) {
 		return errors.New("executors of a Mesos agent are running with Docker containers; start this agent with --containerizers=docker,mesos")
 	}
 	config.TakeoverWaitNanos = int64(longestReregistration)

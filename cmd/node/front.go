@@ -71,7 +71,7 @@ func (f *front) serviceKind(name string) string { return f.current.Load().Servic
 // refusingOtherSites exempts the requests of nodes for images. They need a token that no web page has, and use the names in the
 // list of masters, which can be aliases.
 func (f *front) refusingOtherSites() http.Handler {
-	guarded := f.options.guard().RefuseOtherSites(f)
+	guarded := f.options.Access.RefuseOtherSites(f)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, imagestore.NodePath+"/") {
 			f.ServeHTTP(w, r)
@@ -99,7 +99,7 @@ func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*op
 		Messenger: runtime.Messenger(), Actor: runtime.PID(masterName), Registrar: runtime.PID(registrarName),
 		Allocator: runtime.PID(allocatorName), MaxExecutors: int(f.options.Master.GetMaxExecutorsPerAgent()), Streams: fmt.Sprintf("stream-%d", f.serial),
 		Flags: f.options.Flags, Unused: f.options.Unused, Build: f.options.Build, LogFile: f.options.LogFile,
-		Counters: runtime.Counters, Gauges: f.gauges, Timers: f.timers, Log: f.options.Log, Fallback: webui.Handler(), Access: f.options.guard(),
+		Counters: runtime.Counters, Gauges: f.gauges, Timers: f.timers, Log: f.options.Log, Fallback: webui.Handler(), Access: f.options.Access,
 		Hooks: f.options.Hooks, LossesPID: f.losses, ToAgents: f.toAgents, Provider: f.options.Provider, ServicePrincipals: f.options.ServicePrincipals, Network: f.options.Master.GetNetworkRange() != "", MaxSubscribers: int(f.options.MaxSubscribers), Troubles: f.troubles,
 		Grants:   grants,
 		Services: services, ForgetService: f.forgetService, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
@@ -136,8 +136,8 @@ func (f *front) gauges(add func(name string, value float64)) {
 		add("registrar/log/recovered", 1)
 	}
 	add("registrar/log/ensemble_size", float64(max(1, f.standing.Load())))
-	if f.options.guard() != nil {
-		f.options.guard().RateLimits.Each(func(principal string, received, processed int) {
+	if f.options.Access != nil {
+		f.options.Access.RateLimits.Each(func(principal string, received, processed int) {
 			add("frameworks/"+principal+"/messages_received", float64(received))
 			add("frameworks/"+principal+"/messages_processed", float64(processed))
 		})

@@ -17,7 +17,7 @@ import (
 
 // grants returns nil if this master has no guard.
 func (f *front) grants() *access.Grants {
-	if guard := f.options.guard(); guard != nil {
+	if guard := f.options.Access; guard != nil {
 		return guard.Grants
 	}
 	return nil
@@ -47,7 +47,7 @@ func rememberGrants(grants *access.Grants, workDir string, log zerolog.Logger) {
 // there are any.
 func (f *front) followGrants() {
 	if grants := f.grants(); grants != nil {
-		if f.options.WorkDir != "" && f.options.guard().IsClosed() {
+		if f.options.WorkDir != "" && f.options.Access.IsClosed() {
 			rememberGrants(grants, f.options.WorkDir, f.options.Log)
 		}
 		grants.Leader.Client = f.toAgents.Client

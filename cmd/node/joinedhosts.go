@@ -169,7 +169,7 @@ func (h *joinedHosts) Masters(ctx context.Context) (addresses []string, err erro
 func (h *joinedHosts) Client() *http.Client { return h.front.toAgents.Client }
 
 func (h *joinedHosts) IsPrincipal(name string) bool {
-	guard := h.front.options.guard()
+	guard := h.front.options.Access
 	return slices.Contains(h.front.options.ServicePrincipals, name) || guard != nil && guard.Logins != nil && guard.Logins.HasSecret(name)
 }
 

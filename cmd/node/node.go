@@ -10,7 +10,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -73,16 +72,10 @@ type API struct {
 	LogFile string
 	// Access restricts access to all endpoints; nil: there are no restrictions.
 	Access *access.Guard
-	// Door is the former name of Access.
-	//
-	// Deprecated: use Access.
-	Door *access.Guard
 	// Graphite configures the server to which metrics are sent. Its Snapshot and Log are filled in. Without an address,
 	// no metrics are sent.
 	Graphite metrics.Graphite
 }
-
-func (a *API) guard() *access.Guard { return cmp.Or(a.Access, a.Door) }
 
 // Node is a running master or agent.
 type Node struct {

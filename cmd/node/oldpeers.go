@@ -19,9 +19,9 @@ import (
 // support tokens: if tokens are required, none of them is accepted. reconnect contacts the executors that the previous
 // agent left. A contacted executor exits if this agent exits before the executor has registered, so call reconnect only
 // when the agent can no longer refuse to start.
-func (n *Node) serveLibprocess(options AgentOptions, foreign []checkpoint.ForeignRun,
+func (n *Node) serveLibprocess(options AgentOptions, foreign []checkpoint.MesosExecutor,
 	verify func(r *http.Request, framework, executor string) error, next http.Handler) (handler http.Handler, reconnect func()) {
-	guard := options.guard()
+	guard := options.Access
 	waiting := map[string]string{}
 	for _, run := range foreign {
 		if run.Libmesos != "" {

@@ -51,7 +51,7 @@ func TestLikeRunc(t *testing.T) {
 	}
 	a := newAgentWith(t, Options{}, NewCPU, NewMem, NewPIDs,
 		func(Options) (container.Isolator, error) { return namespaces.NewPID(namespaces.PIDOptions{}) },
-		func(Options) (container.Isolator, error) { return namespaces.NewIPC(runtime) },
+		func(Options) (container.Isolator, error) { return namespaces.IPCOptions{}.New(runtime) },
 		func(Options) (container.Isolator, error) { return filesystem.NewLinux(filesystem.Options{}) },
 		func(Options) (container.Isolator, error) {
 			return network.NewCNI(runtime, network.Options{ConfigDirs: []string{networks}, PluginDirs: []string{networktest.Plugins}})

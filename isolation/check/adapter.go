@@ -102,11 +102,6 @@ func commandIn(ctx context.Context, order *local.RunCheck, containers Containers
 	return runCommand(ctx, order, containers)
 }
 
-// Run runs one probe on the host. It returns after the probe has finished or the order's timeout has expired.
-func Run(ctx context.Context, order *local.RunCheck) *local.CheckCompleted {
-	return run(ctx, order, nil)
-}
-
 // run runs one probe. The argument containers is nil if the task runs in the host's namespaces.
 func run(ctx context.Context, order *local.RunCheck, containers Containers) *local.CheckCompleted {
 	if timeout := time.Duration(order.GetTimeoutNanos()); timeout > 0 {

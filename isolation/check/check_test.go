@@ -17,11 +17,12 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
-	"golang.org/x/sys/unix"
-	"google.golang.org/protobuf/proto"
 )
 
 func shell(t *testing.T, script string) *local.RunCheck {
@@ -43,7 +44,7 @@ func TestCommandWaitStatus(t *testing.T) {
 		{"test $WORD = hello", 0},
 		{"sleep 1000 & exit 4", 4 << 8}, // doesn't wait for background processes
 	} {
-		got := Run(context.Background(), shell(t, test.script))
+		got := run(context.Background(), shell(t, test.script), nil)
 		if got.GetCorrelation() != 1 || got.GetError() != "" || got.GetTimedOut() || got.GetExitStatus() != int32(test.want) {
 			t.Errorf("%s: %v, want status %#x", test.script, got, int32(test.want))
 		}
@@ -52,7 +53,7 @@ func TestCommandWaitStatus(t *testing.T) {
 
 func TestCommandRunsInSandbox(t *testing.T) {
 	order := shell(t, "echo here > file")
-	Run(context.Background(), order)
+	run(context.Background(), order, nil)
 	if content, _ := os.ReadFile(filepath.Join(order.GetSandbox(), "file")); string(content) != "here\n" {
 		t.Errorf("file content %q", content)
 	}
@@ -62,14 +63,14 @@ func TestCommandRunsInSandbox(t *testing.T) {
 func TestCommandOutput(t *testing.T) {
 	order := shell(t, "echo no answer; echo from the database >&2; exit 1")
 	for range 2 {
-		Run(context.Background(), order)
+		run(context.Background(), order, nil)
 	}
 	if content, _ := os.ReadFile(filepath.Join(order.GetSandbox(), "checks.log")); string(content) != strings.Repeat("no answer\nfrom the database\n", 2) {
 		t.Errorf("checks.log contains %q", content)
 	}
 	order = shell(t, "head -c 200000 /dev/zero")
 	for range 5 {
-		Run(context.Background(), order)
+		run(context.Background(), order, nil)
 	}
 	for name, want := range map[string]int{"checks.log": 200_000, "checks.log.1": 400_000, "stderr": 0} {
 		if content, _ := os.ReadFile(filepath.Join(order.GetSandbox(), name)); len(content) != want {
@@ -81,7 +82,7 @@ func TestCommandOutput(t *testing.T) {
 func TestCommandTimeout(t *testing.T) {
 	order := shell(t, "sleep 1000")
 	order.TimeoutNanos = int64(20 * time.Millisecond)
-	got := Run(context.Background(), order)
+	got := run(context.Background(), order, nil)
 	if !got.GetTimedOut() || got.GetError() != "" || got.GetMessage() != "timed out after 20ms" {
 		t.Errorf("%v", got)
 	}
@@ -99,7 +100,7 @@ func TestCanceledCommandAndItsChildrenExit(t *testing.T) {
 			runtime.Gosched()
 		}
 	}()
-	if got := Run(ctx, order); got.GetMessage() != "context canceled" {
+	if got := run(ctx, order, nil); got.GetMessage() != "context canceled" {
 		t.Errorf("%v, want no result", got)
 	}
 	pid, err := strconv.Atoi(child)
@@ -139,7 +140,7 @@ func TestProcessesCanCleanUp(t *testing.T) {
 					}
 				}()
 			}
-			Run(ctx, order)
+			run(ctx, order, nil)
 			if err := os.WriteFile(in("clean"), []byte("now\n"), 0); err != nil {
 				t.Fatal(err)
 			}
@@ -171,7 +172,7 @@ func TestInvalidChecks(t *testing.T) {
 		{&local.RunCheck{Probe: &local.RunCheck_Http{Http: &local.HTTPProbe{Scheme: "ftp", Host: "127.0.0.1"}}}, "unsupported HTTP check scheme 'ftp'"},
 		{&local.RunCheck{Probe: &local.RunCheck_Http{Http: &local.HTTPProbe{Scheme: "http", Host: "127.0.0.1", Path: "/%zz"}}}, "invalid URL escape"},
 	} {
-		if got := Run(context.Background(), test.order); !strings.Contains(got.GetError(), test.want) {
+		if got := run(context.Background(), test.order, nil); !strings.Contains(got.GetError(), test.want) {
 			t.Errorf("%v, want an error with %q", got, test.want)
 		}
 	}
@@ -222,7 +223,7 @@ func TestHTTPCheckWithOrigin(t *testing.T) {
 	for origin, want := range map[string]uint32{"https://127.0.0.9": http.StatusAccepted, "https://": http.StatusBadRequest, "": http.StatusBadRequest} {
 		check := probe(server.URL, "/")
 		check.GetHttp().Origin = origin
-		if got := Run(t.Context(), check); got.GetHttpStatus() != want {
+		if got := run(t.Context(), check, nil); got.GetHttpStatus() != want {
 			t.Errorf("origin %q: got %v, want %d", origin, got, want)
 		}
 	}
@@ -244,7 +245,7 @@ func TestHTTPStatusCode(t *testing.T) {
 	}
 	for _, server := range servers {
 		for path, want := range map[string]uint32{"/healthy": 202, "/moved": 202, "/nothing": 404, "/long": 200} {
-			if got := Run(context.Background(), probe(server.URL, path)); got.GetHttpStatus() != want || got.GetError() != "" {
+			if got := run(context.Background(), probe(server.URL, path), nil); got.GetHttpStatus() != want || got.GetError() != "" {
 				t.Errorf("%s%s: %v, want %d", server.URL, path, got, want)
 			}
 		}
@@ -257,11 +258,11 @@ func TestIncompleteHTTPResponse(t *testing.T) {
 	for _, path := range []string{"/slow", "/hangs"} {
 		slow := probe(server.URL, path)
 		slow.TimeoutNanos = int64(20 * time.Millisecond)
-		if got := Run(context.Background(), slow); !got.GetTimedOut() || got.GetHttpStatus() != 0 {
+		if got := run(context.Background(), slow, nil); !got.GetTimedOut() || got.GetHttpStatus() != 0 {
 			t.Errorf("%s: %v, want a timeout", path, got)
 		}
 	}
-	got := Run(context.Background(), probe(server.URL, "/breaks-off"))
+	got := run(context.Background(), probe(server.URL, "/breaks-off"), nil)
 	if got.GetHttpStatus() != 0 || got.GetTimedOut() || !strings.Contains(got.GetMessage(), "200 OK, but reading the body failed") {
 		t.Errorf("/breaks-off: %v, want no status", got)
 	}
@@ -274,14 +275,14 @@ func TestConnectionRefused(t *testing.T) {
 	}
 	port := uint32(listener.Addr().(*net.TCPAddr).Port)
 	tcp := &local.RunCheck{Probe: &local.RunCheck_Tcp{Tcp: &local.TCPProbe{Host: "127.0.0.1", Port: port}}}
-	if got := Run(context.Background(), tcp); !got.GetTcpConnected() {
+	if got := run(context.Background(), tcp, nil); !got.GetTcpConnected() {
 		t.Errorf("open port: %v", got)
 	}
 	listener.Close()
-	if got := Run(context.Background(), tcp); got.GetTcpConnected() || got.GetError() != "" || got.GetMessage() == "" {
+	if got := run(context.Background(), tcp, nil); got.GetTcpConnected() || got.GetError() != "" || got.GetMessage() == "" {
 		t.Errorf("closed port: %v", got)
 	}
-	if got := Run(context.Background(), probe(fmt.Sprintf("http://127.0.0.1:%d", port), "/")); got.GetHttpStatus() != 0 || got.GetError() != "" || got.GetMessage() == "" {
+	if got := run(context.Background(), probe(fmt.Sprintf("http://127.0.0.1:%d", port), "/"), nil); got.GetHttpStatus() != 0 || got.GetError() != "" || got.GetMessage() == "" {
 		t.Errorf("closed port: %v", got)
 	}
 }
@@ -292,10 +293,10 @@ func TestConcurrentChecks(t *testing.T) {
 	var pending sync.WaitGroup
 	for range 50 {
 		pending.Go(func() {
-			if got := Run(context.Background(), shell(t, "exit 2")); got.GetExitStatus() != 2<<8 {
+			if got := run(context.Background(), shell(t, "exit 2"), nil); got.GetExitStatus() != 2<<8 {
 				t.Errorf("%v", got)
 			}
-			if got := Run(context.Background(), probe(server.URL, "/healthy")); got.GetHttpStatus() != 202 {
+			if got := run(context.Background(), probe(server.URL, "/healthy"), nil); got.GetHttpStatus() != 202 {
 				t.Errorf("%v", got)
 			}
 		})

@@ -38,12 +38,12 @@ func TestProbeUsesNetworkOfTask(t *testing.T) {
 	})
 	startContainer := context.WithValue(t.Context(), networkKey{}, fmt.Sprintf("/proc/%d/ns/net", server.Process.Pid))
 	tcp := &local.RunCheck{Probe: &local.RunCheck_Tcp{Tcp: &local.TCPProbe{Host: "127.0.0.1", Port: 8080}}}
-	for end := time.Now().Add(hosttest.Patience); !Run(startContainer, tcp).GetTcpConnected(); {
+	for end := time.Now().Add(hosttest.Patience); !run(startContainer, tcp, nil).GetTcpConnected(); {
 		if time.Now().After(end) {
 			t.Fatal("the server doesn't listen")
 		}
 	}
-	if got := Run(startContainer, probe("http://127.0.0.1:8080", "/nothing")); got.GetHttpStatus() != 404 {
+	if got := run(startContainer, probe("http://127.0.0.1:8080", "/nothing"), nil); got.GetHttpStatus() != 404 {
 		t.Errorf("%v, want 404", got)
 	}
 }

@@ -43,7 +43,8 @@ func TestTakeOver(t *testing.T) {
 		if test.hasNoFile {
 			status = ""
 		}
-		if err := h.TakeOver(parseID(id), launcher.Process.Pid, sandbox, status); err != nil {
+		order := &local.LaunchContainer{ContainerId: parseID(id), Command: &mesos.CommandInfo{}, Sandbox: sandbox, Checkpoint: true}
+		if err := h.TakeOverProcess(order, launcher.Process.Pid, status); err != nil {
 			t.Fatal(err)
 		}
 		h.recover(id)

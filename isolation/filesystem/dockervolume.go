@@ -33,11 +33,6 @@ type dockerVolume struct{ Driver, Name string }
 // volumeTimeout is the time limit of one dvdcli call, as in Mesos.
 const volumeTimeout = 2 * time.Minute
 
-// NewDockerVolumes creates the isolator docker/volume with default options.
-func NewDockerVolumes(runtimeDir string, log zerolog.Logger) (container.Isolator, error) {
-	return Options{}.NewDockerVolumes(runtimeDir, log)
-}
-
 // NewDockerVolumes creates the isolator docker/volume. It records its mounts in the agent's runtime directory.
 func (o Options) NewDockerVolumes(runtimeDir string, log zerolog.Logger) (container.Isolator, error) {
 	program, err := exec.LookPath("dvdcli")

@@ -49,8 +49,6 @@ type Options struct {
 	StallTimeout time.Duration
 	// Collector removes images if a pull finds the disk full; nil: the zero value.
 	Collector *Collector
-	// Deprecated: Use Collector.Headroom, which Open replaces with this value unless it is 0.
-	DiskHeadroom float64
 	// Excluded contains the names of images that are never removed. Open adds them to those of the Collector.
 	Excluded []string
 	// Egress limits the addresses to which the pulls of confined containers connect.
@@ -113,7 +111,6 @@ func Open(options Options) (*Store, error) {
 	}
 	options.StallTimeout = cmp.Or(options.StallTimeout, time.Minute)
 	options.Collector = cmp.Or(options.Collector, &Collector{Log: options.Log})
-	options.Collector.Headroom = cmp.Or(options.DiskHeadroom, options.Collector.Headroom)
 	options.Collector.Excluded = slices.Concat(options.Collector.Excluded, options.Excluded)
 	s := &Store{options: options, masters: NewMasters(options.Masters, options.Log)}
 	s.registries.Policy, s.registries.Configured = options.Egress, s.configuredRegistries

@@ -37,11 +37,6 @@ const (
 	shmFolder     = "shm" // what the container sees as /dev/shm
 )
 
-// NewIPC creates the isolator namespaces/ipc with default options.
-func NewIPC(runtimeDir string) (container.Isolator, error) {
-	return IPCOptions{}.New(runtimeDir)
-}
-
 // New creates the isolator namespaces/ipc, which stores its mounts below the agent's runtime directory.
 func (o IPCOptions) New(runtimeDir string) (container.Isolator, error) {
 	if os.Geteuid() != 0 {

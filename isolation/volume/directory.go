@@ -9,9 +9,6 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
-// ErrNoDirectory means that a volume can't have a directory on this host.
-var ErrNoDirectory = resources.ErrNoDirectory
-
 // Directory returns the directory with the data of a persistent volume.
 func Directory(workDir string, r *resources.Resource) (string, error) {
 	return resources.VolumeDirectory(workDir, r)

@@ -4,9 +4,10 @@ import (
 	"errors"
 	"testing"
 
+	"google.golang.org/protobuf/encoding/prototext"
+
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
-	"google.golang.org/protobuf/encoding/prototext"
 )
 
 func TestDirectory(t *testing.T) {
@@ -27,7 +28,7 @@ func TestDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 		found, err := OfResources("/work", resources.New(proto))
-		if (test.want == "") != errors.Is(err, ErrNoDirectory) {
+		if (test.want == "") != errors.Is(err, resources.ErrNoDirectory) {
 			t.Errorf("%s of %s: error %v", test.disk, test.role, err)
 		}
 		if test.want != "" && found[test.want] == nil {

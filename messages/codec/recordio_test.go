@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -47,12 +48,6 @@ func TestRecords(t *testing.T) {
 		{`{"type":"HEARTBEAT"}`, nil, ErrMalformed},
 	} {
 		// The result doesn't depend on the division of the stream.
-		for _, piece := range []int{1, 2, 3, 1000} {
-			records, err := decodeRecords([]byte(test.stream), piece)
-			if fmt.Sprint(records) != fmt.Sprint(test.records) || !errors.Is(err, test.err) {
-				t.Errorf("%q in pieces of %d: decoder gives %q, %v", test.stream, piece, records, err)
-			}
-		}
 		for name, source := range map[string]io.Reader{
 			"whole":         strings.NewReader(test.stream),
 			"byte by byte":  iotest.OneByteReader(strings.NewReader(test.stream)),
@@ -99,7 +94,7 @@ func TestRecordRoundTrip(t *testing.T) {
 		for _, record := range records {
 			stream = AppendRecord(stream, record)
 		}
-		got, err := decodeRecords(stream, rapid.IntRange(1, 300).Draw(t, "piece"))
+		got, err := drainRecords(NewRecordReader(bytes.NewReader(stream), 20))
 		if err != nil || len(got) != len(records) {
 			t.Fatalf("%d records and %v, want %d", len(got), err, len(records))
 		}
@@ -109,19 +104,6 @@ func TestRecordRoundTrip(t *testing.T) {
 			}
 		}
 	})
-}
-
-func decodeRecords(stream []byte, piece int) (records []string, err error) {
-	decoder := NewRecordDecoder(20)
-	for len(stream) > 0 {
-		size := min(piece, len(stream))
-		err := decoder.Feed(bytes.Clone(stream[:size]), func(record []byte) { records = append(records, string(record)) })
-		if err != nil {
-			return records, err
-		}
-		stream = stream[size:]
-	}
-	return records, decoder.Close()
 }
 
 func drainRecords(reader *RecordReader) (records []string, err error) {
@@ -137,31 +119,22 @@ func drainRecords(reader *RecordReader) (records []string, err error) {
 	}
 }
 
-// FuzzRecordIO compares reader and decoder with each other, and both with the encoding of the accepted records.
+// FuzzRecordIO checks that the division of a stream doesn't matter, and that the accepted records can be encoded again.
 func FuzzRecordIO(f *testing.F) {
-	f.Add([]byte("5\nhello0\n6\nworld!"), 3)
-	f.Add([]byte("007\n{\"a\":1}21\n"), 1)
-	f.Fuzz(func(t *testing.T, stream []byte, piece int) {
-		if piece < 1 {
-			piece = 1
-		}
-		decoded, err := decodeRecords(stream, piece)
-		read, readErr := drainRecords(NewRecordReader(bytes.NewReader(stream), 20))
-		if fmt.Sprintf("%q", decoded) != fmt.Sprintf("%q", read) || (err == nil) != (readErr == nil) {
-			t.Fatalf("decoder: %q, %v\nreader: %q, %v", decoded, err, read, readErr)
-		}
-		for _, known := range []error{ErrTooLarge, ErrMalformed, io.ErrUnexpectedEOF} {
-			if errors.Is(err, known) != errors.Is(readErr, known) {
-				t.Fatalf("decoder: %v\nreader: %v", err, readErr)
-			}
+	f.Add([]byte("5\nhello0\n6\nworld!"))
+	f.Add([]byte("007\n{\"a\":1}21\n"))
+	f.Fuzz(func(t *testing.T, stream []byte) {
+		whole, wholeErr := drainRecords(NewRecordReader(bytes.NewReader(stream), 20))
+		divided, err := drainRecords(NewRecordReader(iotest.OneByteReader(bytes.NewReader(stream)), 20))
+		if !slices.Equal(whole, divided) || fmt.Sprint(wholeErr) != fmt.Sprint(err) {
+			t.Fatalf("whole: %q, %v\nbyte by byte: %q, %v", whole, wholeErr, divided, err)
 		}
 		var framed []byte
-		for _, record := range decoded {
+		for _, record := range whole {
 			framed = AppendRecord(framed, []byte(record))
 		}
-		again, err := decodeRecords(framed, len(framed)+1)
-		if err != nil || fmt.Sprintf("%q", again) != fmt.Sprintf("%q", decoded) {
-			t.Fatalf("framed anew: %q, %v, want %q", again, err, decoded)
+		if again, err := drainRecords(NewRecordReader(bytes.NewReader(framed), 20)); err != nil || !slices.Equal(again, whole) {
+			t.Fatalf("encoded again: %q, %v, want %q", again, err, whole)
 		}
 	})
 }
@@ -169,18 +142,6 @@ func FuzzRecordIO(f *testing.F) {
 func BenchmarkRecords(b *testing.B) {
 	record := bytes.Repeat([]byte("x"), 700)
 	stream := bytes.Repeat(AppendRecord(nil, record), 1000)
-	b.Run("decoder", func(b *testing.B) {
-		b.SetBytes(int64(len(stream)))
-		b.ReportAllocs()
-		for b.Loop() {
-			decoder := NewRecordDecoder(1 << 20)
-			for rest := stream; len(rest) > 0; rest = rest[min(len(rest), 32<<10):] {
-				if err := decoder.Feed(rest[:min(len(rest), 32<<10)], func([]byte) {}); err != nil {
-					b.Fatal(err)
-				}
-			}
-		}
-	})
 	b.Run("reader", func(b *testing.B) {
 		b.SetBytes(int64(len(stream)))
 		b.ReportAllocs()

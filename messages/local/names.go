@@ -33,31 +33,6 @@ func FindMessage(name protoreflect.FullName) (protoreflect.MessageType, error) {
 	return protoregistry.GlobalTypes.FindMessageByName(name)
 }
 
-// Former names of messages, for programs written for earlier releases.
-//
-// Deprecated: Use the current names.
-type (
-	Allotment               = AssignedResources
-	Parcel                  = RoleResources
-	OfferLot                = OfferBatch
-	ExecutorsThere          = OfferedExecutors
-	LotDivided              = OfferBatchSplit
-	StandInQuorum           = JoinElection
-	StandAmongInstances     = RegisterInstance
-	InstancesStand          = InstanceRegistered
-	InstanceAnswer          = InstanceResponse
-	InstanceAnswer_Standing = InstanceResponse_Standing
-	InstanceAnswer_Fetched  = InstanceResponse_Fetched
-	InstanceAnswer_Stored   = InstanceResponse_Stored
-	CopyMemories            = CopyFrameworkData
-	MemoriesCopied          = FrameworkDataCopied
-	FrameworkMemory         = FrameworkData
-	TroublesFound           = ProblemsFound
-	FrameworkWaits          = FrameworkWaiting
-	WaitsDue                = WaitingCheckDue
-	QuorumBeatDue           = QuorumHeartbeatDue
-)
-
 // Contents of messages with several variants, for functions that accept any of them.
 type (
 	RegistryChange    = isApplyRegistryOperation_Operation

@@ -25,11 +25,6 @@ const MarkSize = int(unsafe.Sizeof(Mark{}))
 // those of yesterday are at most 20 seconds early.
 const MarkLimit = 1 << 16
 
-// MaxMarks is the limit of version 0.1.0.
-//
-// Deprecated: Use MarkLimit.
-const MaxMarks = 4096
-
 // Checks is the file in a sandbox with the output of the commands of checks and health checks.
 const Checks = "checks.log"
 

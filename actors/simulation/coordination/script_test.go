@@ -60,7 +60,7 @@ func (w *world) command(d *datadriven.TestData) (actortest.Effects, error) {
 			Allocator: &local.AllocatorConfig{}, Master: &local.MasterConfig{Info: &mesos.MasterInfo{Pid: new("master@10.0.0.2:5050")}},
 		}), nil
 	case "detector":
-		return w.start("detector", DetectorKinds()[DetectorKind], &simulation.DetectorConfig{
+		return w.start("detector", ObeyingKinds(func(uint64) {})[DetectorKind], &simulation.DetectorConfig{
 			CoordinationPid: servicePID, SessionTimeoutNanos: timeout, ListenerPids: []string{"agent(1)@10.0.0.2:5051"}}), nil
 	case "store":
 		return w.start("registry-store", MasterKinds()[StoreKind], &simulation.RegistryStoreConfig{

@@ -187,9 +187,6 @@ func MasterKinds() map[actors.Kind]actors.Spec {
 	}
 }
 
-// DetectorKinds returns the kinds for the nodes of agents and frameworks.
-func DetectorKinds() map[actors.Kind]actors.Spec { return ObeyingKinds(func(uint64) {}) }
-
 // ObeyingKinds is like DetectorKinds, but calls a function with the epoch of each new leader before other actors are
 // notified.
 func ObeyingKinds(obey func(epoch uint64)) map[actors.Kind]actors.Spec {

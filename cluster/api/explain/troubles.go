@@ -37,10 +37,6 @@ type Troubles struct {
 	IsRevoked func(hostname string) bool
 	// Quorum is set if the masters have a built-in quorum.
 	Quorum bool
-	// Services is ignored.
-	//
-	// Deprecated: Own returns missing services.
-	Services func(now time.Time) []trouble.Missing
 
 	starts failedStarts
 

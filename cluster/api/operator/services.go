@@ -80,15 +80,3 @@ func (s *Services) Expect(all []trouble.Missing, from time.Time) {
 	defer s.mu.Unlock()
 	s.known.Expect(all, from)
 }
-
-// MissingServices returns disconnected services. It returns nil if Services is nil.
-//
-// Deprecated: use Services.All.
-func (s *Subscribers) MissingServices(now time.Time) []trouble.Missing {
-	if s.Services == nil {
-		return nil
-	}
-	s.Services.mu.Lock()
-	defer s.Services.mu.Unlock()
-	return s.Services.known.Missing(now)
-}

@@ -275,12 +275,6 @@ func (v *OfAgent) OwnerOf(container string) (owner rights.Owner, known bool) {
 	return owner, false
 }
 
-// UserOf is like OwnerOf, but returns only the user.
-func (v *OfAgent) UserOf(container string) (user string, known bool) {
-	owner, known := v.OwnerOf(container)
-	return owner.User, known
-}
-
 // Shows reports whether a reader may view a virtual path in a sandbox. If the executor is neither in the history nor
 // in a checkpoint, its user is unknown, and the reader needs permission for all users.
 func (v *OfAgent) Shows(who rights.Set, virtual string) bool {

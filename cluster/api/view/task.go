@@ -257,12 +257,6 @@ func (v *OfMaster) AgentsOf(who rights.Set, framework string, tasks ...string) m
 	return agents
 }
 
-// RunningTask is like OwnedTask, but returns only the task's user.
-func (v *OfMaster) RunningTask(who rights.Set, framework, task string) (found *mesos.Task, user string) {
-	found, owner := v.OwnedTask(who, framework, task)
-	return found, owner.User
-}
-
 // OwnedTask returns a running task that a reader may view, and its owner; nil: there is none. The framework's ID can be
 // empty.
 func (v *OfMaster) OwnedTask(who rights.Set, framework, task string) (found *mesos.Task, owner rights.Owner) {

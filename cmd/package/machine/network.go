@@ -32,22 +32,6 @@ func EnterNetwork(t testing.TB, addresses ...string) {
 	}
 }
 
-// Connect connects the networks of two machines, which were booted after separate calls of EnterNetwork, by a cable
-// between interfaces with these addresses.
-//
-// Deprecated: use NewNetwork.
-func Connect(t testing.TB, first *Machine, firstAddress string, second *Machine, secondAddress string) {
-	t.Helper()
-	first.IP("link add eth0 type veth peer name eth0 netns " + strconv.Itoa(second.init.Process.Pid))
-	for _, end := range []struct {
-		m       *Machine
-		address string
-	}{{first, firstAddress}, {second, secondAddress}} {
-		end.m.IP("address add " + end.address + "/24 dev eth0")
-		end.m.IP("link set eth0 up")
-	}
-}
-
 // IP runs a command of the host's program ip in the network of a machine.
 func (m *Machine) IP(line string) {
 	m.t.Helper()
@@ -69,22 +53,4 @@ func (m *Machine) OutputInNetwork(line string) string {
 		m.t.Fatalf("%s: %v: %s", line, err, output)
 	}
 	return string(output)
-}
-
-// Switch connects the networks of machines, which were booted after separate calls of EnterNetwork. The one at the center
-// has the switch, and the others an interface eth0.
-//
-// Deprecated: use NewNetwork, whose switch outlives every machine.
-func Switch(t testing.TB, center *Machine, address string, others map[string]*Machine) {
-	t.Helper()
-	center.IP("link add eth0 type bridge")
-	center.IP("address add " + address + "/24 dev eth0")
-	center.IP("link set eth0 up")
-	for address, m := range others {
-		port := "port" + address[strings.LastIndexByte(address, '.')+1:]
-		center.IP("link add " + port + " type veth peer name eth0 netns " + strconv.Itoa(m.init.Process.Pid))
-		center.IP("link set " + port + " master eth0 up")
-		m.IP("address add " + address + "/24 dev eth0")
-		m.IP("link set eth0 up")
-	}
 }

@@ -54,7 +54,7 @@ func TestExportRoundTrip(t *testing.T) {
 		}
 		defer stop()
 		p.marathon = apps.DefineDeclared(flags.On(pflag.NewFlagSet("", pflag.ContinueOnError)), nil).Inside(p.marathon.Client)
-		_, err = p.marathon.Begin(t.Context(), io.Discard, []apps.Definition{
+		_, err = p.marathon.Apply(t.Context(), io.Discard, apps.Request{}, []apps.Definition{
 			{ID: "/a", Fields: object{"id": "/a", "instances": 0, "args": args, "env": env, "labels": labels, "user": filled()}},
 			{ID: "/b/c", Fields: object{"id": "/b/c", "instances": 0, "cmd": filled(), "constraints": []any{[]any{"rack", "CLUSTER", filled()}},
 				"healthChecks": []any{object{"protocol": "COMMAND", "command": object{"value": filled()}}},

@@ -213,7 +213,7 @@ func (f *agentFlags) find(log zerolog.Logger, logFile string) (node.AgentOptions
 		}
 		others = election.Likely(options.Master)
 	}
-	former := checkpoint.FormerAgent(options.Agent.WorkDir).GetHostname()
+	former := checkpoint.PreviousAgent(options.Agent.WorkDir).GetHostname()
 	var wrongPlace error
 	if options.Place, wrongPlace = f.place(others, former); wrongPlace == nil {
 		f.tellAddress(options.Agent, options.Place)

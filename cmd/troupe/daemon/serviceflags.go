@@ -45,7 +45,7 @@ type serviceFlags struct {
 	set    *flags.Set
 	unused flags.AllUnused
 	way    cli.AccessFlags
-	master cli.MasterPlace
+	master cli.MasterFlags
 	*loggingFlags
 	*traceFlags
 	serviceListen
@@ -73,7 +73,7 @@ func newServiceFlags(set *flags.Set, daemon string, group clusteraccess.Group, m
 	}
 	services.Declare(info, frameworkOf(daemon))
 	return serviceFlags{
-		daemon: daemon, set: set, way: cli.DefineAccessFlags(set).WithoutProxy(), master: cli.DefineMasterPlace(set),
+		daemon: daemon, set: set, way: cli.DefineAccessFlags(set).WithoutProxy(), master: cli.DefineMasterFlags(set),
 		loggingFlags: defineLoggingFlags(set), traceFlags: defineTraceFlags(set), site: defineSiteFlags(set),
 		serviceGuard:    serviceGuard{group: group, realm: string(clusteraccess.Marathon)},
 		options:         driver.Options{Info: info, HTTP: &client.Config{}, StateDir: defaultServiceDir(daemon)},

@@ -18,7 +18,7 @@ func configured(t *testing.T, content string) (*Set, string, error) {
 	set.Text("cluster", "", "")
 	set.Text("roles", "", "")
 	set.Uint16("port", 5050, "")
-	set.JSON("domain", "", "")
+	set.JSONFunc("domain", "", func(string) error { return nil })
 	set.Text("secret", "", "")
 	set.Text("ip", "", "")
 	set.Path("config", "", "")

@@ -104,7 +104,11 @@ func TestJSONFromFile(t *testing.T) {
 	}
 	for _, argument := range []string{path, "./domain", "file://" + path, `{"region": "eu"}`} {
 		set := On(pflag.NewFlagSet("example", pflag.ContinueOnError))
-		domain := set.JSON("domain", "", "")
+		domain := new("")
+		set.JSONFunc("domain", "", func(text string) error {
+			*domain = text
+			return nil
+		})
 		if err := set.Parse([]string{"--domain=" + argument}); err != nil || *domain != `{"region": "eu"}` {
 			t.Errorf("--domain=%s: %q, %v", argument, *domain, err)
 		}

@@ -99,12 +99,6 @@ func parsePath(path string) (string, error) {
 	return path, nil
 }
 
-// JSON defines a flag for a JSON text. The path of a file with JSON is also accepted.
-func (s *Set) JSON(name, value, usage string) *string {
-	s.jsonVar(&value, name, usage, func(string) error { return nil })
-	return &value
-}
-
 // JSONFunc defines a flag for a JSON text that is passed to `take`.
 func (s *Set) JSONFunc(name, usage string, take func(text string) error) {
 	s.jsonVar(new(string), name, usage, take)

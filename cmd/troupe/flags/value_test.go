@@ -26,7 +26,7 @@ func given(sort, value string) (string, error) {
 	case "path":
 		set.Path("x", "", "")
 	case "json":
-		set.JSON("x", "", "")
+		set.JSONFunc("x", "", func(string) error { return nil })
 	default:
 		set.Text("x", "", "")
 	}

@@ -108,7 +108,8 @@ func TestRegistryOfRecordedMesosCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	_, entries, err := registry.ReadBackup(file)
+	backup, err := registry.ReadBackup(file)
+	entries := backup.Entries
 	if err != nil || len(entries) != 2 || entries[0].Key != "agent/4cacadaa-0361-4340-8137-3be08718afb2-S0" || entries[1].Key != "format" {
 		t.Errorf("saved %v, %v", entries, err)
 	}

@@ -90,7 +90,7 @@ func backUp(command *cobra.Command, leader cli.Endpoint, schedulers []scheduler,
 		return err
 	}
 	defer content.Close()
-	backup, err := registry.ReadWholeBackup(content)
+	backup, err := registry.ReadBackup(content)
 	if err != nil {
 		return fmt.Errorf("invalid backup from the master: %w", err)
 	}
@@ -114,7 +114,7 @@ func saveBackup(command *cobra.Command, backup registry.Backup, path string) err
 		if _, err := file.Seek(0, io.SeekStart); err != nil {
 			return err
 		}
-		if _, err := registry.ReadWholeBackup(file); err != nil {
+		if _, err := registry.ReadBackup(file); err != nil {
 			return fmt.Errorf("verify the file: %w", err)
 		}
 		return nil

@@ -150,7 +150,7 @@ func memoryInBackup(framework, path string) (*memory, error) {
 		return nil, fmt.Errorf("open backup: %w", err)
 	}
 	defer file.Close()
-	backup, err := registry.ReadWholeBackup(file)
+	backup, err := registry.ReadBackup(file)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -116,7 +116,7 @@ func (r restore) readBackup(path string) (registry.Backup, error) {
 		return registry.Backup{}, fmt.Errorf("open backup: %w", err)
 	}
 	defer file.Close()
-	backup, err := registry.ReadWholeBackup(file)
+	backup, err := registry.ReadBackup(file)
 	if err == nil {
 		err = registrar.Check(backup.Entries)
 	}

@@ -91,7 +91,7 @@ func (s *singleMaster) read(ctx context.Context, leader cli.Endpoint) (registry.
 		return registry.Backup{}, err
 	}
 	defer content.Close()
-	state, err := registry.ReadWholeBackup(content)
+	state, err := registry.ReadBackup(content)
 	if err != nil {
 		return state, err
 	}

@@ -70,7 +70,7 @@ func backupAtMasters(ctx context.Context, way cli.Access, masters []surveyed) (r
 		return registry.Backup{}, err
 	}
 	defer content.Close()
-	return registry.ReadWholeBackup(content)
+	return registry.ReadBackup(content)
 }
 
 // revocationsAt returns the revocations of all masters. If a master doesn't respond, the restore lists more permissions as valid.

@@ -44,7 +44,7 @@ func TestSourcesOfMarathonWithAnotherName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if state, err := registry.ReadWholeBackup(bytes.NewReader(file)); err != nil || len(state.Frameworks) != 1 || state.Frameworks[0].Framework != "apps" {
+	if state, err := registry.ReadBackup(bytes.NewReader(file)); err != nil || len(state.Frameworks) != 1 || state.Frameworks[0].Framework != "apps" {
 		t.Errorf("the state contains %v: %v", state.Frameworks, err)
 	}
 }

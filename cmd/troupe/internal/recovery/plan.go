@@ -241,7 +241,7 @@ func readState(ctx context.Context, repository restic.Repository, one *snapshots
 	if err != nil {
 		return registry.Backup{}, err
 	}
-	state, err := registry.ReadWholeBackup(bytes.NewReader(file))
+	state, err := registry.ReadBackup(bytes.NewReader(file))
 	if err == nil {
 		err = registrar.Check(state.Entries)
 	}
