@@ -519,8 +519,8 @@ func (x *DeleteHistory) GetCaller() *local.Caller {
 
 type HistoryFound struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The IDs of the apps and pods, also deleted ones, whose definitions are stored.
-	Apps          []string `protobuf:"bytes,1,rep,name=apps" json:"apps,omitempty"`
+	// The IDs of the apps and pods, or the names of the jobs, whose definitions are stored. They include deleted ones.
+	Names         []string `protobuf:"bytes,1,rep,name=names" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -555,9 +555,9 @@ func (*HistoryFound) Descriptor() ([]byte, []int) {
 	return file_marathon_group_proto_rawDescGZIP(), []int{7}
 }
 
-func (x *HistoryFound) GetApps() []string {
+func (x *HistoryFound) GetNames() []string {
 	if x != nil {
-		return x.Apps
+		return x.Names
 	}
 	return nil
 }
@@ -603,9 +603,9 @@ const file_marathon_group_proto_rawDesc = "" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"S\n" +
 	"\rDeleteHistory\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\"\n" +
-	"\fHistoryFound\x12\x12\n" +
-	"\x04apps\x18\x01 \x03(\tR\x04appsBBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"$\n" +
+	"\fHistoryFound\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05namesBBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_marathon_group_proto_rawDescOnce sync.Once

@@ -25,7 +25,7 @@ func (c *Chronos) storedHistory(group string) *marathonpb.HistoryFound {
 			}
 		}
 	}
-	return &marathonpb.HistoryFound{Apps: slices.Compact(slices.Sorted(slices.Values(names)))}
+	return &marathonpb.HistoryFound{Names: slices.Compact(slices.Sorted(slices.Values(names)))}
 }
 
 // deleteHistory removes those revisions of a group and its subgroups that the master doesn't list.

@@ -104,7 +104,7 @@ func (m *Marathon) storedHistory(group string) *pb.HistoryFound {
 	found := &pb.HistoryFound{}
 	for _, record := range m.histories(appid.Absolute(group)) {
 		if len(record.Versions) > 0 {
-			found.Apps = append(found.Apps, record.GetId())
+			found.Names = append(found.Names, record.GetId())
 		}
 	}
 	return found
@@ -114,7 +114,7 @@ func (m *Marathon) storedHistory(group string) *pb.HistoryFound {
 // app keeps its addresses, so that other apps get them late.
 func (m *Marathon) deleteHistory(s *framework.Session, group string) {
 	group = appid.Absolute(group)
-	for _, id := range m.storedHistory(group).Apps {
+	for _, id := range m.storedHistory(group).Names {
 		if former := m.past.Get(id); former != nil {
 			record := &pb.AppRecord{
 				Id: former.Id, Deleted: former.Deleted, ServiceNumber: former.ServiceNumber, MemberServiceNumbers: former.MemberServiceNumbers,

@@ -227,7 +227,7 @@ func TestDeletedHistoryLeavesNoCopy(t *testing.T) {
 		w := newShop(t, 2, 100, server)
 		w.deploy(1, 3)
 		w.receive(client, &pb.DeleteHistory{Group: "/shop"})
-		if got := lastSent[*pb.HistoryFound](&w.world).Apps; len(got) != 2 || len(w.storedApp(t, "/shop/s0").Versions) != 3 {
+		if got := lastSent[*pb.HistoryFound](&w.world).Names; len(got) != 2 || len(w.storedApp(t, "/shop/s0").Versions) != 3 {
 			t.Errorf("%s: existing apps have lost their history; it remains for %q", server, got)
 		}
 		w.receive(client, &pb.ChangeGroup{Kind: pb.AppChange_DELETE, Group: &pb.GroupChange{Id: "/shop"}})
@@ -235,7 +235,7 @@ func TestDeletedHistoryLeavesNoCopy(t *testing.T) {
 			t.Errorf("%s: a plain deletion has removed the history", server)
 		}
 		w.receive(client, &pb.DeleteHistory{Group: "/shop"})
-		if got := lastSent[*pb.HistoryFound](&w.world).Apps; len(got) > 0 || w.copies("hunter")+w.copies(w.file) > 0 {
+		if got := lastSent[*pb.HistoryFound](&w.world).Names; len(got) > 0 || w.copies("hunter")+w.copies(w.file) > 0 {
 			t.Errorf("%s: the history of %q remains in %q", server, got, slices.Sorted(maps.Keys(w.kept)))
 		}
 		w.clock = time.Hour

@@ -72,6 +72,6 @@ func (g *Gateway) groupHistory(w http.ResponseWriter, r *http.Request, path stri
 		call = &marathonpb.DeleteHistory{Group: group}
 	}
 	if found, ok := gateway.Ask[*marathonpb.HistoryFound](g.API, w, r, call); ok {
-		web.Value(w, http.StatusOK, map[string][]string{"jobs": append([]string{}, found.Apps...)})
+		web.Value(w, http.StatusOK, map[string][]string{"jobs": append([]string{}, found.Names...)})
 	}
 }

@@ -273,6 +273,6 @@ func (g *Gateway) history(w http.ResponseWriter, r *http.Request, path []string)
 		call = &pb.DeleteHistory{Group: *join(path)}
 	}
 	if found, ok := gateway.Ask[*pb.HistoryFound](g.API, w, r, call); ok {
-		web.Value(w, http.StatusOK, map[string][]string{"apps": append([]string{}, found.Apps...)})
+		web.Value(w, http.StatusOK, map[string][]string{"apps": append([]string{}, found.Names...)})
 	}
 }
