@@ -202,9 +202,10 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	some := func(list []string) []string { return slices.Sorted(slices.Values(list))[:min(len(list), maxReported)] }
 	query := url.Values{
 		"host": {f.Host}, "name": {f.Name}, "wait": {wait.String()},
-		"busy": some(report.Busy), "down": some(report.Down), "lacking": some(report.Lacking), "extended": {"true"},
+		"busy": some(report.Busy), "down": some(report.Down), "lacking": some(report.Lacking),
 		"lacking_passwords": some(report.LackingPasswords), "unusable_passwords": some(report.UnusablePasswords), "kept": some(f.kept(time.Now())),
-		"recovered": some(report.Recovered), "reports_recovery": {"true"}, "failing": some(report.Failing),
+		"recovered": some(report.Recovered), "failing": some(report.Failing),
+		"extended": {"true"}, "reports_recovery": {"true"}, // Marathon 0.4.0 needs both.
 	}
 	if f.Transient {
 		query.Set("transient", "true")

@@ -7,9 +7,6 @@ import (
 	"iter"
 	"path"
 	"strings"
-
-	"github.com/troupe-project/troupe/messages/local"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Service is the name of the queue's framework.
@@ -178,6 +175,3 @@ const MarkedFunction = `marked() { command -p sed 's/ .*) / /' /dev/null $(comma
 const StepTrap = MarkedFunction + `steps() { marked "` + StepVariable +
 	`=$TROUPE_BATCH_FRAMEWORK/batch-$TROUPE_BATCH_JOB-$TROUPE_BATCH_INDEX.$TROUPE_BATCH_ATTEMPT.$TROUPE_BATCH_NODE/"; }; ` +
 	`trap 'kill $(steps) 2> /dev/null; while [ "$(steps)" ]; do command -p sleep 0.2; done; exit 143' TERM`
-
-// CheckUpgrade returns an error that names the servers to upgrade before a job can have version.BatchFields.
-func CheckUpgrade(versions *local.ClusterVersions) error { return version.BatchFields.Check(versions) }

@@ -1691,7 +1691,7 @@ type PlannedChange struct {
 	NewImages []string `protobuf:"bytes,7,rep,name=new_images,json=newImages" json:"new_images,omitempty"`
 	// For a new app: the image of the deleted or renamed app whose data it takes over.
 	PredecessorImage string `protobuf:"bytes,8,opt,name=predecessor_image,json=predecessorImage" json:"predecessor_image,omitempty"`
-	// Warnings about the data of apps outside the request. They aren't in `volumes`, because the command of 0.2.0 derives them itself.
+	// Warnings about the data of apps outside the request.
 	Warnings      []*VolumeEffect `protobuf:"bytes,9,rep,name=warnings" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -591,7 +591,7 @@ type RevisionsFound struct {
 	Revisions []*Revision `protobuf:"bytes,1,rep,name=revisions" json:"revisions,omitempty"`
 	// The apps that differ from the current revision.
 	Modified []string `protobuf:"bytes,2,rep,name=modified" json:"modified,omitempty"`
-	// The key under which the client prepares the next revision; empty until all servers are upgraded.
+	// The key under which the client prepares the next revision; empty if revisions can't be used.
 	Key           string        `protobuf:"bytes,3,opt,name=key" json:"key,omitempty"`
 	Rollback      *RollbackPlan `protobuf:"bytes,4,opt,name=rollback" json:"rollback,omitempty"`
 	unknownFields protoimpl.UnknownFields

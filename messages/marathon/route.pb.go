@@ -476,10 +476,6 @@ type Balancer struct {
 	HttpsPort int32 `protobuf:"varint,4,opt,name=https_port,json=httpsPort" json:"https_port,omitempty"`
 	// The balancer is HAProxy, which takes only certificates from the routes.
 	Haproxy bool `protobuf:"varint,5,opt,name=haproxy" json:"haproxy,omitempty"`
-	// The balancer knows Route.extended_domains.
-	Extended bool `protobuf:"varint,6,opt,name=extended" json:"extended,omitempty"`
-	// The balancer knows FetchRoutes.recovered.
-	ReportsRecovery bool `protobuf:"varint,7,opt,name=reports_recovery,json=reportsRecovery" json:"reports_recovery,omitempty"`
 	// The balancer is a task or a part of a local cluster. It may return on another host, so Marathon doesn't miss it.
 	Transient     bool `protobuf:"varint,8,opt,name=transient" json:"transient,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -547,20 +543,6 @@ func (x *Balancer) GetHttpsPort() int32 {
 func (x *Balancer) GetHaproxy() bool {
 	if x != nil {
 		return x.Haproxy
-	}
-	return false
-}
-
-func (x *Balancer) GetExtended() bool {
-	if x != nil {
-		return x.Extended
-	}
-	return false
-}
-
-func (x *Balancer) GetReportsRecovery() bool {
-	if x != nil {
-		return x.ReportsRecovery
 	}
 	return false
 }
@@ -965,7 +947,7 @@ type Route struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	AppId   string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
 	Domains []*Domain              `protobuf:"bytes,2,rep,name=domains" json:"domains,omitempty"`
-	// Domains with a wildcard, path, redirect or protection. Earlier balancers ignore them, so they never serve one unprotected.
+	// Domains with a wildcard, path, redirect or protection.
 	ExtendedDomains []*Domain `protobuf:"bytes,3,rep,name=extended_domains,json=extendedDomains" json:"extended_domains,omitempty"`
 	// The version of the canaries that get requests; empty: there are none.
 	Canary string `protobuf:"bytes,4,opt,name=canary" json:"canary,omitempty"`
@@ -1995,17 +1977,15 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\rmedian_millis\x18\x05 \x01(\x01R\fmedianMillis\x12\x1d\n" +
 	"\n" +
 	"p95_millis\x18\x06 \x01(\x01R\tp95Millis\x12\x18\n" +
-	"\afailing\x18\a \x01(\bR\afailing\"\xed\x01\n" +
+	"\afailing\x18\a \x01(\bR\afailing\"\xb2\x01\n" +
 	"\bBalancer\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1b\n" +
 	"\thttp_port\x18\x03 \x01(\x05R\bhttpPort\x12\x1d\n" +
 	"\n" +
 	"https_port\x18\x04 \x01(\x05R\thttpsPort\x12\x18\n" +
-	"\ahaproxy\x18\x05 \x01(\bR\ahaproxy\x12\x1a\n" +
-	"\bextended\x18\x06 \x01(\bR\bextended\x12)\n" +
-	"\x10reports_recovery\x18\a \x01(\bR\x0freportsRecovery\x12\x1c\n" +
-	"\ttransient\x18\b \x01(\bR\ttransient\"\xb8\x03\n" +
+	"\ahaproxy\x18\x05 \x01(\bR\ahaproxy\x12\x1c\n" +
+	"\ttransient\x18\b \x01(\bR\ttransientJ\x04\b\x06\x10\aJ\x04\b\a\x10\b\"\xb8\x03\n" +
 	"\x0eBalancerRecord\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +

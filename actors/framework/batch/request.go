@@ -109,9 +109,6 @@ func (q *queue) submit(s *framework.Session, who rights.Set, msg *pb.Submit) (*j
 	if refused := q.addDependencies(who, j); refused != nil {
 		return nil, refused
 	}
-	if refused := q.requireUpgrade(j); refused != nil {
-		return nil, refused
-	}
 	if refused := q.requireMaster(j); refused != nil {
 		return nil, refused
 	}
@@ -144,18 +141,6 @@ func (q *queue) addDependencies(who rights.Set, j *job) *pb.Refused {
 			return refuse(statusNotFound, "job %d has no item %d", d.Job, *d.Index)
 		}
 		j.progress.Awaited = append(j.progress.Awaited, proto.CloneOf(d))
-	}
-	return nil
-}
-
-// requireUpgrade refuses a job with new fields until all servers are upgraded. A standby of an earlier version would ignore these
-// fields.
-func (q *queue) requireUpgrade(j *job) *pb.Refused {
-	if j.hosts.key == "" && !j.hasScriptFile() && !slices.ContainsFunc(j.spec().After, func(d *pb.Dependency) bool { return d.Index != nil }) {
-		return nil
-	}
-	if err := pb.CheckUpgrade(q.versions); err != nil {
-		return refuse(statusConflict, "%v", err)
 	}
 	return nil
 }

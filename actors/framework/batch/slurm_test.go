@@ -9,14 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/batch"
-	"github.com/troupe-project/troupe/messages/local"
-	"github.com/troupe-project/troupe/messages/version"
 )
-
-// upgrade sends the queue the version of the only master.
-func (s *scene) upgrade(reported string) {
-	s.send(&local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "master", Address: "first", Version: reported}}})
-}
 
 func TestNumbersSelectItems(t *testing.T) {
 	s := newScene(t, 1)
@@ -34,7 +27,6 @@ func TestNumbersSelectItems(t *testing.T) {
 	s.refuses(&pb.FindJob{Id: lowestNumber + 5}, "no batch job")
 	s.refuses(&pb.ChangeJob{Id: lowestNumber, Items: "5", Action: pb.ChangeJob_CANCEL}, "has no items")
 
-	s.upgrade(version.Reported())
 	after := func(number uint32) uint32 { return s.submit("true", &pb.Job{After: []*pb.Dependency{{Job: number}}}) }
 	afterRunning, afterCanceled := after(lowestNumber), after(lowestNumber+3)
 	s.refuses(&pb.Submit{Job: withCommand("true", &pb.Job{After: []*pb.Dependency{{Job: 1, Index: new(uint32(2))}}})}, "no item 2")
@@ -66,7 +58,6 @@ func newNamedScene(t *testing.T, agents uint32) *scene {
 		capacity.Agents = append(capacity.Agents, &pb.Capacity_Agent{Id: task.AgentId, Host: task.Host, Cpus: 16, Mem: 32768})
 	}
 	s.send(capacity)
-	s.upgrade(version.Reported())
 	return s
 }
 
@@ -113,8 +104,6 @@ func TestRequiredAndExcludedHosts(t *testing.T) {
 			}
 		}
 	}
-	s.upgrade(fmt.Sprint("0.2.0+", version.BatchFields.Level-1))
-	s.refuses(&pb.Submit{Job: withCommand("true", &pb.Job{ExcludedHosts: names("0")})}, "upgrade master at first")
 }
 
 // Small jobs don't keep a large one from its hosts, and a job that waits for a host doesn't block those of the same size.

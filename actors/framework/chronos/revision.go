@@ -77,11 +77,12 @@ func (c *Chronos) prepareRevision(s *framework.Session, msg *pb.PrepareRevision)
 func putOf(job *pb.Job) *pb.PutJob { return &pb.PutJob{Job: job, Dependent: len(job.Parents) > 0} }
 
 func (c *Chronos) admitRevision(s *framework.Session, r *pb.RevisionRecord) (refused *pb.Refused) {
+	unsupported := version.CheckMaster(c.versions, "revisions of projects")
 	switch err := references.CheckRevision(r.Group, r.Key); {
 	case err != nil:
 		return refuse("%v", err)
-	case version.Outdated(c.versions, version.Revisions.Level) != "":
-		return refuse("%v", version.Revisions.Check(c.versions))
+	case unsupported != nil && len(c.versions.GetServers()) > 0:
+		return refuse("%v", unsupported)
 	case c.revision(r.Group, r.Key).GetNumber() != 0:
 		return refuse("the revision of %s with the key %s has already started", r.Group, r.Key)
 	}

@@ -53,7 +53,7 @@ func (c *Chronos) findTroubles(s *framework.Session) (found []*trouble.Trouble) 
 
 // recentRuns returns the finished runs as events for notifications.
 func (c *Chronos) recentRuns(now time.Time) (events []*trouble.Trouble) {
-	if version.Notifications.Check(c.versions) != nil { // An earlier master would show the events as problems.
+	if version.CheckMaster(c.versions, "notifications") != nil {
 		return nil
 	}
 	for _, name := range sortedKeys(c.jobs) {

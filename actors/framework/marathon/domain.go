@@ -14,7 +14,6 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // This file connects apps with their domains: it validates the labels, and finds the instances and ports for package
@@ -228,7 +227,6 @@ func (m *Marathon) checkDomains(p *refusal.Problems, changes []definition.Change
 		p.At = c.At
 		specs := ingress.DomainsOf(c.After)
 		checkRoutingLabels(p, c.After, specs)
-		m.checkRoutingVersions(p, c)
 		if len(specs) > maxDomainsPerApp {
 			p.Add("/labels/"+pb.DomainLabel, "%d domains are over the limit of %d per app", len(specs), maxDomainsPerApp)
 			continue
@@ -272,19 +270,6 @@ func (m *Marathon) renewCertificates(s *framework.Session, msg *pb.RenewCertific
 	}
 	isOther := func(status *pb.DomainStatus) bool { return !slices.Contains(names, status.Name) }
 	s.Reply(&pb.RenewalsStarted{Domains: slices.DeleteFunc(m.ingress.Statuses(s.Now(), id, m.describeOwner), isOther)})
-}
-
-// checkRoutingVersions refuses the first use of labels that a server or balancer would ignore.
-func (m *Marathon) checkRoutingVersions(p *refusal.Problems, c definition.Change) {
-	label := ingress.ExtendedLabel(c.After)
-	if label == "" || ingress.ExtendedLabel(c.Before) != "" {
-		return
-	}
-	if hosts := m.ingress.OutdatedBalancers(); len(hosts) > 0 {
-		p.Add("/labels/"+label, "can't be used until all load balancers are upgraded; upgrade troupe-lb on %s", strings.Join(hosts, ", "))
-	} else if err := version.Routing.Check(m.versions); err != nil && m.versions != nil {
-		p.Add("/labels/"+label, "%v", err)
-	}
 }
 
 // describeOwner names the app of a domain, if the client may see it.

@@ -22,9 +22,9 @@ import (
 
 // entry is the part of the world that serves domains. Its commands in scripts are:
 //
-//	balancer HOST [frozen|stop] [haproxy|extended] [closed] [busy=HOST] [down=HOST] [failing=HOST] [recovered=APP] [outdated]
+//	balancer HOST [frozen|stop] [haproxy] [closed] [busy=HOST] [down=HOST] [failing=HOST] [recovered=APP]
 //	                      connects a balancer, which confirms all routes at once unless it is frozen. It reports the
-//	                      instance on a host as busy or down, or its version as failing. An outdated one can't report a recovery.
+//	                      instance on a host as busy or down, or its version as failing.
 //	                      With hanging=HOST, only that instance fails. errors=N and canary-errors=N are those of 20 requests to the
 //	                      versions on the hosts one and two.
 //	ports [refused|silent]
@@ -61,8 +61,8 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 	case "balancer":
 		host := d.CmdArgs[0].Key
 		next := &pb.FetchRoutes{Term: e.balancers[host].GetTerm(), Number: e.balancers[host].GetNumber(), Stopping: d.HasArg("stop")}
-		next.Balancer, next.Wait = &pb.Balancer{Host: host, HttpPort: 80, HttpsPort: 443, Haproxy: d.HasArg("haproxy"), Extended: d.HasArg("extended")}, durationpb.New(time.Minute)
-		next.Balancer.ReportsRecovery, next.Recovered = !d.HasArg("outdated"), strings.Fields(argument(t, d, "recovered"))
+		next.Balancer, next.Wait = &pb.Balancer{Host: host, HttpPort: 80, HttpsPort: 443, Haproxy: d.HasArg("haproxy")}, durationpb.New(time.Minute)
+		next.Recovered = strings.Fields(argument(t, d, "recovered"))
 		if d.HasArg("closed") {
 			next.Balancer.HttpPort, next.Balancer.HttpsPort = 0, 0
 		}
@@ -183,7 +183,7 @@ func (w *world) applyRoutes(to actors.PID, fetched *pb.RoutesFetched) {
 		}
 		for _, route := range fetched.Routes {
 			for _, d := range slices.Concat(route.Domains, route.ExtendedDomains) {
-				if !last.Balancer.Extended && !slices.Contains(route.Domains, d) {
+				if last.Balancer.Haproxy && !slices.Contains(route.Domains, d) {
 					continue
 				}
 				line += fmt.Sprint(" ", d.Name+d.Path, d.Backends, d.Certificate)

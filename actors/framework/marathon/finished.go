@@ -16,7 +16,7 @@ import (
 // noteFinished adds a deployment to the events that the master gets with the problems. Each group gets its own event, so that
 // its receivers learn nothing of the others.
 func (m *Marathon) noteFinished(s *framework.Session, d *pb.DeploymentRecord, result string) {
-	if version.Notifications.Check(m.versions) != nil { // An earlier master would show the events as problems.
+	if version.CheckMaster(m.versions, "notifications") != nil {
 		return
 	}
 	byGroup := map[string][]string{}

@@ -11,7 +11,6 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/definition"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/placement"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // An instance moves by getting the mark "leaving". The rollout then replaces it like an outdated instance, within the limits
@@ -51,7 +50,7 @@ func (a *app) updateLeaving() {
 }
 
 func (m *Marathon) moveInstances(s *framework.Session, msg *pb.MoveInstances) {
-	if refused := m.checkUpgraded(version.Moves); refused != nil {
+	if refused := m.requireTroupe("moves of instances"); refused != nil {
 		s.Reply(refused)
 		return
 	}

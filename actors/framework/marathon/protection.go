@@ -14,8 +14,8 @@ import (
 )
 
 // HAProxy protects apps by their labels, for example with a password. The built-in balancer must not serve a domain without
-// this protection. Marathon decides, and sends such a domain without instances, so that balancers of earlier versions
-// don't serve it either. HAProxy doesn't use the instances in routes.
+// this protection. Marathon decides, and sends such a domain without instances.
+// HAProxy doesn't use the instances in routes.
 
 // unprotective contains the settings of a port without which nobody gets more access to a host name. The last three apply
 // only to the service port, which the built-in balancer doesn't open. All others count as protective, also unknown ones.

@@ -13,7 +13,6 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Rebalancing moves one instance at a time from an agent that has at least two more instances of the app than another
@@ -42,7 +41,7 @@ func (m *Marathon) rebalance(s *framework.Session, msg *pb.Rebalance) {
 		apps = []*app{a}
 	}
 	apps = slices.DeleteFunc(apps, func(a *app) bool { return m.levelFor(a.id()) < rights.Deployer })
-	refused := m.checkUpgraded(version.Moves)
+	refused := m.requireTroupe("moves of instances")
 	switch {
 	case len(apps) == 0 && !m.hasGroup(id):
 		refused = refusal.NotFound("No app, pod or group '%s' exists", id)

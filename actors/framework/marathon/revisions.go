@@ -55,7 +55,7 @@ func (m *Marathon) checkRevisions() error {
 	if len(m.versions.GetServers()) == 0 && m.projects.byGroup.Len() > 0 {
 		return nil
 	}
-	return version.Revisions.Check(m.versions)
+	return version.CheckMaster(m.versions, "revisions of projects")
 }
 
 func (m *Marathon) findRevisions(s *framework.Session, msg *pb.FindRevisions) {

@@ -41,11 +41,11 @@ func TestStoredProject(t *testing.T) {
 	if got := lastSent[*wire.PublishReferences](w).GetGroups(); !slices.ContainsFunc(got, func(g *references.Group) bool { return proto.Equal(g, want) }) {
 		t.Errorf("got the references %v, want %v", got, want)
 	}
-	for reported, want := range map[string]string{"0.3.0+5": "", version.Reported(): "2026-01-01T00:00:09.001Z"} {
-		w.receive(client, &local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "chronos", Version: reported}}})
+	for reported, want := range map[string]string{"": "", version.Reported(): "2026-01-01T00:00:09.001Z"} {
+		w.receive(client, &local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "master", Version: reported}}})
 		w.receive(client, &pb.FindRevisions{Group: "/shop", NewKey: true})
 		if got := lastSent[*pb.RevisionsFound](w); got == nil || got.Key != want {
-			t.Errorf("with Chronos %s: got %v, want the key %q", reported, got, want)
+			t.Errorf("with the master %q: got %v, want the key %q", reported, got, want)
 		}
 	}
 }

@@ -13,7 +13,6 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // This file handles the requests of /v2/runs.
@@ -37,9 +36,9 @@ func (m *Marathon) oneOffDefinition(a *app, member *int32, msg *pb.StartRun) (*p
 	if a.definition() == nil || definition.IsPod(a.definition()) {
 		return nil, refusal.NoSuchApp(id, false)
 	}
-	source, feature := a.servingVersion(), version.Runs
+	source := a.servingVersion()
 	if member != nil {
-		source, feature = a.set.queues[*member].version, version.MemberRuns
+		source = a.set.queues[*member].version
 	}
 	switch {
 	case a.current() == nil:
@@ -84,7 +83,7 @@ func (m *Marathon) oneOffDefinition(a *app, member *int32, msg *pb.StartRun) (*p
 	if refused := p.Refusal(); refused != nil {
 		return nil, refused
 	}
-	return def, m.checkUpgraded(feature)
+	return def, m.requireTroupe("one-off commands of apps")
 }
 
 func (m *Marathon) oneOffsOf(id string) (n int) {
@@ -94,17 +93,6 @@ func (m *Marathon) oneOffsOf(id string) (n int) {
 		}
 	}
 	return n
-}
-
-// checkUpgraded refuses a request until all servers support its feature.
-func (m *Marathon) checkUpgraded(feature version.Feature) *pb.Refused {
-	if m.versions == nil {
-		return nil
-	}
-	if err := feature.Check(m.versions); err != nil {
-		return refusal.Invalid("%v", err)
-	}
-	return nil
 }
 
 func (m *Marathon) findRuns(s *framework.Session, msg *pb.FindRuns) {

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/troupe-project/troupe/actors/framework"
-	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/refusal"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/version"
@@ -49,6 +49,14 @@ func (m *Marathon) isOutdated(s *framework.Session, d *demand, offer *mesos.Offe
 	return version.Level(reported) < levels.required
 }
 
+// requireTroupe refuses a feature if the masters are those of Apache Mesos.
+func (m *Marathon) requireTroupe(feature string) *pb.Refused {
+	if err := version.CheckMaster(m.versions, feature); m.versions != nil && err != nil {
+		return refusal.Invalid("%v", err)
+	}
+	return nil
+}
+
 var ownVersion = version.Reported()
 
 // keepLevel stores an additional entry while an app uses a feature. An instance of an earlier version then refuses to
@@ -57,12 +65,6 @@ func (m *Marathon) keepLevel(a *app) {
 	level := version.App.Level(a.definition(), version.Servers)
 	if current := a.current(); current != nil && current != a.definition() {
 		level = max(level, version.App.Level(current, version.Servers))
-	}
-	if a.record.GetServiceNumber() != 0 && a.serviceDefinition() != nil {
-		level = max(level, version.Network.Level)
-	}
-	if ingress.ExtendedLabel(a.definition()) != "" {
-		level = max(level, version.Routing.Level)
 	}
 	switch {
 	case level == a.level:

@@ -62,8 +62,7 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 	request := &pb.FetchRoutes{
 		Balancer: &pb.Balancer{
 			Host: query.Get("host"), Name: query.Get("name"), HttpPort: int32(number("http_port", 16)), HttpsPort: int32(number("https_port", 16)),
-			Haproxy: flag(r, "haproxy", false), Extended: flag(r, "extended", false),
-			ReportsRecovery: flag(r, "reports_recovery", false), Transient: flag(r, "transient", false),
+			Haproxy: flag(r, "haproxy", false), Transient: flag(r, "transient", false),
 		},
 		Term: query.Get("term"), Number: number("number", 64), Wait: durationpb.New(wait), Stopping: flag(r, "stopping", false),
 		Busy: query["busy"], Down: query["down"], Lacking: query["lacking"], Traffic: parseTraffic(query["traffic"]),

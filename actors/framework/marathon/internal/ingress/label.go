@@ -49,19 +49,6 @@ func (d Domain) covers(other Domain) bool {
 // IsWildcard reports whether the name stands for many.
 func (d Domain) IsWildcard() bool { return strings.HasPrefix(d.Name, "*.") }
 
-// ExtendedLabel returns the first label of a definition that requires version.Routing; empty if there is none.
-func ExtendedLabel(definition *pb.App) string {
-	for _, label := range []string{pb.PasswordLabel, pb.AllowLabel, pb.RedirectLabel, pb.StripPathLabel} {
-		if definition.GetLabels()[label] != "" {
-			return label
-		}
-	}
-	if slices.ContainsFunc(DomainsOf(definition), func(d Domain) bool { return d.Path != "" || d.IsWildcard() }) {
-		return pb.DomainLabel
-	}
-	return ""
-}
-
 // RedirectTarget returns the name and path of the first domain that isn't a wildcard; empty if there is none.
 func RedirectTarget(specs []Domain) string {
 	first := firstExact(specs)

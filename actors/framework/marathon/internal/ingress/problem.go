@@ -167,11 +167,10 @@ func (g *Ingress) failsRequests(now time.Time, r *route) bool {
 	return false
 }
 
-// hasRecovered reports whether a balancer has seen the requests for an app succeed. HAProxy and balancers of earlier versions can't report
-// a recovery, so it is assumed for them.
+// hasRecovered reports whether a balancer has seen the requests for an app succeed. HAProxy can't report a recovery, so it is assumed.
 func (g *Ingress) hasRecovered(now time.Time, r *route) bool {
 	for b := range g.balancers.Values() {
-		if at := b.last.Balancer; b.isServing(now) && !at.GetHaproxy() && (!at.GetReportsRecovery() || slices.Contains(b.last.Recovered, r.sent.AppId)) {
+		if b.isServing(now) && !b.last.Balancer.GetHaproxy() && slices.Contains(b.last.Recovered, r.sent.AppId) {
 			return true
 		}
 	}

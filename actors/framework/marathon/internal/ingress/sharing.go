@@ -123,13 +123,3 @@ func (g *Ingress) AppsOf(name string) (ids []string) {
 	}
 	return ids
 }
-
-// OutdatedBalancers returns the hosts of the built-in balancers that don't support version.Routing.
-func (g *Ingress) OutdatedBalancers() (hosts []string) {
-	for b := range g.balancers.Values() {
-		if at := b.last.Balancer; !at.GetExtended() && !at.GetHaproxy() {
-			hosts = append(hosts, at.GetHost())
-		}
-	}
-	return hosts
-}

@@ -74,24 +74,15 @@ func appIDs(apps []App) (ids []string) {
 // sees reports whether the sender may view an app or a volume.
 func (v View) sees(id string) bool { return v.Rights.Level(appid.Parent(id)) >= rights.Viewer }
 
-var (
-	namedVolumeFeature  = featureOf("container.volumes.persistent.name")
-	singleWriterFeature = featureOf("container.volumes.persistent.singleWriter=true")
-)
-
-func featureOf(field string) version.Feature {
-	return version.Features[slices.IndexFunc(version.Features, func(f version.Feature) bool { return f.Field == field })]
-}
-
-// checkFeature returns an error if the master has reported servers that lack a feature.
-func (v View) checkFeature(feature version.Feature) error {
+// checkMaster returns an error if the masters don't support named volumes.
+func (v View) checkMaster() error {
 	if v.Versions == nil {
 		return nil
 	}
-	return feature.Check(v.Versions)
+	return version.CheckMaster(v.Versions, "named volumes")
 }
 
-// agentSupports reports whether an agent has a feature. It is true if the master reports no versions.
-func (v View) agentSupports(agentID string, feature version.Feature) bool {
-	return v.Versions == nil || version.Level(version.OfAgent(v.Versions, agentID)) >= feature.Level
+// isMesosAgent reports whether an agent is one of Apache Mesos, which has no named volumes.
+func (v View) isMesosAgent(agentID string) bool {
+	return v.Versions != nil && version.Level(version.OfAgent(v.Versions, agentID)) == 0
 }

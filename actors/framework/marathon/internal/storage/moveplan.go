@@ -16,7 +16,6 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -79,9 +78,6 @@ type movePlan struct {
 }
 
 func (t Turn) moveVolumes(msg *pb.ChangeVolume) actors.Message {
-	if err := t.checkFeature(version.VolumeMoves); err != nil {
-		return refusal.Invalid("%v", err)
-	}
 	plan := &movePlan{t.Apps.Users(), map[string]resources.Resources{}, map[string]int64{}, map[string]*wire.VolumeHost{}}
 	var groups []movingGroup
 	var added []Addition
@@ -171,8 +167,6 @@ func (v View) planMove(plan *movePlan, group movingGroup, requested string) *pb.
 			return refusal.Conflict("Volume %s is being restored; wait for that, or abandon it with `troupe volume delete %s`", g.Name, v.ledger.ID(restoring))
 		case !v.ledger.Usable(g):
 			return refusal.Conflict("Volume %s can't be moved now: %s", g.Name, cmp.Or(v.problemOf(g), "its agent hasn't reported it yet"))
-		case !v.agentSupports(g.AgentId, version.VolumeMoves):
-			return refusal.Conflict("Volume %s can't be moved until the agent on %s is upgraded", g.Name, g.Host)
 		}
 	}
 	return v.chooseHost(plan, group, requested)
@@ -226,8 +220,8 @@ func (v View) fitGroup(group movingGroup, volumes []*pb.VolumeRecord, host *wire
 	switch {
 	case len(host.Room) == 0:
 		return room, "is disconnected, drained or deactivated"
-	case !v.agentSupports(host.AgentId, version.VolumeMoves):
-		return room, "needs an upgrade of its agent"
+	case v.isMesosAgent(host.AgentId):
+		return room, "has an agent of Apache Mesos"
 	}
 	for _, g := range volumes {
 		disk := diskOn(g, &placement.Offer{All: room})

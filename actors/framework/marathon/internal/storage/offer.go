@@ -255,7 +255,7 @@ func matchesHost(requested, name, agentID string) bool {
 func (v View) suitsHost(now time.Time, g *pb.VolumeRecord, users []*pb.App, one *placement.Offer) bool {
 	agentID, place := one.Offer.GetAgentId().GetValue(), placement.LocationOf(one.Offer)
 	switch {
-	case !v.agentSupports(agentID, namedVolumeFeature), !v.suitsRequest(g, one.Offer):
+	case v.isMesosAgent(agentID), !v.suitsRequest(g, one.Offer):
 		return false
 	case g.Host != "":
 		return matchesHost(g.Host, place.Host, agentID) && !slices.ContainsFunc(v.movedByRestore(g), func(i Instance) bool {

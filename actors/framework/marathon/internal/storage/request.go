@@ -115,7 +115,7 @@ func (t Turn) addGeneration(msg *pb.ChangeVolume) (*pb.VolumeRecord, *pb.Refused
 	if len(msg.Host) > confine.MaxName {
 		return nil, refusal.Invalid("host: expected the name or ID of an agent, not a text of %d bytes", len(msg.Host))
 	}
-	if err := t.checkFeature(namedVolumeFeature); err != nil {
+	if err := t.checkMaster(); err != nil {
 		return nil, refusal.Invalid("%v", err)
 	}
 	if refused := t.refuseMemberHost(name, msg.Host); refused != nil {

@@ -55,7 +55,7 @@ func (v View) refuseRequest(request *wire.VolumeRequest, fullGroups map[string]s
 	if g.GetRequested() {
 		return ""
 	}
-	if err := v.checkFeature(singleWriterFeature); err != nil {
+	if err := v.checkMaster(); err != nil {
 		return fmt.Sprintf("volume %s: %v", name, err)
 	}
 	switch {
@@ -146,7 +146,7 @@ func (v View) suitsRequest(g *pb.VolumeRecord, offer *mesos.Offer) bool {
 	switch {
 	case !g.Requested:
 		return true
-	case !v.agentSupports(agentID, singleWriterFeature):
+	case v.isMesosAgent(agentID):
 		return false
 	case g.Host != "":
 		return true

@@ -56,7 +56,7 @@ type Launch struct {
 	// OwnVolumes are the instance's volumes without a name. Filled means that an earlier task has used them.
 	OwnVolumes []*pb.LocalVolume
 	Filled     bool
-	// AsRoot overrides the USER of a Docker image. Agents with the feature level 0 refuse that.
+	// AsRoot overrides the USER of a Docker image. Agents of Apache Mesos refuse that.
 	AsRoot bool
 	// CheckOrigin is the value of local.CheckOriginLabel; empty for none.
 	CheckOrigin string
