@@ -146,7 +146,7 @@ const preface = "troupe trace as text, format 1\n"
 
 func read(input string) (replay.Source, error) {
 	if !strings.HasPrefix(input, "header ") {
-		input = "header {behaviours:99}\n" + input
+		input = `header {build:"1"}` + "\n" + input
 	}
 	return text.NewReader("recording", strings.NewReader(preface+input))
 }

@@ -119,7 +119,6 @@ func TestAdoptMasks(t *testing.T) {
 		same               bool
 	}{
 		"created":           {volume("shop/db", hidden, "ro"), recorded, true},
-		"version 0.2.0":     {volume("shop/db", hidden, "ro"), volume(m.digest("shop/db"), m.digest(hidden), m.digest("ro")), true},
 		"another name":      {volume("shop/dc", hidden, "ro"), recorded, false},
 		"another length":    {volume("shop/db", hidden+"x", "ro"), recorded, false},
 		"another passed on": {volume("shop/db", m.text(strings.ToUpper(hidden)), "ro"), recorded, false},

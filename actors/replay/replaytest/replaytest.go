@@ -78,7 +78,7 @@ func origin(path string) string {
 	if madeBy == "" || madeBy == version.Number {
 		return ""
 	}
-	return fmt.Sprintf("made by   Troupe %s; the SDK of Troupe %s may decide differently\n", madeBy, version.Number)
+	return fmt.Sprintf("made by   Troupe %s, whose SDK may have decided differently\n", madeBy)
 }
 
 // Run replays a recording and returns the result. It is intended for tests of failing recordings.

@@ -15,7 +15,6 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/replay"
 	"github.com/troupe-project/troupe/actors/replay/replaytest"
-	"github.com/troupe-project/troupe/actors/sdk"
 	"github.com/troupe-project/troupe/actors/trace"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -170,17 +169,18 @@ func TestRewrite(t *testing.T) {
 
 // A recording of an earlier release opens. A difference names that release, and -rewrite removes it.
 func TestRecordingsOfEarlierReleases(t *testing.T) {
-	for _, commit := range []string{"da6e818", "c2ff86b3"} {
+	for commit, kind := range map[string]actors.Kind{"da6e818": "framework framework", "c2ff86b3": "e4025927"} {
 		path := write(t, content(t, "testdata/"+commit+".trace"))
-		checkProgram := func(t testing.TB) { replaytest.CheckProgram(t, path, sdk.Program{Scheduler: newDecliner}) }
+		kinds := map[actors.Kind]actors.Spec{kind: framework.Spec(newDecliner)}
+		replayFile := func(t testing.TB) { replaytest.CheckKinds(t, path, kinds) }
 		setRewrite(t, "false")
-		if got := failureOf(t, checkProgram); !strings.Contains(got, "made by   Troupe 0.4.0 or earlier") || !strings.Contains(got, "-rewrite") {
+		if got := failureOf(t, replayFile); !strings.Contains(got, "made by   Troupe 0.4.0 or earlier") || !strings.Contains(got, "-rewrite") {
 			t.Errorf("%s: %s", commit, got)
 		}
 		setRewrite(t, "true")
-		checkProgram(t)
+		replayFile(t)
 		setRewrite(t, "false")
-		checkProgram(t)
+		replayFile(t)
 	}
 }
 
