@@ -17,10 +17,6 @@ const (
 // headlines are the figures in the README. Each repeats the row of resultsPage with this name.
 var headlines = []struct{ label, row string }{
 	{"a new service from an image that is already unpacked, until it answers", "submit until the service answers"},
-	{"the same service from 1 to 50 instances", "scale from 1 to 50"},
-	{"replacement of a killed instance", "`kill -9` of an instance until its replacement answers"},
-	{"2,000 batch items of `true` with 16 at a time, beside Slurm with its defaults", "2,000 items of `true`"},
-	{"the same, if Slurm schedules after each event", "2,000 items of `true`, beside eager Slurm"},
 	{"allocation over 10,000 agents and 500 frameworks", "all offered: 10000 agents, 500 frameworks"},
 	{"offers received and decoded by clients", "offers received, HTTP with protobuf"},
 	{"tasks from offer to acknowledged final status, synced to disk", "tasks from offer to acknowledged `TASK_FINISHED`, updates synced to disk"},
